@@ -47,8 +47,8 @@ fn whole(c: &mut Criterion) {
     });
 }
 
-/// A copy with room to grow, like a document that has been changed before. The first change of a plain copy would move
-/// all its text.
+/// A copy with spare capacity, like a document that has been changed before. The first change of a plain copy would
+/// move all its text.
 fn in_use(doc: &Document) -> Document {
     let mut copy = doc.clone();
     let note = copy.append_comment(copy.root(), "room");

@@ -1,6 +1,6 @@
-//! Measures how long it takes until another member is "the one": after the holder resigns, after `kill -9` of its
-//! process, and after its cable is cut. There are three processes on loopback with the default timers. For the cut,
-//! their datagrams go through this process.
+//! Measures how long it takes until another member holds the lease: after the holder resigns, after `kill -9` of its
+//! process, and after a network partition. There are three processes on loopback with the default timers. For the
+//! partition, their datagrams go through this process.
 //!
 //! `cargo bench -p benches --features fleet --bench handover` takes criterion's options. With `-- --rounds 5` it prints
 //! a table of where the time goes.

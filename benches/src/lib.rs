@@ -5,8 +5,8 @@
 //! cargo bench -p benches --no-default-features --features schedule  # compiles only what this group measures
 //! ```
 //!
-//! [`cluster`] and [`shapes`] write configurations of any size. `metronome bench` runs the released programs beside
-//! this engine.
+//! [`cluster`] and [`shapes`] write configurations of any size. `metronome bench` compares this engine with Pacemaker
+//! and Corosync.
 
 #![forbid(unsafe_code)]
 
@@ -18,5 +18,5 @@ pub mod large_cib;
 pub mod ring;
 pub mod shapes;
 
-/// The client of the peer's daemons, in C: it measures them as `metronome bench ring` measures this engine.
+/// A CPG client in C, which measures Corosync as `metronome bench ring` measures this engine.
 pub const PEER_CLIENT: &str = include_str!("../peers/cpg_bench.c");

@@ -1,4 +1,4 @@
-//! A high-availability cluster engine inside your program: `fleet` is the way in.
+//! A high-availability cluster engine inside your program. Start with `fleet`.
 //!
 //! ```toml
 //! [dependencies]
@@ -16,22 +16,22 @@
 //!     let fleet = Fleet::join(Config::new("n1").members(members)).await?;
 //!     let mut billing = fleet.exactly_one("billing");
 //!     while let Some(turn) = billing.turn().await {
-//!         println!("this process is the one, with token {}", turn.token());
+//!         println!("this process is the leader, with token {}", turn.token());
 //!         turn.run(std::future::pending::<()>()).await;
 //!     }
 //!     Ok(())
 //! }
 //! ```
 //!
-//! `Fleet` and `Simulation` are the two types to begin with. To plan, to compare documents or to run agents without a cluster, use the crates
-//! `policy-core`, `cib-core` and `agents`.
+//! `Fleet` and `Simulation` are the two types to begin with. To plan, to compare documents or to run agents without a
+//! cluster, use the crates `policy-core`, `cib-core` and `agents`.
 //!
 //! To embed a whole node with your own network, storage and clock, begin with [`node::NodeConfig::builder`] and
 //! [`node::EmbeddedNode`]. They need no feature. [`node`] has an example, and `docs/embedding-a-node.md` is the guide.
 //!
 //! | Module | Feature | What it is |
 //! | --- | --- | --- |
-//! | `fleet` | `drive` | for a group of processes: running something exactly once, replicated state, locks, queues and events; services that the policy engine places |
+//! | `fleet` | `drive` | leader election, replicated state, locks, queues, events and service placement |
 //! | `sim` | `sim` | the deterministic simulator: a cluster, faults from a seed, rules that must hold |
 //! | [`node`] | | a whole cluster node, without I/O |
 //! | [`journal`] | | the record of everything that happened on a node |

@@ -304,7 +304,7 @@ impl RaftNetwork<Types> for Peer {
 
 /// Three members on loopback, the leader first.
 pub(crate) async fn three() -> Vec<Raft<Types>> {
-    // Its defaults, but for timeouts as the other side has them: a busy machine shall not make it vote in the middle.
+    // Its defaults, but with the fleet's timeouts, so that a busy machine does not cause an election.
     let config =
         Config { heartbeat_interval: 100, election_timeout_min: 500, election_timeout_max: 1000, ..Config::default() };
     let config = Arc::new(config.validate().expect("valid"));

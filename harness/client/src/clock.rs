@@ -9,7 +9,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// Set for a command in a simulation, to the seconds since 1970 at its start.
 pub const VARIABLE: &str = "METRONOME_SIMULATED_TIME";
-/// Begins the line by which such a command lets a number of milliseconds pass.
+/// The prefix of the request by which such a command advances virtual time by a number of milliseconds.
 pub const SLEEP: &str = "sleep ";
 
 /// The seconds since 1970, if this command runs in a simulation.

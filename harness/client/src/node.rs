@@ -15,7 +15,7 @@ use std::time::Duration;
 
 /// How long a tool waits for an answer. This is longer than any election and fencing that a change may have to wait
 /// for.
-const PATIENCE: Duration = Duration::from_secs(120);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long a tool waits until a transient attribute shows in the CIB.
 const SETTLING: Duration = Duration::from_secs(1);
 
@@ -23,16 +23,16 @@ const UNCERTAIN: &str = "The change may have been made all the same: look before
 const NOWHERE: &str = "The change is made, but no node can store it, and it is lost if all of them stop before one \
     can: `crm status` says what is wrong with their disks.";
 
-/// The node on this machine, if it runs.
+/// A client of a node on this machine. Each request opens a new connection to the control socket.
 #[derive(Clone, Debug)]
 pub struct NodeClient {
     socket: PathBuf,
     /// The user whose rights count for the CIB. Only root can name another user.
     user: Option<String>,
-    patience: Duration,
+    timeout: Duration,
 }
 
-/// Why a node gave no answer.
+/// Why a request has failed.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum ClientError {
@@ -47,10 +47,10 @@ pub enum ClientError {
     /// The connection ended, or the answer did not come in time.
     #[error("no answer from the node{}", in_words(.0))]
     Connection(io::Error),
-    /// Its release does not know the question.
+    /// The node's release does not know the request.
     #[error("{}", older(.0))]
     OlderRelease(About),
-    /// It refused.
+    /// The request was not carried out, or the reply cannot be used.
     #[error("{0}")]
     Refused(String),
 }
@@ -111,18 +111,18 @@ impl CibResponse {
 impl NodeClient {
     /// The node at this socket, else at the one in `$METRONOME_SOCKET`, else at the usual one.
     pub fn at(socket: Option<&str>) -> NodeClient {
-        NodeClient { socket: socket.map_or_else(socket_path, PathBuf::from), user: None, patience: PATIENCE }
+        NodeClient { socket: socket.map_or_else(socket_path, PathBuf::from), user: None, timeout: REQUEST_TIMEOUT }
     }
 
-    /// The same node, with the rights of this user for its CIB.
+    /// Accesses the CIB with the permissions of this user.
     #[must_use]
     pub fn with_rights_of(self, user: Option<&str>) -> NodeClient {
         NodeClient { user: user.map(str::to_owned), ..self }
     }
 
-    /// The same node, whose answers may take this long.
-    pub fn with_timeout(self, patience: Duration) -> NodeClient {
-        NodeClient { patience, ..self }
+    /// Sets how long [`ask`](Self::ask) waits for a reply.
+    pub fn with_timeout(self, timeout: Duration) -> NodeClient {
+        NodeClient { timeout, ..self }
     }
 
     /// Sends a request that every release knows.
@@ -137,12 +137,12 @@ impl NodeClient {
 
     /// Sends a question that only later releases know. If the node has to be upgraded first, the error names it.
     pub fn inquire(&self, question: Question) -> Result<Reply, ClientError> {
-        self.inquire_for(PATIENCE, question)
+        self.inquire_for(REQUEST_TIMEOUT, question)
     }
 
-    /// The same for a question whose answer may take this long.
-    pub fn inquire_for(&self, patience: Duration, question: Question) -> Result<Reply, ClientError> {
-        let mut client = self.clone().with_timeout(patience).client()?;
+    /// Like [`inquire`](Self::inquire), with a timeout.
+    pub fn inquire_for(&self, timeout: Duration, question: Question) -> Result<Reply, ClientError> {
+        let mut client = self.clone().with_timeout(timeout).client()?;
         client.inquire(question).map_err(|error| match error {
             Unanswered::Connection(error) => ClientError::broken(error),
             Unanswered::Older { about } => ClientError::OlderRelease(about),
@@ -156,19 +156,19 @@ impl NodeClient {
         let mut client = Client::reach(&self.socket).map_err(nobody)?;
         // A simulation has its own timeout, in virtual time.
         if clock::calendar().is_none() {
-            client.set_patience(self.patience).map_err(ClientError::Connection)?;
+            client.set_patience(self.timeout).map_err(ClientError::Connection)?;
         }
         Ok(client)
     }
 
     /// Sends a request whose only answer is that it was accepted.
-    pub fn order(&self, request: Request) -> Result<(), ClientError> {
+    pub fn submit(&self, request: Request) -> Result<(), ClientError> {
         self.ask(request).map(|_| ())
     }
 
     /// Sends several such requests. Histories are forgotten first and together: a plan made in between would start a
     /// resource before its probe, or restart the members of a cloned group that follow a forgotten one.
-    pub fn order_all(&self, requests: Vec<Request>) -> Result<(), ClientError> {
+    pub fn submit_all(&self, requests: Vec<Request>) -> Result<(), ClientError> {
         let (mut histories, mut others) = (Vec::new(), Vec::new());
         for request in requests {
             match request {
@@ -176,17 +176,17 @@ impl NodeClient {
                 other => others.push(other),
             }
         }
-        let alone = |(resource, node)| self.order(Request::CleanUp { resource, node });
+        let alone = |(resource, node)| self.submit(Request::CleanUp { resource, node });
         for some in histories.chunks(Question::HISTORIES) {
             match self.inquire(Question::CleanUp { histories: some.to_vec() }) {
                 Err(ClientError::OlderRelease(_)) => some.iter().cloned().try_for_each(alone)?,
                 reply => drop(reply?),
             }
         }
-        others.into_iter().try_for_each(|request| self.order(request))
+        others.into_iter().try_for_each(|request| self.submit(request))
     }
 
-    /// Its name, which costs it much less than its [status](Self::status).
+    /// The node's name. This is much cheaper than [`status`](Self::status).
     pub fn name(&self) -> Option<String> {
         self.client().ok()?.about().ok()?.node
     }
@@ -223,9 +223,10 @@ impl NodeClient {
         }
     }
 
-    /// Says on standard error what the answer to a change leaves open.
+    /// Warns on standard error if the outcome of a change is unknown, or if the change is not durable.
     fn warn(&self, answer: &Result<Answer, ClientError>) {
         match answer {
+            // The request may have been applied before the connection broke, so it is never resent automatically.
             Err(ClientError::Connection(_)) => eprintln!("{UNCERTAIN}"),
             Ok(Answer::Cib { code, .. }) if *code == Code::Ecomm.legacy() => eprintln!("{UNCERTAIN}"),
             Ok(Answer::Cib { code: 0, .. }) if self.is_stored_nowhere() => eprintln!("{NOWHERE}"),
@@ -296,7 +297,7 @@ impl NodeClient {
         if private {
             return self.inquire(Question::SetPrivateAttribute { node, name, value }).map(drop);
         }
-        self.order(Request::SetAttribute { node, name, value, delay_ms, permanent: false })
+        self.submit(Request::SetAttribute { node, name, value, delay_ms, permanent: false })
     }
 
     /// Waits a moment until the CIB shows this value of a transient attribute, so that the next command finds it. One
@@ -327,7 +328,7 @@ fn with_new_option_set(before: &Document, after: &Document) -> Option<Document> 
     Some(cib)
 }
 
-/// A text in an XPath, which has no escapes.
+/// Quotes a text for XPath, which has no escapes.
 pub fn xpath_literal(text: &str) -> String {
     let quote = if text.contains('\'') { '"' } else { '\'' };
     format!("{quote}{}{quote}", text.replace(quote, ""))

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Instant;
 
-/// The server's side of TLS, from the files that people have.
+/// The TLS server configuration, loaded from PEM files.
 pub(super) struct Certificate {
     chain: PathBuf,
     key: PathBuf,
@@ -37,13 +37,13 @@ impl Certificate {
         Ok(Certificate { chain: chain.to_owned(), key: key.to_owned(), files, config, summaries, warned: None })
     }
 
-    /// The certificate of the chain that ends first.
+    /// The certificate of the chain that expires first.
     pub(super) fn first_to_end(&self) -> Option<&Summary> {
         self.summaries.iter().min_by_key(|summary| summary.end)
     }
 
-    /// What the next connection gets: the newest certificate that fits its key. News and daily warnings go to the
-    /// terminal.
+    /// The configuration for the next connection, with the newest certificate that matches its key. Logs reloads, and
+    /// expiry warnings once a day.
     pub(super) fn current(&mut self) -> Arc<ServerConfig> {
         if self.files.changed() {
             match Certificate::read(&self.chain, &self.key) {

@@ -78,16 +78,16 @@ pub(super) fn quoted(word: &str) -> String {
     }
 }
 
-/// What a change makes of a copy.
+/// The result of applying a change to a copy of the CIB.
 pub(super) struct Draft {
     pub(super) after: Document,
-    /// What its commands said.
+    /// The output of its commands.
     pub(super) said: Vec<String>,
     /// Why it cannot be made.
     pub(super) refused: Option<Markup>,
-    /// What is wrong with the result, or dangerous: somebody has to say that it is meant.
+    /// Warnings about the result, which the user has to confirm.
     pub(super) doubts: Vec<Markup>,
-    /// What is asked of the cluster besides.
+    /// Requests to the node in addition to the CIB change.
     pub(super) orders: Vec<Request>,
     /// Resources that have to be stopped before the rest is done.
     pub(super) halts: Vec<String>,
@@ -98,7 +98,7 @@ pub(super) struct Draft {
 /// Carries out commands on a copy. `here`: the node that is meant where none is named.
 pub(super) fn draft(plan: &Plan, before: &Document, here: Option<&str>, places: &Places) -> Draft {
     let (agents, mut draft) = (SystemAgents::at(places.clone()), Draft::of(before));
-    // What was told to stop may be deleted: that waits until it has.
+    // A resource that is being stopped may be deleted. The deletion waits for the stop.
     let mut stopping = false;
     for (line, words) in plan.lines.iter().zip(&plan.words) {
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
@@ -156,8 +156,8 @@ impl Draft {
         Draft { after: cib.clone(), said, refused: None, doubts, orders, halts, fenced }
     }
 
-    /// Looks at the result: whether it is possible, whether it is doubtful, and what has to stop for it. With `agents`,
-    /// the shell's check is made, too.
+    /// Validates the result, and collects warnings and the resources that must stop first. With `agents`, also runs the
+    /// shell's verification.
     fn examine(&mut self, before: &Document, agents: Option<&SystemAgents>) {
         let (old, new) = (set_options(before), set_options(&self.after));
         let changed = new.iter().filter(|(name, value)| old.get(*name) != Some(value));
@@ -178,7 +178,7 @@ impl Draft {
         self.halts.extend(running);
     }
 
-    /// A copy of a CIB in which the resources are stopped that have to be.
+    /// A copy of a CIB in which the resources that must stop first are stopped.
     pub(super) fn halted(&self, cib: &Document) -> Document {
         let mut halted = cib.clone();
         for id in &self.halts {
@@ -215,7 +215,7 @@ impl Draft {
         Ok(())
     }
 
-    /// It is stopped, and then the configuration is as it was.
+    /// Stops the resource, and then restores the configuration.
     fn restart(&mut self, id: &str) -> Result<(), Markup> {
         if Running::new(&self.after).places(id).is_empty() {
             return Err(t!("restart-stopped", resource = id));
@@ -261,7 +261,7 @@ impl Draft {
         Ok(())
     }
 
-    /// Failures are forgotten, and the resource is looked at anew. On the copy they are just gone.
+    /// Clears failures and probes the resource again. In the copy they are simply removed.
     fn clean_up(&mut self, verb: &str, arguments: &[&str]) -> Result<(), Markup> {
         let words: Vec<&str> = arguments.iter().copied().filter(|word| *word != "force").collect();
         let (resource, node) = (words.first().copied(), words.get(1).copied());
@@ -295,7 +295,7 @@ impl Draft {
         Ok(())
     }
 
-    /// Standby may also stand in the attributes that live as long as the node is up: they are no part of the document.
+    /// Standby may also be a transient attribute, which is not changed through the CIB.
     fn end_standby_until_reboot(&mut self, names: &[&str], here: Option<&str>) {
         let cib = &self.after;
         let names: Vec<&str> = if names.is_empty() { here.into_iter().collect() } else { names.to_vec() };
@@ -319,7 +319,7 @@ fn running_among(cib: &Document, ids: &[&str]) -> Vec<String> {
     copy.running_among(ids)
 }
 
-/// As the shell does: what runs is stopped first.
+/// Like the shell, requires running resources to be stopped first.
 fn protect_running(cib: &Document, ids: &[&str]) -> Result<(), Markup> {
     match running_among(cib, ids) {
         running if running.is_empty() => Ok(()),
@@ -399,7 +399,8 @@ mod tests {
 
     fn cluster() -> Document {
         let empty = "<cib validate-with='pacemaker-3.9' epoch='1' num_updates='0' \
-            admin_epoch='0'><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>";
+            admin_epoch='0'><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/>\
+            </cib>";
         let mut cib = Document::parse(empty).unwrap();
         cib_core::crmsh::configure(
             &mut cib,

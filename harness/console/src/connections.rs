@@ -7,9 +7,9 @@ use std::time::{Duration, Instant};
 use tokio::task::JoinHandle;
 
 const LIMIT: usize = 64;
-/// A connection is not replaced until it is so old, so that a burst of clients is served in turn.
+/// The minimum age of a connection that is evicted, so that all clients of a burst are served.
 const GRACE: Duration = Duration::from_secs(2);
-/// How often to look for room while there is none.
+/// How often to look for a free slot while at the limit.
 const RETRY: Duration = Duration::from_millis(20);
 
 /// Since when a connection has been waiting for its client to send or read; `None` while a page is made for it.
@@ -26,12 +26,12 @@ struct Connection {
 pub(super) struct Connections(Vec<Connection>);
 
 impl Connections {
-    /// Serves a connection in a task of its own, as soon as there is room.
+    /// Serves a connection in its own task, as soon as a slot is free.
     pub(super) async fn add<F>(&mut self, peer: IpAddr, serve: impl FnOnce(Idle) -> F)
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        while !self.make_room() {
+        while !self.evict() {
             tokio::time::sleep(RETRY).await;
         }
         let opened = Instant::now();
@@ -40,7 +40,7 @@ impl Connections {
     }
 
     /// At the limit, closes the longest idle connection of the address that has the most.
-    fn make_room(&mut self) -> bool {
+    fn evict(&mut self) -> bool {
         self.0.retain(|connection| !connection.task.is_finished());
         if self.0.len() < LIMIT {
             return true;
@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn stalled_clients_make_room_at_their_own_cost() {
+    async fn stalled_clients_are_evicted_first() {
         let (mut open, person, stalled) = (Connections::default(), [10, 0, 0, 1].into(), [10, 0, 0, 2].into());
         for peer in [person].into_iter().chain([stalled; LIMIT - 1]) {
             open.add(peer, |_| std::future::pending()).await;

@@ -5,7 +5,7 @@ use cib_core::crmsh::Configuration;
 use cib_core::xml::{Document, XmlNode};
 use std::collections::BTreeMap;
 
-/// Constraints that `crm resource move` and `ban` leave begin so.
+/// The id prefix of constraints that `crm resource move` and `ban` create.
 const LEFTOVER: &str = "cli-";
 /// Scores from this one on are infinite.
 pub(super) const INFINITE: i64 = 1_000_000;
@@ -24,9 +24,9 @@ pub(super) struct Verb {
     /// In forms and ids.
     pub(super) name: &'static str,
     pub(super) kind: Kind,
-    /// Whether it draws, and does not repel.
+    /// Whether its score is positive.
     pub(super) draws: bool,
-    /// Whether it is a rule, and not a wish.
+    /// Whether it is mandatory, and not a preference.
     pub(super) binds: bool,
 }
 
@@ -49,7 +49,7 @@ pub(super) const VERBS: &[Verb] = &[
 ];
 
 impl Verb {
-    /// That of a constraint, or of its rule, with the weight.
+    /// The verb and weight of a constraint or its rule.
     fn read(cib: &Document, node: XmlNode, kind: Kind) -> Option<(&'static Verb, i64)> {
         let written = cib.attr(node, "score");
         let score = match (kind, cib.attr(node, "kind")) {
@@ -78,7 +78,7 @@ pub(super) struct Relation {
     /// A resource; for a location, a node or the condition of a rule.
     pub(super) other: String,
     pub(super) is_rule: bool,
-    /// How strong a wish is.
+    /// The weight of a preference.
     pub(super) weight: i64,
     /// The role or action of each side, where one is given.
     pub(super) roles: [Option<String>; 2],
@@ -154,7 +154,7 @@ fn condition(text: &str) -> Option<&str> {
     Some(rest)
 }
 
-/// Whether a role or an action goes without saying.
+/// Whether a role or an action is the default.
 fn is_usual(role: &str) -> bool {
     matches!(role, "start" | "Started")
 }
@@ -177,13 +177,13 @@ fn score(text: &str) -> Option<i64> {
 
 /// A resource depends on another one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Tie {
+pub(super) struct Dependency {
     pub(super) resource: String,
     pub(super) on: String,
     pub(super) verb: &'static Verb,
 }
 
-/// A constraint, and whom it is about.
+/// A constraint, with the resources and nodes that it names.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Constraint {
     pub(super) id: String,
@@ -192,13 +192,13 @@ pub(super) struct Constraint {
     pub(super) about: Vec<String>,
     /// None for those with sets, or several rules.
     pub(super) relation: Option<Relation>,
-    pub(super) ties: Vec<Tie>,
-    /// Whether the sentences of its ties are true of it.
+    pub(super) ties: Vec<Dependency>,
+    /// Whether the sentences for its dependencies describe it correctly.
     pub(super) ties_tell: bool,
 }
 
 impl Constraint {
-    /// Whether a move left it, and somebody should remove it.
+    /// Whether it is left over from a move, and should be removed.
     pub(super) fn is_leftover(&self) -> bool {
         self.id.starts_with(LEFTOVER)
     }
@@ -241,7 +241,7 @@ pub(super) fn read(cib: &Document) -> Vec<Constraint> {
 
 /// In a set each resource depends on the one before. Of two sets, the later depends on the earlier in an order, and the
 /// other way round in a colocation.
-fn ties(cib: &Document, node: XmlNode, verb: &'static Verb) -> Vec<Tie> {
+fn ties(cib: &Document, node: XmlNode, verb: &'static Verb) -> Vec<Dependency> {
     let ends = if verb.kind == Kind::Order { ["then", "first"] } else { ["rsc", "with-rsc"] };
     let mut pairs: Vec<(&str, &str)> = cib.attr(node, ends[0]).zip(cib.attr(node, ends[1])).into_iter().collect();
     let set = |set| {
@@ -259,7 +259,10 @@ fn ties(cib: &Document, node: XmlNode, verb: &'static Verb) -> Vec<Tie> {
         pairs.extend(members.windows(2).filter(|_| *is_sequence).map(|two| (two[1], two[0])));
         before = &members[members.len() - width..];
     }
-    pairs.into_iter().map(|(resource, on)| Tie { resource: resource.to_owned(), on: on.to_owned(), verb }).collect()
+    pairs
+        .into_iter()
+        .map(|(resource, on)| Dependency { resource: resource.to_owned(), on: on.to_owned(), verb })
+        .collect()
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Errors of the console.
 
-use crate::guard::SHORTEST;
+use crate::auth::SHORTEST;
 use harness_client::ClientError;
 use harness_client::history::HistoryError;
 use std::io;

@@ -1,33 +1,33 @@
-//! What a browser asks, and what it is answered.
+//! HTTP requests and responses, independent of the server.
 
 use std::net::IpAddr;
 
-/// What somebody asks for.
+/// An HTTP request.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Asked {
+pub(super) struct HttpRequest {
     pub(super) path: String,
     /// Whether it may change something: a `POST`.
     pub(super) changes: bool,
-    /// From the address, or the form.
+    /// The query or form parameters.
     pub(super) words: Vec<(String, String)>,
     pub(super) host: Option<String>,
     pub(super) origin: Option<String>,
-    /// The line `Accept-Language`.
+    /// The header `Accept-Language`.
     pub(super) languages: String,
     pub(super) cookies: Vec<(String, String)>,
     /// The address of the other side.
     pub(super) peer: Option<IpAddr>,
 }
 
-impl Asked {
-    /// The address that was asked for, without a token, to go on with.
+impl HttpRequest {
+    /// The requested URL without the token.
     pub(super) fn address(&self) -> String {
         let mut query = form_urlencoded::Serializer::new(String::new());
         let query = query.extend_pairs(self.words.iter().filter(|(name, _)| name != "token")).finish();
         own_address(&if query.is_empty() { self.path.clone() } else { format!("{}?{query}", self.path) }).to_owned()
     }
 
-    /// The value of a word; the first, if it was given twice.
+    /// The first value of a parameter.
     pub(super) fn value(&self, name: &str) -> Option<&str> {
         self.words.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
     }
@@ -40,7 +40,7 @@ pub(super) fn own_address(address: &str) -> &str {
     if is_own && address.bytes().all(|byte| byte.is_ascii_graphic()) { address } else { "/" }
 }
 
-/// An answer.
+/// An HTTP response.
 #[derive(Clone, Debug)]
 pub(super) struct Reply {
     pub(super) status: u16,
@@ -48,7 +48,7 @@ pub(super) struct Reply {
     pub(super) kind: &'static str,
     pub(super) body: String,
     pub(super) cookie: Option<String>,
-    /// Where to go on.
+    /// The target of a redirect.
     pub(super) location: Option<String>,
 }
 
@@ -65,7 +65,7 @@ impl Reply {
         Reply { status, ..Reply::of("text/plain; charset=utf-8", text) }
     }
 
-    /// Goes on at another page of this console.
+    /// Redirects to another page of this console.
     pub(super) fn to(location: impl Into<String>) -> Reply {
         Reply { status: 303, location: Some(location.into()), ..Reply::text(303, "") }
     }

@@ -13,42 +13,42 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
-/// How often a node is asked for news while somebody looks.
-const RHYTHM: Duration = Duration::from_millis(700);
-/// After so long a pause a node may be another machine, which numbers its entries anew.
+/// How often a node is polled for new entries while a page is open.
+const POLL_INTERVAL: Duration = Duration::from_millis(700);
+/// After a gap this long, the node may have been replaced and have restarted its numbering.
 const STALE: Duration = Duration::from_secs(60);
-/// After so long without an answer, news are missing.
+/// Without a reply for this long, the cached entries count as incomplete.
 const LATE: Duration = Duration::from_secs(4);
-/// The entries of so many milliseconds are fetched first: what the usual pages need.
+/// The period that is fetched first, in milliseconds. It covers the usual pages.
 const FIRST: i64 = 26 * 3_600_000;
 /// How long a page waits for entries that are being fetched, and how long a node may take for each part of them.
 const WAIT: Duration = Duration::from_millis(150);
-const PATIENCE: Duration = Duration::from_secs(15);
-/// The most entries that are kept. The oldest go first.
+const FETCH_TIMEOUT: Duration = Duration::from_secs(15);
+/// The maximum number of entries that are kept. The oldest go first.
 const MOST: usize = 400_000;
 
-/// What is known of the journal of one node.
+/// The fetch state of one node's journal.
 #[derive(Default)]
-struct Place {
+struct FetchState {
     /// Everything from this time on has been fetched, once the node has been heard.
     since: i64,
     /// Time and number of its last entry.
     last: Option<(i64, u64)>,
-    /// When the last answer with news came.
+    /// When the last poll for new entries ended.
     heard: Option<Instant>,
     /// Whether newer, and older, entries are being fetched.
     newer: bool,
     older: bool,
-    /// Why the last question had no answer.
-    trouble: Option<String>,
+    /// Why the last request failed.
+    error: Option<String>,
 }
 
 #[derive(Default)]
 struct Known {
-    /// In the order of time; what several nodes tell stands once.
+    /// Sorted by time. An event that several nodes report appears once.
     entries: Arc<Vec<Arc<Entry>>>,
-    places: BTreeMap<String, Place>,
-    /// Entries before this time had no room.
+    places: BTreeMap<String, FetchState>,
+    /// Entries before this time were evicted.
     cut: Option<i64>,
 }
 
@@ -56,7 +56,7 @@ struct Known {
 #[derive(Default)]
 pub(super) struct Journal {
     known: Mutex<Known>,
-    news: Condvar,
+    updated: Condvar,
 }
 
 /// The journals at one moment.
@@ -66,7 +66,7 @@ pub(super) struct Excerpt {
     pub(super) missing: Vec<String>,
     /// Whether some of what was asked for is still on its way.
     pub(super) is_coming: bool,
-    /// Entries before this time had no room.
+    /// Entries before this time were evicted.
     pub(super) cut: Option<i64>,
 }
 
@@ -94,16 +94,16 @@ fn chosen(entries: impl IntoIterator<Item = Entry>) -> Vec<Arc<Entry>> {
     entries.into_iter().filter(matters).map(Arc::new).collect()
 }
 
-impl Place {
+impl FetchState {
     /// Whether entries from a time on are still on their way.
     fn lacks(&self, from: i64) -> bool {
         let lacks_news = self.newer && self.heard.is_none_or(|at| at.elapsed() > LATE);
-        self.trouble.is_none() && (lacks_news || self.since > from)
+        self.error.is_none() && (lacks_news || self.since > from)
     }
 }
 
 impl Known {
-    /// A time, or the first one after it for whose entries there is room.
+    /// The later of `time` and the eviction limit.
     fn in_reach(&self, time: i64) -> i64 {
         self.cut.map_or(time, |cut| cut.max(time))
     }
@@ -137,11 +137,11 @@ impl Journal {
         let lacks = |known: &Known| {
             asked.iter().filter_map(|node| known.places.get(node)).any(|place| place.lacks(known.in_reach(from)))
         };
-        let waited = self.news.wait_timeout_while(self.known(), WAIT, |known| lacks(known));
+        let waited = self.updated.wait_timeout_while(self.known(), WAIT, |known| lacks(known));
         let known = waited.unwrap_or_else(PoisonError::into_inner).0;
         Excerpt {
             entries: known.entries.clone(),
-            missing: known.places.values().filter_map(|place| place.trouble.clone()).collect(),
+            missing: known.places.values().filter_map(|place| place.error.clone()).collect(),
             is_coming: lacks(&known),
             cut: known.cut.filter(|cut| *cut > from),
         }
@@ -158,28 +158,29 @@ impl Journal {
         let Some(live) = source.live() else {
             if known.places.is_empty() {
                 let history = source.history(Period::default()).unwrap_or_default();
-                known.places.entry(String::new()).or_default().trouble = history.missing.into_iter().next();
+                known.places.entry(String::new()).or_default().error = history.missing.into_iter().next();
                 known.add(chosen(history.parts.into_iter().flat_map(|part| part.entries)));
             }
             return Vec::new();
         };
-        // Whoever is gone would be waited for.
+        // Requests to offline nodes would only time out.
         let online = snapshot.and_then(|snapshot| snapshot.view.as_ref()).map(|view| view.online.clone());
         let mut online = online.unwrap_or_default();
         // Remote hosts keep no journal.
         online.retain(|name| snapshot.and_then(|it| it.state.node(name)).is_none_or(|node| node.kind == "member"));
-        known.places.iter_mut().filter(|(node, _)| !online.contains(node)).for_each(|(_, place)| place.trouble = None);
+        known.places.iter_mut().filter(|(node, _)| !online.contains(node)).for_each(|(_, place)| place.error = None);
         let (from, now) = (known.in_reach(from), milliseconds(SystemTime::now()));
         for node in &online {
-            let place = known.places.entry(node.clone()).or_insert(Place { since: now - FIRST, ..Place::default() });
+            let place =
+                known.places.entry(node.clone()).or_insert(FetchState { since: now - FIRST, ..FetchState::default() });
             let (journal, live, node) = (self.clone(), live.clone(), node.clone());
-            if !place.older && place.since > from && place.heard.is_some() && place.trouble.is_none() {
+            if !place.older && place.since > from && place.heard.is_some() && place.error.is_none() {
                 let (journal, live, node, since) = (journal.clone(), live.clone(), node.clone(), place.since);
                 let read = move || journal.read_older(&live, &node, from, since);
                 place.older = harness_drive::threads::spawn("journal", read).is_ok();
             }
-            if !place.newer && place.heard.is_none_or(|at| at.elapsed() > RHYTHM) {
-                let is_fresh = place.trouble.is_none() && place.heard.is_some_and(|at| at.elapsed() < STALE);
+            if !place.newer && place.heard.is_none_or(|at| at.elapsed() > POLL_INTERVAL) {
+                let is_fresh = place.error.is_none() && place.heard.is_some_and(|at| at.elapsed() < STALE);
                 let events = RecordQuestion::new("events");
                 let question = match place.last {
                     Some((_, number)) if is_fresh => events.after(number),
@@ -193,20 +194,20 @@ impl Journal {
     }
 
     fn read_newer(&self, live: &NodeClient, node: &str, question: RecordQuestion) {
-        let answer = read_entries(live, node, question, PATIENCE);
+        let answer = read_entries(live, node, question, FETCH_TIMEOUT);
         let last = answer.as_ref().ok().and_then(|entries| entries.last()).map(|entry| (entry.time, entry.number));
         self.take(node, answer, |place| {
             (place.newer, place.heard, place.last) = (false, Some(Instant::now()), last.or(place.last));
         });
     }
 
-    /// Reads backwards from `to`, in stretches that grow: a page shows the latest part while the rest is on its way.
+    /// Reads backwards from `to` in growing intervals, so that a page can show the latest part first.
     fn read_older(&self, live: &NodeClient, node: &str, from: i64, mut to: i64) {
         let (mut length, mut goes_on) = (FIRST, true);
         while goes_on {
             let begin = (to - length).max(from);
             let answer =
-                read_entries(live, node, RecordQuestion::new("events").between(Some(begin), Some(to)), PATIENCE);
+                read_entries(live, node, RecordQuestion::new("events").between(Some(begin), Some(to)), FETCH_TIMEOUT);
             let since = if answer.is_ok() { begin } else { to };
             goes_on = answer.is_ok() && begin > self.known().in_reach(from);
             self.take(node, answer, |place| (place.since, place.older) = (since, goes_on));
@@ -214,15 +215,15 @@ impl Journal {
         }
     }
 
-    /// Takes the answer of a node, and lets `note` keep what else follows from it.
-    fn take(&self, node: &str, answer: Result<Vec<Entry>, HistoryError>, note: impl FnOnce(&mut Place)) {
+    /// Stores a node's reply, and lets `note` update the fetch state.
+    fn take(&self, node: &str, answer: Result<Vec<Entry>, HistoryError>, note: impl FnOnce(&mut FetchState)) {
         let answer = answer.map(chosen);
         let mut known = self.known();
         let place = known.places.entry(node.to_owned()).or_default();
-        place.trouble = answer.as_ref().err().map(ToString::to_string);
+        place.error = answer.as_ref().err().map(ToString::to_string);
         note(place);
         known.add(answer.unwrap_or_default());
-        self.news.notify_all();
+        self.updated.notify_all();
     }
 }
 

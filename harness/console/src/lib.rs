@@ -1,8 +1,8 @@
-//! The web console: what a cluster does and why, on pages that are always of this moment or say that they are not, and
-//! changes that show what they would do before they are made.
+//! The web console: shows what a cluster does and why, marks data that is stale, and previews changes before they are
+//! applied.
 //!
-//! A [`Console`] says which nodes or which report to show, and to whom; [`Running`] is its server.
-//! Whoever starts a console acts with their own rights, as the control socket of the node sees them.
+//! [`Console`] configures which nodes or report to show, and to whom; [`Running`] is the server. It uses the control
+//! socket with the permissions of the user who starts it.
 //!
 //! ```no_run
 //! use harness::console::Console;
@@ -13,22 +13,21 @@
 //! # Ok::<(), std::io::Error>(())
 //! ```
 
-// A `source` gives a `snapshot`, `watch` keeps it young, `pages` are functions from it to HTML, and `server` is a thin
-// adapter around them.
+// A `source` provides a `snapshot`, `watch` refreshes it, `pages` render it as HTML, and `server` is a thin HTTP
+// adapter.
 mod accounts;
+mod auth;
 mod certificate;
 mod change;
 mod connections;
 mod constraints;
-mod deeds;
 mod error;
 mod exchange;
-mod foresight;
-mod guard;
+mod forecast;
 mod journal;
-mod kept;
 mod layout;
 mod pages;
+mod revisions;
 mod server;
 mod setups;
 mod snapshot;
@@ -36,6 +35,7 @@ mod source;
 mod tasks;
 mod texts;
 mod timeline;
+mod undo;
 mod watch;
 
 use certificate::Certificate;
@@ -50,7 +50,7 @@ fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// What a button of the program around the console does: a sentence about what happened, or why it did not.
+/// The callback of a custom button. Returns a success or error message.
 type Act = Box<dyn Fn() -> Result<String, String> + Send + Sync>;
 
 /// A button of the program that starts the console.
@@ -104,7 +104,7 @@ impl Console {
         Console { listen, ..self }
     }
 
-    /// The secret in its address, instead of one made by chance: at least 16 letters and digits.
+    /// Sets the access token instead of a random one: at least 16 letters and digits.
     pub fn token(self, token: impl Into<String>) -> Console {
         Console { token: Some(token.into()), ..self }
     }
@@ -128,8 +128,7 @@ impl Console {
         Console { tls: Some((certificate.into(), key.into())), accounts: true, ..self }
     }
 
-    /// Lets somebody who logs in see everything and change nothing: a name, or `@GROUP` for the members of a group of
-    /// this machine.
+    /// Restricts a user to read-only access: a name, or `@GROUP` for the members of a group of this machine.
     pub fn read_only(mut self, name: impl Into<String>) -> Console {
         self.read_only.push(name.into());
         self
@@ -162,15 +161,15 @@ impl Console {
         if self.accounts {
             accounts::usable().map_err(io::Error::other)?;
         }
-        let passwords = self.passwords.as_deref().map(guard::Passwords::read).transpose().map_err(io::Error::other)?;
-        let people = guard::People {
+        let passwords = self.passwords.as_deref().map(auth::Passwords::read).transpose().map_err(io::Error::other)?;
+        let people = auth::People {
             passwords: passwords.unwrap_or_default(),
             accounts: self.accounts,
             read_only: self.read_only,
         };
         people.check().map_err(io::Error::other)?;
         let tls = self.tls.map(|(chain, key)| Certificate::read(&chain, &key)).transpose().map_err(io::Error::other)?;
-        let token = self.token.map_or_else(guard::random, Ok)?;
+        let token = self.token.map_or_else(auth::random, Ok)?;
         if token.len() < 16 || !token.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
             return invalid("a token has at least 16 characters, letters and digits");
         }
@@ -180,7 +179,7 @@ impl Console {
         let listener = listener.map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", self.listen)))?;
         listener.set_nonblocking(true)?;
         let address = listener.local_addr()?;
-        let guard = guard::Guard::new(token.clone(), address, tls.is_some(), people);
+        let guard = auth::Authenticator::new(token.clone(), address, tls.is_some(), people);
         let site = Arc::new(pages::Site::new(guard, source, self.buttons, playground));
         let (stop, stopped) = tokio::sync::oneshot::channel();
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().max_blocking_threads(16).build()?;
@@ -210,14 +209,14 @@ impl Running {
         self.address
     }
 
-    /// Its address for a browser, with the secret that lets in.
+    /// Its URL, including the access token.
     #[must_use]
     pub fn url(&self) -> String {
         let scheme = if self.encrypted { "https" } else { "http" };
         format!("{scheme}://{}/?token={}", self.address, self.token)
     }
 
-    /// Waits until it ends, which it does not by itself.
+    /// Blocks for as long as the server runs.
     pub fn wait(mut self) {
         if let Some(thread) = self.thread.take() {
             // What went wrong there has been printed.
@@ -252,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn every_answer_has_the_headers_of_safety() {
+    fn every_response_has_security_headers() {
         let running = Console::of_nodes([PathBuf::from("/nowhere")]).token("0123456789abcdef").start().unwrap();
         let rest = "Host: localhost\r\nCookie: metronome-PORT=0123456789abcdef\r\nConnection: close\r\n\r\n";
         let rest = rest.replace("PORT", &running.address().port().to_string());

@@ -1,8 +1,8 @@
-//! HTTP around the pages: bounded in everything that somebody else decides on.
+//! The HTTP server. Every size and duration that a client controls is bounded.
 
 use super::certificate::Certificate;
 use super::connections::{Connections, Idle};
-use super::exchange::{Asked, Reply};
+use super::exchange::{HttpRequest, Reply};
 use super::locked;
 use super::pages::Site;
 use http_body_util::{BodyExt, Full, Limited};
@@ -19,14 +19,14 @@ use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::oneshot;
 use tokio_rustls::TlsAcceptor;
 
-/// How long somebody has to send the head of a request: also how long a connection stays without one.
-const PATIENCE: Duration = Duration::from_secs(20);
+/// The timeout for the head of a request, which is also the idle timeout.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(20);
 /// How often the certificate is looked at while nobody connects.
-const LOOK: Duration = Duration::from_secs(60 * 60);
+const POLL_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// The longest form, and the longest head: that has the cookies of all programs on this host.
 const LONGEST: usize = 256 * 1024;
 
-/// On every answer. With the referrer kept on the site, browsers say truly where a form comes from.
+/// Headers of every response. With a same-origin referrer policy, browsers send the real origin of a form.
 const HEADERS: [(HeaderName, &str); 7] = [
     (
         header::CONTENT_SECURITY_POLICY,
@@ -47,7 +47,7 @@ pub(super) async fn serve(
     site: Arc<Site>,
     mut stop: oneshot::Receiver<()>,
 ) {
-    let mut looks = tokio::time::interval(LOOK);
+    let mut looks = tokio::time::interval(POLL_INTERVAL);
     let Ok(listener) = tokio::net::TcpListener::from_std(listener) else { return };
     let mut connections = Connections::default();
     loop {
@@ -60,17 +60,17 @@ pub(super) async fn serve(
             _ = &mut stop => return,
         };
         let Ok((stream, peer)) = accepted else {
-            // Out of descriptors, perhaps: that passes.
+            // Probably a temporary lack of file descriptors.
             tokio::time::sleep(Duration::from_millis(100)).await;
             continue;
         };
         let (site, tls) = (site.clone(), current(&mut certificate, &site));
         let serve = move |idle| async move {
             match tls {
-                None => speak(stream, peer.ip(), site, idle).await,
+                None => set_language(stream, peer.ip(), site, idle).await,
                 Some(tls) => {
-                    if let Ok(Ok(stream)) = tokio::time::timeout(PATIENCE, tls.accept(stream)).await {
-                        speak(stream, peer.ip(), site, idle).await;
+                    if let Ok(Ok(stream)) = tokio::time::timeout(REQUEST_TIMEOUT, tls.accept(stream)).await {
+                        set_language(stream, peer.ip(), site, idle).await;
                     }
                 }
             }
@@ -82,7 +82,7 @@ pub(super) async fn serve(
     }
 }
 
-/// The server's side of TLS with the newest certificate, of which the pages get to know, too.
+/// The TLS configuration with the newest certificate. Also tells the pages when it expires.
 fn current(certificate: &mut Option<Certificate>, site: &Site) -> Option<TlsAcceptor> {
     let certificate = certificate.as_mut()?;
     let acceptor = TlsAcceptor::from(certificate.current());
@@ -90,7 +90,7 @@ fn current(certificate: &mut Option<Certificate>, site: &Site) -> Option<TlsAcce
     Some(acceptor)
 }
 
-async fn speak(
+async fn set_language(
     stream: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
     peer: IpAddr,
     site: Arc<Site>,
@@ -98,7 +98,7 @@ async fn speak(
 ) {
     let service = service_fn(move |request| answer(site.clone(), peer, idle.clone(), request));
     let mut http = hyper::server::conn::http1::Builder::new();
-    http.timer(TokioTimer::new()).header_read_timeout(PATIENCE).max_buf_size(LONGEST);
+    http.timer(TokioTimer::new()).header_read_timeout(REQUEST_TIMEOUT).max_buf_size(LONGEST);
     // The other side has gone, or does not speak HTTP.
     let _ = http.serve_connection(TokioIo::new(stream), service).await;
 }
@@ -112,7 +112,7 @@ async fn answer(
     let head = request.method() == Method::HEAD;
     let reply = match read(request).await {
         Ok(asked) => {
-            let asked = Asked { peer: Some(peer), ..asked };
+            let asked = HttpRequest { peer: Some(peer), ..asked };
             *locked(&idle) = None;
             let answered = harness_drive::threads::blocking("page", move || site.answer(&asked)).await;
             answered
@@ -124,7 +124,7 @@ async fn answer(
     Ok(response(reply, head))
 }
 
-async fn read(request: Request<Incoming>) -> Result<Asked, Reply> {
+async fn read(request: Request<Incoming>) -> Result<HttpRequest, Reply> {
     let changes = match *request.method() {
         Method::GET | Method::HEAD => false,
         Method::POST => true,
@@ -133,7 +133,7 @@ async fn read(request: Request<Incoming>) -> Result<Asked, Reply> {
     let (head, body) = request.into_parts();
     let line = |name: HeaderName| head.headers.get(name).and_then(|value| value.to_str().ok());
     let pairs = |bytes: &[u8]| form_urlencoded::parse(bytes).into_owned().collect::<Vec<_>>();
-    let mut asked = Asked {
+    let mut asked = HttpRequest {
         peer: None,
         path: head.uri.path().to_owned(),
         changes,
@@ -144,7 +144,7 @@ async fn read(request: Request<Incoming>) -> Result<Asked, Reply> {
         cookies: cookies(&head.headers),
     };
     if changes {
-        let body = tokio::time::timeout(PATIENCE, Limited::new(body, LONGEST).collect()).await;
+        let body = tokio::time::timeout(REQUEST_TIMEOUT, Limited::new(body, LONGEST).collect()).await;
         let body = body.map_err(|_| Reply::text(408, "The form did not come in time.\n"))?;
         let body = body.map_err(|_| Reply::text(413, "The form is too long, or did not come to its end.\n"))?;
         asked.words = pairs(&body.to_bytes());

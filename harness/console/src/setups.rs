@@ -36,14 +36,11 @@ const BITS: Question = ask("bits", "24", Check::Prefix);
 pub(super) const ALL: &[SetUp] = &[
     SetUp {
         name: "web",
-        questions: &[
-            ask("id", "web", Check::NewId),
-            ADDRESS,
-            BITS,
-            ask("unit", "nginx", Check::Any),
-        ],
-        template: "configure primitive {id}-ip ocf:heartbeat:IPaddr2 params ip={ip} cidr_netmask={bits} op monitor interval=10s timeout=20s
-configure primitive {id}-server systemd:{unit} op start interval=0s timeout=100s op stop interval=0s timeout=100s op monitor interval=20s timeout=100s
+        questions: &[ask("id", "web", Check::NewId), ADDRESS, BITS, ask("unit", "nginx", Check::Any)],
+        template: "configure primitive {id}-ip ocf:heartbeat:IPaddr2 params ip={ip} cidr_netmask={bits} \
+            op monitor interval=10s timeout=20s
+configure primitive {id}-server systemd:{unit} op start interval=0s timeout=100s op stop interval=0s timeout=100s \
+            op monitor interval=20s timeout=100s
 configure group {id} {id}-ip {id}-server",
     },
     SetUp {
@@ -58,11 +55,17 @@ configure group {id} {id}-ip {id}-server",
             BITS,
             ask("unit", "postgresql", Check::Any),
         ],
-        template: "configure primitive {id}-drbd ocf:linbit:drbd params drbd_resource={drbd} op start interval=0s timeout=240s op promote interval=0s timeout=90s op demote interval=0s timeout=90s op stop interval=0s timeout=100s op monitor interval=15s role=Promoted timeout=20s op monitor interval=30s role=Unpromoted timeout=20s
-configure clone {id}-copies {id}-drbd meta promotable=true promoted-max=1 promoted-node-max=1 clone-max=2 clone-node-max=1 notify=true
-configure primitive {id}-files ocf:heartbeat:Filesystem params device={device} directory={directory} fstype={kind} op start interval=0s timeout=60s op stop interval=0s timeout=60s op monitor interval=20s timeout=40s
+        template: "configure primitive {id}-drbd ocf:linbit:drbd params drbd_resource={drbd} \
+            op start interval=0s timeout=240s op promote interval=0s timeout=90s op demote interval=0s timeout=90s \
+            op stop interval=0s timeout=100s op monitor interval=15s role=Promoted timeout=20s \
+            op monitor interval=30s role=Unpromoted timeout=20s
+configure clone {id}-copies {id}-drbd meta promotable=true promoted-max=1 promoted-node-max=1 \
+            clone-max=2 clone-node-max=1 notify=true
+configure primitive {id}-files ocf:heartbeat:Filesystem params device={device} directory={directory} fstype={kind} \
+            op start interval=0s timeout=60s op stop interval=0s timeout=60s op monitor interval=20s timeout=40s
 configure primitive {id}-ip ocf:heartbeat:IPaddr2 params ip={ip} cidr_netmask={bits} op monitor interval=10s timeout=20s
-configure primitive {id}-server systemd:{unit} op start interval=0s timeout=100s op stop interval=0s timeout=100s op monitor interval=20s timeout=100s
+configure primitive {id}-server systemd:{unit} op start interval=0s timeout=100s op stop interval=0s timeout=100s \
+            op monitor interval=20s timeout=100s
 configure group {id} {id}-files {id}-ip {id}-server
 configure colocation {id}-with-copy inf: {id} {id}-copies:Promoted
 configure order {id}-after-copy Mandatory: {id}-copies:promote {id}:start",
@@ -80,9 +83,14 @@ configure order {id}-after-copy Mandatory: {id}-copies:promote {id}:start",
             BITS,
             Question { required: false, ..ask("node", "", Check::Node) },
         ],
-        template: "configure primitive {id}-files ocf:heartbeat:Filesystem params device={device} directory={directory} fstype={kind} op start interval=0s timeout=60s op stop interval=0s timeout=60s op monitor interval=20s timeout=40s
-configure primitive {id}-server ocf:heartbeat:nfsserver params nfs_shared_infodir={directory}/.nfs op start interval=0s timeout=60s op stop interval=0s timeout=60s op monitor interval=20s timeout=40s
-configure primitive {id}-export ocf:heartbeat:exportfs params clientspec={clients} options={options} directory={directory} fsid=1 op start interval=0s timeout=60s op stop interval=0s timeout=60s op monitor interval=20s timeout=40s
+        template: "configure primitive {id}-files ocf:heartbeat:Filesystem params device={device} \
+            directory={directory} fstype={kind} op start interval=0s timeout=60s op stop interval=0s timeout=60s \
+            op monitor interval=20s timeout=40s
+configure primitive {id}-server ocf:heartbeat:nfsserver params nfs_shared_infodir={directory}/.nfs \
+            op start interval=0s timeout=60s op stop interval=0s timeout=60s op monitor interval=20s timeout=40s
+configure primitive {id}-export ocf:heartbeat:exportfs params clientspec={clients} options={options} \
+            directory={directory} fsid=1 op start interval=0s timeout=60s op stop interval=0s timeout=60s \
+            op monitor interval=20s timeout=40s
 configure primitive {id}-ip ocf:heartbeat:IPaddr2 params ip={ip} cidr_netmask={bits} op monitor interval=10s timeout=20s
 configure group {id} {id}-files {id}-server {id}-export {id}-ip
 configure location {id}-likes {id} 100: {node}",
@@ -156,8 +164,12 @@ mod tests {
     #[test]
     fn every_set_up_is_a_configuration() {
         for setup in ALL {
-            let cib = Document::parse("<cib validate-with='pacemaker-3.9' epoch='1' num_updates='0' \
-                admin_epoch='0'><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>").unwrap();
+            let cib = Document::parse(
+                "<cib validate-with='pacemaker-3.9' epoch='1' num_updates='0' \
+                admin_epoch='0'><configuration><crm_config/><nodes/><resources/><constraints/></configuration>\
+            <status/></cib>",
+            )
+            .unwrap();
             let text = answered(setup);
             assert!(!text.contains('{'), "{text}");
             let made = draft(&Plan::read(&text).unwrap(), &cib, None, &Default::default());

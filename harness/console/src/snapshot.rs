@@ -1,5 +1,4 @@
-//! One moment of a cluster, as the pages need it: read from a CIB by the status display, with the scheduler's reasons
-//! beside it.
+//! A snapshot of a cluster for the pages: the status from a CIB, with the scheduler's explanations.
 
 use super::constraints::{self, Constraint};
 use crate::error::SourceError;
@@ -19,26 +18,26 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::SystemTime;
 
-/// For so many resources the scheduler is asked why they are as they are: each answer takes time in a large cluster.
+/// The maximum number of resources that get an explanation, which is slow in a large cluster.
 const EXPLAINED: usize = 200;
 /// A cluster with more resources times nodes keeps the scheduler busy for longer than a page may take.
 const LARGE: usize = 10_000;
 
-/// What stands where a secret is.
+/// The mask for secrets.
 pub(super) const HIDDEN: &str = "****";
 
-/// One moment of a cluster.
+/// The state of a cluster at one time.
 #[derive(Clone)]
 pub(super) struct Snapshot {
-    /// What the asked node says of itself; none in a report.
+    /// The status of the queried node; `None` in a report.
     pub(super) view: Option<NodeReport>,
-    /// When it was so, if that is over.
+    /// When it was taken, if it comes from a report.
     pub(super) taken: Option<SystemTime>,
     pub(super) cib: Arc<Document>,
     pub(super) state: Arc<State>,
     /// What the scheduler has decided, with its reasons.
     decided: Arc<Model>,
-    /// Answers about this CIB that took long, by their questions.
+    /// Cached results of expensive queries on this CIB.
     answers: Arc<Mutex<BTreeMap<String, String>>>,
 }
 
@@ -85,7 +84,7 @@ impl Node {
     }
 }
 
-/// What a resource is made of.
+/// The kind of a resource.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Form {
     #[default]
@@ -111,11 +110,11 @@ pub(super) struct Resource {
     pub(super) blocked: bool,
     /// It is not in the configuration any more.
     pub(super) orphaned: bool,
-    /// Somebody wants it stopped.
+    /// Its target role is `Stopped`.
     pub(super) disabled: bool,
     /// Failures that count, by node.
     pub(super) fail_counts: Vec<(String, String)>,
-    /// Why it is as it is, where that needs a word.
+    /// The explanation of its state, if that is unexpected.
     pub(super) reason: Option<String>,
     pub(super) children: Vec<Resource>,
 }
@@ -161,12 +160,12 @@ impl Resource {
         std::iter::once(self).chain(self.children.iter().flat_map(Resource::all)).collect()
     }
 
-    /// Whether it needs somebody's attention.
-    pub(super) fn is_trouble(&self) -> bool {
+    /// Whether it needs attention.
+    pub(super) fn needs_attention(&self) -> bool {
         self.failed || self.blocked || self.orphaned && self.is_active() || self.waits()
     }
 
-    /// Whether it is stopped though nobody wants it to be. An instance that has no node is none that is missing.
+    /// Whether it is stopped although it is enabled. Surplus clone instances do not count.
     fn waits(&self) -> bool {
         self.form == Form::Primitive && self.reason.is_some() && self.nodes.is_empty() && !self.disabled
     }
@@ -176,7 +175,7 @@ impl Snapshot {
     /// Reads a CIB; `live` is asked what it remembers of fencing.
     ///
     /// # Errors
-    /// It is none that can be shown.
+    /// The scheduler cannot read the CIB.
     pub(super) fn of(
         cib: Document,
         view: Option<NodeReport>,
@@ -200,7 +199,7 @@ impl Snapshot {
         self.state.tops.len() * self.state.nodes.len() > LARGE
     }
 
-    /// The answer to a question about this CIB, which is worked out only once.
+    /// Computes the result of a query on this CIB, and caches it.
     pub(super) fn answer(&self, question: String, work: impl FnOnce() -> String) -> String {
         let answers = || crate::locked(&self.answers);
         let known = answers().get(&question).cloned();
@@ -317,7 +316,7 @@ fn reasons(decided: &Model, id: &str) -> Option<String> {
     Some(why(decided, resource, None))
 }
 
-/// Reads what the status display tells programs.
+/// Reads the XML output of the status display.
 fn read(doc: &Document) -> State {
     let root = doc.root();
     let attr = |node: XmlNode, name: &str| doc.attr(node, name).unwrap_or_default().to_owned();
@@ -420,8 +419,7 @@ fn resource(doc: &Document, node: XmlNode, counts: &BTreeMap<String, Vec<(String
     }
 }
 
-/// Adds the scheduler's reasons where something is not as it should be. Of instances that have no place some may be too
-/// many.
+/// Adds the scheduler's reasons to resources in an unexpected state. Unplaced clone instances may just be surplus.
 fn explain(resource: &mut Resource, spare: bool, why: &dyn Fn(&str) -> Option<String>) {
     let spare = spare || matches!(resource.form, Form::Clone | Form::Bundle) && resource.is_active();
     let stopped = resource.form == Form::Primitive && !resource.is_active() && !spare;

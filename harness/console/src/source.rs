@@ -1,4 +1,4 @@
-//! Where a console gets what it shows.
+//! The console's data source: a running cluster, or a report.
 
 use super::snapshot::Snapshot;
 use crate::error::SourceError;
@@ -13,10 +13,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, UNIX_EPOCH};
 
-/// How long a node has to say how it fares.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// The timeout for a node's status.
+const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What a console is started for.
+/// The configured data source.
 #[derive(Debug)]
 pub(super) enum Place {
     /// The control sockets of nodes of one cluster; the usual one, if there are none.
@@ -46,15 +46,15 @@ impl Place {
     }
 }
 
-/// Where a console gets what it shows.
+/// The console's data source: a running cluster, or a report.
 pub(super) trait Source: Send + Sync {
-    /// How it is now; what is known already and has not changed is taken over.
+    /// The current snapshot. Reuses `known` if the CIB has not changed.
     ///
     /// # Errors
-    /// Why it cannot be known, as a sentence.
-    fn look(&self, known: Option<&Snapshot>) -> Result<Snapshot, SourceError>;
+    /// No node answers, or its CIB cannot be read.
+    fn poll(&self, known: Option<&Snapshot>) -> Result<Snapshot, SourceError>;
 
-    /// When a history that is over began and ended: milliseconds since 1970.
+    /// The period that a report covers, in milliseconds since 1970.
     fn past(&self) -> Option<(i64, i64)> {
         None
     }
@@ -62,7 +62,7 @@ pub(super) trait Source: Send + Sync {
     /// What happened in a period, in milliseconds since 1970.
     ///
     /// # Errors
-    /// Nobody can tell; why.
+    /// No node answers.
     fn history(&self, period: Period) -> Result<History, SourceError>;
 
     /// The node that takes changes, if there is one.
@@ -77,7 +77,7 @@ struct Nodes {
 }
 
 impl Source for Nodes {
-    fn look(&self, known: Option<&Snapshot>) -> Result<Snapshot, SourceError> {
+    fn poll(&self, known: Option<&Snapshot>) -> Result<Snapshot, SourceError> {
         let current = self.current.load(Ordering::Relaxed);
         let mut best = Err(SourceError::NoNode);
         for at in (0..self.nodes.len()).map(|step| (current + step) % self.nodes.len()) {
@@ -93,12 +93,12 @@ impl Source for Nodes {
         }
         let (at, report) = best?;
         self.current.store(at, Ordering::Relaxed);
-        look_at(&self.nodes[at], report, known)
+        read_snapshot(&self.nodes[at], report, known)
     }
 
     fn history(&self, period: Period) -> Result<History, SourceError> {
         let live = self.live().ok_or(SourceError::NoNode)?;
-        // Whoever is gone would be waited for.
+        // Requests to offline nodes would only time out.
         let online = live.status().map(|report| report.online).unwrap_or_default();
         let mut history = gather(&live, period, &online)?;
         history.cib = None;
@@ -148,7 +148,7 @@ impl Report {
 }
 
 impl Source for Report {
-    fn look(&self, _known: Option<&Snapshot>) -> Result<Snapshot, SourceError> {
+    fn poll(&self, _known: Option<&Snapshot>) -> Result<Snapshot, SourceError> {
         Ok(self.snapshot.clone())
     }
 
@@ -167,7 +167,7 @@ impl Source for Report {
 
 fn status(live: &NodeClient) -> Result<NodeReport, SourceError> {
     let asked = Question::Request(Request::Cluster(cluster::Request::Status));
-    match live.inquire_for(PATIENCE, asked) {
+    match live.inquire_for(STATUS_TIMEOUT, asked) {
         Ok(Reply::Answer(Answer::Cluster(cluster::Answer::Status(report)))) => Ok(report),
         Ok(_) => Err(SourceError::RingOnly),
         Err(ClientError::NotRunning { .. }) => Err(SourceError::NoNode),
@@ -175,7 +175,7 @@ fn status(live: &NodeClient) -> Result<NodeReport, SourceError> {
     }
 }
 
-fn look_at(live: &NodeClient, report: NodeReport, known: Option<&Snapshot>) -> Result<Snapshot, SourceError> {
+fn read_snapshot(live: &NodeClient, report: NodeReport, known: Option<&Snapshot>) -> Result<Snapshot, SourceError> {
     // The status of a node says which version of the CIB it has: most of the time nothing else has to be read.
     match known {
         Some(known)

@@ -1,4 +1,4 @@
-//! A stretch of time as a picture: what ran where, who was there, and what happened, from the entries of journals.
+//! Builds a timeline from journal entries: resource placement, membership and events.
 
 use harness_node::journal::{Entry, Kind, Severity};
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,9 +12,9 @@ pub(super) enum Sign {
     Fencing,
     /// A node came or went.
     Membership,
-    /// Another node decides.
+    /// The coordinator changed.
     Coordinator,
-    /// Somebody changed the configuration.
+    /// The configuration changed.
     Configuration,
 }
 
@@ -25,7 +25,7 @@ pub(super) struct Mark<'e> {
     pub(super) entry: &'e Entry,
 }
 
-/// Something that lasted: milliseconds since 1970.
+/// An interval, in milliseconds since 1970.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Bar {
     pub(super) from: i64,
@@ -74,14 +74,14 @@ impl Lane<'_> {
     }
 }
 
-/// What is so at the end of the time: resources with their nodes, and whether they are promoted.
+/// The state at the end of the period: resources with their nodes, and whether they are promoted.
 pub(super) type Now = BTreeSet<(String, String, bool)>;
 
-/// A thing that lasts: since when, and whether it is promoted.
+/// An open interval: its start, and whether the resource is promoted.
 type Open = (i64, bool);
 
-/// The picture of a time from entries in their order. What is not told is concluded: what stops had run before, and
-/// what runs `now` without having been started has run all the time.
+/// Builds the timeline from sorted entries. Gaps are inferred: a resource that stops was running before, and one that
+/// runs `now` without a start has run all the time.
 pub(super) fn lanes<'e>(entries: &[&'e Entry], from: i64, to: i64, members: &[String], now: &'e Now) -> Vec<Lane<'e>> {
     let mut lanes: BTreeMap<String, Lane<'e>> = BTreeMap::new();
     for name in members.iter().chain(entries.iter().map(|entry| &entry.node)) {
@@ -114,7 +114,7 @@ pub(super) fn lanes<'e>(entries: &[&'e Entry], from: i64, to: i64, members: &[St
                 if let Some(since) = there.insert(node.clone(), None).unwrap_or(Some(from)) {
                     lane.up.push(Bar { from: since, to: entry.time, promoted: false });
                 }
-                // What ran there is gone with it; what was not told of is not known to have run.
+                // The node's resources end with it. Those without an entry are not known to have run.
                 let here: Vec<_> = running.keys().filter(|(place, _)| *place == node).copied().collect();
                 for key in here {
                     let open = running.remove(&key);
@@ -127,7 +127,7 @@ pub(super) fn lanes<'e>(entries: &[&'e Entry], from: i64, to: i64, members: &[St
                 let key = (node.as_str(), resource);
                 let first = told.insert(key);
                 let Some(runs) = after(task, result.code, result.status) else { continue };
-                // A look at something that has not been told of finds what has run for a while.
+                // A monitor of a resource without earlier entries shows that it was already running.
                 let since = if first && task == "monitor" && result.interval_ms > 0 { from } else { entry.time };
                 let open = running.get(&key).copied().or((first && task == "stop").then_some((from, false)));
                 match (open, runs) {
@@ -240,7 +240,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_told_is_concluded() {
+    fn gaps_are_inferred() {
         let stop = result(50, "n1", "stop", 0);
         let now = Now::from([("db".to_owned(), "n1".to_owned(), true)]);
         let lanes = lanes(&[&stop], 10, 100, &["n1".to_owned()], &now);

@@ -13,13 +13,13 @@ use harness_shell::internal::texts::status_text;
 
 /// A status, its origin, and the changes since.
 #[derive(Clone, Debug)]
-pub(super) struct Played {
+pub(super) struct EditedStatus {
     cib: Document,
     origin: String,
     changes: Vec<String>,
 }
 
-impl Played {
+impl EditedStatus {
     /// Replaces the status in `cib` by this one.
     pub(super) fn put_into(&self, cib: &mut Document) {
         let (root, own) = (cib.root(), self.cib.root());
@@ -36,10 +36,10 @@ impl Played {
 }
 
 /// The status to experiment with. At first it is that of the CIB.
-fn open(session: &mut Session) -> Option<&mut Played> {
+fn open(session: &mut Session) -> Option<&mut EditedStatus> {
     if session.played.is_none() {
         let cib = session.read_cib()?;
-        session.played = Some(Played { cib, origin: "live".to_owned(), changes: Vec::new() });
+        session.played = Some(EditedStatus { cib, origin: "live".to_owned(), changes: Vec::new() });
     }
     session.played.as_mut()
 }
@@ -69,7 +69,7 @@ pub(super) fn load(session: &mut Session, arguments: &[String]) -> bool {
     };
     match read {
         Ok(cib) => {
-            session.played = Some(Played { cib, origin: origin.to_owned(), changes: Vec::new() });
+            session.played = Some(EditedStatus { cib, origin: origin.to_owned(), changes: Vec::new() });
             true
         }
         Err(text) => session.fail(&text),

@@ -8,7 +8,7 @@ use super::session::Session;
 use harness_client::clock::local_now;
 use harness_shell::internal::checker::{self, Verdict};
 
-/// The warning in the words of the released shell [SH-9.1].
+/// The warning in the words of crmsh [SH-9.1].
 const NO_FENCING: [&str; 3] = [
     "(unpack_resources) \terror: Resource start-up disabled since no STONITH resources have been defined",
     "(unpack_resources) \terror: Either configure some or disable STONITH with the stonith-enabled option",
@@ -18,8 +18,8 @@ const NO_FENCING: [&str; 3] = [
 /// The end of messages about outdated settings.
 const DEPRECATED: &str = "is deprecated and will be removed in a future release";
 
-/// Parts of those messages that the released shell has, too. The shell's own names, such as `stonith-enabled` and
-/// `master-max`, are outdated for the scheduler, which is no reason to refuse a commit.
+/// Parts of those messages that crmsh has, too. The shell's own names, such as `stonith-enabled` and `master-max`, are
+/// outdated for the scheduler, which is no reason to refuse a commit.
 const DEPRECATED_BEFORE: [&str; 3] =
     ["Support for 'score' in rsc_order", "group meta-attribute", "Support for require-all in ordering constraints"];
 

@@ -244,7 +244,7 @@ pub(super) fn cluster_status(session: &mut Session, _arguments: &[String]) -> bo
 /// `[SECONDS]`: waits until the node that runs here answers.
 pub(super) fn wait_for_startup(session: &mut Session, arguments: &[String]) -> bool {
     let seconds = arguments.first().map_or("10", String::as_str);
-    let Ok(patience) = seconds.parse().map(Duration::from_secs) else {
+    let Ok(timeout) = seconds.parse().map(Duration::from_secs) else {
         return session.fail(&format!("'{seconds}' is not a number of seconds"));
     };
     let Some(live) = super::live::node(session) else { return super::others::no_cluster(session, &[]) };
@@ -252,7 +252,7 @@ pub(super) fn wait_for_startup(session: &mut Session, arguments: &[String]) -> b
     loop {
         match live.status() {
             Ok(_) => return true,
-            Err(error) if start.elapsed() >= patience => {
+            Err(error) if start.elapsed() >= timeout => {
                 return session.fail(&format!("not within {seconds} s: {error}"));
             }
             Err(_) => std::thread::sleep(Duration::from_millis(250)),

@@ -50,7 +50,7 @@ fn request(session: &mut Session, live: &NodeClient, target: &str) -> Result<boo
     if !transient(session, &[], target, "terminate", Some("true".to_owned())) {
         return Ok(false);
     }
-    // A node does not live to see its own fencing.
+    // A node cannot observe its own fencing.
     Ok(live.name().is_none_or(|own| own == target)
         || is_fenced(live, target, &earlier)?
         || session.fail(&format!(

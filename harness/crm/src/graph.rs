@@ -66,7 +66,8 @@ fn draw(copy: &Configuration<'_>, object: Object, picture: &mut Picture) {
             let _ = writeln!(
                 picture.nodes,
                 "\t{template} \
-                 [label=\"{label}\",{FONT},fillcolor=\"#ffd457\",color=\"#b9b9b9\",shape=\"box\",style=\"rounded,filled,dashed\"];"
+                 [label=\"{label}\",{FONT},fillcolor=\"#ffd457\",color=\"#b9b9b9\",\
+            shape=\"box\",style=\"rounded,filled,dashed\"];"
             );
             picture.resources.push(template);
         }
@@ -97,7 +98,8 @@ fn primitive_line(copy: &Configuration<'_>, object: Object) -> String {
         doc.attr(object.node, "template").and_then(|id| copy.find(id)).map_or(object.node, |found| found.node);
     format!(
         "{} \
-         [label=\"{prefix}{id}\\n{}\",{FONT},fillcolor=\"#e4e5e6\",color=\"{color}\",shape=\"box\",style=\"rounded,filled\"];",
+         [label=\"{prefix}{id}\\n{}\",{FONT},fillcolor=\"#e4e5e6\",color=\"{color}\",\
+            shape=\"box\",style=\"rounded,filled\"];",
         name(id),
         kind(doc, described)
     )

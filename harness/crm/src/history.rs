@@ -23,14 +23,14 @@ use std::time::{Duration, Instant};
 
 /// The default period.
 const DAY: i64 = 24 * 60 * 60 * 1000;
-/// How long `latest` waits until the cluster is at rest.
-const PATIENCE: Duration = Duration::from_secs(120);
-/// The most transitions that `info` lists.
+/// How long `latest` waits until the cluster is idle.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(120);
+/// The maximum number of transitions that `info` lists.
 const NAMED: usize = 20;
 
 /// The settings of level `history` in a session.
 #[derive(Default)]
-pub(super) struct Past {
+pub(super) struct HistorySettings {
     /// The path of a report; `None`: the running cluster.
     source: Option<String>,
     period: Period,
@@ -51,9 +51,9 @@ struct Saved {
     exclude: Vec<String>,
 }
 
-impl Past {
-    pub(super) fn of(source: Option<String>) -> Past {
-        Past { source: source.filter(|source| source != "live"), ..Past::default() }
+impl HistorySettings {
+    pub(super) fn of(source: Option<String>) -> HistorySettings {
+        HistorySettings { source: source.filter(|source| source != "live"), ..HistorySettings::default() }
     }
 
     /// The period to show. Unless the user has set limits, this is everything in a report, and the last day of a
@@ -137,7 +137,7 @@ pub(super) fn info(session: &mut Session, _arguments: &[String]) -> bool {
     true
 }
 
-/// A line that says whether the cluster is at rest.
+/// A line that says whether the cluster is idle.
 fn outcome(history: &History, period: Period, all: &[Transition]) -> String {
     let last = all.iter().rev().find(|one| !one.replaced);
     let wrong = |one: &Transition| one.tally.is_some_and(|[_, skipped, incomplete]| skipped + incomplete > 0);
@@ -181,12 +181,12 @@ fn recovered(history: &History, period: Period) -> String {
     text
 }
 
-/// `latest`: waits until the cluster is at rest, then describes the last decision that had an effect.
+/// `latest`: waits until the cluster is idle, then describes the last decision that had an effect.
 pub(super) fn latest(session: &mut Session, _arguments: &[String]) -> bool {
     let begin = Instant::now();
     let live = super::live::node(session).filter(|_| session.past.source.is_none());
     while live.as_ref().and_then(|live| live.status().ok()).is_some_and(|status| !status.idle)
-        && begin.elapsed() < PATIENCE
+        && begin.elapsed() < IDLE_TIMEOUT
     {
         std::thread::sleep(Duration::from_millis(500));
     }
@@ -631,7 +631,7 @@ pub(super) fn source(session: &mut Session, arguments: &[String]) -> bool {
     match arguments.first() {
         None => println!("{}", session.past.source.as_deref().unwrap_or("live")),
         Some(source) => {
-            let past = Past::of(Some(source.clone()));
+            let past = HistorySettings::of(Some(source.clone()));
             if let Some(path) = &past.source
                 && let Err(error) = read_report(path)
             {
@@ -745,7 +745,12 @@ pub(super) fn session(session: &mut Session, arguments: &[String]) -> bool {
                 return session.fail(&format!("there is no session '{name}'"));
             };
             let period = Period { from: saved.from, to: saved.to };
-            session.past = Past { period, exclude: saved.exclude, name: Some(name), ..Past::of(saved.source) };
+            session.past = HistorySettings {
+                period,
+                exclude: saved.exclude,
+                name: Some(name),
+                ..HistorySettings::of(saved.source)
+            };
         }
         (Some("delete"), Some(name)) => {
             if let Err(error) = std::fs::remove_file(folder.join(format!("{name}.json"))) {

@@ -2,8 +2,8 @@
 
 use super::session::Session;
 use super::{
-    by_hand, cibstatus, cluster, configure, corosync, failcount, fence, help, history, live, load, monitor, node,
-    options, others, report, resource, roles, shadow, status, ticket, trace, verbs,
+    cibstatus, cluster, configure, corosync, failcount, fence, help, history, live, load, monitor, node, options,
+    others, report, resource, roles, run_agent, shadow, status, ticket, trace, verbs,
 };
 
 /// Runs a command. Returns whether it succeeded.
@@ -23,7 +23,7 @@ pub(super) struct Command {
 
 impl Command {
     /// Whether this word, which begins with `#`, can begin a comment instead of being an argument. Values may begin
-    /// with `#`, and for the language a `#` alone is an argument, as in the released program [SH-2.3].
+    /// with `#`, and for the language a `#` alone is an argument, as in crmsh [SH-2.3].
     pub(super) fn takes_remark(&self, word: &str) -> bool {
         let values = ["value", "cmd", "prog"].iter().any(|part| self.arguments.contains(part));
         !(values || (self.makes_object && word == "#"))
@@ -134,7 +134,7 @@ pub(super) const LEVELS: &[Level] = &[
             command("set", &[], "path value", 2, 2, configure::set),
             command("show", &[], "[args ...]", 0, ANY, configure::show),
             command("upgrade", &[], "[force]", 0, 1, configure::upgrade),
-            command("validate-all", &["validate_all"], "rsc", 1, 1, by_hand::validate_all),
+            command("validate-all", &["validate_all"], "rsc", 1, 1, run_agent::validate_all),
             command("verify", &[], "", 0, 0, configure::verify),
         ],
         levels: &["assist", "cib", "cibstatus", "history", "ra", "template"],
@@ -207,7 +207,7 @@ pub(super) const LEVELS: &[Level] = &[
             command("info", &["meta"], "[args ...]", 1, ANY, others::ra_info),
             command("list", &[], "class_ [provider_]", 1, 2, others::ra_list),
             command("providers", &[], "ra_type [ra_class]", 1, 2, others::ra_providers),
-            command("validate", &[], "agentname [args ...]", 1, ANY, by_hand::ra_validate),
+            command("validate", &[], "agentname [args ...]", 1, ANY, run_agent::ra_validate),
         ],
         levels: &[],
     },
@@ -229,7 +229,7 @@ pub(super) const LEVELS: &[Level] = &[
     Level {
         name: "maintenance",
         commands: &[
-            command("action", &[], "rsc action [ssh]", 2, 3, by_hand::maintenance_action),
+            command("action", &[], "rsc action [ssh]", 2, 3, run_agent::maintenance_action),
             command("off", &[], "[rsc]", 0, 1, others::maintenance_off),
             command("on", &[], "[rsc]", 0, 1, others::maintenance_on),
         ],

@@ -5,9 +5,8 @@
 //! variable `METRONOME_SOCKET`. Its commands, messages and exit statuses are those of the `crm` that administrators
 //! know.
 //!
-//! This crate is a part of the program `metronome`, and no library to build on: for that, begin at `harness`.
+//! This crate is a part of the program `metronome`. To embed the engine, use `harness`.
 
-mod by_hand;
 mod cibstatus;
 mod cluster;
 mod commit;
@@ -30,6 +29,7 @@ mod others;
 mod report;
 mod resource;
 mod roles;
+mod run_agent;
 mod session;
 mod shadow;
 mod status;
@@ -82,7 +82,7 @@ pub fn crm(args: &[String]) -> ExitCode {
     session.store.use_shadow(shadow, None);
     session.at_terminal = invocation.file.is_none() && std::io::stdin().is_terminal();
     session.socket.clone_from(&invocation.socket);
-    session.past = history::Past::of(invocation.history.clone());
+    session.past = history::HistorySettings::of(invocation.history.clone());
     if invocation.wait {
         session.set_option("core.wait", "yes");
     }

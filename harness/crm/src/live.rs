@@ -7,7 +7,7 @@ use super::session::Session;
 use harness_client::{NodeClient, cleanup_requests};
 use harness_drive::cluster::Request;
 
-/// How long a restart waits for the cluster to come to rest.
+/// How long a restart waits for the cluster to become idle.
 const REST: Duration = Duration::from_secs(600);
 
 /// The node that the session works on, unless it works on a file.
@@ -26,7 +26,7 @@ pub(super) fn local_name(session: &Session) -> String {
 /// Sends a request to the node, and prints why it was refused.
 fn order(session: &mut Session, arguments: &[String], request: Request) -> bool {
     let Some(live) = node(session) else { return no_cluster(session, arguments) };
-    match live.order(request) {
+    match live.submit(request) {
         Ok(()) => !session.options.is_true("core.wait") || wait(session),
         Err(error) => session.fail(&error),
     }
@@ -58,7 +58,7 @@ pub(super) fn cleanup(session: &mut Session, arguments: &[String]) -> bool {
         Ok(orders) => orders,
         Err(error) => return session.fail(&error),
     };
-    if let Err(error) = live.order_all(orders) {
+    if let Err(error) = live.submit_all(orders) {
         return session.fail(&error);
     }
     let done = !session.options.is_true("core.wait") || wait(session);

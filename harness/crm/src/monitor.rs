@@ -256,24 +256,24 @@ pub(super) fn crm_mon(words: &[String]) -> ExitCode {
         Err(finished) => return finished.exit(),
     };
     let source = source(&args, &around);
-    match rhythm(&args, &source) {
-        Ok(Rhythm::Once) => run(words, &around).exit(),
-        Ok(Rhythm::Again(interval)) => again(words, &around, interval),
-        Ok(Rhythm::Behind) => behind(words, args.value("pid-file")),
+    match refresh(&args, &source) {
+        Ok(Refresh::Once) => run(words, &around).exit(),
+        Ok(Refresh::Again(interval)) => again(words, &around, interval),
+        Ok(Refresh::Daemon) => daemonize(words, args.value("pid-file")),
         Err((code, text)) => Output::new("crm_mon", words, Form::Text).refuse(&text, code).exit(),
     }
 }
 
 /// How often to show the status [TD-4.2].
 #[derive(Debug, PartialEq, Eq)]
-enum Rhythm {
+enum Refresh {
     Once,
     Again(Duration),
     /// Again and again, by a process in the background.
-    Behind,
+    Daemon,
 }
 
-fn rhythm(args: &Arguments, source: &Source) -> Result<Rhythm, Refused> {
+fn refresh(args: &Arguments, source: &Source) -> Result<Refresh, Refused> {
     let interval = match args.value("interval") {
         None => 5000,
         Some(given) => {
@@ -285,7 +285,7 @@ fn rhythm(args: &Arguments, source: &Source) -> Result<Rhythm, Refused> {
     let interval = Duration::from_millis(interval.max(100));
     let file = args.value("output-to").or(args.value("as-html")).filter(|file| *file != "-");
     if !source.is_live() || ["one-shot", "simple-status", "web-cgi"].iter().any(|name| args.has(name)) {
-        return Ok(Rhythm::Once);
+        return Ok(Refresh::Once);
     }
     if args.has("external-agent") {
         let text = "--external-agent is not supported: alerts in the configuration (see 'crm configure help alert') \
@@ -294,7 +294,7 @@ fn rhythm(args: &Arguments, source: &Source) -> Result<Rhythm, Refused> {
     }
     if args.has("daemonize") {
         return match file {
-            Some(_) => Ok(Rhythm::Behind),
+            Some(_) => Ok(Refresh::Daemon),
             None => Err((USAGE, "--daemonize needs a file: --output-to=FILE".to_owned())),
         };
     }
@@ -303,7 +303,7 @@ fn rhythm(args: &Arguments, source: &Source) -> Result<Rhythm, Refused> {
         && !args.has("disable-ncurses")
         && std::io::stdout().is_terminal();
     let repeats = if file.is_some() { args.has("interval") } else { on_terminal };
-    Ok(if repeats { Rhythm::Again(interval) } else { Rhythm::Once })
+    Ok(if repeats { Refresh::Again(interval) } else { Refresh::Once })
 }
 
 /// Shows the status until the process is ended. If the cluster is away, it may come back.
@@ -326,7 +326,7 @@ fn again(words: &[String], around: &Surroundings, interval: Duration) -> ExitCod
 }
 
 /// Continues in the background. The number of that process is written to a file, so that it can be ended.
-fn behind(words: &[String], pid_file: Option<&str>) -> ExitCode {
+fn daemonize(words: &[String], pid_file: Option<&str>) -> ExitCode {
     let is_switch = |word: &&String| *word != "-d" && *word != "--daemonize";
     // Letters may be combined, as in `-di 15`.
     let without = |word: &String| match word.strip_prefix('-').filter(|letters| !letters.starts_with('-')) {
@@ -497,10 +497,10 @@ mod tests {
     #[test]
     fn a_running_cluster_may_be_shown_again_and_again() {
         let live = Source::of(&Surroundings::default(), Some("/nowhere/socket"));
-        let asked = |given: &[&str]| rhythm(&TOOL.begin(&modern(&words(given))).unwrap().0, &live);
-        assert_eq!(asked(&["-i", "15", "-h", "mon.html"]), Ok(Rhythm::Again(Duration::from_secs(15))));
-        assert_eq!(asked(&["-d", "--output-to=x"]), Ok(Rhythm::Behind));
-        assert_eq!(asked(&["--output-as=xml"]), Ok(Rhythm::Once));
+        let asked = |given: &[&str]| refresh(&TOOL.begin(&modern(&words(given))).unwrap().0, &live);
+        assert_eq!(asked(&["-i", "15", "-h", "mon.html"]), Ok(Refresh::Again(Duration::from_secs(15))));
+        assert_eq!(asked(&["-d", "--output-to=x"]), Ok(Refresh::Daemon));
+        assert_eq!(asked(&["--output-as=xml"]), Ok(Refresh::Once));
         assert!(asked(&["-d"]).is_err() && asked(&["-i", "soon"]).is_err());
     }
 }

@@ -30,7 +30,7 @@ fn state(cib: &Document, node: XmlNode) -> Option<XmlNode> {
 pub(super) fn show(session: &mut Session, arguments: &[String]) -> bool {
     let Some(cib) = session.read_cib() else { return false };
     let mut all = nodes(&cib);
-    all.sort_by_cached_key(|node| cib.attr(*node, "uname"));
+    all.sort_by_key(|node| cib.attr(*node, "uname"));
     for node in all {
         let uname = cib.attr(node, "uname").unwrap_or_default();
         if arguments.first().is_some_and(|wanted| wanted != uname) {

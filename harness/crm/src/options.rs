@@ -41,7 +41,7 @@ const KNOWN: [(&str, &str, &[&str]); 22] = [
     ("core.dot", "", &[]),
     ("core.lock_timeout", "120", &[]),
     ("core.report_tool_options", "", &[]),
-    // Whether files are read like the released program reads them, with characters outside of ASCII as numbers.
+    // Whether files are read like crmsh reads them, with characters outside of ASCII as numbers.
     ("core.ascii_files", "no", &["bool"]),
     ("color.style", "color", &["plain", "color-always", "color", "uppercase"]),
 ];

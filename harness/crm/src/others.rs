@@ -13,12 +13,12 @@ pub(super) fn no_cluster(session: &mut Session, _arguments: &[String]) -> bool {
     session.fail("this needs a running cluster")
 }
 
-/// Answers a command of the released shell that does not exist here. `instead` names another way.
+/// Answers a command of crmsh that does not exist here. `instead` names another way.
 pub(super) fn absent(session: &mut Session, instead: &str) -> bool {
     session.fail(&format!("not part of this program: {instead}"))
 }
 
-/// Commands of the released shell that do not exist here: level, names, and another way.
+/// Commands of crmsh that do not exist here: level, names, and another way.
 const ELSEWHERE: [(&str, &[&str], &str); 3] = [
     (
         "cluster",
@@ -38,7 +38,7 @@ const ELSEWHERE: [(&str, &[&str], &str); 3] = [
     ),
 ];
 
-/// The answer for a word that is a command in the released shell and does not exist here.
+/// The answer for a word that is a command in crmsh and does not exist here.
 pub(super) fn elsewhere(level: &str, word: &str) -> Option<String> {
     let found = ELSEWHERE.iter().find(|(own, names, _)| *own == level && names.contains(&word))?;
     Some(format!("not part of this program: {}", found.2))
@@ -105,7 +105,7 @@ pub(super) fn cd(session: &mut Session, arguments: &[String]) -> bool {
 pub(super) fn ls(session: &mut Session, _arguments: &[String]) -> bool {
     let here = level(session.levels.last().copied().unwrap_or_default());
     let mut names: Vec<&str> = here.commands().map(|command| command.name).chain(here.levels.iter().copied()).collect();
-    // The released program knows the first one without listing it. The others exist only in its older releases.
+    // crmsh knows the first one without listing it. The others exist only in its older releases.
     let unlisted = [("configure", "acl_group"), ("configure", "meta"), ("node", "status")];
     names.retain(|name| !unlisted.contains(&(here.name, *name)));
     names.sort();

@@ -101,7 +101,7 @@ pub(super) fn operations(session: &mut Session, arguments: &[String]) -> bool {
     true
 }
 
-/// Shows the colocations of a resource or its outermost container, in the words of the released tool.
+/// Shows the colocations of a resource or its outermost container, in the words of `crm_resource`.
 pub(super) fn constraints(session: &mut Session, arguments: &[String]) -> bool {
     let Some(copy) = session.open_copy() else { return false };
     let Some(resource) = copy.find_resource(&arguments[0]) else {

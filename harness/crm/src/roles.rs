@@ -77,7 +77,7 @@ pub(super) fn restart(session: &mut Session, names: &[String]) -> bool {
     }
 }
 
-/// Orders a stop or start, and returns the state in which the cluster comes to rest.
+/// Requests a stop or start, and returns the state once the cluster is idle.
 fn order(session: &mut Session, verb: &str, names: &[String]) -> Option<Vec<Instance>> {
     if !run_on_copy(session, verb, names) {
         return None;

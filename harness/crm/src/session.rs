@@ -6,9 +6,9 @@ use std::process::ExitCode;
 use cib_core::crmsh::{Configuration, Level as Gravity, Line, Message, Running, logical_lines};
 use cib_core::xml::Document;
 
-use super::cibstatus::Played;
+use super::cibstatus::EditedStatus;
 use super::complete::Completion;
-use super::history::Past;
+use super::history::HistorySettings;
 use super::levels::{Child, Command, level};
 use super::options::Options;
 use super::store::Store;
@@ -19,9 +19,9 @@ pub(super) struct Session {
     pub(super) store: Store,
     pub(super) options: Options,
     /// The status that `ptest` uses instead of the present one.
-    pub(super) played: Option<Played>,
+    pub(super) played: Option<EditedStatus>,
     /// The settings of level `history`.
-    pub(super) past: Past,
+    pub(super) past: HistorySettings,
     /// The node's socket, if it was given.
     pub(super) socket: Option<String>,
     force: bool,
@@ -52,7 +52,7 @@ impl Session {
             store,
             options: Options::default(),
             played: None,
-            past: Past::default(),
+            past: HistorySettings::default(),
             socket: None,
             force,
             no,

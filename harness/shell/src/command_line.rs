@@ -119,7 +119,7 @@ const WITH_PAGES: [&str; 2] = ["crm_mon", "stonith_admin"];
 const TOPICS: &str = "additional artifact command commands definition fence operation operations output queries \
     required source synthetic xml";
 
-/// Whether a word is no option. `-` as a file name, scores and numbers are none, either.
+/// Whether a word is not an option. `-` as a file name, scores and numbers are none, either.
 fn is_plain(word: &str) -> bool {
     let number = |digits: &str| !digits.starts_with('0') && digits.bytes().all(|b| b.is_ascii_digit());
     match word.strip_prefix('-') {
@@ -314,7 +314,7 @@ impl Tool {
         key == OUTPUT.key || (!key.is_empty() && self.groups.iter().any(|group| group.key == key))
     }
 
-    /// Completes abbreviated names of long options, which the released tools accept if they are scripts.
+    /// Completes abbreviated names of long options, which Pacemaker's tools accept if they are scripts.
     pub(super) fn unabbreviated(&self, words: &[String]) -> Vec<String> {
         let full = |word: &String| {
             let name = word.strip_prefix("--").filter(|name| !name.is_empty())?;
@@ -496,7 +496,7 @@ mod tests {
     }
 
     #[test]
-    fn values_stand_behind_a_sign_or_a_blank() {
+    fn values_follow_an_equals_sign_or_a_space() {
         let set = |value: &str| vec![("set", Some(value.to_owned()))];
         for words in [&["--set=x"][..], &["--set", "x"], &["-s", "x"], &["-sx"]] {
             assert_eq!(given(words), set("x"));
@@ -511,7 +511,7 @@ mod tests {
     }
 
     #[test]
-    fn an_old_way_of_writing_is_told() {
+    fn deprecated_syntax_warns() {
         let notes = parse(&["-sx"]).unwrap().2;
         assert!(notes.starts_with("Deprecated argument format '-sx' used.\nPlease use '-s x' instead."), "{notes}");
         assert_eq!(parse(&["-Nx", "-s", "x"]).unwrap().2, "");

@@ -11,7 +11,7 @@ use cib_core::cib::FEATURE_SET;
 use cib_core::options::{CLUSTER_OPTIONS, ClusterOption, Reader, Standing};
 use cib_core::xml::{Document, XmlNode};
 
-/// The release of Pacemaker whose place the tools take.
+/// The Pacemaker version that the tools report.
 const LIKE: &str = "2.1.5";
 /// What this program has of the features that Pacemaker can be built with.
 pub(crate) const FEATURES: &str = "acls cibsecrets remote systemd";

@@ -1,7 +1,7 @@
 //! The commands of Metronome for administrators. `harness::shell` has them all, with the cluster shell and the
 //! simulator, in one table.
 //!
-//! This crate is a part of the program `metronome`, and no library to build on: for that, begin at `harness`.
+//! This crate is a part of the program `metronome`. To embed the engine, use `harness`.
 
 #[cfg(all(doc, not(doctest)))]
 #[path = "../behaviour/rustdoc.rs"]

@@ -63,7 +63,7 @@ impl Output {
     }
 
     /// Leaves out information lines from now on.
-    pub(super) fn hush(&mut self) {
+    pub(super) fn set_quiet(&mut self) {
         self.quiet = true;
     }
 
@@ -299,7 +299,7 @@ mod tests {
     }
 
     #[test]
-    fn text_and_errors_go_their_ways() {
+    fn text_and_errors_use_separate_streams() {
         let Finished { stdout, stderr, code } = output(Form::Text).refuse("no", 5);
         assert_eq!((stdout.as_str(), stderr.as_str(), code), ("moving\n7\n", "oh\ntool: no\n", 5));
         assert_eq!(output(Form::None).refuse("no", 5), Finished { code: 5, ..Finished::default() });
@@ -317,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn no_form_has_what_a_terminal_obeys() {
+    fn control_characters_are_escaped_in_every_form() {
         for form in [Form::Text, Form::Xml, Form::Html] {
             let mut output = Output::new("tool", &["a\nb\u{9b}31m".to_owned()], form);
             output.info("x\u{9b}31m\r<b>");

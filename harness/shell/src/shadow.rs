@@ -37,8 +37,8 @@ pub enum Part {
 }
 
 impl Shadow {
-    /// The shadow of this name. Released programs and earlier releases of this shell keep them in different folders, so
-    /// an existing file counts.
+    /// The shadow of this name. Pacemaker, crmsh and earlier Metronome releases keep them in different folders, so an
+    /// existing file takes precedence.
     pub fn named(around: &Surroundings, name: &str) -> Shadow {
         let files: Vec<PathBuf> = folders(around).iter().map(|folder| folder.join(format!("shadow.{name}"))).collect();
         let file = files.iter().find(|file| around.directory.join(file).exists()).or(files.first());

@@ -1,6 +1,5 @@
-//! The signals that a service gets in its life. All commands that run as one take them alike: SIGTERM, SIGINT and
-//! SIGQUIT end it in order, SIGHUP has it read its configuration again if it has one, and SIGUSR1 and SIGUSR2, which
-//! make other cluster daemons write down what they know, change nothing.
+//! Signal handling for all daemons. SIGTERM, SIGINT and SIGQUIT request a clean shutdown, and SIGHUP a reload of the
+//! configuration. SIGUSR1 and SIGUSR2, which make other cluster daemons dump their state, are ignored.
 //!
 //! Programs that it starts get all signals as usual, since handlers end with `execve(2)`; SIGPIPE is ignored by every
 //! Rust program, and is given back to the programs that it starts.
@@ -19,7 +18,7 @@ const DEBOUNCE: Duration = Duration::from_millis(100);
 
 /// What a signal asks for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Wish {
+pub enum SignalRequest {
     /// Shut down.
     End,
     /// Reload the configuration.
@@ -60,7 +59,7 @@ pub fn ends(count: usize) -> io::Result<Pin<Box<dyn Future<Output = ()> + Send>>
 }
 
 /// Calls `act` for each request, in a thread of its own, until one is to end. For services without a tokio runtime.
-pub fn watch(mut act: impl FnMut(Wish) + Send + 'static) -> io::Result<()> {
+pub fn watch(mut act: impl FnMut(SignalRequest) + Send + 'static) -> io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (mut end, mut hangup) = {
         let _inside = runtime.enter();
@@ -70,8 +69,8 @@ pub fn watch(mut act: impl FnMut(Wish) + Send + 'static) -> io::Result<()> {
     let listen = async move {
         loop {
             tokio::select! {
-                () = &mut end => return act(Wish::End),
-                _ = hangup.recv() => act(Wish::Reread),
+                () = &mut end => return act(SignalRequest::End),
+                _ = hangup.recv() => act(SignalRequest::Reread),
             }
         }
     };
@@ -79,10 +78,10 @@ pub fn watch(mut act: impl FnMut(Wish) + Send + 'static) -> io::Result<()> {
     Ok(())
 }
 
-/// For a service that has nothing to put in order: a request to end ends it at once.
+/// Exits immediately on a shutdown request, for daemons that have nothing to clean up.
 pub fn end_at_once() -> io::Result<()> {
-    watch(|wish| {
-        if wish == Wish::End {
+    watch(|request| {
+        if request == SignalRequest::End {
             std::process::exit(0)
         }
     })

@@ -37,7 +37,7 @@ pub struct Stored {
     /// The document from standard input, with later changes, because that can be read only once.
     kept: RefCell<Option<Document>>,
     /// The document that a missing file stands for. With one, a file that breaks its schema is read, too, so that it
-    /// can be mended.
+    /// can be repaired.
     first: Option<Document>,
 }
 
@@ -48,7 +48,7 @@ pub enum Unavailable {
     /// There is no such file.
     #[error("{file}: there is no such file")]
     Missing { file: String },
-    /// Its content is no CIB.
+    /// Its content is not a CIB.
     #[error("{file}: {error}")]
     Unreadable { file: String, error: Unreadable },
     /// It does not follow its schema.
@@ -102,6 +102,7 @@ impl Unavailable {
 impl Source {
     /// Chooses by the environment. `socket` is the value of the tool's own option.
     pub fn of(around: &Surroundings, socket: Option<&str>) -> Source {
+        // A shadow takes precedence even if its file is missing: falling back would change the running cluster.
         match around.variable("CIB_shadow") {
             Some(name) => Shadow::named(around, name).source(),
             None => Source::behind_shadow(around, socket),
@@ -287,7 +288,7 @@ impl Stored {
 /// Writes a CIB to a file. It is compressed if the file was, or if its name says so.
 ///
 /// # Errors
-/// The system refused; the file is as it was.
+/// An I/O operation failed; the file is as it was.
 pub fn write_cib(path: &Path, cib: &Document) -> io::Result<()> {
     let text = cib.write();
     match Packing::of_file(path) {

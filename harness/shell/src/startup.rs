@@ -15,7 +15,7 @@ const RETRY: Duration = Duration::from_secs(5);
 pub enum Cause {
     /// An administrator has to correct a file or an option.
     Configuration,
-    /// It may pass: an address is not up yet, a name does not resolve, a port is in use, a disk is full.
+    /// Possibly temporary: an address is not up yet, a name does not resolve, a port is in use, a disk is full.
     Transient,
 }
 

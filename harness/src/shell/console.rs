@@ -11,8 +11,8 @@ use std::process::ExitCode;
 /// Show the cluster in a browser: what runs where and why, what happened, and changes with their result before they are
 /// made.
 ///
-/// Only this machine reaches it, and only whoever has the address that it prints. What is done there is done with the
-/// rights of who starts it.
+/// By default it is reachable only from this machine, with the URL that it prints. Changes are made with the
+/// permissions of the user who starts it.
 #[derive(Parser)]
 #[command(name = "metronome console")]
 pub(super) struct Arguments {
@@ -39,7 +39,7 @@ pub(super) struct Arguments {
     /// Let the members of the group haclient log in with the passwords of their accounts. No token is printed then.
     #[arg(long)]
     accounts: bool,
-    /// Somebody who may log in, and change nothing: a name, or @GROUP. Can be given several times.
+    /// A user with read-only access: a name, or @GROUP. Can be given several times.
     #[arg(long, value_name = "NAME")]
     read_only: Vec<String>,
 }

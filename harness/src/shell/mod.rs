@@ -54,21 +54,26 @@ commands! {
     "playground", "run three real nodes here, and kill them", playground::playground, playground::Arguments::command();
     "crm", "the cluster shell", crm::crm, crm::described();
     "crm_mon", "show the status of a cluster", crm::crm_mon, crm::CRM_MON.described();
-    "crm_report", "collect what happened on all nodes in one archive", history::crm_report, internal::ReportArguments::command();
+    "crm_report", "collect what happened on all nodes in one archive",
+        history::crm_report, internal::ReportArguments::command();
     "crm_simulate", "show what the scheduler would do", scheduler::crm_simulate, scheduler::arguments::TOOL.described();
     "why", "explain why a resource runs where it does, or not at all", scheduler::why, internal::Why::command();
     "travel", "step through what happened, and change it", travel::travel, travel::Arguments::command();
     "explain", "list the scores and rules behind a resource's place", scheduler::explain, guide::described::explain();
-    "conformance", "run a scheduler corpus and report equality", scheduler::conformance, guide::described::conformance();
+    "conformance", "run a scheduler corpus and report equality",
+        scheduler::conformance, guide::described::conformance();
     "cibadmin", "query and change a CIB", cib_tools::cibadmin, internal::CIBADMIN.described();
-    "crm_attribute", "set attributes of nodes, cluster options", attributes::crm_attribute, internal::CRM_ATTRIBUTE.described();
+    "crm_attribute", "set attributes of nodes, cluster options",
+        attributes::crm_attribute, internal::CRM_ATTRIBUTE.described();
     "crm_master", "set a promotion score (for agents)", attributes::crm_master, internal::MASTER.described();
     "crm_standby", "keep resources away from a node", attributes::crm_standby, internal::STANDBY.described();
     "crm_failcount", "show how often a resource failed", attributes::crm_failcount, internal::FAILCOUNT.described();
-    "attrd_updater", "set attributes that live until their node leaves", cluster::attrd_updater, internal::ATTRD_UPDATER.described();
+    "attrd_updater", "set attributes that live until their node leaves",
+        cluster::attrd_updater, internal::ATTRD_UPDATER.described();
     "crm_node", "show the node that runs here", cluster::crm_node, internal::CRM_NODE.described();
     "stonith_admin", "show what was fenced, fence by hand", cluster::stonith_admin, internal::STONITH_ADMIN.described();
-    "crm_resource", "find, move, change, restart resources", resources::crm_resource, internal::CRM_RESOURCE.described();
+    "crm_resource", "find, move, change, restart resources",
+        resources::crm_resource, internal::CRM_RESOURCE.described();
     "crm_shadow", "try changes on a copy of the CIB", resources::crm_shadow, internal::CRM_SHADOW.described();
     "crm_ticket", "grant and revoke tickets of sites", resources::crm_ticket, internal::CRM_TICKET.described();
     "crmadmin", "list nodes, ask controllers", resources::crmadmin, internal::CRMADMIN.described();

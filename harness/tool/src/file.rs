@@ -20,7 +20,7 @@ const TEMPORARY: &str = ".metronome-";
 /// is written to.
 ///
 /// # Errors
-/// The system refused.
+/// An I/O operation failed.
 pub fn write(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()> {
     replace_with(path.as_ref(), Mode::Kept { new: 0o666 }, content.as_ref())
 }
@@ -29,7 +29,7 @@ pub fn write(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()
 /// written in place, so a program that holds it open reads the new content, as `pcs` expects of Pacemaker's tools.
 ///
 /// # Errors
-/// The system refused.
+/// An I/O operation failed.
 pub fn write_configuration(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()> {
     replace_with(path.as_ref(), Mode::InPlace { new: 0o600 }, content.as_ref())
 }
@@ -37,7 +37,7 @@ pub fn write_configuration(path: impl AsRef<Path>, content: impl AsRef<[u8]>) ->
 /// The same for a text without secrets: the user's umask decides who can read a new file.
 ///
 /// # Errors
-/// The system refused.
+/// An I/O operation failed.
 pub fn write_in_place(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()> {
     replace_with(path.as_ref(), Mode::InPlace { new: 0o666 }, content.as_ref())
 }
@@ -45,7 +45,7 @@ pub fn write_in_place(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::
 /// Like [`write()`], for a web page: everybody can read a new file, whatever the umask is.
 ///
 /// # Errors
-/// The system refused.
+/// An I/O operation failed.
 pub fn write_page(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()> {
     let is_new = !path.as_ref().exists();
     replace(path.as_ref(), Mode::Kept { new: 0o644 }, |file| {
@@ -59,7 +59,7 @@ pub fn write_page(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Resu
 /// The same for a file that only the owner may read, whatever its mode was before. `fill` writes the content.
 ///
 /// # Errors
-/// The system refused, or `fill` did.
+/// An I/O operation or `fill` failed.
 pub fn write_private<T, E: From<io::Error>>(path: &Path, fill: impl FnOnce(&mut File) -> Result<T, E>) -> Result<T, E> {
     replace(path, Mode::Private, fill)
 }
@@ -206,7 +206,8 @@ fn alike(new: &File, old: &Metadata, mode: Mode) -> io::Result<bool> {
     Ok(true)
 }
 
-/// Overwrites a file that cannot be replaced. It begins only when the new content is complete and there is enough room.
+/// Overwrites a file that cannot be replaced. It begins only when the new content is complete and there is enough
+/// space.
 fn over<T, E: From<io::Error>>(path: &Path, mode: Mode, fill: impl FnOnce(&mut File) -> Result<T, E>) -> Result<T, E> {
     let mut aside = tempfile::tempfile()?;
     let result = fill(&mut aside)?;

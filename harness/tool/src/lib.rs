@@ -1,6 +1,6 @@
 //! What all commands of Metronome share: arguments, and files of users.
 //!
-//! This crate is a part of the program `metronome`, and no library to build on: for that, begin at `harness`.
+//! This crate is a part of the program `metronome`. To embed the engine, use `harness`.
 
 pub mod file;
 pub mod options;
@@ -31,8 +31,8 @@ pub fn end_when_output_is_lost() {
     }));
 }
 
-/// Ends the program if its output cannot be written. As with other programs, a closed pipe (`| head`) is no error; a
-/// full disk is one.
+/// Ends the program if its output cannot be written. As with other programs, a closed pipe (`| head`) is not an error;
+/// a full disk is one.
 fn lost(reason: &str) -> ! {
     const BROKEN_PIPE: &str = "(os error 32)";
     if reason.ends_with(BROKEN_PIPE) {

@@ -10,6 +10,7 @@ const XZ_MEMORY_KIB: u32 = 256 << 10;
 /// How a file is compressed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
+#[doc(alias = "compression")]
 pub enum Packing {
     /// `gzip`, RFC 1952.
     Gzip,

@@ -44,7 +44,7 @@ pub fn unpacked(bytes: Vec<u8>) -> io::Result<Vec<u8>> {
     }
 }
 
-/// Reads a file, and again if another tool has written into it meanwhile. A file that never rests, such as a log, is
+/// Reads a file, and again if another tool has written to it meanwhile. A file that keeps changing, such as a log, is
 /// taken as it is.
 fn at_rest(name: &std::path::Path) -> io::Result<Vec<u8>> {
     const TRIES: usize = 3;

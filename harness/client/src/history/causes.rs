@@ -1,5 +1,4 @@
-//! Puts into words why a coordinator had to decide. The journals of all nodes together tell more than any one node knew
-//! at the time.
+//! Explains what triggered a transition. The combined journals show more than any one node knew at the time.
 
 use super::transitions::BEFORE;
 use super::{History, Period, Transition, triggers};
@@ -14,12 +13,12 @@ const FAILED: &str = "Event failed";
 /// What it gives when an agent has set an attribute.
 const ATTRIBUTE: &str = "Transient attribute change";
 /// A decision goes on with the work of one that ended less than this many milliseconds before.
-const AT_ONCE: i64 = 1_000;
+const CONTINUATION_MS: i64 = 1_000;
 /// How many decisions back the first reason is looked for.
 const CONTINUED: usize = 8;
 /// The execution status of an operation whose agent is missing.
 const NO_AGENT: i32 = 7;
-/// The most failures that are named for one decision.
+/// The maximum number of failures that are named for one decision.
 const NAMED: usize = 3;
 
 /// The reasons for a decision in short: lost nodes, cuts of the network and failed operations, then those that its
@@ -41,7 +40,7 @@ pub fn reasons(history: &History, all: &[Transition], at: usize) -> String {
 /// The decision of the same coordinator that ended just before this one began.
 fn continued(all: &[Transition], at: usize) -> Option<usize> {
     let before = all[..at].iter().rposition(|other| other.node == all[at].node && !other.is_empty())?;
-    (all[at].start - all[before].end? < AT_ONCE).then_some(before)
+    (all[at].start - all[before].end? < CONTINUATION_MS).then_some(before)
 }
 
 /// What the journals tell of the time since the last decision, and those of the coordinator's reasons that add to it.
@@ -55,9 +54,9 @@ fn own_reasons(history: &History, all: &[Transition], at: usize) -> (Vec<String>
     let since = after(|other| !other.is_empty());
     let (mut reasons, mut causes) = (Vec::new(), one.causes.clone());
     for entry in journal(history, &one.node).iter().filter(|entry| since.has(entry.time)) {
-        reasons.extend(cut(history, entry).or_else(|| mended(history, entry)));
+        reasons.extend(partition(history, entry).or_else(|| healed(history, entry)));
     }
-    let is_loss = |entry: &&Entry| about(entry, "lost").is_some() && cut(history, entry).is_none();
+    let is_loss = |entry: &&Entry| about(entry, "lost").is_some() && partition(history, entry).is_none();
     let losses: Vec<&Entry> = triggers(history, all, at).into_iter().filter(is_loss).collect();
     if losses.is_empty() && !reasons.is_empty() {
         causes.retain(|cause| cause != LOST);
@@ -74,7 +73,7 @@ fn own_reasons(history: &History, all: &[Transition], at: usize) -> (Vec<String>
 
 /// The cause behind an entry about a lost node or a failed operation.
 pub fn fault(history: &History, entry: &Entry) -> String {
-    cut(history, entry).or_else(|| missing_agent(history, entry)).unwrap_or_else(|| entry.text.clone())
+    partition(history, entry).or_else(|| missing_agent(history, entry)).unwrap_or_else(|| entry.text.clone())
 }
 
 fn journal<'h>(history: &'h History, node: &str) -> &'h [Entry] {
@@ -87,17 +86,17 @@ fn about<'e>(entry: &'e Entry, what: &str) -> Option<&'e str> {
     entry.target.as_deref().filter(|target| is_it && *target != entry.node)
 }
 
-/// The nodes that the writer of a loss has lost at once.
+/// The nodes that were lost together with the one in this entry.
 fn lost_with<'h>(history: &'h History, loss: &Entry) -> BTreeSet<&'h str> {
     let together = |entry: &&Entry| entry.ring == loss.ring && (entry.time - loss.time).abs() < BEFORE;
     journal(history, &loss.node).iter().filter(together).filter_map(|entry| about(entry, "lost")).collect()
 }
 
-/// The two sides of a cut, in words. Nodes that miss each other at the same time are both running, so it is the network
-/// that has failed.
+/// The two sides of a partition, as text. Nodes that lose each other at the same time are both running, so the network
+/// has failed.
 fn sides(history: &History, loss: &Entry) -> Option<String> {
     let other = about(loss, "lost")?;
-    // Nodes that are restarted in turn also lose each other, but meet in between.
+    // Nodes in a rolling restart also lose each other, but rejoin in between.
     let met = |first: &Entry, second: &Entry| {
         let mut between =
             journal(history, &first.node).iter().filter(|entry| (first.time..second.time).contains(&entry.time));
@@ -111,8 +110,8 @@ fn sides(history: &History, loss: &Entry) -> Option<String> {
     Some(format!("[ {} ] and [ {} ]", sides[0], sides[1]))
 }
 
-/// Describes the loss of a node if it was a cut of the network, or looks like one.
-fn cut(history: &History, loss: &Entry) -> Option<String> {
+/// Describes the loss of a node if it was a network partition, or looks like one.
+fn partition(history: &History, loss: &Entry) -> Option<String> {
     let other = about(loss, "lost")?;
     if let Some(sides) = sides(history, loss) {
         return Some(format!("the network was cut between {sides}"));
@@ -122,8 +121,8 @@ fn cut(history: &History, loss: &Entry) -> Option<String> {
     is_isolated.then(|| format!("{} is cut off from [ {} ], or they all went down at once", loss.node, lost.join(" ")))
 }
 
-/// Describes the return of a node that was lost by a cut.
-fn mended(history: &History, join: &Entry) -> Option<String> {
+/// Describes the return of a node after a partition.
+fn healed(history: &History, join: &Entry) -> Option<String> {
     let other = about(join, "joined")?;
     let mut before =
         journal(history, &join.node).iter().rev().filter(|entry| entry.time < join.time && entry.life == join.life);
@@ -192,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn restarts_in_turn_are_no_cut() {
+    fn a_rolling_restart_is_not_a_partition() {
         assert_eq!(
             first_fault(&[(1, "n1", "lost", "n2"), (2, "n1", "joined", "n2"), (3, "n2", "lost", "n1")]),
             "n2 lost"

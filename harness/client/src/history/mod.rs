@@ -96,8 +96,7 @@ fn quoted<'l>(lines: impl Iterator<Item = &'l str>) -> String {
     lines.map(|line| format!("      | {}\n", policy_core::display::report::printable(line))).collect()
 }
 
-/// For each of these entries, which are in the order of time: whether it is news, and not what another node has just
-/// told.
+/// For each of these entries, sorted by time: `false` if another node has just reported the same event.
 pub fn first_occurrences<'e>(entries: impl Iterator<Item = &'e Entry>) -> Vec<bool> {
     let mut told: HashMap<(Kind, &str), &Entry> = HashMap::new();
     let is_news = |entry: &'e Entry| {

@@ -16,38 +16,38 @@ pub const RECORD_TIMEOUT: Duration = Duration::from_secs(15);
 /// The usual folder of a node's journal, for reading it when the node does not run.
 const JOURNAL: &str = "/var/lib/metronome/journal";
 
-/// Reads all parts of something that a node keeps.
+/// Reads a whole record from a node, such as `events`, `corosync.conf` or a scheduler input.
 ///
 /// # Errors
-/// Why it cannot be read, as a sentence with the node's name.
+/// The node does not answer, or refuses.
 pub fn read(live: &NodeClient, node: &str, name: &str, period: Period) -> Result<Vec<u8>, HistoryError> {
     read_within(live, node, RecordQuestion::new(name).between(period.from, period.to), RECORD_TIMEOUT)
 }
 
-/// The entries of a node's journal that a question for `events` selects. `patience` is how long the node may take for
+/// The entries of a node's journal that a question for `events` selects. `timeout` is how long the node may take for
 /// each part.
 ///
 /// # Errors
-/// Why they cannot be read, as a sentence with the node's name.
+/// The node does not answer, or refuses.
 pub fn entries(
     live: &NodeClient,
     node: &str,
     question: RecordQuestion,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Vec<Entry>, HistoryError> {
-    Ok(lines(&read_within(live, node, question, patience)?).filter_map(Entry::read).collect())
+    Ok(lines(&read_within(live, node, question, timeout)?).filter_map(Entry::read).collect())
 }
 
 fn read_within(
     live: &NodeClient,
     node: &str,
     mut question: RecordQuestion,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Vec<u8>, HistoryError> {
     let mut content = Vec::new();
     loop {
         let asked = Question::Record { node: Some(node.to_owned()), question: question.clone() };
-        let part = match live.inquire_for(patience, asked) {
+        let part = match live.inquire_for(timeout, asked) {
             Ok(Reply::Record(part)) => part,
             Ok(_) => return Err(HistoryError::UnexpectedRecord { node: node.to_owned() }),
             Err(ClientError::Connection(_)) => return Err(HistoryError::NoAnswer { node: node.to_owned() }),
@@ -60,7 +60,7 @@ fn read_within(
             content.extend(part.content);
         }
         match part.next {
-            // The place must grow, so that a faulty node cannot make this go on for ever.
+            // The offset must increase, so that a faulty node cannot keep this loop running.
             Some(next) if next > question.after => question.after = next,
             _ => return Ok(content),
         }
@@ -82,7 +82,9 @@ pub fn gather(live: &NodeClient, period: Period, only: &[String]) -> Result<Hist
     let names: Vec<String> = match live.inquire_for(RECORD_TIMEOUT, Question::Upgrade) {
         Ok(Reply::Upgrade(status)) => status.nodes.into_iter().map(|node| node.name).collect(),
         Ok(_) => return Err(HistoryError::UnexpectedReply),
-        Err(error @ ClientError::NotRunning { .. }) => return left_here(history, period).ok_or_else(|| error.into()),
+        Err(error @ ClientError::NotRunning { .. }) => {
+            return read_local_journal(history, period).ok_or_else(|| error.into());
+        }
         Err(error) => return Err(error.into()),
     };
     for node in names.into_iter().filter(|name| only.is_empty() || only.contains(name)) {
@@ -106,7 +108,7 @@ pub fn gather(live: &NodeClient, period: Period, only: &[String]) -> Result<Hist
 }
 
 /// Reads the journal of this machine's node if that does not run.
-fn left_here(mut history: History, period: Period) -> Option<History> {
+fn read_local_journal(mut history: History, period: Period) -> Option<History> {
     let filter = Filter::default().period(period.from, period.to);
     let entries = Reader::open(Path::new(JOURNAL)).read(&filter).ok()?;
     let node = entries.last()?.node.clone();

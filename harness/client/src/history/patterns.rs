@@ -6,7 +6,7 @@ use regex::{Error, Regex};
 /// Unicode tables.
 ///
 /// # Errors
-/// It is no regular expression.
+/// It is not a regular expression.
 pub fn regex(pattern: &str) -> Result<Regex, Error> {
     let (mut plain, mut inside) = (String::with_capacity(pattern.len()), false);
     let mut letters = pattern.chars();

@@ -23,7 +23,7 @@ const MASK: &str = "****";
 /// Shorter values are hidden only where they are defined, because too many words contain them.
 const SHORTEST: usize = 5;
 
-/// A copy of a configuration without them, for whoever only looks.
+/// A copy of a CIB with its secrets masked, for display.
 pub fn without_secrets(cib: &Document) -> Document {
     let hidden = Secrets::new(&[]).map(|mut secrets| secrets.hide_in_xml(&cib.write()));
     hidden
@@ -32,7 +32,7 @@ pub fn without_secrets(cib: &Document) -> Document {
         .unwrap_or_else(|| Document::new("cib"))
 }
 
-/// Whether a value is secret by the name of what holds it.
+/// Whether a parameter with this name holds a secret.
 pub fn is_secret(name: &str) -> bool {
     static KNOWN: LazyLock<Option<Secrets>> = LazyLock::new(|| Secrets::new(&[]).ok());
     KNOWN.as_ref().is_none_or(|secrets| secrets.names.is_match(name))
@@ -51,7 +51,7 @@ impl Secrets {
     /// `more` are further expressions for names.
     ///
     /// # Errors
-    /// One of them is no regular expression.
+    /// One of them is not a regular expression.
     pub fn new(more: &[String]) -> Result<Secrets, PatternError> {
         let more = more.iter().flat_map(|list| list.split('|')).map(|pattern| pattern.trim_end_matches(":raw"));
         let mut names = SECRET_NAMES.to_owned();
@@ -80,7 +80,7 @@ impl Secrets {
         }
     }
 
-    /// Hides secrets in a configuration, and remembers their values. If the text is no XML, it is treated as plain
+    /// Hides secrets in a configuration, and remembers their values. If the text is not XML, it is treated as plain
     /// text.
     pub fn hide_in_xml(&mut self, text: &str) -> String {
         let Ok(mut doc) = Document::parse_with(text, &Limits::file()) else { return self.hide(text) };
@@ -113,7 +113,7 @@ impl Secrets {
         let names = &self.names;
         let hidden = self.pairs.replace_all(text, |pair: &Captures<'_>| {
             let value = pair[3].trim_matches(['"', '\'']);
-            // Numbers are no secrets, for instance `token: 3000` in corosync.conf.
+            // Numbers are not secrets, for instance `token: 3000` in corosync.conf.
             let number = value.parse::<f64>().is_ok() && !pair[1].to_ascii_lowercase().contains("pass");
             if number || value == MASK || value.is_empty() || !names.is_match(&pair[1]) {
                 return pair[0].to_owned();

@@ -1,5 +1,4 @@
-//! Reads reports of this program and of the released `crm report` and `crm_report` [HC-5.2]. A report is a folder or an
-//! archive of one.
+//! Reads reports of Metronome, crmsh and Pacemaker [HC-5.2]. A report is a folder or an archive of one.
 
 use super::{History, HistoryError, Input, Part, Place, logs};
 use harness_node::journal::{Entry, Filter, Reader};
@@ -18,7 +17,7 @@ const HEAD: u64 = 16 * 1024;
 /// Reads a report.
 ///
 /// # Errors
-/// It is no report, or cannot be read.
+/// It is not a report, or cannot be read.
 pub fn read(path: &str) -> Result<History, HistoryError> {
     let place = Path::new(path);
     let failed = |error: io::Error| HistoryError::Io { path: path.to_owned(), error };

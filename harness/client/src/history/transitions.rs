@@ -60,8 +60,9 @@ pub fn transitions(history: &History, period: Period) -> Vec<Transition> {
         for entry in &part.entries {
             let Some(about) = &entry.transition else { continue };
             let input = about.input.as_deref().and_then(|name| near(name, entry.time)).cloned();
-            let same =
-                |(life, known): &&mut (u32, Transition)| *life == entry.life && known.number == Some(about.number);
+            let same = |(incarnation, known): &&mut (u32, Transition)| {
+                *incarnation == entry.life && known.number == Some(about.number)
+            };
             match about.step {
                 Step::Plan => own.push((
                     entry.life,
@@ -86,8 +87,8 @@ pub fn transitions(history: &History, period: Period) -> Vec<Transition> {
             }
         }
         for at in 0..own.len() {
-            let (life, number) = (own[at].0, own[at].1.number);
-            let later = |(other, known): &(u32, Transition)| *other == life && known.number > number;
+            let (incarnation, number) = (own[at].0, own[at].1.number);
+            let later = |(other, known): &(u32, Transition)| *other == incarnation && known.number > number;
             own[at].1.replaced = own[at].1.end.is_none() && own.iter().any(later);
         }
         // Of some decisions only the input still exists.

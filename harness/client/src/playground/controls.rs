@@ -5,35 +5,35 @@ use super::{Folder, PlaygroundError};
 use agents::process::Places;
 use std::path::{Path, PathBuf};
 
-/// The switches of a playground.
+/// A handle to a running playground.
 #[derive(Clone, Debug)]
 pub struct Controls {
-    place: Folder,
+    folder: Folder,
     socket: PathBuf,
 }
 
 impl Controls {
-    /// Those of the playground in which a node listens at this socket; `None` for any other node.
+    /// The playground of the node with this control socket; `None` if the node is not part of one.
     pub fn of(socket: &Path) -> Option<Controls> {
-        Some(Controls { place: Folder::of_socket(socket)?, socket: socket.to_owned() })
+        Some(Controls { folder: Folder::of_socket(socket)?, socket: socket.to_owned() })
     }
 
     /// Its machines and services; `None` if it has ended.
-    pub fn look(&self) -> Option<Status> {
-        protocol::look(&self.place).ok()
+    pub fn query(&self) -> Option<Status> {
+        protocol::query(&self.folder).ok()
     }
 
     /// Does what `metronome playground VERB NAME` does.
     ///
     /// # Errors
-    /// Why it was not done.
+    /// The verb is unknown, or the playground refuses or has ended.
     pub fn perform(&self, verb: &str, name: &str) -> Result<(), PlaygroundError> {
-        let word = Action::of(verb, name).ok_or_else(|| PlaygroundError::UnknownVerb { verb: verb.to_owned() })?;
-        protocol::perform(&self.place, &word).map(drop)
+        let action = Action::of(verb, name).ok_or_else(|| PlaygroundError::UnknownVerb { verb: verb.to_owned() })?;
+        protocol::perform(&self.folder, &action).map(drop)
     }
 
     /// Where its agents are.
     pub fn agents(&self) -> Option<Places> {
-        self.place.agents(&self.socket)
+        self.folder.agents(&self.socket)
     }
 }

@@ -1,18 +1,18 @@
-//! What other commands do differently where tools speak to a node of a playground.
+//! Keeps commands from changing the host while `$METRONOME_SOCKET` points to a playground.
 
 use super::protocol::{self, Action};
 use super::{Folder, PlaygroundError};
 use agents::process::Places;
 
-/// The playground whose node the tools here speak to.
+/// The playground that `$METRONOME_SOCKET` points to.
 pub fn here() -> Option<Folder> {
     Folder::of_socket(&harness_drive::control::socket_path())
 }
 
-/// Whether tools speak to a node of a playground here.
+/// Call this before changing the host itself.
 ///
 /// # Errors
-/// They do, and what follows would change the real machine.
+/// The tools are connected to a playground.
 pub fn ensure_outside() -> Result<(), PlaygroundError> {
     match here() {
         None => Ok(()),
@@ -20,18 +20,17 @@ pub fn ensure_outside() -> Result<(), PlaygroundError> {
     }
 }
 
-/// The agents of the machine whose node tools speak to, where that is one of a playground.
+/// The agent folders of the playground machine that the tools are connected to, if any.
 pub fn agents() -> Option<Places> {
     here()?.agents(&harness_drive::control::socket_path())
 }
 
-/// Where tools speak to a node of a playground, its machines are started and stopped, and no real one. `None`
-/// elsewhere.
+/// Starts, stops or restarts a playground machine in place of a real service. `None` outside a playground.
 pub fn serve(verb: &str, machine: Option<&str>) -> Option<Result<(), PlaygroundError>> {
-    let place = here()?;
+    let folder = here()?;
     let own = || harness_drive::control::socket_path().parent()?.file_name()?.to_str().map(str::to_owned);
     let name = machine.map(str::to_owned).or_else(own)?;
-    let perform = |word: Action| protocol::perform(&place, &word).map(drop);
+    let perform = |action: Action| protocol::perform(&folder, &action).map(drop);
     Some(match verb {
         "start" => perform(Action::Start(name)),
         "stop" => perform(Action::Stop(name)),

@@ -1,12 +1,12 @@
-//! The folder of a playground: everything that it writes is in there, and who finds it finds the playground.
+//! The folder of a playground, which holds all its files and identifies it.
 //!
 //! | file | what |
 //! | --- | --- |
 //! | `plan` | addresses and ports |
-//! | `power.sock` | who speaks there switches machines, cables and services |
-//! | `fence_playground` | the fence device: it speaks there, too |
-//! | `disk/` | what all machines reach, as a shared disk |
-//! | `n1/` | a machine: `corosync.conf`, `node.log`, `control.sock`, `state/`, `ocf/` with its agent, `run/` with what runs |
+//! | `power.sock` | the control socket for machines, network and services |
+//! | `fence_playground` | the fence agent, a client of that socket |
+//! | `disk/` | the shared disk |
+//! | `n1/` | a machine: `corosync.conf`, `node.log`, `control.sock`, `state/`, `ocf/` (agents), `run/` (PID files) |
 
 use agents::process::Places;
 use std::fs::{self, Permissions};
@@ -33,7 +33,7 @@ impl Folder {
         Ok(Folder(folder.keep()))
     }
 
-    /// The folder behind a path, if it is one.
+    /// The playground at this path, if there is one.
     pub fn at(path: &Path) -> Option<Folder> {
         Folder::called(path).filter(|_| path.join("plan").is_file())
     }
@@ -42,16 +42,16 @@ impl Folder {
         path.file_name()?.to_str()?.starts_with(PREFIX).then(|| Folder(path.to_owned()))
     }
 
-    /// The playground in which a node listens at this socket, or did so: who still means that one does not mean this
-    /// machine.
+    /// The playground that a control socket belongs to. It may have ended: commands meant for it must still not change
+    /// the host.
     pub fn of_socket(socket: &Path) -> Option<Folder> {
         Folder::called(socket.parent()?.parent()?)
     }
 
-    /// Those of this user that are there, whether they still run or not.
+    /// All playground folders of this user, running or not.
     pub fn all() -> Vec<Folder> {
-        let own = |place: &Folder| {
-            fs::metadata(&place.0).is_ok_and(|found| found.uid() == rustix::process::geteuid().as_raw())
+        let own = |folder: &Folder| {
+            fs::metadata(&folder.0).is_ok_and(|found| found.uid() == rustix::process::geteuid().as_raw())
         };
         let entries = fs::read_dir(std::env::temp_dir()).into_iter().flatten().flatten();
         let mut found: Vec<Folder> = entries.filter_map(|entry| Folder::at(&entry.path())).filter(own).collect();
@@ -96,12 +96,12 @@ impl Folder {
         self.machine(name).join("state/cib.new")
     }
 
-    /// Where a service notes its process; empty after each boot.
+    /// The folder for the PID files of services. It is emptied at each boot.
     pub fn run(&self, name: &str) -> PathBuf {
         self.machine(name).join("run")
     }
 
-    /// Removes it. Who still writes there is about to end: it is tried for a while.
+    /// Removes the folder. Retries for a while, because exiting processes may still write there.
     pub fn remove(&self) {
         for _ in 0..100 {
             match fs::remove_dir_all(&self.0) {

@@ -1,4 +1,4 @@
-//! What can be said to a playground, and what it answers.
+//! The playground's control protocol: one JSON request per connection.
 
 use super::{Folder, PlaygroundError};
 use serde::de::DeserializeOwned;
@@ -7,45 +7,45 @@ use std::io::{self, BufRead, BufReader, Write};
 use std::os::unix::net::UnixStream;
 use std::path::PathBuf;
 
-/// One thing to do; names are those of machines.
+/// A request to a playground. The argument is the name of a machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Action {
-    /// Take the power from a machine, or end a service's process.
+    /// Power a machine off, or kill a service's process.
     Kill(String),
-    /// Give it power.
+    /// Power it on.
     Start(String),
-    /// Shut it down in order.
+    /// Shut it down cleanly.
     Stop(String),
-    /// Take its network away.
+    /// Disconnect it from the network.
     Cut(String),
-    /// Give it back.
+    /// Reconnect it.
     Mend(String),
     /// Freeze it, slow it down, or end that.
     Pace(String, Pace),
-    /// Leave no room on its disk.
+    /// Make its disk appear full.
     Fill(String),
-    /// Make room again.
+    /// Undo [`Fill`](Self::Fill).
     Free(String),
-    /// What the fence device wants.
+    /// A request of the fence agent.
     Switch {
         /// `on`, `off`, `reboot` or `status`.
         action: String,
         /// The target.
         machine: String,
     },
-    /// What there is: a [`Status`].
+    /// Return the [`Status`].
     Look,
-    /// What happens, a line each, to the end.
+    /// Stream events, one per line.
     Follow,
     /// End everything.
     End,
 }
 
 impl Action {
-    /// What people say before the name of a machine.
+    /// The commands that take the name of a machine.
     pub const VERBS: [&str; 10] = ["kill", "start", "stop", "cut", "mend", "pause", "slow", "resume", "fill", "free"];
 
-    /// What one of these means.
+    /// Parses one of the [`VERBS`](Self::VERBS).
     pub fn of(verb: &str, name: &str) -> Option<Action> {
         let name = name.to_owned();
         Some(match verb {
@@ -76,14 +76,14 @@ pub enum Pace {
     Paused,
 }
 
-/// What there is.
+/// The state of a playground.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
     /// Its machines.
     pub machines: Vec<Machine>,
     /// The services that run.
     pub services: Vec<Service>,
-    /// Where the web server is for browsers.
+    /// The URL of the example web server.
     pub web: String,
 }
 
@@ -96,13 +96,13 @@ pub struct Machine {
     pub power: bool,
     /// The process of its node.
     pub node: Option<i32>,
-    /// Whether its network is whole.
+    /// Whether it is connected to the network.
     pub connected: bool,
     /// Whether it is frozen.
     pub paused: bool,
     /// Whether it runs only a part of the time.
     pub slow: bool,
-    /// Whether its disk has no room for the configuration.
+    /// Whether its disk appears full.
     pub full: bool,
     /// Where tools reach the node.
     pub socket: PathBuf,
@@ -119,44 +119,44 @@ pub struct Service {
     pub process: i32,
 }
 
-fn send(place: &Folder, word: &Action) -> io::Result<UnixStream> {
-    let mut stream = UnixStream::connect(place.power())?;
-    writeln!(stream, "{}", serde_json::to_string(word)?)?;
+fn send(folder: &Folder, action: &Action) -> io::Result<UnixStream> {
+    let mut stream = UnixStream::connect(folder.power())?;
+    writeln!(stream, "{}", serde_json::to_string(action)?)?;
     Ok(stream)
 }
 
-fn ask<A: DeserializeOwned>(place: &Folder, word: &Action) -> io::Result<A> {
-    Ok(serde_json::from_reader(send(place, word)?)?)
+fn ask<A: DeserializeOwned>(folder: &Folder, action: &Action) -> io::Result<A> {
+    Ok(serde_json::from_reader(send(folder, action)?)?)
 }
 
-/// Has something done.
+/// Sends a request, and returns the text to print.
 ///
 /// # Errors
-/// Why it was not; also if the playground has ended.
-pub fn perform(place: &Folder, word: &Action) -> Result<String, PlaygroundError> {
-    ask::<Result<_, _>>(place, word).map_err(|_| PlaygroundError::Ended)?.map_err(PlaygroundError::Refused)
+/// The playground refuses, or has ended.
+pub fn perform(folder: &Folder, action: &Action) -> Result<String, PlaygroundError> {
+    ask::<Result<_, _>>(folder, action).map_err(|_| PlaygroundError::Ended)?.map_err(PlaygroundError::Refused)
 }
 
 /// The current state of the playground.
 ///
 /// # Errors
 /// The playground has ended.
-pub fn look(place: &Folder) -> io::Result<Status> {
-    ask(place, &Action::Look)
+pub fn query(folder: &Folder) -> io::Result<Status> {
+    ask(folder, &Action::Look)
 }
 
-/// What happens, to the playground's end.
+/// The playground's events, until it ends.
 ///
 /// # Errors
 /// It has ended.
-pub fn follow(place: &Folder) -> io::Result<impl Iterator<Item = String> + use<>> {
-    Ok(BufReader::new(send(place, &Action::Follow)?).lines().map_while(Result::ok))
+pub fn follow(folder: &Folder) -> io::Result<impl Iterator<Item = String> + use<>> {
+    Ok(BufReader::new(send(folder, &Action::Follow)?).lines().map_while(Result::ok))
 }
 
 /// Ends everything, and returns when nothing is left.
-pub fn end(place: &Folder) {
-    if let Ok(stream) = send(place, &Action::End) {
-        // It says nothing: the connection ends with it.
+pub fn end(folder: &Folder) {
+    if let Ok(stream) = send(folder, &Action::End) {
+        // There is no reply: the connection closes when the process exits.
         BufReader::new(stream).lines().for_each(drop);
     }
 }

@@ -1,15 +1,15 @@
 //! A change before it is made: its commands and what it would do.
 
 use super::parts::{self, MONTH, Mark, section};
-use super::{Page, Visit, task};
+use super::{Context, Page, task};
 use crate::change::{self, Draft, Plan, quoted};
-use crate::deeds::{self, Deed, NotMade, What};
 use crate::exchange::Reply;
-use crate::foresight::{Foreseen, Nodes, Shift, foresee};
-use crate::kept;
+use crate::forecast::{Forecast, Nodes, Shift, predict};
+use crate::revisions;
 use crate::snapshot::Snapshot;
 use crate::tasks::Form;
 use crate::texts::{self, t};
+use crate::undo::{self, ApplyError, Description, UndoRecord};
 use cib_core::xml::Document;
 use harness_client::history::day_and_time;
 use harness_node::journal::Change;
@@ -20,20 +20,20 @@ use std::io::Write;
 use std::sync::{Arc, OnceLock};
 use std::time::SystemTime;
 
-/// So many rows of a result are shown.
+/// The maximum number of rows in a result.
 const ROWS: usize = 200;
 
-/// What somebody wants.
-enum Wish {
+/// A requested change.
+enum ChangeRequest {
     Commands(Plan),
-    /// To take back a change.
+    /// Undo an earlier change.
     Undo(Box<Earlier>),
 }
 
-/// A change that can be taken back.
+/// A change that can be undone.
 struct Earlier {
-    what: What,
-    /// Whether it has itself taken that back.
+    what: Description,
+    /// Whether it was itself an undo.
     undoes: bool,
     /// The configuration before and after it.
     configurations: (Document, Document),
@@ -43,48 +43,52 @@ struct Earlier {
 
 impl Earlier {
     /// One that was made here.
-    fn made(deed: &Deed) -> Option<Earlier> {
-        let places = deed.foreseen.get().map(|foreseen| foreseen.places.clone()).unwrap_or_default();
+    fn made(record: &UndoRecord) -> Option<Earlier> {
+        let places = record.foreseen.get().map(|foreseen| foreseen.places.clone()).unwrap_or_default();
         Some(Earlier {
-            what: deed.what.clone(),
-            undoes: deed.undoes,
-            configurations: deed.configurations.clone()?,
+            what: record.what.clone(),
+            undoes: record.undoes,
+            configurations: record.configurations.clone()?,
             places,
         })
     }
 
     /// The one that has led to a version of the CIB, from what the cluster keeps.
-    fn kept(visit: &Visit<'_>, version: &str) -> Option<Earlier> {
+    fn kept(visit: &Context<'_>, version: &str) -> Option<Earlier> {
         let journal = visit.journal(visit.now() - MONTH);
         let (entries, is_it) = (journal.between(0, i64::MAX), |change: &Change| change.version == version);
         let at = entries.iter().rposition(|entry| entry.change.as_ref().is_some_and(is_it))?;
-        let what = What::Recorded(Sentence::change(entries[at].change.as_ref()?, &entries[at].node));
-        let configurations = kept::around(entries, at, visit.site.watch.source.live()?)?;
+        let what = Description::Recorded(Sentence::change(entries[at].change.as_ref()?, &entries[at].node));
+        let configurations = revisions::around(entries, at, visit.site.watch.source.live()?)?;
         Some(Earlier { what, undoes: false, configurations, places: Vec::new() })
     }
 }
 
-impl Wish {
+impl ChangeRequest {
     /// The word `undo` is the number of a change that was made here, or the version that any change has led to.
     ///
     /// # Errors
     /// What is wrong with the commands, or that the change is forgotten.
-    fn of(visit: &Visit<'_>) -> Result<Wish, Markup> {
-        let Some(name) = visit.asked.value("undo") else { return Plan::read(visit.word("do")).map(Wish::Commands) };
-        let earlier = match visit.site.deeds.find(name) {
-            Some(deed) => Earlier::made(&deed),
+    fn of(visit: &Context<'_>) -> Result<ChangeRequest, Markup> {
+        let Some(name) = visit.asked.value("undo") else {
+            return Plan::read(visit.word("do")).map(ChangeRequest::Commands);
+        };
+        let earlier = match visit.site.records.find(name) {
+            Some(record) => Earlier::made(&record),
             None => Earlier::kept(visit, name),
         };
-        earlier.map(|earlier| Wish::Undo(Box::new(earlier))).ok_or_else(|| t!("undo-forgotten"))
+        earlier.map(|earlier| ChangeRequest::Undo(Box::new(earlier))).ok_or_else(|| t!("undo-forgotten"))
     }
 
-    /// What it makes of a copy of a CIB.
-    fn draft(&self, visit: &Visit<'_>, cib: &Document) -> Draft {
+    /// Applies it to a copy of a CIB.
+    fn draft(&self, visit: &Context<'_>, cib: &Document) -> Draft {
         let here = visit.snapshot().and_then(|snapshot| snapshot.view.as_ref()).map(|view| view.name.as_str());
         let places = &visit.site.places;
         let mut draft = match self {
-            Wish::Commands(plan) => change::draft(plan, cib, here, places),
-            Wish::Undo(earlier) => change::undo(&earlier.configurations.0, &earlier.configurations.1, cib, places),
+            ChangeRequest::Commands(plan) => change::draft(plan, cib, here, places),
+            ChangeRequest::Undo(earlier) => {
+                change::undo(&earlier.configurations.0, &earlier.configurations.1, cib, places)
+            }
         };
         // These would be sent with the rights of the console, not with those of the visitor.
         if !draft.orders.is_empty() && visit.rules().is_some() {
@@ -93,33 +97,33 @@ impl Wish {
         draft
     }
 
-    /// What it is known by, and whether it takes that back.
-    fn what(&self) -> (What, bool) {
+    /// Its description, and whether it is an undo.
+    fn what(&self) -> (Description, bool) {
         match self {
-            Wish::Commands(plan) => (What::Commands(plan.without_secrets()), false),
-            Wish::Undo(earlier) => (earlier.what.clone(), !earlier.undoes),
+            ChangeRequest::Commands(plan) => (Description::Commands(plan.without_secrets()), false),
+            ChangeRequest::Undo(earlier) => (earlier.what.clone(), !earlier.undoes),
         }
     }
 
     /// The hidden fields of a form that asks for it again, and waits for all of its preview.
-    fn fields(&self, visit: &Visit<'_>) -> Markup {
+    fn fields(&self, visit: &Context<'_>) -> Markup {
         html! {
             (visit.key())
             input type="hidden" name="whole" value="yes";
             @match self {
-                Wish::Commands(plan) => { input type="hidden" name="do" value=(plan.lines.join("\n")); }
-                Wish::Undo(_) => { input type="hidden" name="undo" value=(visit.word("undo")); }
+                ChangeRequest::Commands(plan) => { input type="hidden" name="do" value=(plan.lines.join("\n")); }
+                ChangeRequest::Undo(_) => { input type="hidden" name="undo" value=(visit.word("undo")); }
             }
         }
     }
 }
 
-/// What a change is known by.
-pub(super) fn subject(what: &What) -> Markup {
+/// Renders the description of a change.
+pub(super) fn subject(what: &Description) -> Markup {
     html! {
         @match what {
-            What::Commands(lines) => pre.command { @for line in lines { "crm " (line) "\n" } },
-            What::Recorded(sentence) => p.command { (texts::with_links(sentence)) "." },
+            Description::Commands(lines) => pre.command { @for line in lines { "crm " (line) "\n" } },
+            Description::Recorded(sentence) => p.command { (texts::with_links(sentence)) "." },
         }
     }
 }
@@ -130,24 +134,24 @@ fn titled(content: Markup) -> Page {
 
 /// The preview of what is asked for: by a form, by commands, or as the opposite of an earlier change. A form that is
 /// wrong comes back.
-pub(super) fn page(visit: &Visit<'_>) -> Option<Page> {
+pub(super) fn page(visit: &Context<'_>) -> Option<Page> {
     let snapshot = visit.snapshot()?;
     let Some(form) = Form::find(visit.asked, snapshot, &visit.site.places) else {
         return Some(typed(visit, snapshot, None));
     };
     let whole = |complaint| vec![(String::new(), complaint)];
     let plan = form.lines(visit.asked, snapshot).and_then(|lines| Plan::read(&lines).map_err(whole));
-    let shown = plan.and_then(|plan| preview(visit, snapshot, &Wish::Commands(plan), None).map_err(whole));
+    let shown = plan.and_then(|plan| preview(visit, snapshot, &ChangeRequest::Commands(plan), None).map_err(whole));
     Some(shown.unwrap_or_else(|complaints| task::again(visit, &form, &complaints)))
 }
 
-/// The preview of a wish that has no form. `notice`: why it was not carried out just now.
-fn typed(visit: &Visit<'_>, snapshot: &Snapshot, notice: Option<Markup>) -> Page {
-    Wish::of(visit).and_then(|wish| preview(visit, snapshot, &wish, notice)).unwrap_or_else(|refused| {
+/// The preview of a change that has no form. `notice` says why it was not applied.
+fn typed(visit: &Context<'_>, snapshot: &Snapshot, notice: Option<Markup>) -> Page {
+    ChangeRequest::of(visit).and_then(|request| preview(visit, snapshot, &request, notice)).unwrap_or_else(|refused| {
         titled(html! {
             h1 { (t!("cannot-be-done")) }
             pre.refused role="alert" { (refused) }
-            // Whoever has pressed a button has no use for an editor.
+            // A change that came from a button needs no editor.
             @if visit.asked.path == "/preview" { (entry(visit, visit.word("do"))) }
             @else { p.choices { a.button href="/" { (t!("to-status")) } } }
         })
@@ -156,10 +160,15 @@ fn typed(visit: &Visit<'_>, snapshot: &Snapshot, notice: Option<Markup>) -> Page
 
 /// # Errors
 /// Why it cannot be made.
-fn preview(visit: &Visit<'_>, snapshot: &Snapshot, wish: &Wish, notice: Option<Markup>) -> Result<Page, Markup> {
-    let mut draft = wish.draft(visit, &snapshot.cib);
+fn preview(
+    visit: &Context<'_>,
+    snapshot: &Snapshot,
+    request: &ChangeRequest,
+    notice: Option<Markup>,
+) -> Result<Page, Markup> {
+    let mut draft = request.draft(visit, &snapshot.cib);
     draft.refused.take().map_or(Ok(()), Err)?;
-    let (what, undoes) = wish.what();
+    let (what, undoes) = request.what();
     Ok(titled(html! {
         h1 { (t!(if undoes { "undo-title" } else { "change" })) }
         @if let Some(notice) = notice { p.old role="alert" { (notice) } }
@@ -169,17 +178,17 @@ fn preview(visit: &Visit<'_>, snapshot: &Snapshot, wish: &Wish, notice: Option<M
                 // The script sends this form at once, and puts the answer in its place.
                 (section("would-do", html! {
                     form #slow method="post" action="/preview" {
-                        (wish.fields(visit))
+                        (request.fields(visit))
                         p.choices { (Mark::Busy.with(t!("takes-a-while"))) button { (t!("preview")) } }
                     }
                 }))
             } @else {
-                (section("would-do", result(snapshot, wish, &draft)))
+                (section("would-do", result(snapshot, request, &draft)))
                 (configuration(&snapshot.cib, &draft.after))
-                (confirmation(visit, snapshot, wish, &draft))
+                (confirmation(visit, snapshot, request, &draft))
             }
         }
-        @if let Wish::Commands(plan) = wish {
+        @if let ChangeRequest::Commands(plan) = request {
             details {
                 summary { (t!("edit-commands")) }
                 @for said in &draft.said { p.note lang="en" { (said) } }
@@ -190,9 +199,9 @@ fn preview(visit: &Visit<'_>, snapshot: &Snapshot, wish: &Wish, notice: Option<M
 }
 
 /// What the scheduler would do.
-fn result(snapshot: &Snapshot, wish: &Wish, draft: &Draft) -> Markup {
-    let foreseen = foresee(&snapshot.state, &draft.after);
-    let meanwhile = (!draft.halts.is_empty()).then(|| foresee(&snapshot.state, &draft.halted(&snapshot.cib)));
+fn result(snapshot: &Snapshot, request: &ChangeRequest, draft: &Draft) -> Markup {
+    let foreseen = predict(&snapshot.state, &draft.after);
+    let meanwhile = (!draft.halts.is_empty()).then(|| predict(&snapshot.state, &draft.halted(&snapshot.cib)));
     let stops = |(_, was, is): &&Shift| is.as_ref().map(Vec::len) < was.as_ref().map(Vec::len);
     html! {
         @if let Some(Ok(meanwhile)) = &meanwhile {
@@ -202,14 +211,16 @@ fn result(snapshot: &Snapshot, wish: &Wish, draft: &Draft) -> Markup {
         @match &foreseen {
             Err(error) => p { (Mark::Bad.with(error.to_string())) },
             Ok(foreseen) if meanwhile.is_some() && foreseen.places.is_empty() => p { (t!("starts-again")) },
-            Ok(foreseen) => (foresight(foreseen)),
+            Ok(foreseen) => (forecast_section(foreseen)),
         }
-        @if let (Wish::Undo(earlier), Ok(foreseen)) = (wish, &foreseen) { (stays(&earlier.places, foreseen, snapshot)) }
+        @if let (ChangeRequest::Undo(earlier), Ok(foreseen)) = (request, &foreseen) {
+            (stays(&earlier.places, foreseen, snapshot))
+        }
     }
 }
 
-/// Resources that a change has moved need not return when it is taken back: they like to stay where they run.
-fn stays(moved: &[Shift], foreseen: &Foreseen, snapshot: &Snapshot) -> Markup {
+/// Because of stickiness, resources that a change has moved may not return when it is undone.
+fn stays(moved: &[Shift], foreseen: &Forecast, snapshot: &Snapshot) -> Markup {
     let state = &snapshot.state;
     let is_left = |id: &str| foreseen.places.iter().all(|(moves, ..)| moves != id);
     let mut away: Vec<(&str, &str)> = Vec::new();
@@ -233,11 +244,11 @@ fn stays(moved: &[Shift], foreseen: &Foreseen, snapshot: &Snapshot) -> Markup {
 }
 
 /// The form that makes a change, with the questions that have to be answered for it.
-fn confirmation(visit: &Visit<'_>, snapshot: &Snapshot, wish: &Wish, draft: &Draft) -> Markup {
-    let is_possible = visit.view.is_young() && visit.site.watch.source.live().is_some();
+fn confirmation(visit: &Context<'_>, snapshot: &Snapshot, request: &ChangeRequest, draft: &Draft) -> Markup {
+    let is_possible = visit.view.is_fresh() && visit.site.watch.source.live().is_some();
     html! {
         form method="post" action="/change" {
-            (wish.fields(visit))
+            (request.fields(visit))
             input type="hidden" name="version" value=(change::version(&snapshot.cib));
             @if !draft.doubts.is_empty() {
                 div.doubts {
@@ -262,7 +273,7 @@ fn confirmation(visit: &Visit<'_>, snapshot: &Snapshot, wish: &Wish, draft: &Dra
     }
 }
 
-pub(super) fn foresight(foreseen: &Foreseen) -> Markup {
+pub(super) fn forecast_section(foreseen: &Forecast) -> Markup {
     html! {
         @if foreseen.places.is_empty() && foreseen.actions.is_empty() { p { (t!("nothing-moves")) } }
         @if !foreseen.places.is_empty() { (table(&foreseen.places, t!("afterwards"))) }
@@ -288,7 +299,12 @@ pub(super) fn table(shifts: &[Shift], after: Markup) -> Markup {
     shifts.sort_by_key(|(_, _, is)| is.as_ref().is_some_and(|nodes| !nodes.is_empty()));
     html! {
         table {
-            thead { tr { th scope="col" { (t!("field-resource")) } th scope="col" { (t!("before")) } th scope="col" { (after) } } }
+            thead {
+                tr {
+                    th scope="col" { (t!("field-resource")) }
+                    th scope="col" { (t!("before")) } th scope="col" { (after) }
+                }
+            }
             tbody {
                 @for (id, was, is) in shifts.iter().take(ROWS) {
                     tr { th scope="row" { (id) } td { (place(was)) } td { strong { (place(is)) } } }
@@ -314,7 +330,7 @@ pub(super) fn configuration(before: &Document, after: &Document) -> Markup {
 }
 
 /// A field for commands.
-pub(super) fn entry(visit: &Visit<'_>, text: &str) -> Markup {
+pub(super) fn entry(visit: &Context<'_>, text: &str) -> Markup {
     html! {
         form method="post" action="/preview" {
             (visit.key())
@@ -325,8 +341,8 @@ pub(super) fn entry(visit: &Visit<'_>, text: &str) -> Markup {
     }
 }
 
-/// Carries out what was seen, and leads to how it goes.
-pub(super) fn make(visit: &Visit<'_>) -> Reply {
+/// Applies the previewed change, and redirects to its progress page.
+pub(super) fn make(visit: &Context<'_>) -> Reply {
     let Some(snapshot) = visit.snapshot() else { return visit.reply(visit.page()) };
     match carry_out(visit, snapshot) {
         Ok(number) => Reply::to(format!("/done?number={number}")),
@@ -335,13 +351,14 @@ pub(super) fn make(visit: &Visit<'_>) -> Reply {
 }
 
 /// Returns the number of the change.
-fn carry_out(visit: &Visit<'_>, snapshot: &Snapshot) -> Result<usize, Markup> {
-    let (wish, live) = (Wish::of(visit)?, visit.site.watch.source.live().ok_or_else(|| t!("no-node-takes"))?);
+fn carry_out(visit: &Context<'_>, snapshot: &Snapshot) -> Result<usize, Markup> {
+    let (request, live) =
+        (ChangeRequest::of(visit)?, visit.site.watch.source.live().ok_or_else(|| t!("no-node-takes"))?);
     let before = live.read().map_err(|error| html! { (error) })?;
     if change::version(&before) != visit.word("version") {
         return Err(t!("outdated"));
     }
-    let mut draft = wish.draft(visit, &before);
+    let mut draft = request.draft(visit, &before);
     draft.refused.take().map_or(Ok(()), Err)?;
     if !draft.doubts.is_empty() && visit.asked.value("sure").is_none() {
         return Err(t!("confirm-below"));
@@ -350,8 +367,8 @@ fn carry_out(visit: &Visit<'_>, snapshot: &Snapshot) -> Result<usize, Markup> {
         return Err(t!("fence-other-name"));
     }
     let (old, new) = (change::configuration(&before), change::configuration(&draft.after));
-    let (what, undoes) = wish.what();
-    let deed = Arc::new(Deed {
+    let (what, undoes) = request.what();
+    let record = Arc::new(UndoRecord {
         what,
         undoes,
         who: visit.who.map(str::to_owned),
@@ -363,23 +380,23 @@ fn carry_out(visit: &Visit<'_>, snapshot: &Snapshot) -> Result<usize, Markup> {
         sent: OnceLock::new(),
         end: OnceLock::new(),
     });
-    deeds::make(&deed, draft, before, live.with_rights_of(visit.account())).map_err(|error| not_made(&error))?;
+    undo::make(&record, draft, before, live.with_rights_of(visit.account())).map_err(|error| not_made(&error))?;
     if let Some(who) = visit.who {
-        let time = day_and_time(parts::milliseconds(deed.begun));
-        let what = match &deed.what {
-            What::Commands(lines) => format!("crm {}", lines.join("; ")),
-            What::Recorded(sentence) => sentence.english(&day_and_time),
+        let time = day_and_time(parts::milliseconds(record.begun));
+        let what = match &record.what {
+            Description::Commands(lines) => format!("crm {}", lines.join("; ")),
+            Description::Recorded(sentence) => sentence.english(&day_and_time),
         };
-        let undo = if deed.undoes { "takes back " } else { "" };
+        let undo = if record.undoes { "takes back " } else { "" };
         // The terminal may be gone.
         let _ = writeln!(std::io::stdout(), "{time} {}: {undo}{}", printable(who), printable(&what));
     }
-    Ok(visit.site.deeds.add(deed))
+    Ok(visit.site.records.add(record))
 }
 
-pub(super) fn not_made(error: &NotMade) -> Markup {
+pub(super) fn not_made(error: &ApplyError) -> Markup {
     match error {
-        NotMade::Runs => t!("did-not-stop"),
-        NotMade::Refused(reason) => html! { span lang="en" { (reason) } },
+        ApplyError::Runs => t!("did-not-stop"),
+        ApplyError::Refused(reason) => html! { span lang="en" { (reason) } },
     }
 }

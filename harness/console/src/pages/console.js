@@ -1,4 +1,4 @@
-// Keeps a page of this moment: asks for it again each second and changes what is different. Times become those of the viewer.
+// Refreshes the page every second and patches what differs. Shows times in the viewer's time zone.
 // Every page works without this script.
 "use strict";
 
@@ -42,7 +42,7 @@ function morph(old, now) {
   const kept = name => name === "open" && old.nodeName === "DETAILS";
   for (const { name } of [...old.attributes]) if (!now.hasAttribute(name) && !kept(name)) old.removeAttribute(name);
   for (const { name, value } of now.attributes) if (old.getAttribute(name) !== value && !kept(name)) old.setAttribute(name, value);
-  // What has an id is found again wherever it stands by now.
+  // Elements with an id are matched wherever they have moved.
   const known = new Map([...old.children].filter(child => child.id).map(child => [child.id, child]));
   let place = old.firstChild;
   for (const child of now.childNodes) {
@@ -100,7 +100,7 @@ async function follow() {
   if (document.body.hasAttribute("data-live")) setTimeout(follow, Math.max(RHYTHM, 4 * (Date.now() - begin)));
 }
 
-// Says what is wrong with a field as soon as somebody has filled it in. The console checks, as it does when the form is sent.
+// Validates a field on the server as soon as the user has filled it in.
 function checkFields(form) {
   const touched = new Set([...form.querySelectorAll("[aria-invalid]")].map(field => field.name));
   let asked = 0, timer;
@@ -118,14 +118,14 @@ function checkFields(form) {
     }
   }
   form.addEventListener("change", event => { touched.add(event.target.name); check() });
-  // A complaint goes while its field is being mended.
+  // An error disappears while its field is being corrected.
   form.addEventListener("input", event => {
     clearTimeout(timer);
     if (event.target.ariaInvalid) timer = setTimeout(check, 400);
   });
 }
 
-// Asks for the part of a preview that takes long, and puts it in the place of its form. If that fails, the form's button is back.
+// Fetches the slow part of a preview, which replaces its form. On failure the form's button reappears.
 async function complete(form) {
   const button = form.querySelector("button");
   button.hidden = true;

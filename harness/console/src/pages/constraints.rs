@@ -1,17 +1,17 @@
 //! The constraints, as sentences.
 
 use super::search::Search;
-use super::{Page, Visit, parts};
+use super::{Context, Page, parts};
 use crate::change::quoted;
-use crate::constraints::{Constraint, Relation, Tie};
+use crate::constraints::{Constraint, Dependency, Relation};
 use crate::snapshot::State;
 use crate::texts::t;
 use maud::{Markup, html};
 
-/// So many ties of a constraint with sets are told.
+/// The maximum number of dependencies shown for a constraint with sets.
 const TOLD: usize = 8;
 
-pub(super) fn page(visit: &Visit<'_>, state: &State) -> Page {
+pub(super) fn page(visit: &Context<'_>, state: &State) -> Page {
     let search = Search::of(visit);
     let of = visit.word("of");
     let is_wanted = |one: &&Constraint| (of.is_empty() || concerns(state, one, of)) && search.finds(&[&one.text]);
@@ -40,7 +40,7 @@ fn concerns(state: &State, constraint: &Constraint, name: &str) -> bool {
 }
 
 /// Where to go for these constraints of a resource or a node: to the form of a single one, else to the list.
-pub(super) fn address(visit: &Visit<'_>, constraints: &[&Constraint], of: &str) -> String {
+pub(super) fn address(visit: &Context<'_>, constraints: &[&Constraint], of: &str) -> String {
     match constraints {
         [one] if one.is_editable() && visit.has_buttons() => parts::task_address("constraint", &one.id),
         _ => parts::address("/constraints", &[("of", of)]),
@@ -57,8 +57,8 @@ pub(super) fn plain_sentence(constraint: &Constraint) -> Markup {
     written(constraint, plain, plain)
 }
 
-/// What a tie says, as mere text.
-pub(super) fn plain_tie(tie: &Tie) -> Markup {
+/// A dependency as plain text.
+pub(super) fn plain_tie(tie: &Dependency) -> Markup {
     tied(tie, plain)
 }
 
@@ -69,7 +69,7 @@ fn plain(name: &str) -> Markup {
     html! { (name) }
 }
 
-fn tied(tie: &Tie, resource: Name) -> Markup {
+fn tied(tie: &Dependency, resource: Name) -> Markup {
     t!(&tie.verb.key(false), resource = resource(&tie.resource), other = resource(&tie.on))
 }
 
@@ -97,7 +97,7 @@ fn written(constraint: &Constraint, resource: Name, node: Name) -> Markup {
 }
 
 /// Constraints, each with buttons that change and remove it.
-pub(super) fn rows(visit: &Visit<'_>, constraints: &[&Constraint]) -> Markup {
+pub(super) fn rows(visit: &Context<'_>, constraints: &[&Constraint]) -> Markup {
     let buttons = |constraint: &Constraint| {
         html! {
             @if constraint.is_editable() { (parts::task(t!("edit"), "constraint", &constraint.id)) }

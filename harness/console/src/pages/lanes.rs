@@ -1,8 +1,8 @@
-//! Pictures of a stretch of time: what ran where, and how much each node had to do. They need no script and fit any
-//! width: places are per cents.
+//! Timeline charts: what ran where, and the load of each node. They need no script, and fit any width because positions
+//! are percentages.
 
-use super::Visit;
-use super::history::Look;
+use super::Context;
+use super::history::Selection;
 use super::parts::{self, DAY, Mark, SECOND, section};
 use crate::journal::Excerpt;
 use crate::snapshot::{Form, Resource, Snapshot, State};
@@ -14,12 +14,12 @@ use jiff::Timestamp;
 use maud::{Markup, html};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// So many rows of resources are drawn in all, and at least so many for a node.
+/// The total number of resource rows, and the minimum for each node.
 const ROWS: usize = 120;
 const LEAST: usize = 3;
-/// Marks stand together in so many slots, each wide enough for a finger.
+/// The number of slots into which marks are grouped. Each is wide enough to tap.
 const SLOTS: i64 = 10;
-/// At so many moments a curve is measured; bars that are nearer than one of so many parts are joined.
+/// The number of samples in a curve, and the resolution below which bars are merged.
 const POINTS: i64 = 120;
 const PARTS: i64 = 400;
 
@@ -31,8 +31,8 @@ pub(super) struct Known<'j> {
     now: Now,
 }
 
-/// What is known from a day before `from` until now. The present state tells of all that has not changed.
-pub(super) fn known<'j>(visit: &Visit<'_>, state: &State, journal: &'j Excerpt, from: i64) -> Known<'j> {
+/// The data from a day before `from` until now. The current state covers everything that has not changed.
+pub(super) fn known<'j>(visit: &Context<'_>, state: &State, journal: &'j Excerpt, from: i64) -> Known<'j> {
     let running = state.resources.iter().flat_map(Resource::all).filter(|resource| resource.form == Form::Primitive);
     let places = |one: &Resource| -> Vec<_> {
         one.nodes.iter().map(|node| (one.configured_id().to_owned(), node.clone(), one.role == "Promoted")).collect()
@@ -54,18 +54,18 @@ impl Known<'_> {
     }
 }
 
-pub(super) fn pictures(look: &Look, snapshot: &Snapshot, known: Known<'_>) -> Markup {
-    let (mut lanes, names) = (known.lanes(look.from, look.to), look.names(&snapshot.state));
-    let of_node = lanes.iter().any(|lane| lane.node == look.about);
-    lanes.retain(|lane| !of_node || lane.node == look.about);
+pub(super) fn pictures(selection: &Selection, snapshot: &Snapshot, known: Known<'_>) -> Markup {
+    let (mut lanes, names) = (known.lanes(selection.from, selection.to), selection.names(&snapshot.state));
+    let of_node = lanes.iter().any(|lane| lane.node == selection.about);
+    lanes.retain(|lane| !of_node || lane.node == selection.about);
     let wanted = |id: &str| of_node || names.is_empty() || names.contains(&id);
     let ids: BTreeSet<&str> =
         lanes.iter().flat_map(|lane| lane.resources.keys().copied()).filter(|id| wanted(id)).collect();
     let ids = Vec::from_iter(ids);
     let rows = (ROWS / lanes.len().max(1)).max(LEAST);
     let places = html! {
-        (ticks(look))
-        @for lane in &lanes { (node(look, lane)) (resources(look, lane, &ids, rows)) }
+        (ticks(selection))
+        @for lane in &lanes { (node(selection, lane)) (resources(selection, lane, &ids, rows)) }
         p.legend {
             @for kind in [Sign::Failure, Sign::Fencing, Sign::Membership, Sign::Coordinator, Sign::Configuration] {
                 @let (shape, key, mark) = sign(kind);
@@ -76,32 +76,34 @@ pub(super) fn pictures(look: &Look, snapshot: &Snapshot, known: Known<'_>) -> Ma
     html! {
         div.picture #pictures {
             (section("ran-where", places))
-            @if of_node || names.is_empty() { (section("load", html! { (ticks(look)) (loads(look, &snapshot.cib, &lanes)) })) }
+            @if of_node || names.is_empty() {
+                (section("load", html! { (ticks(selection)) (loads(selection, &snapshot.cib, &lanes)) }))
+            }
         }
     }
 }
 
 /// Where a moment stands, in per cent of the width.
-fn place(look: &Look, time: i64) -> f64 {
-    let share = (time - look.from) as f64 / (look.to - look.from) as f64;
+fn place(selection: &Selection, time: i64) -> f64 {
+    let share = (time - selection.from) as f64 / (selection.to - selection.from) as f64;
     (share.clamp(0.0, 1.0) * 10_000.0).round() / 100.0
 }
 
-/// Few enough moments to be told apart, at round times.
-fn ticks(look: &Look) -> Markup {
+/// The ticks of the time axis, at round times.
+fn ticks(selection: &Selection) -> Markup {
     let steps = [
         1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10_800, 21_600, 43_200, 86_400, 172_800, 604_800,
     ];
-    let width = look.to - look.from;
+    let width = selection.to - selection.from;
     let step = steps.into_iter().map(|step| step * SECOND).find(|step| width / step <= 4).unwrap_or(width / 4 + 1);
-    let moments = (look.from.div_euclid(step) + 1..).map(|at| at * step).take_while(|at| *at < look.to);
+    let moments = (selection.from.div_euclid(step) + 1..).map(|at| at * step).take_while(|at| *at < selection.to);
     html! {
         div.lane {
             span {}
             svg.ticks width="100%" height="16" aria-hidden="true" {
-                @for at in moments.filter(|at| (6.0..94.0).contains(&place(look, *at))) {
+                @for at in moments.filter(|at| (6.0..94.0).contains(&place(selection, *at))) {
                     @let moment = Timestamp::from_millisecond(at).unwrap_or_default();
-                    text x={ (place(look, at)) "%" } y="12" data-time=(moment) data-days[width > DAY] {
+                    text x={ (place(selection, at)) "%" } y="12" data-time=(moment) data-days[width > DAY] {
                         @if width > DAY { (moment.strftime("%m-%d").to_string()) } @else { (parts::clock(at)) }
                     }
                 }
@@ -121,26 +123,34 @@ fn sign(sign: Sign) -> (&'static str, &'static str, Mark) {
     }
 }
 
-/// When a node was a member, and what happened there. Each heap of marks leads to its stretch of time.
-fn node(look: &Look, lane: &Lane<'_>) -> Markup {
-    let length = (look.to - look.from) / SLOTS + 1;
-    let slot = |mark: &timeline::Mark<'_>| (mark.entry.time - look.from) / length;
+/// A node's membership and events. Each group of marks links to its period.
+fn node(selection: &Selection, lane: &Lane<'_>) -> Markup {
+    let length = (selection.to - selection.from) / SLOTS + 1;
+    let slot = |mark: &timeline::Mark<'_>| (mark.entry.time - selection.from) / length;
     html! {
         div.lane.of-node {
             span { strong { (parts::node(&lane.node)) } }
             svg width="100%" height="26" role="group" aria-label=(t!("events-of", node = lane.node)) {
-                @for bar in &joined(look, &lane.up) {
-                    @let (from, to) = (place(look, bar.from), place(look, bar.to));
+                @for bar in &joined(selection, &lane.up) {
+                    @let (from, to) = (place(selection, bar.from), place(selection, bar.to));
                     rect.up x={ (from) "%" } width={ (to - from) "%" } y="11" height="4" rx="2" {}
                 }
                 @for heap in lane.marks.chunk_by(|a, b| slot(a) == slot(b)) {
                     @let worst = heap.iter().min_by_key(|mark| mark.sign).unwrap_or(&heap[0]);
-                    @let ((shape, key, colour), begin) = (sign(worst.sign), look.from + slot(worst) * length);
-                    @let x = place(look, worst.entry.time).clamp(place(look, begin) + 2.0, place(look, begin) + 7.0);
-                    a href=(look.at(begin, begin + length)) {
-                        title { (parts::clock(worst.entry.time)) " " (t!(key)) @if heap.len() > 1 { ". " (t!("and-more", count = heap.len() - 1)) } }
-                        rect.slot x={ (place(look, begin)) "%" } width={ (100 / SLOTS) "%" } height="26" {}
-                        text.sign.(colour.class()) x={ (x) "%" } y="18" text-anchor="middle" aria-hidden="true" { (shape) }
+                    @let ((shape, key, colour), begin) = (sign(worst.sign), selection.from + slot(worst) * length);
+                    @let x =
+                        place(selection, worst.entry.time).clamp(place(
+                            selection, begin
+                        ) + 2.0, place(selection, begin) + 7.0);
+                    a href=(selection.at(begin, begin + length)) {
+                        title {
+                            (parts::clock(worst.entry.time))
+                            " " (t!(key)) @if heap.len() > 1 { ". " (t!("and-more", count = heap.len() - 1)) }
+                        }
+                        rect.slot x={ (place(selection, begin)) "%" } width={ (100 / SLOTS) "%" } height="26" {}
+                        text.sign.(colour.class()) x={ (x) "%" } y="18" text-anchor="middle" aria-hidden="true" {
+                            (shape)
+                        }
                     }
                 }
             }
@@ -148,12 +158,14 @@ fn node(look: &Look, lane: &Lane<'_>) -> Markup {
     }
 }
 
-/// Bars without those gaps that nobody could see.
-fn joined(look: &Look, bars: &[Bar]) -> Vec<Bar> {
+/// Merges bars whose gaps would be invisible.
+fn joined(selection: &Selection, bars: &[Bar]) -> Vec<Bar> {
     let mut joined: Vec<Bar> = Vec::new();
     for bar in bars {
         match joined.last_mut() {
-            Some(last) if last.promoted == bar.promoted && bar.from - last.to < (look.to - look.from) / PARTS => {
+            Some(last)
+                if last.promoted == bar.promoted && bar.from - last.to < (selection.to - selection.from) / PARTS =>
+            {
                 last.to = bar.to
             }
             _ => joined.push(bar.clone()),
@@ -164,11 +176,11 @@ fn joined(look: &Look, bars: &[Bar]) -> Vec<Bar> {
 
 /// A row for each resource among `ids`, which are sorted, that ran on a node. Of too many, those are shown that came or
 /// went.
-fn resources(look: &Look, lane: &Lane<'_>, ids: &[&str], most: usize) -> Markup {
+fn resources(selection: &Selection, lane: &Lane<'_>, ids: &[&str], most: usize) -> Markup {
     let mut rows: Vec<_> = lane.resources.iter().filter(|(id, _)| ids.binary_search(id).is_ok()).collect();
     let more = rows.len().saturating_sub(most);
     if more > 0 {
-        rows.sort_by_key(|(_, bars)| bars[0].from <= look.from && bars[0].to >= look.to);
+        rows.sort_by_key(|(_, bars)| bars[0].from <= selection.from && bars[0].to >= selection.to);
         rows.truncate(most);
     }
     let hue = |id: &str| ids.partition_point(|known| *known < id) % 8;
@@ -176,13 +188,17 @@ fn resources(look: &Look, lane: &Lane<'_>, ids: &[&str], most: usize) -> Markup 
         @for (resource, bars) in rows {
             div.lane {
                 span { (parts::resource(resource)) }
-                @let stretch = |bar: &Bar| html! { (parts::clock(bar.from.max(look.from))) " – " (parts::clock(bar.to.min(look.to))) };
-                @let bars = joined(look, bars);
-                svg width="100%" height="16" role="img" aria-label=(parts::list(bars.iter().rev().take(LEAST).map(stretch))) {
+                @let interval = |bar: &Bar| html! {
+                    (parts::clock(bar.from.max(selection.from))) " – " (parts::clock(bar.to.min(selection.to)))
+                };
+                @let bars = joined(selection, bars);
+                svg width="100%" height="16" role="img"
+                    aria-label=(parts::list(bars.iter().rev().take(LEAST).map(interval))) {
                     @for bar in &bars {
-                        @let (from, to) = (place(look, bar.from), place(look, bar.to));
-                        rect.(format!("hue{}", hue(resource))).promoted[bar.promoted] x={ (from) "%" } width={ (format!("{:.2}%", (to - from).max(0.25))) } y="2" height="12" rx="2" {
-                            title { (stretch(bar)) @if bar.promoted { " (" (t!("role.promoted")) ")" } }
+                        @let (from, to) = (place(selection, bar.from), place(selection, bar.to));
+                        rect.(format!("hue{}", hue(resource))).promoted[bar.promoted] x={ (from) "%" }
+                            width={ (format!("{:.2}%", (to - from).max(0.25))) } y="2" height="12" rx="2" {
+                            title { (interval(bar)) @if bar.promoted { " (" (t!("role.promoted")) ")" } }
                         }
                     }
                 }
@@ -209,8 +225,9 @@ fn utilization<'d>(cib: &'d Document, section: &str) -> BTreeMap<&'d str, BTreeM
 }
 
 /// How many resources ran on each node, how much of its capacity they took, and the load of its processors.
-fn loads(look: &Look, cib: &Document, lanes: &[Lane<'_>]) -> Markup {
-    let moments: Vec<i64> = (1..=POINTS).map(|point| look.from + (look.to - look.from) * point / POINTS).collect();
+fn loads(selection: &Selection, cib: &Document, lanes: &[Lane<'_>]) -> Markup {
+    let moments: Vec<i64> =
+        (1..=POINTS).map(|point| selection.from + (selection.to - selection.from) * point / POINTS).collect();
     let (needs, capacities) = (utilization(cib, "resources"), utilization(cib, "nodes"));
     let kinds: BTreeSet<&str> = needs.keys().copied().collect();
     let noted = |lane: &Lane<'_>| {
@@ -228,7 +245,9 @@ fn loads(look: &Look, cib: &Document, lanes: &[Lane<'_>]) -> Markup {
                 (lane.sums(&moments, |id| needs[kind].get(id).copied().unwrap_or(0)), capacity(lane))
             }))
         }
-        @if lanes.iter().any(|lane| !lane.loads.is_empty()) { (curves(t!("load-processors"), "at-most-percent", lanes, &|lane| (noted(lane), Some(100)))) }
+        @if lanes.iter().any(|lane| !lane.loads.is_empty()) {
+            (curves(t!("load-processors"), "at-most-percent", lanes, &|lane| (noted(lane), Some(100))))
+        }
     }
 }
 
@@ -250,7 +269,8 @@ fn curves(title: Markup, peak: &str, lanes: &[Lane<'_>], measure: &dyn Fn(&Lane<
             div.lane.curve {
                 @let key = if limit.is_some() { peak } else { "at-most" };
                 span { (lane.node) " " small { (t!(key, most = most, limit = limit.unwrap_or_default())) } }
-                svg width="100%" height="24" viewBox={ "0 0 " (POINTS) " 100" } preserveAspectRatio="none" aria-hidden="true" {
+                svg width="100%" height="24" viewBox={ "0 0 " (POINTS) " 100" } preserveAspectRatio="none"
+                    aria-hidden="true" {
                     path.area d={ "M0 100" (outline(values)) "V100z" } {}
                     @if let Some(limit) = limit { path.limit d={ "M0 " (y(*limit)) "h" (POINTS) } {} }
                 }

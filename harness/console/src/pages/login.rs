@@ -1,18 +1,18 @@
 //! The page for people on other machines who have not logged in.
 
 use super::document;
-use crate::guard::Refusal;
+use crate::auth::Refusal;
 use crate::texts::t;
 use maud::{Markup, html};
 
 /// `refusal`: why the last attempt failed. `next`: the page that was asked for.
 pub(super) fn page(refusal: Option<Refusal>, next: &str) -> Markup {
-    let trouble = refusal.map(|refusal| t!(if refusal == Refusal::Token { "refused-password" } else { refusal.key() }));
+    let error = refusal.map(|refusal| t!(if refusal == Refusal::Token { "refused-password" } else { refusal.key() }));
     let body = html! {
         body {
             main.login {
                 h1 { "Metronome" }
-                @if let Some(trouble) = trouble { p.old role="alert" { (trouble) } }
+                @if let Some(error) = error { p.old role="alert" { (error) } }
                 form method="post" action="/login" {
                     input type="hidden" name="next" value=(next);
                     label for="name" { (t!("field-name")) }

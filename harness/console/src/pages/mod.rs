@@ -1,6 +1,6 @@
-//! The pages. Each is a function from what is known to HTML, in which every name that comes from a cluster is text
-//! [HC-10.2].
+//! The pages. Each renders state as HTML, and escapes every name that comes from the cluster [HC-10.2].
 
+mod banner;
 mod change;
 mod constraints;
 mod done;
@@ -19,15 +19,14 @@ mod setup;
 mod status;
 mod task;
 mod transition;
-mod verdict;
 
-use super::deeds::Deeds;
-use super::exchange::{Asked, Reply, own_address};
-use super::guard::{Admitted, Guard, Refusal};
+use super::auth::{Admitted, Authenticator, Refusal};
+use super::exchange::{HttpRequest, Reply, own_address};
 use super::journal::{Excerpt, Journal};
 use super::snapshot::Snapshot;
 use super::source::Source;
 use super::texts::{self, t};
+use super::undo::UndoLog;
 use super::watch::{View, Watch};
 use super::{Button, locked};
 use agents::process::Places;
@@ -42,39 +41,39 @@ use std::time::{Instant, SystemTime};
 const STYLE: &str = include_str!("console.css");
 const SCRIPT: &str = include_str!("console.js");
 
-/// Everything behind the pages.
+/// The state that all requests share.
 pub(super) struct Site {
-    guard: Guard,
+    guard: Authenticator,
     watch: Watch,
     journal: Arc<Journal>,
     /// Where the agents are.
     places: Places,
-    deeds: Deeds,
+    records: UndoLog,
     buttons: Vec<Button>,
-    /// What the button said that was pressed last, and when.
+    /// The result and time of the last button press.
     pressed: Mutex<Option<(Result<String, String>, Instant)>>,
     playground: Option<playground::Playground>,
-    /// The certificate of the console that ends first.
+    /// The certificate of the console that expires first.
     pub(super) certificate: Mutex<Option<Summary>>,
 }
 
-/// Somebody asks for a page.
-struct Visit<'a> {
+/// The context of an authenticated request.
+struct Context<'a> {
     site: &'a Site,
     view: View,
-    asked: &'a Asked,
+    asked: &'a HttpRequest,
     /// The name of a person who has logged in.
     who: Option<&'a str>,
-    /// Whether that person has the role that changes things.
+    /// Whether that person has write access.
     may_change: bool,
 }
 
-/// A page without what all of them have.
+/// A page without the common layout.
 struct Page {
     title: Markup,
-    /// The address of the menu's entry that it belongs to.
+    /// The URL of the menu's entry that it belongs to.
     menu: &'static str,
-    /// Whether it follows what happens; where somebody fills in a form it does not.
+    /// Whether it refreshes itself. Pages with forms do not.
     live: bool,
     content: Markup,
 }
@@ -90,9 +89,14 @@ const MENU: [(&str, &str); 7] = [
 ];
 
 impl Site {
-    pub(super) fn new(guard: Guard, source: Arc<dyn Source>, buttons: Vec<Button>, controls: Option<Controls>) -> Site {
+    pub(super) fn new(
+        guard: Authenticator,
+        source: Arc<dyn Source>,
+        buttons: Vec<Button>,
+        controls: Option<Controls>,
+    ) -> Site {
         let journal = Arc::<Journal>::default();
-        // The longest history that has a button is there before anybody asks for it.
+        // Prefetches the longest period that the history page has a button for.
         let (ahead, asked) = (journal.clone(), source.clone());
         let fetch_ahead = move |snapshot: &Snapshot| {
             ahead.fetch(parts::milliseconds(SystemTime::now()) - parts::MONTH - parts::DAY, &*asked, Some(snapshot));
@@ -102,7 +106,7 @@ impl Site {
             watch: Watch::begin(source, fetch_ahead),
             journal,
             places: controls.as_ref().and_then(Controls::agents).unwrap_or_default(),
-            deeds: Deeds::default(),
+            records: UndoLog::default(),
             buttons,
             pressed: Mutex::default(),
             playground: controls.map(playground::Playground::new),
@@ -110,9 +114,9 @@ impl Site {
         }
     }
 
-    /// The answer to whatever is asked.
-    pub(super) fn answer(&self, asked: &Asked) -> Reply {
-        texts::speak(&asked.languages);
+    /// Handles a request.
+    pub(super) fn answer(&self, asked: &HttpRequest) -> Reply {
+        texts::set_language(&asked.languages);
         if asked.changes && asked.path == "/login" && self.guard.has_passwords() {
             let next = own_address(asked.value("next").unwrap_or("/"));
             return match self.guard.login(asked) {
@@ -126,31 +130,31 @@ impl Site {
                 _ => Reply { status: 403, ..Reply::page(login::page(None, &asked.address())) },
             },
             Err(refusal) => refuse(refusal.status(), refusal.key()),
-            // A page that leads on, and no redirection: a browser that came from another site would leave the cookie
-            // out of that.
+            // A meta refresh, not an HTTP redirect: a browser that came from another site would omit the cookie from
+            // that.
             Ok(Admitted::WithToken) if !asked.changes => {
-                Reply { cookie: Some(self.guard.token_cookie()), ..Reply::page(door(&asked.address())) }
+                Reply { cookie: Some(self.guard.token_cookie()), ..Reply::page(token_redirect(&asked.address())) }
             }
             Ok(Admitted::WithToken) => refuse(403, Refusal::Token.key()),
             Ok(Admitted::WithCookie(who)) => self.admitted(asked, who.as_deref()),
         }
     }
 
-    fn admitted(&self, asked: &Asked, who: Option<&str>) -> Reply {
+    fn admitted(&self, asked: &HttpRequest, who: Option<&str>) -> Reply {
         match (asked.changes, asked.path.as_str()) {
             (false, "/console.css") => return Reply::of("text/css; charset=utf-8", STYLE),
             (false, "/console.js") => return Reply::of("text/javascript; charset=utf-8", SCRIPT),
             (true, "/logout") => return Reply { cookie: Some(self.guard.logout(asked)), ..Reply::to("/") },
             _ => {}
         }
-        // A change that has just been made has to be part of what the next one is tried on.
+        // A preview must include the change that has just been made.
         let fresh = matches!(asked.path.as_str(), "/change" | "/preview" | "/task");
         let visit =
-            Visit { site: self, view: self.watch.view(fresh), asked, who, may_change: self.guard.may_change(who) };
+            Context { site: self, view: self.watch.view(fresh), asked, who, may_change: self.guard.may_change(who) };
         match (asked.changes, asked.path.as_str()) {
             _ if !visit.may_see_all() => refuse(403, "refused-partly"),
-            // What was made a moment ago has its page, too.
-            (false, _) => visit.reply(visit.page().or_else(|| visit.afresh().filter(Visit::may_see_all)?.page())),
+            // A new resource may be missing from the cached snapshot.
+            (false, _) => visit.reply(visit.page().or_else(|| visit.afresh().filter(Context::may_see_all)?.page())),
             // These change nothing. They are posted, because a browser would remember an address with a password in it.
             (true, "/preview" | "/task") => visit.reply(change::page(&visit)),
             (true, "/check") => task::check(&visit),
@@ -173,17 +177,17 @@ fn refuse(status: u16, key: &str) -> Reply {
     Reply::text(status, format!("{}\n", texts::find(key).unwrap_or(key)))
 }
 
-impl Visit<'_> {
+impl Context<'_> {
     fn snapshot(&self) -> Option<&Snapshot> {
         self.view.snapshot.as_deref()
     }
 
-    /// The same visit with a view of this very moment, if it is about a resource.
+    /// The same request with a fresh snapshot, if it is about a resource.
     fn afresh(&self) -> Option<Self> {
-        (self.asked.path == "/resource").then(|| Visit { view: self.site.watch.view(true), ..*self })
+        (self.asked.path == "/resource").then(|| Context { view: self.site.watch.view(true), ..*self })
     }
 
-    /// A word of the address or the form; empty if it is not there.
+    /// A query or form parameter; empty if it is missing.
     fn word(&self, name: &str) -> &str {
         self.asked.value(name).unwrap_or_default()
     }
@@ -204,7 +208,7 @@ impl Visit<'_> {
         Acl::for_user(&self.snapshot()?.cib, Some(name), &groups_of(name))
     }
 
-    /// All visitors see the same, so those from whom the cluster hides something cannot be let in.
+    /// All users share one snapshot, so a user whose ACLs hide any of it must be refused.
     fn may_see_all(&self) -> bool {
         let (Some(rules), Some(snapshot)) = (self.rules(), self.snapshot()) else { return true };
         let sees_all = || {
@@ -225,13 +229,13 @@ impl Visit<'_> {
         self.site.journal.since(from, &*self.site.watch.source, self.snapshot())
     }
 
-    /// The secret that every form has to send.
+    /// The CSRF token that every form has to send.
     fn key(&self) -> Markup {
         html! { input type="hidden" name="key" value=(self.site.guard.form_key()); }
     }
 
     fn page(&self) -> Option<Page> {
-        let page: fn(&Visit<'_>, &Snapshot) -> Option<Page> = match self.asked.path.as_str() {
+        let page: fn(&Context<'_>, &Snapshot) -> Option<Page> = match self.asked.path.as_str() {
             "/" => |visit, snapshot| Some(status::page(visit, snapshot)),
             "/resource" => resource::page,
             "/node" => node::page,
@@ -260,7 +264,7 @@ impl Visit<'_> {
         Reply { status, ..Reply::page(self.whole(page.unwrap_or_else(nothing))) }
     }
 
-    /// A page with what all of them have: whose view it is, and of when.
+    /// Wraps a page in the common layout.
     fn whole(&self, page: Page) -> Markup {
         let cluster = self.snapshot().map_or("", |snapshot| snapshot.state.cluster.as_str());
         let name = if cluster.is_empty() { "Metronome" } else { cluster };
@@ -277,7 +281,8 @@ impl Visit<'_> {
                         }
                     }
                     @if let Some(summary) = ending {
-                        @let key = if summary.end < jiff::Timestamp::now() { "certificate-ended" } else { "certificate-ends" };
+                        @let key =
+                            if summary.end < jiff::Timestamp::now() { "certificate-ended" } else { "certificate-ends" };
                         p.warning #certificate { (t!(key, name = summary.name, day = summary.last_day().to_string())) }
                     }
                     (parts::view_line(&self.view))
@@ -287,7 +292,8 @@ impl Visit<'_> {
                     p { (t!("times-in", zone = html! { span #zone { (parts::zone()) } })) }
                     @if let Some(who) = self.who {
                         form method="post" action="/logout" {
-                            (self.key()) (t!(if self.may_change { "logged-in" } else { "logged-in-to-read" }, name = who))
+                            (self.key())
+                            (t!(if self.may_change { "logged-in" } else { "logged-in-to-read" }, name = who))
                             " " button { (t!("log-out")) }
                         }
                     }
@@ -316,8 +322,8 @@ fn document(title: &Markup, head: &Markup, body: &Markup) -> Markup {
     }
 }
 
-/// The page behind an address with the token: it leads to the same without.
-fn door(address: &str) -> Markup {
+/// The page for a URL with the token, which forwards to the same URL without it.
+fn token_redirect(address: &str) -> Markup {
     let head = html! { meta http-equiv="refresh" content={ "0; url=" (address) }; };
     document(&html! { "Metronome" }, &head, &html! { body { main { p { a href=(address) { (t!("to-console")) } } } } })
 }

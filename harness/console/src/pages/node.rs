@@ -1,17 +1,17 @@
-//! One node: how it is, what runs there, and what can be done with it.
+//! The page of a node: its state, resources and actions.
 
 use super::parts::{self, node_state, section};
 use super::status::resource_state;
-use super::{Page, Visit};
+use super::{Context, Page};
 use crate::change::quoted;
 use crate::snapshot::{Form, Resource, Snapshot};
 use crate::texts::t;
 use maud::html;
 
-/// So many of its resources are listed; the search on the first page has all.
+/// The maximum number of resources listed. The search on the status page finds all.
 const LISTED: usize = 50;
 
-pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Option<Page> {
+pub(super) fn page(visit: &Context<'_>, snapshot: &Snapshot) -> Option<Page> {
     let name = visit.word("name");
     let node = snapshot.state.node(name)?;
     let all = snapshot.state.resources.iter().flat_map(Resource::all);
@@ -24,7 +24,11 @@ pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Option<Page> {
         @if visit.has_buttons() {
             div.buttons {
                 @if node.standby { (command("end-standby", "online")) } @else { (command("standby", "standby")) }
-                @if node.maintenance { (command("end-maintenance", "ready")) } @else { (command("maintenance", "maintenance")) }
+                @if node.maintenance {
+                    (command("end-maintenance", "ready"))
+                } @else {
+                    (command("maintenance", "maintenance"))
+                }
                 (command("fence", "fence"))
             }
         }
@@ -32,14 +36,23 @@ pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Option<Page> {
             @if here.is_empty() { p { (t!("nothing")) } }
             ul.tree {
                 @for resource in here.iter().take(LISTED) {
-                    li { div.row { span.name { (parts::resource(&resource.id)) " " small { (resource.agent) } } (resource_state(resource)) } }
+                    li {
+                        div.row {
+                            span.name { (parts::resource(&resource.id)) " " small { (resource.agent) } }
+                            (resource_state(resource))
+                        }
+                    }
                 }
             }
-            @if here.len() > LISTED { p { a href=(parts::address("/", &[("node", name)])) { (t!("and-more", count = here.len() - LISTED)) } } }
+            @if here.len() > LISTED {
+                p { a href=(parts::address("/", &[("node", name)])) { (t!("and-more", count = here.len() - LISTED)) } }
+            }
         }))
         @if !node.attributes.is_empty() {
             (section("attributes", html! {
-                table { tbody { @for (name, value) in &node.attributes { tr { th scope="row" { (name) } td { (value) } } } } }
+                table {
+                    tbody { @for (name, value) in &node.attributes { tr { th scope="row" { (name) } td { (value) } } } }
+                }
             }))
         }
         (parts::recent(visit, &[name]))

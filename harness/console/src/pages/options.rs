@@ -1,18 +1,18 @@
 //! The options of the cluster, with what they do.
 
 use super::parts::{address, section};
-use super::{Page, Visit};
+use super::{Context, Page};
 use crate::snapshot::State;
 use crate::tasks::about_option;
 use crate::texts::t;
 use cib_core::options::{CLUSTER_OPTIONS, ClusterOption, Standing};
 use maud::html;
 
-pub(super) fn page(visit: &Visit<'_>, state: &State) -> Page {
+pub(super) fn page(visit: &Context<'_>, state: &State) -> Page {
     let part = |option: &ClusterOption| match (option.standing, state.option(option)) {
         (Standing::Generated, _) | (Standing::Deprecated, None) => None,
         (_, Some(_)) => Some("options-set"),
-        // Whether there is fencing is a question for everybody.
+        // The fencing option concerns every administrator.
         (Standing::Advanced, None) if option.name != "fencing-enabled" => Some("options-advanced"),
         (_, None) => Some("options-usual"),
     };
@@ -20,7 +20,11 @@ pub(super) fn page(visit: &Visit<'_>, state: &State) -> Page {
         let name = option.older_name.unwrap_or(option.name);
         html! {
             li {
-                @if visit.has_buttons() { a href=(address("/task", &[("option", name)])) { (name) } } @else { strong { (name) } }
+                @if visit.has_buttons() {
+                    a href=(address("/task", &[("option", name)])) { (name) }
+                } @else {
+                    strong { (name) }
+                }
                 " " code { (state.option(option).or(option.default).unwrap_or_default()) }
                 p.note { (about_option(option)) }
             }
@@ -30,7 +34,9 @@ pub(super) fn page(visit: &Visit<'_>, state: &State) -> Page {
         h1 { (t!("options-title")) }
         @for key in ["options-set", "options-usual", "options-advanced"] {
             @let options: Vec<_> = CLUSTER_OPTIONS.iter().filter(|option| part(option) == Some(key)).collect();
-            @if !options.is_empty() { (section(key, html! { ul.options { @for option in options { (row(option)) } } })) }
+            @if !options.is_empty() {
+                (section(key, html! { ul.options { @for option in options { (row(option)) } } }))
+            }
         }
     };
     Page { title: t!("options"), menu: "/options", live: false, content }

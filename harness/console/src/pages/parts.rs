@@ -1,6 +1,6 @@
 //! What several pages have in common.
 
-use super::Visit;
+use super::Context;
 use crate::change::without_status;
 use crate::snapshot::{Node, Snapshot};
 use crate::texts::{self, t};
@@ -23,7 +23,7 @@ pub(super) const HOUR: i64 = 60 * MINUTE;
 pub(super) const DAY: i64 = 24 * HOUR;
 pub(super) const MONTH: i64 = 30 * DAY;
 
-/// How a thing is, as a shape, a colour and a word.
+/// A status indicator: a shape, a colour and a label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Mark {
     Good,
@@ -46,7 +46,7 @@ impl Mark {
         }
     }
 
-    /// With the word for it.
+    /// Renders it with a label.
     pub(super) fn with(self, word: impl maud::Render) -> Markup {
         let (class, shape) = self.shape();
         html! { span.mark.(class) { span.shape aria-hidden="true" { (shape) } " " (word) } }
@@ -92,14 +92,14 @@ pub(super) fn zone() -> String {
     if name.is_empty() { offset } else { format!("{name} ({offset})") }
 }
 
-/// The address of a page, with words for it.
+/// The URL of a page with query parameters.
 pub(super) fn address(path: &str, words: &[(&str, &str)]) -> String {
     let mut query = form_urlencoded::Serializer::new(String::new());
     query.extend_pairs(words);
     format!("{path}?{}", query.finish())
 }
 
-/// The address of the page that shows a moment.
+/// The URL of the page that shows a moment.
 pub(super) fn moment_address(time: i64) -> String {
     format!("/moment?at={time}")
 }
@@ -119,12 +119,12 @@ pub(super) fn task(label: Markup, task: &str, of: &str) -> Markup {
     html! { a.button href=(task_address(task, of)) { (label) } }
 }
 
-/// The address of the form of a task.
+/// The URL of the form of a task.
 pub(super) fn task_address(task: &str, of: &str) -> String {
     address("/task", &[("task", task), ("of", of)])
 }
 
-/// The address of a resource's page.
+/// The URL of a resource's page.
 pub(crate) fn resource_address(id: &str) -> String {
     address("/resource", &[("id", id)])
 }
@@ -139,7 +139,7 @@ pub(crate) fn node(name: &str) -> Markup {
     html! { a href=(node_address(name)) { (name) } }
 }
 
-/// The address of a node's page.
+/// The URL of a node's page.
 pub(super) fn node_address(name: &str) -> String {
     address("/node", &[("name", name)])
 }
@@ -154,7 +154,7 @@ pub(super) fn nodes(names: impl IntoIterator<Item = impl AsRef<str>>) -> Markup 
     list(names.into_iter().map(|name| node(name.as_ref())))
 }
 
-/// One word for how a node is.
+/// The label for a node's state.
 pub(super) fn node_state(node: &Node) -> Markup {
     let (mark, key) = match node {
         Node { unclean: true, .. } => (Mark::Bad, "node-unclean"),
@@ -168,15 +168,15 @@ pub(super) fn node_state(node: &Node) -> Markup {
     mark.with(t!(key))
 }
 
-/// Whose view the page shows, and of when [HC-9.3]. What is old says so.
+/// Which node the data comes from, its age, and whether it is stale [HC-9.3].
 pub(super) fn view_line(view: &View) -> Markup {
-    let trouble = match &view.trouble {
-        Some(trouble) => texts::reason(trouble),
+    let error = match &view.error {
+        Some(error) => texts::reason(error),
         None if view.is_resumed => t!("being-read"),
         None => t!("no-answer"),
     };
     let Some(snapshot) = &view.snapshot else {
-        return html! { p.old #unknown role="alert" { (t!("nothing-known", reason = trouble)) } };
+        return html! { p.old #unknown role="alert" { (t!("nothing-known", reason = error)) } };
     };
     let state = &snapshot.state;
     let confirmed = snapshot.taken.or(view.confirmed).map(milliseconds).unwrap_or_default();
@@ -191,24 +191,39 @@ pub(super) fn view_line(view: &View) -> Markup {
     };
     let names = snapshot.view.as_ref().map(|report| report.online.join(" ")).filter(|_| members <= NAMED);
     html! {
-        @if !view.is_young() {
+        @if !view.is_fresh() {
             // The age changes each second, and is not announced each time.
             p.old #old {
-                span role="alert" { strong { (t!("old-data")) } " " (trouble) "." } " "
+                span role="alert" { strong { (t!("old-data")) } " " (error) "." } " "
                 (t!("old-age", age = html! { strong #age { (view.age.as_secs()) " s" } }, time = time(confirmed)))
             }
         }
         dl.view #view {
-            div { dt { (t!("seen-from")) } dd { @match &snapshot.view { Some(report) => (report.name), None => (t!("a-report")) } } }
-            div { dt { (t!("members")) } dd { (t!("some-of", some = members, all = known)) @if let Some(names) = names { ": " (names) } } }
-            div { dt { (t!("has-quorum")) } dd { @if quorate { (Mark::Good.with(t!("yes"))) } @else { (Mark::Bad.with(t!("no"))) } } }
-            div { dt { (t!("the-coordinator")) } dd { @match coordinator { Some(name) => (name), None => (t!("nobody")) } } }
-            div { dt { (t!("as-of")) } dd #as-of { a href=(moment_address(confirmed)) title=(t!("moment-link")) { (time(confirmed)) } } }
+            div {
+                dt { (t!("seen-from")) }
+                dd { @match &snapshot.view { Some(report) => (report.name), None => (t!("a-report")) } }
+            }
+            div {
+                dt { (t!("members")) }
+                dd { (t!("some-of", some = members, all = known)) @if let Some(names) = names { ": " (names) } }
+            }
+            div {
+                dt { (t!("has-quorum")) }
+                dd { @if quorate { (Mark::Good.with(t!("yes"))) } @else { (Mark::Bad.with(t!("no"))) } }
+            }
+            div {
+                dt { (t!("the-coordinator")) }
+                dd { @match coordinator { Some(name) => (name), None => (t!("nobody")) } }
+            }
+            div {
+                dt { (t!("as-of")) }
+                dd #as-of { a href=(moment_address(confirmed)) title=(t!("moment-link")) { (time(confirmed)) } }
+            }
         }
     }
 }
 
-/// Up to so many members are named on every page.
+/// The maximum number of members named in the header.
 const NAMED: usize = 8;
 
 /// An object in the shell's language, without secrets.
@@ -221,7 +236,9 @@ pub(super) fn configuration(snapshot: &Snapshot, id: &str) -> String {
 
 /// What the scheduler says, line by line.
 pub(super) fn reasons(text: &str) -> Markup {
-    html! { div.reason { @for line in text.lines() { p.detail[line.starts_with(' ')] { (texts::reason(line.trim())) } } } }
+    html! {
+        div.reason { @for line in text.lines() { p.detail[line.starts_with(' ')] { (texts::reason(line.trim())) } } }
+    }
 }
 
 fn event(at: i64, severity: Severity, text: Markup) -> Markup {
@@ -230,7 +247,12 @@ fn event(at: i64, severity: Severity, text: Markup) -> Markup {
         Severity::Warning => Some(Mark::Care),
         _ => None,
     };
-    html! { li { a.when href=(moment_address(at)) { (time(at)) } span { @if let Some(mark) = mark { (mark.with("")) } (text) } } }
+    html! {
+        li {
+            a.when href=(moment_address(at)) { (time(at)) }
+            span { @if let Some(mark) = mark { (mark.with("")) } (text) }
+        }
+    }
 }
 
 /// What an agent has printed, and the diagnosis of a timeout.
@@ -246,17 +268,20 @@ pub(super) fn entries<'e>(entries: impl Iterator<Item = &'e Entry>) -> Markup {
     html! { ol.events { @for entry in entries { (event(entry.time, entry.severity, text(entry))) } } }
 }
 
-/// Stories, in the order in which they come.
-pub(super) fn story_list<'s, 'e: 's>(stories: impl IntoIterator<Item = &'s Story<'e>>) -> Markup {
-    let text = |story: &Story<'_>| html! { (texts::with_links(&story.sentence)) "." (output(story.transcript)) };
-    html! { ol.events { @for story in stories { (event(story.entry.time, story.severity, text(story))) } } }
+/// Incidents, in the order in which they come.
+pub(super) fn incident_list<'s, 'e: 's>(incidents: impl IntoIterator<Item = &'s Story<'e>>) -> Markup {
+    let text =
+        |incident: &Story<'_>| html! { (texts::with_links(&incident.sentence)) "." (output(incident.transcript)) };
+    html! {
+        ol.events { @for incident in incidents { (event(incident.entry.time, incident.severity, text(incident))) } }
+    }
 }
 
-/// Stories are made of the last so many entries that may belong to them.
+/// The maximum number of entries from which incidents are built.
 const READ: usize = 5000;
 
-/// The last stories in these entries that name one of these resources or nodes; with no names, about anything.
-pub(super) fn stories_of<'e>(entries: &'e [Arc<Entry>], names: &[&str]) -> Vec<Story<'e>> {
+/// The last incidents in these entries that name one of these resources or nodes; with no names, about anything.
+pub(super) fn incidents_of<'e>(entries: &'e [Arc<Entry>], names: &[&str]) -> Vec<Story<'e>> {
     let is = |name: &Option<String>| {
         name.as_deref().and_then(|name| name.split(':').next()).is_some_and(|name| names.contains(&name))
     };
@@ -269,23 +294,27 @@ pub(super) fn stories_of<'e>(entries: &'e [Arc<Entry>], names: &[&str]) -> Vec<S
     };
     let last: Vec<&Entry> = entries.iter().map(Arc::as_ref).rev().filter(counts).take(READ).collect();
     let mut found = stories(last.into_iter().rev());
-    found.retain(|story| {
-        names.is_empty() || is(&story.entry.resource) || names.iter().any(|name| story.sentence.names(name))
+    found.retain(|incident| {
+        names.is_empty() || is(&incident.entry.resource) || names.iter().any(|name| incident.sentence.names(name))
     });
     found
 }
 
-/// So many stories are shown beside other things.
+/// The number of recent incidents shown on other pages.
 const RECENT: usize = 8;
 
-/// The last stories of a day that name one of these resources or nodes.
-pub(super) fn recent(visit: &Visit<'_>, names: &[&str]) -> Markup {
+/// The last incidents of a day that name one of these resources or nodes.
+pub(super) fn recent(visit: &Context<'_>, names: &[&str]) -> Markup {
     let journal = visit.journal(visit.now() - DAY);
-    let found = stories_of(journal.between(visit.now() - DAY, i64::MAX), names);
+    let found = incidents_of(journal.between(visit.now() - DAY, i64::MAX), names);
     let content = html! {
         @if found.is_empty() { p { (t!(if journal.is_coming { "still-reading" } else { "nothing-lately" })) } }
-        @else { (story_list(found.iter().rev().take(RECENT))) }
-        p { a href=(address("/history", &[("span", &DAY.to_string()), ("about", names.first().unwrap_or(&""))])) { (t!("whole-history")) } }
+        @else { (incident_list(found.iter().rev().take(RECENT))) }
+        p {
+            a href=(address("/history", &[("span", &DAY.to_string()), ("about", names.first().unwrap_or(&""))])) {
+                (t!("whole-history"))
+            }
+        }
     };
     section("lately", content)
 }

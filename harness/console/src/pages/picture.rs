@@ -3,41 +3,41 @@
 
 use super::parts::{self, Mark, address, node_state, section};
 use super::search::Search;
-use super::{Page, Visit, constraints, status};
-use crate::constraints::{Constraint, Kind, Relation, Tie};
+use super::{Context, Page, constraints, status};
+use crate::constraints::{Constraint, Dependency, Kind, Relation};
 use crate::layout::{self, Graph};
 use crate::snapshot::{Resource, State};
 use crate::texts::t;
 use maud::{Markup, html};
 use std::collections::BTreeMap;
 
-/// So many resources stand in one graph, and so many in the box of a node.
+/// The maximum numbers of resources in a graph, and in a node's box.
 const IN_GRAPH: usize = 40;
 const IN_NODE: usize = 24;
-/// So many constraints stand in the box of a node.
-const WISHES: usize = 3;
+/// The maximum number of constraints in a node's box.
+const MAX_LOCATIONS: usize = 3;
 /// The size of a resource's box, and the distances between columns and between rows: pixels.
 const BOX: (usize, usize) = (164, 44);
 const GRID: (usize, usize) = (236, 54);
 /// The width of the circle in which the lines to a box end.
 const HANDLE: usize = 26;
-/// So many characters fit into a line of a box.
+/// The number of characters that fit in a line of a box.
 const CHARACTERS: usize = 18;
 
-/// A picture, as somebody has asked for it.
+/// The diagram for one request.
 struct Picture<'a> {
-    visit: &'a Visit<'a>,
+    visit: &'a Context<'a>,
     state: &'a State,
     search: Search<'a>,
     /// The outermost resources that are looked for, by their places in the list.
     wanted: Vec<usize>,
-    /// The ties of each of those places to others, with their constraints.
-    ties: BTreeMap<(usize, usize), Vec<(&'a Constraint, &'a Tie)>>,
+    /// The dependencies of each of them, with their constraints.
+    ties: BTreeMap<(usize, usize), Vec<(&'a Constraint, &'a Dependency)>>,
     /// While a constraint is being drawn, its resource; empty until that is chosen.
     drawn: Option<&'a str>,
 }
 
-pub(super) fn page(visit: &Visit<'_>, state: &State) -> Page {
+pub(super) fn page(visit: &Context<'_>, state: &State) -> Page {
     let picture = Picture::of(visit, state);
     let graphs = layout::graphs(&Vec::from_iter(picture.ties.keys().copied()), &picture.wanted, IN_GRAPH);
     let (shown, way) = picture.search.page(&graphs);
@@ -58,10 +58,10 @@ pub(super) fn page(visit: &Visit<'_>, state: &State) -> Page {
 }
 
 impl<'a> Picture<'a> {
-    fn of(visit: &'a Visit<'a>, state: &'a State) -> Picture<'a> {
+    fn of(visit: &'a Context<'a>, state: &'a State) -> Picture<'a> {
         let search = Search::of(visit);
         let mut wanted = Vec::from_iter((0..state.resources.len()).filter(|&at| search.admits(&state.resources[at])));
-        // Trouble comes first, and a resource that is asked for by its whole name before that.
+        // An exact name match comes first, then resources that need attention.
         let named = state.top(visit.word("q").trim());
         wanted.sort_by_cached_key(|&at| (Some(at) != named, status::mark(&state.resources[at]) != Mark::Bad));
         let mut ties = BTreeMap::<_, Vec<_>>::new();
@@ -127,11 +127,15 @@ impl<'a> Picture<'a> {
                 @for node in self.state.nodes.iter().filter(|node| is_shown(&node.name)) {
                     div {
                         h3 { a href=(self.node_address(&node.name)) { (node.name) } " " (node_state(node)) }
-                        @if let Some(here) = on.get(&*node.name) { (self.chips(here, &address("/", &[("node", &node.name)]))) }
-                        @if self.drawn.is_none() { (self.wishes(&node.name)) }
+                        @if let Some(here) = on.get(&*node.name) {
+                            (self.chips(here, &address("/", &[("node", &node.name)])))
+                        }
+                        @if self.drawn.is_none() { (self.locations(&node.name)) }
                     }
                 }
-                @if let Some(stopped) = on.get("") { div { h3 { (t!("nowhere")) } (self.chips(stopped, "/?state=stopped")) } }
+                @if let Some(stopped) = on.get("") {
+                    div { h3 { (t!("nowhere")) } (self.chips(stopped, "/?state=stopped")) }
+                }
             }
         }
     }
@@ -147,46 +151,59 @@ impl<'a> Picture<'a> {
                         a href=(self.resource_address(&resource.id)) { (resource.id) }
                     }
                 }
-                @if resources.len() > IN_NODE { li { a href=(all) { (t!("and-more", count = resources.len() - IN_NODE)) } } }
+                @if resources.len() > IN_NODE {
+                    li { a href=(all) { (t!("and-more", count = resources.len() - IN_NODE)) } }
+                }
             }
         }
     }
 
     /// The constraints that name a node.
-    fn wishes(&self, node: &str) -> Markup {
+    fn locations(&self, node: &str) -> Markup {
         let names_it = |one: &&Constraint| one.relation.as_ref().and_then(Relation::node) == Some(node);
         let found = Vec::from_iter(self.state.constraints.iter().filter(names_it));
         html! {
             @if !found.is_empty() {
                 ul.wishes {
-                    @for &one in found.iter().take(WISHES) {
-                        li { a href=(constraints::address(self.visit, &[one], node)) { (constraints::plain_sentence(one)) } }
+                    @for &one in found.iter().take(MAX_LOCATIONS) {
+                        li {
+                            a href=(constraints::address(self.visit, &[one], node)) {
+                                (constraints::plain_sentence(one))
+                            }
+                        }
                     }
-                    @if found.len() > WISHES {
-                        li { a href=(constraints::address(self.visit, &found, node)) { (t!("and-more", count = found.len() - WISHES)) } }
+                    @if found.len() > MAX_LOCATIONS {
+                        li {
+                            a href=(constraints::address(self.visit, &found, node)) {
+                                (t!("and-more", count = found.len() - MAX_LOCATIONS))
+                            }
+                        }
                     }
                 }
             }
         }
     }
 
-    /// What the resource at a place depends on: the places of the others, each with the ties.
-    fn needs(&self, at: usize) -> impl Iterator<Item = (usize, &[(&'a Constraint, &'a Tie)])> {
+    /// The dependencies of the resource at an index, grouped by the index of the other resource.
+    fn needs(&self, at: usize) -> impl Iterator<Item = (usize, &[(&'a Constraint, &'a Dependency)])> {
         self.ties.range((at, 0)..=(at, usize::MAX)).map(|((_, on), ties)| (*on, ties.as_slice()))
     }
 
     fn graph(&self, graph: &Graph, number: usize) -> Markup {
-        // Only in a circle of resources does one in the first column depend on another.
-        let is_circle = graph.places.iter().any(|(at, (column, _))| *column == 0 && self.needs(*at).next().is_some());
-        let left = if is_circle { HANDLE + 12 } else { 2 };
+        // A resource in the first column has dependencies only in a cycle.
+        let is_cycle = graph.places.iter().any(|(at, (column, _))| *column == 0 && self.needs(*at).next().is_some());
+        let left = if is_cycle { HANDLE + 12 } else { 2 };
         let corner = |(column, row): &(usize, usize)| (left + column * GRID.0, 2 + row * GRID.1);
         let corners: BTreeMap<usize, _> = graph.places.iter().map(|(at, place)| (*at, corner(place))).collect();
         let (width, height) = corners.values().fold((0, 0), |(width, height), &(x, y)| (x.max(width), y.max(height)));
         html! {
             div.graph {
-                svg width=(width + BOX.0 + 4) height=(height + BOX.1 + 4) role="group" aria-label=(t!("graph", number = number)) {
+                svg width=(width + BOX.0 + 4) height=(height + BOX.1 + 4) role="group"
+                    aria-label=(t!("graph", number = number)) {
                     @for (&at, &to) in &corners {
-                        @for (on, ties) in self.needs(at) { @if let Some(&from) = corners.get(&on) { (line(from, to, ties)) } }
+                        @for (on, ties) in self.needs(at) {
+                            @if let Some(&from) = corners.get(&on) { (line(from, to, ties)) }
+                        }
                     }
                     @for (&at, &corner) in &corners { (self.handle(at, corner)) (self.resource(at, corner)) }
                 }
@@ -236,14 +253,18 @@ impl<'a> Picture<'a> {
 }
 
 /// The line from the box with one corner to the handle of that with another.
-fn line(from: (usize, usize), to: (usize, usize), ties: &[(&Constraint, &Tie)]) -> Markup {
+fn line(from: (usize, usize), to: (usize, usize), ties: &[(&Constraint, &Dependency)]) -> Markup {
     let ((from_x, from_y), (x, y)) = ((from.0 + BOX.0, from.1 + BOX.1 / 2), (to.0 - HANDLE + 1, to.1 + BOX.1 / 2));
     let bend = (GRID.0 - BOX.0 - HANDLE) / 2;
     let has = |kind| ties.iter().any(|(_, tie)| tie.verb.kind == kind);
     html! {
         g.tie.apart[ties.iter().any(|(_, tie)| !tie.verb.draws)].loose[!has(Kind::Colocation)] role="img" {
             title { (parts::list(ties.iter().map(|(_, tie)| constraints::plain_tie(tie)))) }
-            path d=(format!("M{from_x} {from_y}C{} {from_y} {} {y} {} {y}h9", from_x + bend, x.saturating_sub(bend), x - 9)) {}
+            path
+                d=(format!(
+                    "M{from_x} {from_y}C{} {from_y} {} {y} {} {y}h9",
+                    from_x + bend, x.saturating_sub(bend), x - 9
+                )) {}
             @if has(Kind::Order) { path.head d=(format!("M{x} {y}l-9 -5v10z")) {} }
         }
     }

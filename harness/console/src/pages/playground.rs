@@ -1,7 +1,7 @@
 //! The switches of a playground, and a tour through a first failover.
 
 use super::parts::{self, HOUR, Mark, section};
-use super::{Visit, status};
+use super::{Context, status};
 use crate::exchange::Reply;
 use crate::locked;
 use crate::texts::{self, t};
@@ -22,7 +22,7 @@ enum Tour {
     Over,
 }
 
-/// A playground, and what has been seen of it.
+/// A playground, and the progress of its tour.
 pub(super) struct Playground {
     controls: Controls,
     tour: Mutex<Tour>,
@@ -35,7 +35,7 @@ impl Playground {
 }
 
 /// Does what a button says. `tour` and `end-tour` are steps of the tour.
-pub(super) fn play(visit: &Visit<'_>) -> Reply {
+pub(super) fn play(visit: &Context<'_>) -> Reply {
     let Some(playground) = &visit.site.playground else { return visit.reply(None) };
     let (name, time) = (visit.word("name"), visit.now());
     let done = match visit.word("verb") {
@@ -52,7 +52,7 @@ pub(super) fn play(visit: &Visit<'_>) -> Reply {
 }
 
 /// Its label has the key `play.VERB`.
-fn button(visit: &Visit<'_>, verb: &str, name: &str) -> Markup {
+fn button(visit: &Context<'_>, verb: &str, name: &str) -> Markup {
     html! {
         form #{ "play-" (verb) "-" (name) } method="post" action="/play" {
             (visit.key())
@@ -63,7 +63,7 @@ fn button(visit: &Visit<'_>, verb: &str, name: &str) -> Markup {
     }
 }
 
-/// How a machine is, and what can be done to it then.
+/// A machine's state, and the commands that apply in it.
 fn state(machine: &Machine) -> (Markup, Vec<&'static str>) {
     if !machine.power {
         let mend = (!machine.connected).then_some("mend");
@@ -83,13 +83,13 @@ fn state(machine: &Machine) -> (Markup, Vec<&'static str>) {
 }
 
 /// The tour and the switches; nothing if this is no playground.
-pub(super) fn panel(visit: &Visit<'_>) -> Markup {
+pub(super) fn panel(visit: &Context<'_>) -> Markup {
     let playground = visit.site.playground.as_ref().filter(|_| visit.may_change);
-    let Some((playground, sight)) = playground.and_then(|it| Some((it, it.controls.look()?))) else {
+    let Some((playground, snapshot)) = playground.and_then(|it| Some((it, it.controls.query()?))) else {
         return Markup::default();
     };
     let switches = html! {
-        @for machine in &sight.machines {
+        @for machine in &snapshot.machines {
             @let (state, verbs) = state(machine);
             div.machine #{ "machine-" (machine.name) } {
                 span { strong { (machine.name) } " " (state) }
@@ -97,30 +97,30 @@ pub(super) fn panel(visit: &Visit<'_>) -> Markup {
             }
         }
         div.machine #services {
-            a href=(sight.web) target="_blank" rel="noopener" { (t!("the-shop")) }
-            div.buttons { @for service in &sight.services { (button(visit, "kill", &service.name)) } }
+            a href=(snapshot.web) target="_blank" rel="noopener" { (t!("the-shop")) }
+            div.buttons { @for service in &snapshot.services { (button(visit, "kill", &service.name)) } }
         }
         (status::said(visit))
     };
     let step = locked(&playground.tour).clone();
-    html! { (tour(visit, &step, &sight)) (section("playground", switches)) }
+    html! { (tour(visit, &step, &snapshot)) (section("playground", switches)) }
 }
 
-fn tour(visit: &Visit<'_>, step: &Tour, sight: &Status) -> Markup {
-    let place = sight.services.iter().find(|service| service.name == WEB).map(|service| service.machine.as_str());
-    let shop = html! { a href=(sight.web) target="_blank" rel="noopener" { (sight.web) } };
+fn tour(visit: &Context<'_>, step: &Tour, snapshot: &Status) -> Markup {
+    let place = snapshot.services.iter().find(|service| service.name == WEB).map(|service| service.machine.as_str());
+    let shop = html! { a href=(snapshot.web) target="_blank" rel="noopener" { (snapshot.web) } };
     let (number, text, action) = match (step, place) {
         (Tour::Over, _) | (Tour::Ahead, None) => return Markup::default(),
         (Tour::Ahead, Some(node)) => (1, t!("tour-begin", node = node, shop = shop), button(visit, "tour", node)),
         (Tour::Killed(victim, _), None) => (2, t!("tour-wait", node = victim), Markup::default()),
         (Tour::Killed(victim, time), Some(node)) => {
             let journal = visit.journal(time - HOUR);
-            let stories = parts::stories_of(journal.between(time - HOUR, i64::MAX), &[WEB]);
-            let story = stories.iter().find(|story| story.entry.time >= *time);
-            let is_back = story.is_some()
+            let incidents = parts::incidents_of(journal.between(time - HOUR, i64::MAX), &[WEB]);
+            let incident = incidents.iter().find(|incident| incident.entry.time >= *time);
+            let is_back = incident.is_some()
                 && visit.snapshot().and_then(|it| it.state.node(victim)).is_some_and(|it| it.online && !it.unclean);
             let text = html! {
-                @if let Some(story) = story { strong { (texts::with_links(&story.sentence)) "." } " " }
+                @if let Some(incident) = incident { strong { (texts::with_links(&incident.sentence)) "." } " " }
                 (t!(if is_back { "tour-end" } else { "tour-moved" }, victim = victim, node = node))
             };
             (

@@ -2,16 +2,16 @@
 
 use super::parts::{self, section};
 use super::status::{self, fail_counts, resource_state};
-use super::{Page, Visit, constraints};
+use super::{Context, Page, constraints};
 use crate::change::quoted;
 use crate::snapshot::{Form, Resource, Snapshot, State};
 use crate::texts::t;
 use maud::{Markup, html};
 
-/// In a cluster of up to so many nodes, each has a button that moves a resource there.
+/// Up to this number of nodes, each gets a button that moves a resource there.
 const FEW: usize = 4;
 
-pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Option<Page> {
+pub(super) fn page(visit: &Context<'_>, snapshot: &Snapshot) -> Option<Page> {
     let (state, id) = (&*snapshot.state, visit.word("id"));
     let resource = state.resource(id)?;
     let family = state.family(id);
@@ -23,7 +23,9 @@ pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Option<Page> {
     let content = html! {
         h1 { (id) " " small { (status::form(resource)) } }
         p { (resource_state(resource)) @if !places.is_empty() { " " (t!("on-node", nodes = parts::nodes(&places))) } }
-        @if !above.is_empty() { p { (t!("part-of", resources = parts::list(above.iter().map(|id| parts::resource(id))))) } }
+        @if !above.is_empty() {
+            p { (t!("part-of", resources = parts::list(above.iter().map(|id| parts::resource(id))))) }
+        }
         (fail_counts(resource))
         @if visit.has_buttons() { (actions(state, resource, &family)) }
         @if !resource.children.is_empty() { (section("its-members", html! { ul.tree { (status::row(resource)) } })) }
@@ -33,7 +35,9 @@ pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Option<Page> {
             @if applying.is_empty() { p { (t!("no-constraints")) } }
             (constraints::rows(visit, &applying))
             div.buttons {
-                @if visit.has_buttons() { (parts::task(t!("constraint-new"), "constraint", family.first().unwrap_or(&id))) }
+                @if visit.has_buttons() {
+                    (parts::task(t!("constraint-new"), "constraint", family.first().unwrap_or(&id)))
+                }
                 a.button href=(parts::address("/picture", &[("q", id)])) { (t!("as-picture")) }
             }
         }))
@@ -58,7 +62,10 @@ fn actions(state: &State, resource: &Resource, family: &[&str]) -> Markup {
             @if !here.is_empty() && resource.managed { (command("restart", "restart")) }
             @if whole.is_none() && !here.is_empty() && state.nodes.len() <= FEW {
                 @for node in others {
-                    (parts::command(t!("move-to", node = node.name), &format!("resource move {} {}", quoted(own), quoted(&node.name))))
+                    (parts::command(
+                        t!("move-to", node = node.name),
+                        &format!("resource move {} {}", quoted(own), quoted(&node.name))
+                    ))
                 }
             }
             (parts::task(t!("move"), "move", placed))

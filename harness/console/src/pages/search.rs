@@ -1,22 +1,22 @@
 //! Finds resources among many, and shows long lists in pages.
 
-use super::Visit;
+use super::Context;
 use super::parts::address;
 use crate::snapshot::{Resource, State};
 use crate::texts::t;
 use maud::{Markup, html};
 
-/// So many rows stand on a page.
+/// The number of rows on a page.
 const ROWS: usize = 100;
 /// The states that can be searched for. Their texts have the keys `only.NAME`.
 const STATES: [&str; 4] = ["trouble", "running", "stopped", "unmanaged"];
-/// Words of an address that a search, and the way to another page of rows, leave as they are.
+/// Query parameters that searching and paging preserve.
 const KEPT: [&str; 2] = ["of", "draw"];
 
-/// What somebody looks for.
+/// A search query.
 pub(super) struct Search<'v> {
-    visit: &'v Visit<'v>,
-    /// Parts of names, in small letters, all of which have to be there.
+    visit: &'v Context<'v>,
+    /// Lower-case search terms, all of which must match.
     words: Vec<String>,
     /// Only what runs on this node, if it is not empty.
     pub(super) node: &'v str,
@@ -24,7 +24,7 @@ pub(super) struct Search<'v> {
 }
 
 impl<'v> Search<'v> {
-    pub(super) fn of(visit: &'v Visit<'v>) -> Search<'v> {
+    pub(super) fn of(visit: &'v Context<'v>) -> Search<'v> {
         let words = visit.word("q").split_whitespace().map(str::to_lowercase).collect();
         Search { visit, words, node: visit.word("node"), state: visit.word("state") }
     }
@@ -34,15 +34,15 @@ impl<'v> Search<'v> {
         !(self.words.is_empty() && self.node.is_empty() && self.state.is_empty())
     }
 
-    /// Whether each word stands in one of these texts.
+    /// Whether each term occurs in one of these texts.
     pub(super) fn finds(&self, texts: &[&str]) -> bool {
         self.words.iter().all(|word| texts.iter().any(|text| text.to_lowercase().contains(word)))
     }
 
-    /// Whether a resource, or a part of it, is looked for.
+    /// Whether a resource or one of its children matches.
     pub(super) fn admits(&self, resource: &Resource) -> bool {
         let is_so = match self.state {
-            "trouble" => resource.is_trouble() || !resource.fail_counts.is_empty(),
+            "trouble" => resource.needs_attention() || !resource.fail_counts.is_empty(),
             "running" => resource.is_active(),
             "stopped" => !resource.is_active(),
             "unmanaged" => !resource.managed,
@@ -62,11 +62,14 @@ impl<'v> Search<'v> {
         html! {
             form.filter #search role="search" method="get" action=(self.visit.asked.path) {
                 @for (name, value) in self.kept() { input type="hidden" name=(name) value=(value); }
-                input #q type="search" name="q" value=(self.visit.word("q")) aria-label=(t!("search-for")) placeholder=(t!("search-for"));
+                input #q type="search" name="q" value=(self.visit.word("q")) aria-label=(t!("search-for"))
+                    placeholder=(t!("search-for"));
                 @if let Some(state) = state {
                     select name="state" aria-label=(t!("field-state")) {
                         option value="" { (t!("any-state")) }
-                        @for name in STATES { option value=(name) selected[name == self.state] { (t!(&format!("only.{name}"))) } }
+                        @for name in STATES {
+                            option value=(name) selected[name == self.state] { (t!(&format!("only.{name}"))) }
+                        }
                     }
                     select name="node" aria-label=(t!("field-node")) {
                         option value="" { (t!("any-node")) }
@@ -78,7 +81,7 @@ impl<'v> Search<'v> {
         }
     }
 
-    /// The rows of the page that is asked for, and the way to the others.
+    /// The rows of the requested page, and links to the other pages.
     pub(super) fn page<'r, T>(&self, rows: &'r [T]) -> (&'r [T], Markup) {
         let last = rows.len().saturating_sub(1) / ROWS;
         let page = self.visit.word("page").parse::<usize>().unwrap_or(0).min(last);

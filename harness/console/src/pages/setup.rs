@@ -1,7 +1,7 @@
 //! Ways to a new service: the usual set-ups, and any agent.
 
 use super::parts::{Mark, address};
-use super::{Page, Visit, task};
+use super::{Context, Page, task};
 use crate::setups;
 use crate::snapshot::Snapshot;
 use crate::tasks::installed;
@@ -9,7 +9,7 @@ use crate::texts::t;
 use maud::html;
 
 /// The list of them, or the form of one.
-pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Option<Page> {
+pub(super) fn page(visit: &Context<'_>, snapshot: &Snapshot) -> Option<Page> {
     if let Some(name) = visit.asked.value("name") {
         return Some(task::form(visit, &setups::find(name)?.form(), &[("setup", name)], &[]));
     }
@@ -24,7 +24,8 @@ pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Option<Page> {
             @if !agent.is_empty() { p role="alert" { (Mark::Bad.with(t!("wrong-agent", value = agent))) } }
             form.filter method="get" action="/task" {
                 input type="hidden" name="task" value="create";
-                input #agent name="agent" value=(agent) list="agents" size="36" placeholder="ocf:heartbeat:IPaddr2" required
+                input #agent name="agent" value=(agent) list="agents" size="36"
+                    placeholder="ocf:heartbeat:IPaddr2" required
                     aria-describedby="agent-help" spellcheck="false" autocapitalize="off";
                 datalist #agents { @for agent in agents.lines() { option value=(agent) {} } }
                 button { (t!("to-parameters")) }
@@ -32,7 +33,9 @@ pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Option<Page> {
         }
         @for setup in setups::ALL {
             section {
-                h2.large { a href=(address("/set-up", &[("name", setup.name)])) { (t!(&format!("setup.{}", setup.name))) } }
+                h2.large {
+                    a href=(address("/set-up", &[("name", setup.name)])) { (t!(&format!("setup.{}", setup.name))) }
+                }
                 p { (t!(&format!("setup.{}.about", setup.name))) }
             }
         }

@@ -1,8 +1,8 @@
-//! The first page: what matters most at three in the morning, then resources and nodes.
+//! The status page: urgent problems first, then resources and nodes.
 
 use super::parts::{self, DAY, Mark, SECOND, node_state, section};
 use super::search::Search;
-use super::{Page, Visit, constraints, playground, verdict};
+use super::{Context, Page, banner, constraints, playground};
 use crate::change::quoted;
 use crate::constraints::INFINITE;
 use crate::locked;
@@ -12,12 +12,12 @@ use harness_node::journal::sentence::Sentence;
 use maud::{Markup, html};
 use std::time::Duration;
 
-/// So many rows stand in each of the lists beside the resources.
+/// The maximum number of rows in each side list.
 const BESIDE: usize = 10;
 /// With more resources than these there is a search.
 const FEW: usize = 3;
 
-pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Page {
+pub(super) fn page(visit: &Context<'_>, snapshot: &Snapshot) -> Page {
     let (state, search) = (&*snapshot.state, Search::of(visit));
     let found: Vec<&Resource> = state.resources.iter().filter(|resource| search.admits(resource)).collect();
     let (shown, way) = search.page(&found);
@@ -29,7 +29,7 @@ pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Page {
     };
     let left: Vec<_> = state.constraints.iter().filter(|constraint| constraint.is_leftover()).take(BESIDE).collect();
     let content = html! {
-        (verdict::banner(visit, snapshot))
+        (banner::banner(visit, snapshot))
         (playground::panel(visit))
         (buttons(visit))
         div.columns #columns {
@@ -38,7 +38,9 @@ pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Page {
                 (nodes(state))
                 (failures(visit, state))
                 @if !left.is_empty() {
-                    (section("leftovers", html! { p.note { (t!("leftovers-about")) } (constraints::rows(visit, &left)) }))
+                    (section("leftovers", html! {
+                        p.note { (t!("leftovers-about")) } (constraints::rows(visit, &left))
+                    }))
                 }
                 (fencings(state))
                 (complaints(state))
@@ -49,11 +51,11 @@ pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Page {
     Page { title: t!("status"), menu: "/", live: true, content }
 }
 
-/// How long the page shows what a button has said.
+/// How long the result of a button press is shown.
 const SHOWN: Duration = Duration::from_secs(20);
 
-/// What the button said that was pressed last, if it said something.
-pub(super) fn said(visit: &Visit<'_>) -> Markup {
+/// The message from the last button press, if any.
+pub(super) fn said(visit: &Context<'_>) -> Markup {
     let pressed = locked(&visit.site.pressed).clone().filter(|(_, at)| at.elapsed() < SHOWN);
     html! {
         p.said role="status" {
@@ -67,7 +69,7 @@ pub(super) fn said(visit: &Visit<'_>) -> Markup {
 }
 
 /// The buttons of the program that has started the console.
-fn buttons(visit: &Visit<'_>) -> Markup {
+fn buttons(visit: &Context<'_>) -> Markup {
     html! {
         @if !visit.site.buttons.is_empty() && visit.may_change {
             section.buttons #buttons aria-label=(t!("try-it")) {
@@ -84,20 +86,20 @@ fn buttons(visit: &Visit<'_>) -> Markup {
     }
 }
 
-/// How a resource is, as a shape and a colour.
+/// The status indicator of a resource.
 pub(super) fn mark(resource: &Resource) -> Mark {
     match () {
         () if resource.failed => Mark::Bad,
         () if resource.blocked || !resource.managed || resource.orphaned => Mark::Care,
         () if resource.role.ends_with("ing") => Mark::Busy,
         () if resource.role == "Promoted" => Mark::Promoted,
-        () if resource.all().iter().any(|part| part.is_trouble()) => Mark::Bad,
+        () if resource.all().iter().any(|part| part.needs_attention()) => Mark::Bad,
         () if resource.is_active() => Mark::Good,
         () => Mark::Off,
     }
 }
 
-/// How a resource is, in a word.
+/// The label for a resource's state.
 pub(super) fn resource_state(resource: &Resource) -> Markup {
     let active = resource.is_active();
     let role = match (resource.role.as_str(), active) {
@@ -137,7 +139,9 @@ pub(super) fn fail_counts(resource: &Resource) -> Markup {
         @if !resource.fail_counts.is_empty() {
             p.note {
                 @for (node, times) in &resource.fail_counts {
-                    @if let Some(times) = count(times) { (t!("has-failed", count = times, node = parts::node(node))) " " }
+                    @if let Some(times) = count(times) {
+                        (t!("has-failed", count = times, node = parts::node(node))) " "
+                    }
                 }
                 @if !for_good.is_empty() { (t!("has-failed-for-good", node = parts::nodes(for_good))) }
             }
@@ -157,7 +161,15 @@ fn line(resource: &Resource, first: bool) -> Markup {
     html! {
         li {
             div.row id=[(first && !is_replica).then(|| format!("resource-{}", resource.id))] {
-                span.name { @if is_replica { (resource.id) } @else { (parts::resource(&resource.id)) } " " small { (form(resource)) } }
+                span.name {
+                    @if is_replica {
+                        (resource.id)
+                    } @else {
+                        (parts::resource(&resource.id))
+                    } " " small {
+                        (form(resource))
+                    }
+                }
                 (resource_state(resource))
                 span.place { (parts::nodes(&resource.nodes)) }
             }
@@ -165,7 +177,9 @@ fn line(resource: &Resource, first: bool) -> Markup {
             @if let Some(reason) = resource.reason.as_ref().filter(|reason| !reason.is_empty()) {
                 details { summary { (t!("why")) } (parts::reasons(reason)) }
             }
-            @if !resource.children.is_empty() { ul { @for (at, child) in resource.children.iter().enumerate() { (line(child, is_first(at))) } } }
+            @if !resource.children.is_empty() {
+                ul { @for (at, child) in resource.children.iter().enumerate() { (line(child, is_first(at))) } }
+            }
         }
     }
 }
@@ -185,7 +199,7 @@ fn nodes(state: &State) -> Markup {
     section("nodes", content)
 }
 
-/// What the scheduler has against the configuration.
+/// The scheduler's warnings about the configuration.
 fn complaints(state: &State) -> Markup {
     let content = html! {
         ul.tree {
@@ -213,7 +227,11 @@ fn fencings(state: &State) -> Markup {
                     "pending" => (Mark::Busy, "being-fenced"),
                     _ => (Mark::Bad, "node-not-fenced"),
                 };
-                li { (mark.with("")) (texts::with_links(&Sentence::new(key).on(&event.target))) @if let Some(at) = event.time { " (" (parts::time(at)) ")" } }
+                li {
+                    (mark.with(""))
+                    (texts::with_links(&Sentence::new(key).on(&event.target)))
+                    @if let Some(at) = event.time { " (" (parts::time(at)) ")" }
+                }
             }
         }
     };
@@ -221,7 +239,7 @@ fn fencings(state: &State) -> Markup {
 }
 
 /// Failures that are not cleaned up, each with what came of it where the journal knows that.
-fn failures(visit: &Visit<'_>, state: &State) -> Markup {
+fn failures(visit: &Context<'_>, state: &State) -> Markup {
     let mut failures: Vec<&Failure> = state.failures.iter().collect();
     failures.sort_by_key(|failure| std::cmp::Reverse(failure.time));
     failures.truncate(BESIDE);
@@ -230,20 +248,20 @@ fn failures(visit: &Visit<'_>, state: &State) -> Markup {
     }
     let journal = visit.journal(visit.now() - DAY);
     let names: Vec<&str> = failures.iter().map(|failure| failure.resource.as_str()).collect();
-    let stories = parts::stories_of(journal.between(visit.now() - DAY, i64::MAX), &names);
+    let incidents = parts::incidents_of(journal.between(visit.now() - DAY, i64::MAX), &names);
     let told = |failure: &Failure| {
-        let own = stories.iter().rev().find(|story| {
-            let entry = story.entry;
+        let own = incidents.iter().rev().find(|incident| {
+            let entry = incident.entry;
             let is_late_enough = entry.time >= failure.time.unwrap_or_default() - SECOND;
             entry.is_fault()
                 && is_late_enough
                 && entry.resource.as_ref() == Some(&failure.resource)
                 && entry.target.as_ref() == Some(&failure.node)
         });
-        let sentence = own.map_or_else(|| verdict::failure(failure), |story| story.sentence.clone());
+        let sentence = own.map_or_else(|| banner::failure(failure), |incident| incident.sentence.clone());
         html! {
             p { (Mark::Bad.with("")) (texts::with_links(&sentence)) "." }
-            (parts::output(own.and_then(|story| story.transcript)))
+            (parts::output(own.and_then(|incident| incident.transcript)))
         }
     };
     let content = html! {
@@ -253,9 +271,14 @@ fn failures(visit: &Visit<'_>, state: &State) -> Markup {
                     (told(failure))
                     div.buttons {
                         @if visit.has_buttons() {
-                            (parts::command(t!("clean-up"), &format!("resource cleanup {} {}", quoted(&failure.resource), quoted(&failure.node))))
+                            (parts::command(
+                                t!("clean-up"),
+                                &format!("resource cleanup {} {}", quoted(&failure.resource), quoted(&failure.node))
+                            ))
                         }
-                        @if let Some(at) = failure.time { a href={ "/transition?after=" (at) } { (t!("what-was-done")) } }
+                        @if let Some(at) = failure.time {
+                            a href={ "/transition?after=" (at) } { (t!("what-was-done")) }
+                        }
                     }
                 }
             }

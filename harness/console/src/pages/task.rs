@@ -1,6 +1,6 @@
 //! The form of a task, with what is wrong beside each field.
 
-use super::{Page, Visit, setup};
+use super::{Context, Page, setup};
 use crate::exchange::Reply;
 use crate::snapshot::Snapshot;
 use crate::tasks::{Field, Form, Input, SUBJECTS};
@@ -8,10 +8,10 @@ use crate::texts::t;
 use maud::{Markup, html};
 
 /// Names of fields, each with what is wrong there. What is wrong with the whole has an empty name.
-pub(super) type Complaints = [(String, Markup)];
+pub(super) type FieldErrors = [(String, Markup)];
 
 /// The form that is asked for, as it is before anybody types.
-pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Option<Page> {
+pub(super) fn page(visit: &Context<'_>, snapshot: &Snapshot) -> Option<Page> {
     match Form::find(visit.asked, snapshot, &visit.site.places) {
         Some(found) => Some(again(visit, &found, &[])),
         None if visit.word("task") == "create" => setup::page(visit, snapshot),
@@ -20,13 +20,13 @@ pub(super) fn page(visit: &Visit<'_>, snapshot: &Snapshot) -> Option<Page> {
 }
 
 /// A form with what was entered.
-pub(super) fn again(visit: &Visit<'_>, found: &Form<'_>, complaints: &Complaints) -> Page {
+pub(super) fn again(visit: &Context<'_>, found: &Form<'_>, complaints: &FieldErrors) -> Page {
     let subjects: Vec<_> = SUBJECTS.into_iter().filter_map(|name| Some((name, visit.asked.value(name)?))).collect();
     form(visit, found, &subjects, complaints)
 }
 
 /// `subjects`: the words that say which form it is.
-pub(super) fn form(visit: &Visit<'_>, form: &Form<'_>, subjects: &[(&str, &str)], complaints: &Complaints) -> Page {
+pub(super) fn form(visit: &Context<'_>, form: &Form<'_>, subjects: &[(&str, &str)], complaints: &FieldErrors) -> Page {
     let complaint = |name: &str| complaints.iter().find(|(known, _)| known == name).map(|(_, text)| text);
     let first_wrong = form.fields.iter().find(|field| complaint(&field.name).is_some()).map(|field| &field.name);
     let one = |it: &Field| field(it, it.answer(visit.asked), complaint(&it.name), first_wrong == Some(&it.name));
@@ -60,7 +60,10 @@ fn field(field: &Field, value: &str, complaint: Option<&Markup>, focus: bool) ->
     let is_secret = matches!(field.input, Input::Secret);
     html! {
         div {
-            label for=(name) { (field.label) @if !field.required && !matches!(field.input, Input::Choice(_)) { " " small { (t!("optional")) } } }
+            label for=(name) {
+                (field.label)
+                @if !field.required && !matches!(field.input, Input::Choice(_)) { " " small { (t!("optional")) } }
+            }
             @if let Input::Choice(choices) = &field.input {
                 select #(name) name=(name) aria-describedby=(described) aria-invalid=[invalid] autofocus[focus] {
                     @for (choice, label) in choices { option value=(choice) selected[choice == value] { (label) } }
@@ -69,17 +72,23 @@ fn field(field: &Field, value: &str, complaint: Option<&Markup>, focus: bool) ->
                 input #(name) name=(name) value=(value) type=(if is_secret { "password" } else { "text" })
                     list=[proposals.map(|_| format!("{name}-list"))] required[field.required] autofocus[focus]
                     aria-describedby=(described) aria-invalid=[invalid]
-                    autocomplete=(if is_secret { "new-password" } else { "off" }) spellcheck="false" autocapitalize="off";
+                    autocomplete=(if is_secret {
+                        "new-password"
+                    } else {
+                        "off"
+                    }) spellcheck="false" autocapitalize="off";
             }
-            @if let Some(proposals) = proposals { datalist #{ (name) "-list" } { @for it in proposals { option value=(it) {} } } }
+            @if let Some(proposals) = proposals {
+                datalist #{ (name) "-list" } { @for it in proposals { option value=(it) {} } }
+            }
             p.wrong #{ (name) "-wrong" } aria-live="polite" { @if let Some(complaint) = complaint { (complaint) } }
             p.note #{ (name) "-help" } { (field.help) }
         }
     }
 }
 
-/// For the script, while somebody fills in a form: what is wrong, as a list whose items have the names of their fields.
-pub(super) fn check(visit: &Visit<'_>) -> Reply {
+/// Validates a form for the script while the user types. Returns a list of errors, labelled with their field names.
+pub(super) fn check(visit: &Context<'_>) -> Reply {
     let lines = |snapshot| Some(Form::find(visit.asked, snapshot, &visit.site.places)?.lines(visit.asked, snapshot));
     let complaints = visit.snapshot().and_then(lines).and_then(Result::err).unwrap_or_default();
     Reply::page(html! { ul { @for (name, complaint) in complaints { li data-field=(name) { (complaint) } } } })

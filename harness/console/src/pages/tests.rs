@@ -1,9 +1,9 @@
-//! Pages without a server: names of a cluster are text wherever they stand.
+//! Tests of the pages without a server, mainly that names from the cluster are escaped everywhere.
 
 use super::Site;
+use crate::auth::{Authenticator, People};
 use crate::error::SourceError;
-use crate::exchange::{Asked, Reply};
-use crate::guard::{Guard, People};
+use crate::exchange::{HttpRequest, Reply};
 use crate::snapshot::Snapshot;
 use crate::source::Source;
 use cib_core::xml::Document;
@@ -33,7 +33,7 @@ struct Fixed {
 }
 
 impl Source for Fixed {
-    fn look(&self, _known: Option<&Snapshot>) -> Result<Snapshot, SourceError> {
+    fn poll(&self, _known: Option<&Snapshot>) -> Result<Snapshot, SourceError> {
         self.snapshot
             .lock()
             .unwrap()
@@ -60,23 +60,23 @@ fn site() -> (Site, Arc<Fixed>) {
     let history = History { parts: vec![part], missing: vec![EVIL.to_owned()], ..History::default() };
     let snapshot = Mutex::new(Some(Snapshot::of(cib, Some(view), None).unwrap()));
     let source = Arc::new(Fixed { snapshot, history });
-    let guard = Guard::new(TOKEN.to_owned(), "127.0.0.1:1".parse().unwrap(), false, People::default());
+    let guard = Authenticator::new(TOKEN.to_owned(), "127.0.0.1:1".parse().unwrap(), false, People::default());
     (Site::new(guard, source.clone(), Vec::new(), None), source)
 }
 
 fn get(site: &Site, path: &str) -> Reply {
     let (path, query) = path.split_once('?').unwrap_or((path, ""));
-    site.answer(&Asked {
+    site.answer(&HttpRequest {
         path: path.to_owned(),
         words: form_urlencoded::parse(query.as_bytes()).into_owned().collect(),
         host: Some("localhost:1".to_owned()),
         cookies: vec![("metronome-1".to_owned(), TOKEN.to_owned())],
-        ..Asked::default()
+        ..HttpRequest::default()
     })
 }
 
 #[test]
-fn names_are_text_on_every_page() {
+fn names_are_escaped_on_every_page() {
     let (site, _) = site();
     let evil = "%3Cscript%3Ealert(1)%3C%2Fscript%3E";
     let pages = [
@@ -127,7 +127,7 @@ fn a_stopped_resource_is_foreseen() {
 }
 
 #[test]
-fn old_data_say_so() {
+fn stale_data_is_marked() {
     let (site, source) = site();
     assert!(!get(&site, "/").body.contains("Old data"));
     *source.snapshot.lock().unwrap() = None;

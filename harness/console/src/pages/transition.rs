@@ -1,11 +1,11 @@
 //! One decision: why it was made, what it did, and what had changed since the one before.
 
-use super::change::{configuration, foresight};
+use super::change::{configuration, forecast_section};
 use super::history::{LATEST, decision};
 use super::parts::{self, MINUTE, Mark, section};
 use super::status::row;
-use super::{Page, Visit};
-use crate::foresight::foresee;
+use super::{Context, Page};
+use crate::forecast::predict;
 use crate::snapshot::Snapshot;
 use crate::texts::t;
 use cib_core::xml::{Document, Limits};
@@ -15,11 +15,11 @@ use maud::{Markup, html};
 
 /// How far around a moment its decision is looked for.
 const AROUND: i64 = 10 * MINUTE;
-/// So many resources are shown as they were.
+/// The maximum number of resources shown.
 const SHOWN: usize = 100;
 
 /// `at`: when it was made, with the name of the coordinator; or `after`: the first that did something after that.
-pub(super) fn page(visit: &Visit<'_>) -> Option<Page> {
+pub(super) fn page(visit: &Context<'_>) -> Option<Page> {
     let time = |name: &str| visit.word(name).parse::<i64>().ok().filter(|time| (0..LATEST).contains(time));
     let (at, after) = (time("at"), time("after"));
     let moment = at.or(after)?;
@@ -66,27 +66,36 @@ fn content(history: &History, period: Period, all: &[Transition], at: usize) -> 
             @if let Some(it) = previous { a.button href=(decision(&it.node, it.start)) { (t!("previous")) } }
             @if let Some(it) = next { a.button href=(decision(&it.node, it.start)) { (t!("next")) } }
         }
-        (section("why", if causes.is_empty() { html! { p { (t!("no-cause")) } } } else { parts::story_list(&causes) }))
+        (section("why", if causes.is_empty() {
+            html! { p { (t!("no-cause")) } }
+        } else {
+            parts::incident_list(&causes)
+        }))
         (section("decided", html! {
             @match &snapshot {
                 Err(error) => p.note { (error) },
-                Ok(snapshot) => @match foresee(&snapshot.state, &snapshot.cib) {
-                    Ok(foreseen) => (foresight(&foreseen)),
+                Ok(snapshot) => @match predict(&snapshot.state, &snapshot.cib) {
+                    Ok(foreseen) => (forecast_section(&foreseen)),
                     Err(error) => p.note lang="en" { (error.to_string()) },
                 }
             }
         }))
         (section("happened", html! {
-            (parts::story_list(&effects))
+            (parts::incident_list(&effects))
             @match one.tally {
                 Some([_, 0, 0]) => p { (t!("carried-out")) },
                 Some(_) => p { (t!("overtaken")) },
                 None => {}
             }
-            details { summary { (t!("engine-words")) } p lang="en" { (reasons(history, all, at)) } (parts::entries(entries.iter().copied())) }
+            details {
+                summary { (t!("engine-words")) }
+                p lang="en" { (reasons(history, all, at)) } (parts::entries(entries.iter().copied()))
+            }
         }))
         @if let Ok(snapshot) = &snapshot {
-            @if let Some(Ok(before)) = before.map(|before| state(history, before)) { (configuration(&before.cib, &snapshot.cib)) }
+            @if let Some(Ok(before)) = before.map(|before| state(history, before)) {
+                (configuration(&before.cib, &snapshot.cib))
+            }
             details {
                 summary { (t!("as-they-were")) }
                 section { ul.tree { @for resource in snapshot.state.resources.iter().take(SHOWN) { (row(resource)) } } }

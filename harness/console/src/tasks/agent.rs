@@ -13,9 +13,9 @@ use harness_client::resource_agents::metadata;
 use maud::{Markup, html};
 use std::collections::BTreeMap;
 
-/// The names of fields for parameters begin so, which keeps them apart from the others.
+/// The prefix of the field names for agent parameters.
 const PARAMETER: &str = "p.";
-/// So many parameters are shown unfolded, if the agent does not need more.
+/// The number of parameters shown expanded, unless the agent requires more.
 const FEW: usize = 6;
 /// What the cluster itself tells a fence agent.
 const GIVEN: [&str; 3] = ["action", "plug", "port"];
@@ -37,7 +37,7 @@ pub(crate) fn installed(places: &Places) -> Vec<String> {
     names
 }
 
-/// What an installed agent says of itself. No other program is ever asked.
+/// The meta-data of an installed agent. No other program is ever run.
 fn described(places: &Places, agent: &str) -> Option<Metadata> {
     installed(places).iter().find(|known| *known == agent)?;
     let text = metadata(places, &AgentName::parse(agent).ok()?).ok()?;

@@ -8,7 +8,7 @@ use crate::texts::t;
 use cib_core::crmsh::Configuration;
 use maud::Markup;
 
-/// How strong a wish is unless somebody says so.
+/// The default weight of a preference.
 const WEIGHT: i64 = 100;
 /// The words with which the shell's constraints begin.
 const KEYWORDS: [&str; 5] = ["location", "colocation", "order", "rsc_ticket", "xml"];

@@ -10,7 +10,7 @@ pub(super) use agent::installed;
 pub(super) use check::Check;
 pub(super) use option::{about as about_option, complaint as option_complaint};
 
-use super::exchange::Asked;
+use super::exchange::HttpRequest;
 use super::setups;
 use super::snapshot::Snapshot;
 use agents::process::Places;
@@ -32,7 +32,7 @@ pub(super) struct Field {
     pub(super) name: String,
     pub(super) label: Markup,
     pub(super) help: Markup,
-    /// What it holds before anybody types.
+    /// Its initial value.
     pub(super) value: String,
     pub(super) input: Input,
     pub(super) check: Check,
@@ -56,14 +56,13 @@ impl Field {
     }
 
     /// What was entered. A secret is taken as it is, with its spaces.
-    pub(super) fn answer<'a>(&'a self, asked: &'a Asked) -> &'a str {
+    pub(super) fn answer<'a>(&'a self, asked: &'a HttpRequest) -> &'a str {
         let given = asked.value(&self.name).unwrap_or(&self.value);
         if matches!(self.input, Input::Secret) { given } else { given.trim() }
     }
 }
 
-/// What a form makes of answers that are right each by itself: the shell's lines, or the name of a field and what is
-/// wrong with it.
+/// The result of a form whose fields are each valid: `crm` commands, or the name of a field and its error.
 type Lines<'s> = Box<dyn Fn(&dyn Fn(&str) -> String) -> Result<String, (&'static str, Markup)> + 's>;
 
 /// A form.
@@ -76,12 +75,12 @@ pub(super) struct Form<'s> {
     pub(super) lines: Lines<'s>,
 }
 
-/// The words of an address that say which form is meant, and for what.
+/// The query parameters that select a form and its subject.
 pub(super) const SUBJECTS: [&str; 5] = ["task", "setup", "option", "of", "agent"];
 
 impl<'s> Form<'s> {
     /// The form that is asked for, if there is one.
-    pub(super) fn find(asked: &Asked, snapshot: &'s Snapshot, places: &Places) -> Option<Form<'s>> {
+    pub(super) fn find(asked: &HttpRequest, snapshot: &'s Snapshot, places: &Places) -> Option<Form<'s>> {
         if let Some(name) = asked.value("setup") {
             return Some(setups::find(name)?.form());
         }
@@ -106,7 +105,7 @@ impl<'s> Form<'s> {
     ///
     /// # Errors
     /// The names of the fields that are wrong, each with what is wrong.
-    pub(super) fn lines(&self, asked: &Asked, snapshot: &Snapshot) -> Result<String, Vec<(String, Markup)>> {
+    pub(super) fn lines(&self, asked: &HttpRequest, snapshot: &Snapshot) -> Result<String, Vec<(String, Markup)>> {
         let wrong = |field: &Field| Some((field.name.clone(), field.complaint(field.answer(asked), snapshot)?));
         let complaints: Vec<_> = self.fields.iter().filter_map(wrong).collect();
         if !complaints.is_empty() {

@@ -1,4 +1,4 @@
-//! What pages say, in the language of the browser. The texts stand in the files beside this one, by keys.
+//! Localization. The texts are in the files of this folder, by key.
 //!
 //! To add a language, translate `de.txt` and add it to [`LANGUAGES`]; the tests here say what is missing.
 
@@ -13,17 +13,17 @@ use maud::{Markup, html};
 use std::cell::Cell;
 use std::sync::LazyLock;
 
-/// The languages by their tags. The first stands in for whatever is missing.
+/// The languages by their tags. The first is the fallback.
 static LANGUAGES: LazyLock<[(&str, Texts); 2]> = LazyLock::new(|| {
     [("en", Texts::read(&[sentence::ENGLISH, include_str!("en.txt")])), ("de", Texts::read(&[include_str!("de.txt")]))]
 });
 
 thread_local! {
     /// The language of the request that this thread answers.
-    static SPOKEN: Cell<usize> = const { Cell::new(0) };
+    static CURRENT: Cell<usize> = const { Cell::new(0) };
 }
 
-/// The text with a key, and words for it: `t!("moved", node = name)`. Words that are no markup are escaped.
+/// Looks up a text and fills its placeholders: `t!("moved", node = name)`. Values other than markup are escaped.
 macro_rules! t {
     ($key:expr $(, $name:ident = $word:expr)* $(,)?) => {
         $crate::texts::filled($key, &[$((stringify!($name), maud::html! { ($word) })),*])
@@ -31,28 +31,28 @@ macro_rules! t {
 }
 pub(super) use t;
 
-/// Makes this thread use the language that a browser likes best, by its line `Accept-Language` (RFC 9110, 12.5.4).
-pub(super) fn speak(accepted: &str) {
+/// Sets this thread's language from the header `Accept-Language` (RFC 9110, 12.5.4).
+pub(super) fn set_language(accepted: &str) {
     let wishes = accepted.split(',').filter_map(|wish| {
         let (tag, weight) = wish.split_once(';').unwrap_or((wish, "q=1"));
         let weight = weight.trim().strip_prefix("q=")?.parse::<f32>().ok().filter(|weight| *weight > 0.0)?;
         let tag = tag.trim().split('-').next()?;
         Some((weight, LANGUAGES.iter().position(|(known, _)| known.eq_ignore_ascii_case(tag))?))
     });
-    SPOKEN.set(wishes.rev().max_by(|a, b| a.0.total_cmp(&b.0)).map_or(0, |(_, language)| language));
+    CURRENT.set(wishes.rev().max_by(|a, b| a.0.total_cmp(&b.0)).map_or(0, |(_, language)| language));
 }
 
 /// The tag of the language in use.
 pub(super) fn language() -> &'static str {
-    LANGUAGES[SPOKEN.get()].0
+    LANGUAGES[CURRENT.get()].0
 }
 
 /// The text with a key, if there is one.
 pub(super) fn find(key: &str) -> Option<&'static str> {
-    LANGUAGES[SPOKEN.get()].1.get(key).or_else(|| LANGUAGES[0].1.get(key))
+    LANGUAGES[CURRENT.get()].1.get(key).or_else(|| LANGUAGES[0].1.get(key))
 }
 
-/// A text with its words. If the word `count` is 1, the text `KEY.one` is taken where there is one.
+/// Fills the placeholders of a text. If `count` is 1, uses the text `KEY.one` if there is one.
 pub(super) fn filled(key: &str, words: &[(&str, Markup)]) -> Markup {
     let word = |name: &str| words.iter().find(|(known, _)| *known == name).map(|(_, word)| word);
     let one = word("count").filter(|count| count.0 == "1").and_then(|_| find(&format!("{key}.one")));
@@ -115,7 +115,7 @@ mod tests {
             ("de;q=0", "en"),
             ("", "en"),
         ] {
-            speak(accepted);
+            set_language(accepted);
             assert_eq!(language(), expected, "{accepted}");
         }
     }

@@ -1,7 +1,7 @@
 //! Translates the scheduler's reasons. It gives them in English, so they are recognised by the texts whose keys begin
 //! with `why.`.
 
-use super::{LANGUAGES, SPOKEN, filled};
+use super::{CURRENT, LANGUAGES, filled};
 use harness_node::journal::texts::{Piece, pieces};
 use maud::{Markup, html};
 use std::cmp::Reverse;
@@ -16,7 +16,7 @@ static KNOWN: LazyLock<Vec<(&str, &str)>> = LazyLock::new(|| {
 
 /// A reason of the scheduler in the language in use. What is not recognised stays as it is.
 pub(crate) fn reason(text: &str) -> Markup {
-    if SPOKEN.get() == 0 {
+    if CURRENT.get() == 0 {
         return html! { (text) };
     }
     let whole = KNOWN.iter().filter(|(_, known)| known.contains("{reason}") || !text.contains("; "));
@@ -38,7 +38,7 @@ pub(crate) fn reason(text: &str) -> Markup {
     }
 }
 
-/// The words that make `text` of `known`, if there are such.
+/// The placeholder values with which `known` matches `text`, if it does.
 fn words<'k, 't>(known: &'k str, mut text: &'t str) -> Option<Vec<(&'k str, &'t str)>> {
     let (mut found, mut open) = (Vec::new(), None);
     let mut pieces = pieces(known).peekable();
@@ -64,7 +64,7 @@ mod tests {
 
     #[test]
     fn what_is_known_is_translated() {
-        crate::texts::speak("de");
+        crate::texts::set_language("de");
         let translated = reason("not on n2: it is in standby; <new>.").into_string();
         assert_eq!(translated, "nicht auf n2: er ist im Standby; <span lang=\"en\">&lt;new&gt;</span>.");
     }

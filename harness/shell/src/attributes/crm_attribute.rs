@@ -9,7 +9,7 @@ use cib_core::xml::check_text;
 use regex::bytes::{Regex, RegexBuilder};
 
 use super::option_list;
-use super::places::{Node, Pair, Place, Trouble, node};
+use super::places::{LookupError, Node, Pair, Place, node};
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
 use crate::command_line::{Group, Opt, Takes, Tool, USAGE};
 use crate::output::Output;
@@ -118,11 +118,11 @@ impl From<Code> for Failure {
     }
 }
 
-impl From<Trouble> for Failure {
-    fn from(trouble: Trouble) -> Failure {
-        match trouble {
-            Trouble::Code(code) => code.into(),
-            Trouble::NoCib(error) => {
+impl From<LookupError> for Failure {
+    fn from(error: LookupError) -> Failure {
+        match error {
+            LookupError::Code(code) => code.into(),
+            LookupError::NoCib(error) => {
                 let detail = error.detail().map(|detail| format!(" ({detail})")).unwrap_or_default();
                 let code = error.code();
                 Failure(format!("Could not connect to the CIB: {}{detail}", code.text()), code.exit())
@@ -131,11 +131,11 @@ impl From<Trouble> for Failure {
     }
 }
 
-/// Runs the tool in these surroundings.
+/// Runs the tool in this environment.
 pub(super) fn run(words: &[String], around: &Surroundings) -> Finished {
     TOOL.run(words, around, |args, mut output| {
         if args.has("quiet") {
-            output.hush();
+            output.set_quiet();
         }
         let source = Source::of(around, args.value("socket"));
         let mut call = Call { args, around, source, output: &mut output };
@@ -396,8 +396,8 @@ impl<'a> Call<'a> {
             Failure(format!("{} is set, but another value may overrule it: {error}", pair.name), error.code().exit())
         })?;
         said.iter().for_each(|text| self.output.info(text));
-        // Other attributes may have both lifetimes on purpose: an agent reports what it finds, and the lasting value is
-        // for the time before.
+        // Other attributes may have both lifetimes on purpose: the permanent value applies until an agent reports a
+        // transient one.
         if let (Place::Permanent { node, utilization: false }, true) = (place, self.source.is_live()) {
             let mut transient =
                 Place::Transient(node.clone()).pairs(&self.source, None).unwrap_or_default().into_iter();

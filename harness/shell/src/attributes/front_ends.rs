@@ -7,7 +7,7 @@ use cib_core::cib::Code;
 use cib_core::rules::{TimeError, parse_milliseconds};
 
 use super::crm_attribute::run;
-use super::places::{Place, Trouble, node};
+use super::places::{LookupError, Place, node};
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
 use crate::source::Source;
 
@@ -234,8 +234,8 @@ fn failcount(args: &Arguments, around: &Surroundings) -> Result<Finished, UsageE
     });
     let counts = match counts {
         Ok(counts) => counts.into_iter().map(|pair| (pair.name, pair.value)).collect::<Vec<_>>(),
-        Err(Trouble::NoCib(error)) => return failed(&warnings, &error.to_string(), error.code().exit()),
-        Err(Trouble::Code(code)) => return failed(&warnings, code.text(), code.exit()),
+        Err(LookupError::NoCib(error)) => return failed(&warnings, &error.to_string(), error.code().exit()),
+        Err(LookupError::Code(code)) => return failed(&warnings, code.text(), code.exit()),
     };
     let (name, count) = count(&counts, resource, operation.as_ref());
     let line = if args.has("quiet") { count } else { format!("scope=status  name={name} value={count}") };

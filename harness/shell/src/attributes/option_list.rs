@@ -69,7 +69,7 @@ pub(super) fn list(all: bool, output: &mut Output) {
     output.text(&text);
 }
 
-/// Writes the options whose standing is wanted, at this level of the list.
+/// Writes the options of the requested category, at this level of the list.
 fn group(text: &mut String, level: usize, wanted: impl Fn(Standing) -> bool) {
     let indent = "  ".repeat(level);
     for row in rows().filter(|row| wanted(row.standing())) {

@@ -17,7 +17,7 @@ pub(super) struct Node {
 
 /// Why attributes cannot be read.
 #[derive(Debug)]
-pub(super) enum Trouble {
+pub(super) enum LookupError {
     /// There is no CIB.
     NoCib(Unavailable),
     /// The query was refused.
@@ -123,10 +123,10 @@ impl Place {
     }
 
     /// All attributes of this place, in document order; with `set`, only those in the block with that id.
-    pub(super) fn pairs(&self, source: &Source, set: Option<&str>) -> Result<Vec<Pair>, Trouble> {
+    pub(super) fn pairs(&self, source: &Source, set: Option<&str>) -> Result<Vec<Pair>, LookupError> {
         let Some(doc) = element(source, &self.xpath())? else {
             // This section is in every CIB. If it is not found, the user may not see it.
-            return if *self == Place::Cluster { Err(Trouble::Code(Code::Eacces)) } else { Ok(Vec::new()) };
+            return if *self == Place::Cluster { Err(LookupError::Code(Code::Eacces)) } else { Ok(Vec::new()) };
         };
         let blocks =
             doc.children_named(doc.root(), self.block()).filter(|&b| set.is_none_or(|set| doc.id(b) == Some(set)));
@@ -166,23 +166,23 @@ impl Place {
 }
 
 /// The first element that a path leads to.
-fn element(source: &Source, xpath: &str) -> Result<Option<Document>, Trouble> {
-    let ended = source.perform(&Request::new(Operation::Query).xpath(xpath)).map_err(Trouble::NoCib)?;
+fn element(source: &Source, xpath: &str) -> Result<Option<Document>, LookupError> {
+    let ended = source.perform(&Request::new(Operation::Query).xpath(xpath)).map_err(LookupError::NoCib)?;
     match ended.result {
         Ok(()) => Ok(ended.output),
         Err(Code::Enxio) => Ok(None),
-        Err(code) => Err(Trouble::Code(code)),
+        Err(code) => Err(LookupError::Code(code)),
     }
 }
 
 /// The node with a name, in any letter case.
-pub(super) fn node(source: &Source, name: &str) -> Result<Option<Node>, Trouble> {
+pub(super) fn node(source: &Source, name: &str) -> Result<Option<Node>, LookupError> {
     if let Some(nodes) = element(source, "/cib/configuration/nodes")?
         && let Some(found) = entry(&nodes, nodes.root(), name)
     {
         return Ok(Some(found));
     }
-    let cib = source.read().map_err(Trouble::NoCib)?;
+    let cib = source.read().map_err(LookupError::NoCib)?;
     Ok(remote(&cib, name))
 }
 

@@ -1,4 +1,4 @@
-//! `metronome bench all`: all comparisons with the released programs that are in the documentation, in one table.
+//! `metronome bench all`: all documented comparisons with Pacemaker and Corosync, in one table.
 
 use super::inputs::cluster::{Cluster, State};
 use super::{ring, schedule};
@@ -38,22 +38,22 @@ pub(super) fn all(args: &[String]) -> ExitCode {
     if !args.is_empty() {
         eprintln!(
             "Usage: metronome bench all\n\n\
-             Measures for about a minute. The released side needs the packages pacemaker-cli-utils and corosync."
+             Measures for about a minute. The peer side needs the packages pacemaker-cli-utils and corosync."
         );
         return ExitCode::from(if matches!(args[0].as_str(), "--help" | "-h") { 0 } else { 64 });
     }
-    println!("{:<30} {:>14} {:>14} {:>6}  method", "what", "Metronome", "released", "ratio");
+    println!("{:<30} {:>14} {:>14} {:>6}  method", "what", "Metronome", "peer", "ratio");
     let cluster = Cluster { nodes: 16, instances: 2_000, state: State::OneNodeLost }.write();
     let row = Row {
         what: "schedule 2,000 instances",
         unit: "s",
         ours: schedule::quickest(&cluster).map(|time| time.as_secs_f64()),
-        theirs: schedule::released(&cluster).map(|told| told.seconds),
+        theirs: schedule::pacemaker(&cluster).map(|told| told.seconds),
         more_is_better: false,
         method: "16 nodes, one lost: the quickest of 3 schedules, beside 'crm_simulate --profile'",
     };
     println!("{}", row.line());
-    let (ours, theirs) = match ring::beside(64, 3) {
+    let (ours, theirs) = match ring::compare(64, 3) {
         Ok(figures) => figures,
         Err(error) => {
             eprintln!("bench all: the ring could not be measured: {error}");

@@ -1,4 +1,4 @@
-//! Measurements, side by side with the released programs.
+//! Benchmarks, side by side with Pacemaker and Corosync.
 
 mod all;
 mod cib;
@@ -27,11 +27,11 @@ enum BenchError {
 
 const USAGE: &str = "Usage: metronome bench COMMAND [OPTIONS]
 
-  all       every comparison with the released programs, in one table
+  all       every comparison with Pacemaker and Corosync, in one table
   cib       reading, comparing, patching and writing a large CIB
   growth    how the work of a whole cluster grows with its members, hosts and resources
   ring      messages per second and latency of a ring of three, beside real daemons
-  schedule  the scheduler, beside the released one
+  schedule  the scheduler, beside Pacemaker's
 
 'metronome bench COMMAND --help' tells more.";
 
@@ -42,7 +42,7 @@ pub fn described() -> Command {
     };
     let flag =
         |name: &'static str, about: &'static str| Arg::new(name).long(name).action(ArgAction::SetTrue).help(about);
-    let all = Command::new("all").about("every comparison with the released programs, in one table");
+    let all = Command::new("all").about("every comparison with Pacemaker and Corosync, in one table");
     let cib = Command::new("cib")
         .about("reading, comparing, patching and writing a large CIB")
         .arg(value("resources", "N", "how many resources it has"))
@@ -52,22 +52,22 @@ pub fn described() -> Command {
         .about("how the work of a whole cluster grows with its members, hosts and resources")
         .arg(value("times", "N", "make the clusters so many times as large"));
     let schedule = Command::new("schedule")
-        .about("the scheduler, beside the released one")
+        .about("the scheduler, beside Pacemaker's")
         .arg(value("nodes", "N", "how many nodes the cluster has"))
         .arg(value("instances", "N", "how many instances of resources"))
         .arg(value("state", "STATE", "its state").value_parser(["steady", "one-node-lost", "all-stopped"]))
         .arg(flag("growth", "at several sizes, with the exponent"))
         .arg(value("write", "FILE", "only write the CIB to a file"))
-        .arg(flag("peer", "also run the released scheduler, if it is installed"));
+        .arg(flag("peer", "also run Pacemaker's scheduler, if it is installed"));
     let ring = ring::Arguments::command()
         .name("ring")
         .about("messages per second and latency of a ring of three, beside real daemons");
     Command::new("bench")
-        .long_about("Runs parts of the cluster side by side with the released programs")
+        .long_about("Runs parts of the cluster side by side with Pacemaker and Corosync")
         .subcommands([all, cib, growth, ring, schedule])
 }
 
-/// `bench`: measure, and compare with the released programs.
+/// `bench`: measure, and compare with Pacemaker's tools.
 pub fn bench(args: &[String]) -> ExitCode {
     match args.first().map(String::as_str) {
         Some("all") => all::all(&args[1..]),

@@ -34,7 +34,8 @@ pub(super) struct Arguments {
     #[arg(long, default_value_t = 3)]
     seconds: u64,
     /// How many members, 2 to 8.
-    #[arg(long, default_value_t = NODES, value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(2..=8))]
+    #[arg(long, default_value_t = NODES)]
+    #[arg(value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(2..=8))]
     nodes: usize,
     /// Only one side: `metronome`, `accelerated` (with `accelerated_window`) or `corosync`.
     #[arg(long)]
@@ -112,10 +113,10 @@ fn run(arguments: &Arguments) -> Result<(), Box<dyn Error>> {
 }
 
 /// Messages per second and latency in microseconds of both sides; `None` for a side that cannot run here.
-type Beside = (Option<(f64, f64)>, Option<(f64, f64)>);
+type Comparison = (Option<(f64, f64)>, Option<(f64, f64)>);
 
 /// Measures both sides, one after the other.
-pub(super) fn beside(size: usize, seconds: u64) -> Result<Beside, Box<dyn Error>> {
+pub(super) fn compare(size: usize, seconds: u64) -> Result<Comparison, Box<dyn Error>> {
     if !rustix::process::geteuid().is_root() {
         return Ok((None, None));
     }
@@ -195,13 +196,13 @@ fn send(
         driver.turn(Some(Duration::from_millis(100)), &[], &mut |o| seen.tell(o))?;
     }
     let mut each = Vec::with_capacity(ROUNDS);
-    let patience = Instant::now() + Duration::from_secs(60);
+    let timeout = Instant::now() + Duration::from_secs(60);
     for _ in 0..ROUNDS {
         let (before, begin) = (seen.own, Instant::now());
         while driver.member().send(group, payload.clone(), Guarantee::Agreed).is_err() {
             driver.turn(Some(Duration::from_millis(1)), &[], &mut |o| seen.tell(o))?;
         }
-        while seen.own == before && Instant::now() < patience {
+        while seen.own == before && Instant::now() < timeout {
             driver.turn(Some(Duration::from_millis(100)), &[], &mut |o| seen.tell(o))?;
         }
         each.push(begin.elapsed());

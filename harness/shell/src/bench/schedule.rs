@@ -17,11 +17,11 @@ Times reading and scheduling of a generated cluster (default: 3x100, 8x500, 16x2
   --growth   processor time at 1, 2, 4 and 8 times the size, with the fitted exponent, for growing numbers of
              instances, primitives, members of one group, clones, unique instances, constraints and history entries
   --write    only write the generated CIB to FILE
-  --peer     also run 'crm_simulate --profile' of the field on it, if installed
+  --peer     also run Pacemaker's 'crm_simulate --profile' on it, if installed
 ";
 
 /// The options of the command line.
-struct Wanted {
+struct Arguments {
     nodes: Option<usize>,
     instances: Option<usize>,
     state: Option<State>,
@@ -93,8 +93,8 @@ pub(super) fn schedule(args: &[String]) -> ExitCode {
     ExitCode::SUCCESS
 }
 
-fn parse(args: &[String]) -> Option<Wanted> {
-    let mut wanted = Wanted { nodes: None, instances: None, state: None, growth: false, write: None, peer: false };
+fn parse(args: &[String]) -> Option<Arguments> {
+    let mut wanted = Arguments { nodes: None, instances: None, state: None, growth: false, write: None, peer: false };
     let mut args = args.iter();
     while let Some(arg) = args.next() {
         let mut value = || args.next().cloned();
@@ -175,8 +175,8 @@ pub(super) fn slope(points: &[(f64, f64)]) -> f64 {
     points.iter().map(|p| (p.0 - mx) * (p.1 - my)).sum::<f64>() / points.iter().map(|p| (p.0 - mx).powi(2)).sum::<f64>()
 }
 
-/// Times of a run of the released scheduler.
-pub(super) struct Released {
+/// Times of a run of Pacemaker's scheduler.
+pub(super) struct PacemakerTimes {
     /// The time that it prints, in seconds.
     pub(super) seconds: f64,
     /// The whole time in seconds, with starting and loading.
@@ -184,14 +184,14 @@ pub(super) struct Released {
 }
 
 fn peer(text: &str) {
-    match released(text) {
+    match pacemaker(text) {
         Some(told) => println!("  crm_simulate: {:.2} secs; {:.1}s in all", told.seconds, told.in_all),
         None => println!("  crm_simulate is not installed, or gave no result: skipped"),
     }
 }
 
-/// Runs the released scheduler on the same input, if it is installed.
-pub(super) fn released(text: &str) -> Option<Released> {
+/// Runs Pacemaker's scheduler on the same input, if it is installed.
+pub(super) fn pacemaker(text: &str) -> Option<PacemakerTimes> {
     let folder = std::env::temp_dir().canonicalize().ok()?;
     let folder = folder.join(format!("metronome-bench-{}", std::process::id()));
     std::fs::create_dir_all(&folder).ok()?;
@@ -204,7 +204,7 @@ pub(super) fn released(text: &str) -> Option<Released> {
         let told = String::from_utf8_lossy(&output.stdout);
         let seconds =
             told.lines().find_map(|line| line.trim().strip_suffix("secs")?.split_whitespace().last()?.parse().ok())?;
-        Some(Released { seconds, in_all })
+        Some(PacemakerTimes { seconds, in_all })
     });
     let _ = std::fs::remove_dir_all(&folder);
     told

@@ -50,7 +50,7 @@ impl Findings {
 }
 
 /// Whether a message is about something outdated that still works, such as an old name.
-pub fn is_about_age(message: &Message) -> bool {
+pub fn is_deprecation(message: &Message) -> bool {
     message.text.contains("deprecated and will be removed in a future release")
 }
 

@@ -4,7 +4,7 @@ use crate::command_line::{Group, Opt, Takes, Tool, UsageError};
 use std::process::ExitCode;
 use std::time::Duration;
 
-use super::older_words::OlderWords;
+use super::legacy_query::LegacyQuery;
 use super::tool::{Arguments, Finished, Report, Surroundings, Unreadable};
 use crate::daemons::FEATURES;
 use crate::source::{Source, Unavailable};
@@ -121,7 +121,7 @@ pub fn cibadmin(args: &[String]) -> ExitCode {
     run(args, &Surroundings::of_process()).exit()
 }
 
-/// Runs the tool in these surroundings.
+/// Runs the tool in this environment.
 pub(super) fn run(args: &[String], around: &Surroundings) -> Finished {
     TOOL.run(&TOOL.unabbreviated(args), around, |args, output| Call { args, around }.run(Report::on(TOOL.name, output)))
 }
@@ -356,10 +356,10 @@ impl Call<'_> {
     }
 }
 
-/// Carries out a request. A query in older words is answered from a copy that has them.
+/// Carries out a request. A query for legacy node state values is answered from a converted copy.
 fn perform(source: &Source, request: &Request) -> Result<CibResponse, Unavailable> {
     let is_search = request.operation == Operation::Query && request.options.has(CallOptions::XPATH);
-    let Some(words) = request.section.as_deref().filter(|_| is_search).and_then(OlderWords::of) else {
+    let Some(words) = request.section.as_deref().filter(|_| is_search).and_then(LegacyQuery::of) else {
         return source.perform(request);
     };
     let mut copy = source.read()?;
@@ -369,7 +369,7 @@ fn perform(source: &Source, request: &Request) -> Result<CibResponse, Unavailabl
     Ok(CibResponse::new(outcome.result, outcome.output))
 }
 
-/// Lets the section around new elements say where they belong. It is made if need be [CB-15.7].
+/// Wraps new elements in their section, which is created if necessary [CB-15.7].
 fn placed(request: Request) -> Request {
     let Some(input) = &request.input else { return request };
     let around: &[&str] = match input.name(input.root()) {

@@ -32,7 +32,7 @@ fn run(program: &str, args: &[String], around: &Surroundings) -> Finished {
 }
 
 /// The part of standard error to compare. After a usage error, the corpus has only the first line of the help. For an
-/// input that cannot be read, these tools first print a line that says where, which the released programs do not have.
+/// input that cannot be read, these tools first print a line that says where, which Pacemaker's tools do not have.
 fn comparable(stderr: &str) -> String {
     if stderr.contains("non-option ARGV-elements") {
         return stderr.lines().next().unwrap_or_default().to_owned();
@@ -40,12 +40,12 @@ fn comparable(stderr: &str) -> String {
     stderr.split_inclusive('\n').filter(|line| !(line.contains(": line ") && line.contains(", column "))).collect()
 }
 
-/// Cases in which the released program contradicts itself, and what this one does instead. They must differ: if one is
-/// equal after all, or does not contradict itself, the test fails. (Release 2.1.5 ends this case with success and the
-/// same document.)
+/// Cases in which Pacemaker contradicts itself, and what this one does instead. They must differ: if one is equal after
+/// all, or does not contradict itself, the test fails. (Release 2.1.5 ends this case with success and the same
+/// document.)
 const DIFFERENT: &[(&str, &str)] = &[(
     "w-delete-own",
-    "the released program stores the valid result, but says that it does not follow its schema; here it is a success",
+    "Pacemaker stores the valid result, but says that it does not follow its schema; here it is a success",
 )];
 
 /// Whether a case says both that the operation failed because its result is not valid, and that this result was stored,

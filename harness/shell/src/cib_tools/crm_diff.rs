@@ -51,7 +51,7 @@ pub fn crm_diff(args: &[String]) -> ExitCode {
     run(args, &Surroundings::of_process()).exit()
 }
 
-/// Runs the tool in these surroundings.
+/// Runs the tool in this environment.
 pub(super) fn run(args: &[String], around: &Surroundings) -> Finished {
     TOOL.run(args, around, |args, output| work(args, around, Report::on(TOOL.name, output)))
 }

@@ -55,7 +55,7 @@ pub fn crm_verify(args: &[String]) -> ExitCode {
     run(args, &Surroundings::of_process()).exit()
 }
 
-/// Runs the tool in these surroundings.
+/// Runs the tool in this environment.
 pub(super) fn run(words: &[String], around: &Surroundings) -> Finished {
     TOOL.run(words, around, |args, mut output| match verify(args, around, &mut output) {
         Ok(code) => output.finish(code),
@@ -82,8 +82,8 @@ fn read(args: &Arguments, around: &Surroundings) -> Result<(String, Document), F
     Ok((named.to_owned(), doc))
 }
 
-/// Reads the CIB that all tools use. It is no error if it does not follow its schema, because this tool is there to say
-/// so.
+/// Reads the CIB that all tools use. It is not an error if it does not follow its schema, because this tool is there to
+/// say so.
 fn present(args: &Arguments, around: &Surroundings) -> Result<(String, Document), Failure> {
     let source = Source::of(around, args.value("socket"));
     let name = |source: &Source| if source.is_live() { "the running cluster" } else { "the CIB" }.to_owned();
@@ -140,7 +140,7 @@ fn verify(args: &Arguments, around: &Surroundings, output: &mut Output) -> Resul
     let unfit = !findings.schema.is_empty() && findings.verdict() == Verdict::Wrong;
     findings.schema.iter().for_each(|line| output.complain(line));
     let shown = findings.messages.clone();
-    findings.messages.retain(|message| !checker::is_about_age(message));
+    findings.messages.retain(|message| !checker::is_deprecation(message));
     let verdict = findings.verdict();
     // Outdated names still work, so they are only shown with `-VVV`: crmsh asks with `-VV`, and takes every line after
     // the first for an error.

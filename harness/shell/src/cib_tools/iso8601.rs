@@ -145,7 +145,7 @@ fn results(args: &Arguments, now: &DateTime, output: &mut Output) -> Result<u8, 
     Ok(u8::from(expected.is_some_and(|(expected, result)| !expected.eq_ignore_ascii_case(&shape.show(&result)))))
 }
 
-/// A duration in words, with the same spaces as in the released program.
+/// A duration in words, with the same spaces as in Pacemaker.
 fn duration_text(duration: &IsoDuration) -> String {
     let plural = |amount: i64, unit: &str| format!("{unit}{}", if amount == 1 { "" } else { "s" });
     let mut text = String::new();

@@ -6,7 +6,7 @@ pub(crate) mod crm_diff;
 pub(crate) mod crm_rule;
 pub(crate) mod crm_verify;
 pub(crate) mod iso8601;
-mod older_words;
+mod legacy_query;
 pub mod tool;
 
 pub use cibadmin::cibadmin;

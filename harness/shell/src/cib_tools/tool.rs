@@ -1,4 +1,4 @@
-//! Common parts of the tools: surroundings, options as the released programs read them, and output as text or XML.
+//! Common parts of the tools: their environment, Pacemaker's option syntax, and output as text or XML.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -13,8 +13,9 @@ use cib_core::xml::{Document, Limits, XmlError};
 use harness_tool::file::{write_configuration, write_in_place, write_page};
 use harness_tool::reading;
 
-/// Everything outside of a tool that it may depend on, so that tests can set it.
+/// The environment of a tool: variables, working directory and standard input. Tests supply their own.
 #[derive(Clone, Debug, Default)]
+#[doc(alias = "environment")]
 pub struct Surroundings {
     /// Environment variables.
     pub environment: BTreeMap<String, String>,
@@ -25,7 +26,7 @@ pub struct Surroundings {
 }
 
 impl Surroundings {
-    /// The surroundings of this process.
+    /// The environment of this process.
     pub fn of_process() -> Self {
         // Variables that are not UTF-8 are useless but must not be left out: without `CIB_file`, a tool would use the
         // running cluster.
@@ -68,7 +69,7 @@ pub enum Unreadable {
     /// The file could not be read.
     #[error("{0}")]
     Io(std::io::Error),
-    /// It is no XML.
+    /// It is not XML.
     #[error("{0}")]
     Xml(XmlError),
 }
@@ -127,7 +128,7 @@ pub type OptionSpec = (char, &'static str, Takes);
 pub struct Arguments {
     /// The options.
     pub options: Vec<(&'static str, Option<String>)>,
-    /// Arguments that are no options.
+    /// Arguments that are not options.
     pub rest: Vec<String>,
 }
 

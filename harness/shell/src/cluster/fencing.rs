@@ -284,8 +284,8 @@ fn confirm(live: &NodeClient, target: String, output: &mut Output) -> Result<(),
 /// Asks the node, and waits for everything that the question starts.
 fn ask(live: &NodeClient, question: FencingQuestion, timeout_s: u64) -> Result<FencingReply, Failure> {
     // Several devices may be tried one after another, each with its own delay and a second attempt.
-    let patience = Duration::from_secs(timeout_s.saturating_mul(10).clamp(120, 3600));
-    match live.inquire_for(patience, Question::Fencing(question))? {
+    let timeout = Duration::from_secs(timeout_s.saturating_mul(10).clamp(120, 3600));
+    match live.inquire_for(timeout, Question::Fencing(question))? {
         Reply::Fencing(reply) => Ok(reply),
         _ => Err(ClientError::unexpected_reply().into()),
     }
@@ -336,7 +336,7 @@ fn history_of(live: &NodeClient, args: &Arguments, target: &str, output: &mut Ou
     let target = Some(target).filter(|target| !matches!(*target, "*" | ""));
     if args.has("cleanup") {
         let target = target.map(str::to_owned);
-        return Ok(live.order(Request::ForgetFencing { target })?);
+        return Ok(live.submit(Request::ForgetFencing { target })?);
     }
     let history = fencing_history(live, target)?;
     if args.has("quiet") && !output.is_xml() {

@@ -123,7 +123,7 @@ struct Member {
     present: bool,
 }
 
-/// The cluster's own nodes, in the order of the configuration. Remote hosts are no members.
+/// The cluster's own nodes, in the order of the configuration. Remote hosts are not members.
 fn members(cib: &Document, online: &[String]) -> Vec<Member> {
     let section = |path: &[&str]| cib.path(cib.root(), path);
     let states: Vec<XmlNode> = section(&["status"]).into_iter().flat_map(|status| cib.children(status)).collect();
@@ -157,7 +157,7 @@ fn list(members: &[Member], output: &mut Report) {
     output.raw(&format!("  <nodes>\n{}  </nodes>\n", members.iter().map(element).collect::<String>()));
 }
 
-/// Removes a cluster or remote node from the configuration and the status. One that is gone already is no error.
+/// Removes a cluster or remote node from the configuration and the status. One that is gone already is not an error.
 fn remove(live: &NodeClient, name: &str, online: &[String], force: bool) -> Result<(), Failure> {
     let cib = live.read()?;
     let is_named = |entry, name: &str| cib.attr(entry, "uname").is_some_and(|own| own.eq_ignore_ascii_case(name));

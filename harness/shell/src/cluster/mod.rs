@@ -3,9 +3,9 @@
 pub(crate) mod attributes;
 mod devices;
 pub(crate) mod fencing;
-mod keeper;
 pub(crate) mod membership;
 pub(crate) mod node;
+mod nowayout;
 mod printer;
 pub(crate) mod release;
 pub(crate) mod remote;

@@ -1,9 +1,9 @@
 //! `metronome node`: a whole cluster node on this machine.
 
 use super::printer::Printer;
-use super::{keeper, tools};
+use super::{nowayout, tools};
 use crate::ring::conf;
-use crate::ring::logbook::{Logbook, Terminal};
+use crate::ring::logger::{Logger, Terminal};
 use crate::signals;
 use crate::startup::Cause;
 use agents::process::{Places, descriptors};
@@ -100,7 +100,7 @@ pub struct Arguments {
     /// Log everything, not only what matters to administrators.
     #[arg(short, long)]
     verbose: bool,
-    /// Which of a node's processes this is. The guardian starts the node again if it ends without having left.
+    /// Which of a node's processes this is. The supervisor starts the node again if it ends without having left.
     #[arg(long, value_enum, value_name = "ROLE", hide = true)]
     guard: Option<Role>,
 }
@@ -120,16 +120,18 @@ impl StartState {
     }
 }
 
-/// The role of a process that was started by a node or its guardian. Standard input of the first two is the connection
-/// to the other one.
+/// The role of a process that was started by a node or its supervisor. Standard input of the first two is the
+/// connection to the other one.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Role {
-    /// Watches over the node.
-    Guardian,
-    /// The node, started again by its guardian.
+    /// Supervises the node.
+    #[value(name = "guardian")]
+    Supervisor,
+    /// The node, started again by its supervisor.
     Returned,
     /// Neither: feeds a watchdog that cannot be stopped after the node has left.
-    Keeper,
+    #[value(name = "keeper")]
+    Feeder,
 }
 
 #[derive(Clone, Copy, ValueEnum)]
@@ -147,18 +149,18 @@ pub fn node(args: &[String]) -> ExitCode {
         Err(code) => return code,
     };
     descriptors::raise(DESCRIPTORS);
-    if arguments.guard == Some(Role::Guardian) {
-        return match stand_guard(&arguments) {
+    if arguments.guard == Some(Role::Supervisor) {
+        return match supervise(&arguments) {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => {
-                eprintln!("node: its guardian: {error}");
+                eprintln!("node: its supervisor: {error}");
                 ExitCode::FAILURE
             }
         };
     }
-    if let (Some(Role::Keeper), Some(device)) = (arguments.guard, &arguments.watchdog) {
+    if let (Some(Role::Feeder), Some(device)) = (arguments.guard, &arguments.watchdog) {
         let timeout = Duration::from_secs(arguments.watchdog_timeout);
-        return match keeper::keep(device, timeout, &arguments.state_dir) {
+        return match nowayout::keep(device, timeout, &arguments.state_dir) {
             Ok(()) => ExitCode::SUCCESS,
             Err(error) => {
                 eprintln!("node: nobody feeds the watchdog, and it will reset this machine: {error}");
@@ -203,8 +205,8 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     let locked = roll_back(arguments);
     let conf = conf::read(&arguments.config, arguments.name.as_deref())?;
     let config = conf.config.clone();
-    let (mut book, trouble) = Logbook::open(&config, Terminal::Story, arguments.verbose);
-    conf.remarks.iter().chain(&trouble).for_each(|remark| book.warn(remark));
+    let (mut book, problem) = Logger::open(&config, Terminal::Node, arguments.verbose);
+    conf.remarks.iter().chain(&problem).for_each(|remark| book.warn(remark));
     let exposed = [keys::ring_exposure(&config), keys::exposure(&arguments.remote_key)];
     exposed.iter().flatten().for_each(|warning| book.warn(warning));
     let mut disk = match locked.map_or_else(|| open_disk(&arguments.state_dir), Ok) {
@@ -221,7 +223,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     let (transport, links) = open_ring(&config)?;
     let ports = if links.is_some() { transport.ports()? } else { Vec::new() };
     let clock = Clock::default();
-    let life = disk.begin_life()?;
+    let incarnation = disk.begin_life()?;
     if let Some(folder) = cib_folder(arguments) {
         disk.mirror_in(&folder, |text| eprintln!("node: {text}"))?;
     }
@@ -245,7 +247,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     let node_config = NodeConfig {
         watchdog: watchdog.as_ref().map_or_else(|| sbd.as_ref()?.reliable_timeout(), Feeding::reliable_timeout),
         seed: u64::from_le_bytes(random()?[..8].try_into().expect("eight bytes")),
-        life,
+        life: incarnation,
         initial_cib: Some(empty_cib().write()),
         links,
         receive_room: Some(transport.receive_room()),
@@ -272,9 +274,9 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     let beside = Beside {
         reader: Some(again.clone()),
         conf: Some(file),
-        ring_log: Some(to_log(&book, Logbook::ring)),
-        reconfigured: Some(to_log(&book, Logbook::reconfigure)),
-        journal: journal(arguments, &own_name, life),
+        ring_log: Some(to_log(&book, Logger::ring)),
+        reconfigured: Some(to_log(&book, Logger::reconfigure)),
+        journal: journal(arguments, &own_name, incarnation),
         shelf: Shelf {
             journal: Some(arguments.state_dir.join(JOURNAL)),
             inputs: Some(inputs_folder(arguments)),
@@ -295,7 +297,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
         desk: Desk::new(config),
         control,
         remote_key: Some(Key::in_file(&arguments.remote_key)),
-        log: to_log(&book, Logbook::node),
+        log: to_log(&book, Logger::node),
         reread: {
             let again = again.clone();
             Box::new(move || again().map(|read| read.config))
@@ -306,16 +308,16 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
             Reset::Reboot => OnReset::Reboot,
         },
     };
-    let (started_by, room) = match arguments.guard {
+    let (started_by, takeover) = match arguments.guard {
         Some(_) => (Some(other_process()?), Room::open(&arguments.state_dir)),
         None => (None, Room::none(&arguments.state_dir)),
     };
     Ok(runtime.block_on(async {
-        let mut guard = Guard::open(started_by, ports, record, Arc::new(launch_guardian));
+        let mut guard = Guard::open(started_by, ports, record, Arc::new(launch_supervisor));
         (guard.watchdog, guard.sbd) = (watchdog, sbd);
         let end = tokio::select! {
             end = drive_guarded(node, adapters, &mut guard, beside) => end,
-            _asker = room.wanted() => {
+            _caller = takeover.wanted() => {
                 guard.make_room().await;
                 println!("another start of this node replaces it, and takes over its services");
                 return Ok(());
@@ -344,9 +346,9 @@ fn roll_back(arguments: &Arguments) -> Option<Disk> {
 }
 
 /// Opens the journal. A node works without it.
-fn journal(arguments: &Arguments, node: &str, life: u32) -> Option<Journal> {
+fn journal(arguments: &Arguments, node: &str, incarnation: u32) -> Option<Journal> {
     let folder = arguments.state_dir.join(JOURNAL);
-    let opened = Journal::open(&folder, node, life);
+    let opened = Journal::open(&folder, node, incarnation);
     opened.inspect_err(|error| eprintln!("node: {}: {error}: no journal is kept", folder.display())).ok()
 }
 
@@ -373,25 +375,20 @@ fn inputs(arguments: &Arguments) -> Option<Inputs> {
     opened.inspect_err(|error| eprintln!("node: {}: {error}: inputs of decisions are not saved", folder.display())).ok()
 }
 
-/// Makes a function that passes news to the log.
-fn to_log<T: ?Sized + 'static>(book: &Rc<RefCell<Logbook>>, take: fn(&mut Logbook, &T)) -> Box<dyn FnMut(&T)> {
+/// Returns a callback that logs events.
+fn to_log<T: ?Sized + 'static>(book: &Rc<RefCell<Logger>>, take: fn(&mut Logger, &T)) -> Box<dyn FnMut(&T)> {
     let book = book.clone();
     Box::new(move |said| take(&mut book.borrow_mut(), said))
 }
 
 /// Opens the watchdog from the command line, or else from `resources {}` in `corosync.conf`. As with Corosync, the
 /// device of the latter may be missing.
-fn watchdog(
-    arguments: &Arguments,
-    config: &Config,
-    record: &Record,
-    book: &mut Logbook,
-) -> io::Result<Option<Feeding>> {
+fn watchdog(arguments: &Arguments, config: &Config, record: &Record, book: &mut Logger) -> io::Result<Option<Feeding>> {
     let open = |path: &Path, timeout| {
         // One that is running keeps the timeout on which the other nodes rely.
         let timeout = record.running_watchdog(path).unwrap_or(timeout);
         let (device, state) = (path.to_owned(), arguments.state_dir.clone());
-        Feeding::new(path, record, Box::new(move || keeper::open(&device, timeout, &state)))
+        Feeding::new(path, record, Box::new(move || nowayout::open(&device, timeout, &state)))
     };
     if let Some(path) = &arguments.watchdog {
         return open(path, Duration::from_secs(arguments.watchdog_timeout)).map(Some);
@@ -407,7 +404,7 @@ fn watchdog(
     }
 }
 
-/// Opens the state directory. A node that its guardian has started again is asked to make room for this one.
+/// Opens the state directory. If a node that its supervisor has restarted holds it, asks that node to hand it over.
 fn open_disk(path: &Path) -> Result<Disk, DiskError> {
     const LOOK_AGAIN: Duration = Duration::from_millis(20);
     // A node that is just being started cannot be asked yet.
@@ -427,7 +424,7 @@ fn open_disk(path: &Path) -> Result<Disk, DiskError> {
     }
 }
 
-/// Opens the ring's sockets. The guardian of a node that has just ended keeps their ports for a moment.
+/// Opens the ring's sockets. The supervisor of a node that has just ended keeps their ports for a moment.
 fn open_ring(config: &Config) -> Result<(Transport, Option<Settings>), RingError> {
     const LOOK_AGAIN: Duration = Duration::from_millis(50);
     for _ in 0..40 {
@@ -477,15 +474,15 @@ fn other_role(role: &str, connection: UnixStream) -> tokio::process::Command {
     command
 }
 
-fn launch_guardian() -> io::Result<UnixStream> {
+fn launch_supervisor() -> io::Result<UnixStream> {
     let (ours, theirs) = UnixStream::pair()?;
     other_role("guardian", theirs).spawn()?;
     Ok(ours)
 }
 
-/// Runs the guardian as long as there is a node to guard. It ignores signals, because those that are meant for both are
-/// handled by the node.
-fn stand_guard(arguments: &Arguments) -> Result<(), Problem> {
+/// Runs the supervisor as long as there is a node to guard. It ignores signals, because those that are meant for both
+/// are handled by the node.
+fn supervise(arguments: &Arguments) -> Result<(), Problem> {
     let socket = arguments.socket.clone().unwrap_or_else(socket_path);
     let places = places(arguments, &socket)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;

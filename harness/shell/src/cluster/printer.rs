@@ -7,17 +7,17 @@ use std::io::{self, Write};
 use std::sync::mpsc::{self, Receiver, SyncSender, TrySendError};
 use std::time::Duration;
 
-/// The most lines that wait.
+/// The maximum number of lines that wait.
 const WAITING: usize = 4096;
 /// How long to wait for the last lines when the program ends.
-const PATIENCE: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(crate) struct Printer {
     lines: Option<SyncSender<String>>,
     /// How many lines were dropped since the last one that was accepted.
     lost: usize,
     ended: Receiver<()>,
-    /// The work of the thread, as long as the system gives none. Lines wait meanwhile.
+    /// The thread's work, until a thread can be spawned. Lines are queued meanwhile.
     unstarted: Option<Job>,
 }
 
@@ -62,7 +62,7 @@ impl Drop for Printer {
         self.lines = None;
         self.unstarted.take().into_iter().for_each(|job| job());
         // Waits for the end of the thread.
-        let _ = self.ended.recv_timeout(PATIENCE);
+        let _ = self.ended.recv_timeout(FLUSH_TIMEOUT);
     }
 }
 
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reader_that_stands_still_delays_nobody_and_is_told_what_it_missed() {
+    fn a_stalled_reader_does_not_block_and_drops_are_reported() {
         let (open, gate) = mpsc::channel();
         let text = Arc::new(Mutex::new(String::new()));
         let mut printer = Printer::to(Slow(gate, text.clone()));
@@ -97,8 +97,8 @@ mod tests {
             printer.print(&number.to_string());
         }
         drop(open);
-        let last_with_room = format!("\n{}\n", WAITING - 1);
-        while !text.lock().unwrap().contains(&last_with_room) {
+        let last_accepted = format!("\n{}\n", WAITING - 1);
+        while !text.lock().unwrap().contains(&last_accepted) {
             thread::sleep(Duration::from_millis(1));
         }
         printer.print("last");

@@ -47,7 +47,7 @@ pub(super) fn offer(places: &mut Places, directory: &Path, socket: &Path) -> io:
     std::fs::create_dir_all(directory)?;
     for name in TOOLS {
         let link = directory.join(name);
-        // On a full disk there may be no room to make it again.
+        // On a full disk there may be no space to make it again.
         if std::fs::read_link(&link).is_ok_and(|target| target == program) {
             continue;
         }

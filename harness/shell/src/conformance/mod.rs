@@ -21,7 +21,7 @@ enum UsageError {
     #[error("missing value for {name}")]
     MissingValue { name: String },
     #[error("--floor takes a number")]
-    InvalidFloor,
+    InvalidThreshold,
     #[error("unknown option {arg}")]
     UnknownOption { arg: String },
 }
@@ -125,17 +125,17 @@ pub fn examine(corpus: &Path, case: &Case) -> Verdict {
 
 /// What the command line asks for.
 #[derive(Default)]
-struct Wanted {
+struct Options {
     corpus: Option<PathBuf>,
     list: bool,
     diff: bool,
-    floor: usize,
+    threshold: usize,
     names: Vec<String>,
     output: Option<String>,
 }
 
-fn parse(args: &[String]) -> Result<Wanted, UsageError> {
-    let mut wanted = Wanted::default();
+fn parse(args: &[String]) -> Result<Options, UsageError> {
+    let mut wanted = Options::default();
     let mut args = args.iter();
     while let Some(arg) = args.next() {
         let mut value =
@@ -143,7 +143,7 @@ fn parse(args: &[String]) -> Result<Wanted, UsageError> {
         match arg.as_str() {
             "--list" => wanted.list = true,
             "--diff" => wanted.diff = true,
-            "--floor" => wanted.floor = value(arg)?.parse().map_err(|_| UsageError::InvalidFloor)?,
+            "--floor" => wanted.threshold = value(arg)?.parse().map_err(|_| UsageError::InvalidThreshold)?,
             "--only" => wanted.names.extend(value(arg)?.split(',').map(str::to_owned)),
             "--output" => wanted.output = Some(value(arg)?),
             _ if arg.starts_with('-') => return Err(UsageError::UnknownOption { arg: arg.to_owned() }),
@@ -190,11 +190,11 @@ pub fn command(args: &[String]) -> ExitCode {
     }
     let verdicts: Vec<Verdict> = all.par_iter().map(|case| examine(&corpus, case)).collect();
     let reached = print(&wanted, &verdicts);
-    ExitCode::from(u8::from(reached < wanted.floor))
+    ExitCode::from(u8::from(reached < wanted.threshold))
 }
 
 /// Prints the result; how many cases are equal in all outputs.
-fn print(wanted: &Wanted, verdicts: &[Verdict]) -> usize {
+fn print(wanted: &Options, verdicts: &[Verdict]) -> usize {
     for verdict in verdicts {
         let differing: Vec<usize> = (0..OUTPUTS.len())
             .filter(|&o| !verdict.equal(o) && wanted.output.as_deref().is_none_or(|only| only == OUTPUTS[o]))

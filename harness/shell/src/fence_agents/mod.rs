@@ -8,7 +8,7 @@ use cib_core::xml::Document;
 use std::io::{self, Read};
 use std::process::{ExitCode, ExitStatus};
 
-/// The most bytes of parameters that an agent reads.
+/// The maximum number of bytes of parameters that an agent reads.
 const MAX_INPUT: u64 = 1 << 20;
 
 /// Why an agent failed. Parameters of a device may be passwords, so none is quoted.

@@ -249,7 +249,7 @@ fn with_ending(dest: &Path) -> PathBuf {
 fn archive(files: &Files, top: &Path, to: &mut fs::File) -> io::Result<()> {
     let mut archive = tar::Builder::new(BzEncoder::new(to, Compression::best()));
     let time = u64::try_from(Timestamp::now().as_second()).unwrap_or(0);
-    // The released shell takes the first name in the archive for that of its folder.
+    // crmsh takes the first name in the archive for that of its folder.
     let folders: BTreeSet<&Path> = files.0.keys().filter_map(|path| path.parent()).collect();
     for folder in folders {
         let mut header = tar::Header::new_gnu();
@@ -329,8 +329,8 @@ fn files(history: &History, options: &ReportOptions, secrets: &mut Secrets) -> F
         files.add(name, secrets.hide(&text));
     }
     files.add("description.txt", description(history, options));
-    let story: String = history.entries(options.period).into_iter().map(line).collect();
-    files.add("events.txt", secrets.hide(&story));
+    let events: String = history.entries(options.period).into_iter().map(line).collect();
+    files.add("events.txt", secrets.hide(&events));
     files.add("analysis.txt", secrets.hide(&analysis(history, options, &confs)));
     files.add("members.txt", history.parts.iter().map(|part| format!("{}\n", part.node)).collect::<String>());
     files.add("report.summary", history.missing.iter().map(|line| format!("{line}\n")).collect::<String>());
@@ -389,8 +389,8 @@ fn analysis(history: &History, options: &ReportOptions, confs: &BTreeMap<String,
     text
 }
 
-/// Writes the journal as a log that the released tools can read [HC-11.2]. Their older releases look for older names of
-/// programs.
+/// Writes the journal as a log that crmsh and Pacemaker's tools can read [HC-11.2]. Their older releases look for older
+/// names of programs.
 fn log(part: &Part, entries: &[Entry]) -> String {
     let mut log = String::new();
     for entry in entries {

@@ -1,4 +1,4 @@
-//! What a person sees of a playground, and types.
+//! The playground's user interface: the foreground process and its commands.
 
 use super::error::Error;
 use super::plan::{MACHINES, populate};
@@ -12,9 +12,9 @@ use std::sync::mpsc::{Sender, channel};
 use std::time::{Duration, Instant};
 use tokio::signal::unix::{SignalKind, signal};
 
-/// So long a cluster may take to form on a machine that has much else to do.
-const FORMED: Duration = Duration::from_secs(60);
-const LOOK: Duration = Duration::from_millis(50);
+/// How long the cluster may take to form on a busy machine.
+const START_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 /// The services that can be killed.
 const SHOP: [&str; 3] = ["address", "web", "database"];
 const SERVICES: &str = include_str!("services.crm");
@@ -24,7 +24,7 @@ pub(super) const WORDS: &str = "Words:
   kill web      end a service's process (web, address, database): the cluster starts it again
   cut n2        take its network away; `mend n2` gives it back
   pause n2      freeze it; `slow n2` lets it run a quarter of the time; `resume n2` ends both
-  fill n2       leave no room on its disk for the configuration; `free n2` makes room
+  fill n2       leave no space on its disk for the configuration; `free n2` frees it
   stop n2       shut it down in order
   start n2      switch it on
   status        what the cluster says of itself
@@ -34,15 +34,15 @@ pub(super) const WORDS: &str = "Words:
 
 /// Why a playground ends.
 enum End {
-    /// Somebody has said so.
+    /// The user asked for it.
     Wanted,
-    /// The process beneath it has ended.
+    /// The site process has exited.
     Lost,
-    /// It does not get ready, for this reason.
+    /// It failed to start.
     Failed(Error),
 }
 
-/// Runs a playground until somebody ends it.
+/// Runs a playground until the user ends it.
 pub(super) fn run(seconds: Option<u64>, open: OpenConsole) -> Result<ExitCode, Error> {
     let begin = Instant::now();
     let place = Folder::create(populate).map_err(|error| Error::Folder { error })?;
@@ -95,7 +95,7 @@ fn launch(place: &Folder) -> io::Result<Child> {
     command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn()
 }
 
-/// Runs `work` on a new thread. If the system gives none, the playground ends.
+/// Runs `work` on a new thread. If none can be spawned, the playground ends.
 fn spawn<T>(ends: &Sender<End>, work: impl FnOnce(Sender<End>) -> T + Send + 'static) {
     let own = ends.clone();
     if let Err(error) = harness_drive::threads::spawn("playground", move || drop(work(own))) {
@@ -103,7 +103,7 @@ fn spawn<T>(ends: &Sender<End>, work: impl FnOnce(Sender<End>) -> T + Send + 'st
     }
 }
 
-/// Whatever would end this process ends the playground in order.
+/// Turns termination signals into a clean shutdown.
 fn watch_signals(ends: Sender<End>) -> io::Result<()> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
@@ -120,10 +120,10 @@ fn watch_signals(ends: Sender<End>) -> io::Result<()> {
     })
 }
 
-/// Gets the cluster ready, says what there is, and then what happens, to the end.
+/// Configures the cluster, prints the welcome text, and then prints events until the playground ends.
 fn present(place: &Folder, begin: Instant, ends: &Sender<End>, open: OpenConsole) -> Result<(), Error> {
     println!("Three nodes start on this machine...");
-    until("the machines", || protocol::look(place).ok())?;
+    until("the machines", || protocol::query(place).ok())?;
     let first = NodeClient::at(place.socket(MACHINES[0]).to_str());
     until("a cluster of three nodes", || {
         first.status().ok().filter(|report| report.online.len() == MACHINES.len() && report.synchronized)
@@ -136,29 +136,29 @@ fn present(place: &Folder, begin: Instant, ends: &Sender<End>, open: OpenConsole
         Some(cause) => Error::NotConfigured { timeout: Box::new(timeout), cause: Box::new(cause) },
         None => timeout,
     })?;
-    let sight =
-        until("the services", || protocol::look(place).ok().filter(|sight| sight.services.len() == SHOP.len()))?;
+    let snapshot =
+        until("the services", || protocol::query(place).ok().filter(|snapshot| snapshot.services.len() == SHOP.len()))?;
     let seconds = begin.elapsed().as_secs_f64();
     let console = open(MACHINES.map(|name| place.socket(name)).into());
-    println!("{}", welcome(place, &sight, console.as_ref(), seconds));
+    println!("{}", welcome(place, &snapshot, console.as_ref(), seconds));
     if io::stdin().is_terminal() {
         let place = place.clone();
-        spawn(ends, move |ends| converse(&place, &ends));
+        spawn(ends, move |ends| read_commands(&place, &ends));
     }
-    let story = protocol::follow(place)?;
-    story.for_each(|line| println!("{line}"));
+    let events = protocol::follow(place)?;
+    events.for_each(|line| println!("{line}"));
     Ok(())
 }
 
-fn until<T>(what: &'static str, mut look: impl FnMut() -> Option<T>) -> Result<T, Error> {
+fn until<T>(what: &'static str, mut query: impl FnMut() -> Option<T>) -> Result<T, Error> {
     let begin = Instant::now();
     loop {
-        match look() {
+        match query() {
             Some(found) => return Ok(found),
-            None if begin.elapsed() > FORMED => {
-                return Err(Error::Timeout { what, seconds: FORMED.as_secs() });
+            None if begin.elapsed() > START_TIMEOUT => {
+                return Err(Error::Timeout { what, seconds: START_TIMEOUT.as_secs() });
             }
-            None => std::thread::sleep(LOOK),
+            None => std::thread::sleep(POLL_INTERVAL),
         }
     }
 }
@@ -171,7 +171,7 @@ fn configure(node: &NodeClient) -> Result<(), Error> {
     written.map_err(Error::Cib)
 }
 
-fn welcome(place: &Folder, sight: &Status, console: Option<&Page>, seconds: f64) -> String {
+fn welcome(place: &Folder, snapshot: &Status, console: Option<&Page>, seconds: f64) -> String {
     let socket = place.socket(MACHINES[0]);
     let console = console.map_or_else(String::new, |page| format!("  the web console:  {}\n", page.address));
     format!(
@@ -181,14 +181,14 @@ fn welcome(place: &Folder, sight: &Status, console: Option<&Page>, seconds: f64)
          playground`;\nor  export METRONOME_SOCKET={}\n\n\
          Everything is in {}, and goes when this ends.\n",
         MACHINES.join(", "),
-        sight.web,
+        snapshot.web,
         socket.display(),
         place.path().display(),
     )
 }
 
-/// Takes what is typed.
-fn converse(place: &Folder, ends: &Sender<End>) {
+/// Reads commands from the terminal.
+fn read_commands(place: &Folder, ends: &Sender<End>) {
     for line in io::stdin().lines().map_while(Result::ok) {
         let words: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
         match words.first().map(String::as_str) {
@@ -204,7 +204,7 @@ fn converse(place: &Folder, ends: &Sender<End>) {
     let _ = ends.send(End::Wanted);
 }
 
-/// One thing for a playground that runs already.
+/// Runs one command on a running playground.
 pub(super) fn one(at: Option<&Path>, words: &[String]) -> Result<ExitCode, Error> {
     if words == ["help"] {
         println!("{WORDS}");
@@ -213,16 +213,16 @@ pub(super) fn one(at: Option<&Path>, words: &[String]) -> Result<ExitCode, Error
     perform(&find(at)?, words)
 }
 
-/// The playground that somebody means.
+/// Finds the playground that a command refers to.
 fn find(at: Option<&Path>) -> Result<Folder, Error> {
     if let Some(path) = at {
-        let there = Folder::at(path).filter(|place| protocol::look(place).is_ok());
+        let there = Folder::at(path).filter(|place| protocol::query(place).is_ok());
         return there.ok_or_else(|| Error::NotRunning { path: path.to_owned() });
     }
     if let Some(place) = harness_client::playground::current::here() {
         return Ok(place);
     }
-    let mut running: Vec<Folder> = Folder::all().into_iter().filter(|place| protocol::look(place).is_ok()).collect();
+    let mut running: Vec<Folder> = Folder::all().into_iter().filter(|place| protocol::query(place).is_ok()).collect();
     match running.len() {
         0 => Err(Error::NoneRunning),
         1 => Ok(running.remove(0)),
@@ -267,16 +267,16 @@ pub(super) fn switch(place: &Folder, action: &str, machine: &str) -> Result<Exit
     Ok(if protocol::perform(place, &word)? == "off" { ExitCode::from(2) } else { ExitCode::SUCCESS })
 }
 
-/// A machine whose node answers; those of the larger part come first.
-fn speaker(sight: &Status) -> Result<&Machine, Error> {
-    let mut there: Vec<&Machine> = sight.machines.iter().filter(|machine| machine.node.is_some()).collect();
+/// A machine with a running node, preferably one that is connected and not paused.
+fn reachable_machine(snapshot: &Status) -> Result<&Machine, Error> {
+    let mut there: Vec<&Machine> = snapshot.machines.iter().filter(|machine| machine.node.is_some()).collect();
     there.sort_by_key(|machine| (machine.paused, !machine.connected));
     there.first().copied().ok_or(Error::NoNode)
 }
 
 fn status(place: &Folder) -> Result<ExitCode, Error> {
-    let sight = protocol::look(place)?;
-    for machine in &sight.machines {
+    let snapshot = protocol::query(place)?;
+    for machine in &snapshot.machines {
         let state = match machine {
             Machine { power: false, .. } => "off",
             Machine { node: None, .. } => "on, without a node",
@@ -286,12 +286,12 @@ fn status(place: &Folder) -> Result<ExitCode, Error> {
             Machine { full: true, .. } => "on, with a full disk",
             _ => "on",
         };
-        let services = sight.services.iter().filter(|service| service.machine == machine.name);
+        let services = snapshot.services.iter().filter(|service| service.machine == machine.name);
         let services: Vec<&str> = services.map(|service| service.name.as_str()).collect();
         println!("{}  {state}{}{}", machine.name, if services.is_empty() { "" } else { ": " }, services.join(", "));
     }
     println!();
-    tool(place, speaker(&sight)?, &["crm_mon", "-1"])
+    tool(place, reachable_machine(&snapshot)?, &["crm_mon", "-1"])
 }
 
 /// Runs a part of this program, or a shell, as if on that machine.
@@ -312,10 +312,10 @@ fn tool(place: &Folder, machine: &Machine, words: &[&str]) -> Result<ExitCode, E
 }
 
 fn shell(place: &Folder, name: Option<&str>) -> Result<ExitCode, Error> {
-    let sight = protocol::look(place)?;
+    let snapshot = protocol::query(place)?;
     let machine = match name {
-        None => speaker(&sight)?,
-        Some(name) => sight
+        None => reachable_machine(&snapshot)?,
+        Some(name) => snapshot
             .machines
             .iter()
             .find(|machine| machine.name == name)

@@ -1,4 +1,4 @@
-//! A machine of the playground: a process below which everything runs that runs on it, as on a real one.
+//! A machine of the playground: a subreaper process whose descendants are the node and its services.
 
 use super::processes;
 use harness_client::playground::Folder;
@@ -10,8 +10,8 @@ use std::process::{Command, Stdio};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Boots it: the node starts. Returns when nothing runs there any more; everything ends when standard input does, which
-/// is the power.
+/// Starts the node, and returns when no process is left. End of standard input counts as a power cut, and kills them
+/// all.
 ///
 /// # Errors
 /// The node cannot be started.
@@ -37,14 +37,14 @@ pub(super) fn boot(place: &Folder, name: &str) -> io::Result<()> {
         move || {
             let _ = io::stdin().lock().read_to_end(&mut Vec::new());
             lost.store(true, Ordering::SeqCst);
-            processes::end_below(processes::own());
-            // Who held the power has ended without a word, and cannot tidy up.
+            processes::kill_descendants(processes::own());
+            // The site process has died, and cannot clean up.
             place.remove();
             std::process::exit(0);
         }
     })
     .inspect_err(|_| {
-        processes::end_below(processes::own());
+        processes::kill_descendants(processes::own());
     })?;
     while !matches!(wait(WaitOptions::empty()), Err(Errno::CHILD)) {}
     if lost.load(Ordering::SeqCst) {

@@ -1,21 +1,21 @@
 //! `metronome playground`: a cluster of three real nodes on this machine, to try things on.
 //!
 //! ```text
-//! metronome playground     what a person sees and types (front)
-//!  └ site                  power, cables, the folder; ends with the front, and leaves nothing
-//!     ├ machine n1         what runs on it is below it, as on a real one
-//!     │  └ metronome node, its guardian, its services
+//! metronome playground     the user interface (front)
+//!  └ site                  owns machines, network and folder; cleans up when the front exits
+//!     ├ machine n1         the ancestor of all processes of that machine
+//!     │  └ metronome node, its supervisor, its services
 //!     ├ machine n2
 //!     └ machine n3
 //! ```
 //!
-//! Whichever of these processes is killed, the one above or below notices: the power of a machine is a pipe from the
-//! site, and the site has one from the front.
+//! If one of these processes is killed, its parent or child notices: each machine reads a pipe from the site, and the
+//! site reads one from the front.
 
-mod cables;
 mod error;
 mod front;
 mod machine;
+mod network;
 mod plan;
 mod processes;
 mod service;
@@ -30,15 +30,15 @@ use std::process::ExitCode;
 /// Run a cluster of three real nodes on this machine, to try things on: a small shop runs on it, and everything may be
 /// killed.
 ///
-/// It needs no rights, touches nothing of this machine, and is gone when it ends: with `quit`, Ctrl-C, or its terminal.
-/// With words it speaks to the playground that runs: `metronome playground kill n2`.
+/// It needs no privileges, changes nothing on this machine, and is removed when it ends: with `quit`, Ctrl-C, or its
+/// terminal. Arguments are a command for the running playground: `metronome playground kill n2`.
 #[derive(Parser)]
 #[command(name = "metronome playground", after_help = front::WORDS)]
 pub struct Arguments {
     /// What to do in the playground that runs.
     #[arg(value_name = "WORD")]
     words: Vec<String>,
-    /// End by itself after so many seconds.
+    /// Exit after this many seconds.
     #[arg(long = "for", value_name = "SECONDS", conflicts_with = "words")]
     seconds: Option<u64>,
     /// Which playground, if several run: its folder.
@@ -52,7 +52,7 @@ pub struct Arguments {
 /// Opens a web console of nodes with these control sockets, if there is one in this program.
 pub type OpenConsole = fn(nodes: Vec<PathBuf>) -> Option<Page>;
 
-/// A console that is there until this is dropped.
+/// A web console that runs until this is dropped.
 pub struct Page {
     /// Its address for a browser.
     pub address: String,

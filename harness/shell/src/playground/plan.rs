@@ -8,7 +8,7 @@ use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
-/// A longer path is no socket's: unix(7).
+/// The maximum length of a socket's path: unix(7).
 const LONGEST_SOCKET: usize = 107;
 /// The machines.
 pub(super) const MACHINES: [&str; 3] = ["n1", "n2", "n3"];
@@ -35,17 +35,17 @@ impl Plan {
         Ok(serde_json::from_slice(&fs::read(place.path().join("plan"))?)?)
     }
 
-    /// One whose addresses are free.
+    /// Finds free addresses and ports.
     fn find() -> io::Result<Plan> {
         let free = |address: Ipv4Addr| Ok::<u16, io::Error>(TcpListener::bind((address, 0))?.local_addr()?.port());
         let random = harness_drive::transport::random().map_err(io::Error::other)?;
         let mut refused = io::Error::from(ErrorKind::AddrNotAvailable);
         for (&[a, b], ring_port) in random.as_chunks::<2>().0.iter().zip([5405, 15405, 25405].into_iter().cycle()) {
-            // The first networks are where others look for addresses of their own.
+            // Other programs tend to use the lowest networks.
             let network = [64 | a >> 2, b];
             let (shop_port, database_port) = (free(Ipv4Addr::LOCALHOST)?, free(Ipv4Addr::LOCALHOST)?);
             let plan = Plan { network, ring_port, shop_port, database_port };
-            let taken = |(seer, seen)| UdpSocket::bind(plan.ring(seer, seen)).err();
+            let taken = |(from, to)| UdpSocket::bind(plan.ring(from, to)).err();
             match pairs().find_map(taken) {
                 None => return Ok(plan),
                 Some(error) => refused = error,
@@ -54,14 +54,14 @@ impl Plan {
         Err(io::Error::new(refused.kind(), format!("no free addresses below 127.0.0.0/8: {refused}")))
     }
 
-    /// Where machine `seer` finds the ring member on machine `seen`: on another one there is a cable between them.
-    pub(super) fn ring(&self, seer: usize, seen: usize) -> SocketAddr {
-        (self.address(seer, seen), self.ring_port).into()
+    /// The address at which machine `from` reaches the ring member on machine `to`: a relay, unless they are the same.
+    pub(super) fn ring(&self, from: usize, to: usize) -> SocketAddr {
+        (self.address(from, to), self.ring_port).into()
     }
 
-    fn address(&self, seer: usize, seen: usize) -> Ipv4Addr {
+    fn address(&self, from: usize, to: usize) -> Ipv4Addr {
         let [a, b] = self.network;
-        Ipv4Addr::new(127, a, b, (10 * (seer + 1) + seen + 1) as u8)
+        Ipv4Addr::new(127, a, b, (10 * (from + 1) + to + 1) as u8)
     }
 
     /// The web server on this machine.
@@ -78,9 +78,9 @@ impl Plan {
         (Ipv4Addr::LOCALHOST, self.database_port).into()
     }
 
-    fn corosync_conf(&self, seer: usize) -> String {
-        let node = |(seen, name): (usize, &&str)| {
-            let (address, id) = (self.address(seer, seen), seen + 1);
+    fn corosync_conf(&self, from: usize) -> String {
+        let node = |(to, name): (usize, &&str)| {
+            let (address, id) = (self.address(from, to), to + 1);
             format!("    node {{\n        ring0_addr: {address}\n        name: {name}\n        nodeid: {id}\n    }}\n")
         };
         let nodes: String = MACHINES.iter().enumerate().map(node).collect();
@@ -115,7 +115,7 @@ mod tests {
     #[test]
     fn each_machine_sees_the_others_through_cables_of_its_own() {
         let plan = Plan { network: [70, 1], ring_port: 5405, shop_port: 1, database_port: 2 };
-        let mut addresses: Vec<SocketAddr> = pairs().map(|(seer, seen)| plan.ring(seer, seen)).collect();
+        let mut addresses: Vec<SocketAddr> = pairs().map(|(from, to)| plan.ring(from, to)).collect();
         assert_eq!(addresses[5], "127.70.1.23:5405".parse().unwrap());
         addresses.dedup();
         assert_eq!(addresses.len(), 9);

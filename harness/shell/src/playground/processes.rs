@@ -1,17 +1,17 @@
-//! Processes and what they have started.
+//! Lists and kills process trees.
 
 use rustix::process::{Pid, Signal, WaitOptions, kill_process, waitpid};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-/// One that waits for a disk cannot be ended before that answers.
-const PATIENCE: Duration = Duration::from_secs(5);
+/// How long to keep trying. A process in uninterruptible sleep cannot be killed.
+const KILL_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A process as others see it.
+/// Fields of `/proc/PID/stat`.
 #[derive(Clone, Copy)]
 struct Stat {
     parent: i32,
-    /// It has ended, and waits for its parent to hear that.
+    /// Whether it is a zombie.
     ended: bool,
 }
 
@@ -23,7 +23,7 @@ fn all() -> BTreeMap<i32, Stat> {
 
 fn stat(pid: i32) -> Option<Stat> {
     let text = std::fs::read(format!("/proc/{pid}/stat")).ok()?;
-    // The name is in brackets, and may hold some.
+    // The name is in parentheses, and may contain some.
     let end = text.iter().rposition(|&byte| byte == b')')?;
     let mut words = text[end + 1..].split(|&byte| byte == b' ').filter(|word| !word.is_empty());
     let state = words.next()?;
@@ -31,8 +31,8 @@ fn stat(pid: i32) -> Option<Stat> {
     Some(Stat { parent, ended: state == b"Z" || state == b"X" })
 }
 
-/// What a process has started, and what that has started, as long as it runs.
-pub(super) fn below(root: i32) -> Vec<i32> {
+/// The living descendants of a process.
+pub(super) fn descendants(root: i32) -> Vec<i32> {
     let all = all();
     let mut found = vec![root];
     let mut next = 0;
@@ -44,7 +44,7 @@ pub(super) fn below(root: i32) -> Vec<i32> {
     found.split_off(1)
 }
 
-/// Those that this process has started itself, or has been given; also those that have ended, until somebody asks how.
+/// The children of this process, including adopted ones and zombies.
 pub(super) fn children() -> Vec<i32> {
     let own = own();
     all().into_iter().filter(|(_, stat)| stat.parent == own).map(|(pid, _)| pid).collect()
@@ -56,7 +56,7 @@ pub(super) fn own() -> i32 {
 
 pub(super) fn signal(pid: i32, signal: Signal) {
     if let Some(pid) = Pid::from_raw(pid).filter(|_| pid > 1) {
-        // It has ended meanwhile, then.
+        // It may have exited meanwhile.
         let _ = kill_process(pid, signal);
     }
 }
@@ -65,18 +65,18 @@ pub(super) fn is_alive(pid: i32) -> bool {
     stat(pid).is_some_and(|stat| !stat.ended)
 }
 
-/// The words that a process was started with.
+/// The command line of a process.
 pub(super) fn words(pid: i32) -> Vec<String> {
     let text = std::fs::read(format!("/proc/{pid}/cmdline")).unwrap_or_default();
     text.split(|&byte| byte == 0).map(|word| String::from_utf8_lossy(word).into_owned()).collect()
 }
 
-/// Ends everything below a process at once. That one has to be where orphans go, or some would get away.
-pub(super) fn end_below(root: i32) {
+/// Kills all descendants of a process. It must be a subreaper, or orphans would escape.
+pub(super) fn kill_descendants(root: i32) {
     let begin = Instant::now();
     loop {
-        let left = below(root);
-        if left.is_empty() || begin.elapsed() > PATIENCE {
+        let left = descendants(root);
+        if left.is_empty() || begin.elapsed() > KILL_TIMEOUT {
             return;
         }
         left.iter().for_each(|&pid| signal(pid, Signal::KILL));
@@ -84,7 +84,7 @@ pub(super) fn end_below(root: i32) {
     }
 }
 
-/// Lets go of a child that has ended.
+/// Reaps a child that has exited.
 pub(super) fn reap(pid: i32) {
     let _ = waitpid(Pid::from_raw(pid), WaitOptions::NOHANG);
 }
@@ -99,10 +99,10 @@ mod tests {
         let mut shell = Command::new("sh").args(["-c", "sleep 60 & (sleep 60 & wait) & wait"]).spawn().unwrap();
         let root = i32::try_from(shell.id()).unwrap();
         let begin = Instant::now();
-        while below(root).len() < 3 && begin.elapsed() < Duration::from_secs(10) {
+        while descendants(root).len() < 3 && begin.elapsed() < Duration::from_secs(10) {
             std::thread::sleep(Duration::from_millis(5));
         }
-        let all = below(root);
+        let all = descendants(root);
         assert!(all.len() >= 3, "{all:?}");
         assert!(children().contains(&root));
         assert_eq!(words(root)[0], "sh");
@@ -110,6 +110,6 @@ mod tests {
         signal(root, Signal::KILL);
         shell.wait().unwrap();
         assert!(!is_alive(root));
-        assert!(below(root).is_empty());
+        assert!(descendants(root).is_empty());
     }
 }

@@ -10,12 +10,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-/// How long anybody may keep a service waiting.
-const PATIENCE: Duration = Duration::from_secs(2);
+/// The timeout for connecting and reading.
+const IO_TIMEOUT: Duration = Duration::from_secs(2);
 /// Requests that are answered at the same time.
-const AT_ONCE: usize = 32;
+const MAX_CLIENTS: usize = 32;
 
-/// What a connection is answered with.
+/// A connection handler.
 type Serve = Box<dyn Fn(TcpStream) -> io::Result<()> + Send + Sync>;
 
 /// Runs a service until it is ended.
@@ -38,7 +38,7 @@ pub(super) fn run(place: &Folder, name: &str, machine: &str) -> io::Result<()> {
         }
         _ => return Err(unknown(name)),
     };
-    // Apart from the agent that starts it, whose processes end with it.
+    // Leaves the session of the agent, whose processes are killed when it exits.
     let _ = rustix::process::setsid();
     let listener = TcpListener::bind(own)?;
     let note = place.run(machine).join(format!("{name}.pid"));
@@ -47,28 +47,28 @@ pub(super) fn run(place: &Folder, name: &str, machine: &str) -> io::Result<()> {
     let (serve, busy) = (Arc::new(serve), Arc::new(AtomicUsize::new(0)));
     for client in listener.incoming() {
         let Ok(client) = client else {
-            // Out of descriptors, perhaps: that passes.
+            // Probably a temporary lack of file descriptors.
             std::thread::sleep(Duration::from_millis(100));
             continue;
         };
-        if busy.fetch_add(1, Ordering::Relaxed) >= AT_ONCE {
+        if busy.fetch_add(1, Ordering::Relaxed) >= MAX_CLIENTS {
             busy.fetch_sub(1, Ordering::Relaxed);
             continue;
         }
         let (serve, busy) = (serve.clone(), busy.clone());
         harness_drive::threads::spawn_or_run("client", move || {
-            // Whoever asked has gone, then.
-            let _ = client.set_read_timeout(Some(PATIENCE)).and_then(|()| serve(client));
+            // An error means that the client has gone.
+            let _ = client.set_read_timeout(Some(IO_TIMEOUT)).and_then(|()| serve(client));
             busy.fetch_sub(1, Ordering::Relaxed);
         });
     }
     Ok(())
 }
 
-/// The address: whoever comes is led to the web server on the same machine.
+/// The address service: proxies a connection to the web server on the same machine.
 fn forward(client: &TcpStream, target: SocketAddr) -> io::Result<()> {
-    let server = TcpStream::connect_timeout(&target, PATIENCE)?;
-    server.set_read_timeout(Some(PATIENCE))?;
+    let server = TcpStream::connect_timeout(&target, IO_TIMEOUT)?;
+    server.set_read_timeout(Some(IO_TIMEOUT))?;
     std::thread::scope(|both| {
         std::thread::Builder::new().spawn_scoped(both, || {
             let _ = io::copy(&mut &*client, &mut &server);
@@ -93,8 +93,8 @@ fn show(mut client: TcpStream, plan: &Plan, machine: &str) -> io::Result<()> {
     let (status, text) = if path == "/" {
         let answer = || -> io::Result<String> {
             let mut answer = String::new();
-            let database = TcpStream::connect_timeout(&plan.database(), PATIENCE)?;
-            database.set_read_timeout(Some(PATIENCE))?;
+            let database = TcpStream::connect_timeout(&plan.database(), IO_TIMEOUT)?;
+            database.set_read_timeout(Some(IO_TIMEOUT))?;
             database.take(200).read_to_string(&mut answer)?;
             Ok(answer)
         };
@@ -112,7 +112,7 @@ fn show(mut client: TcpStream, plan: &Plan, machine: &str) -> io::Result<()> {
     )
 }
 
-/// The database: it counts who asks, on the disk that all machines reach.
+/// The database: counts requests on the shared disk.
 fn count(mut client: TcpStream, file: &Mutex<PathBuf>, machine: &str) -> io::Result<()> {
     let file = file.lock().unwrap_or_else(PoisonError::into_inner);
     let before: u64 = fs::read_to_string(&*file).ok().and_then(|text| text.trim().parse().ok()).unwrap_or(0);

@@ -1,8 +1,8 @@
-//! The process beneath a playground: it has the power, the cables and the folder. It ends with whoever has started it,
-//! and leaves nothing.
+//! The playground's background process, which owns the machines, the network and the folder. When its parent exits, it
+//! removes them all.
 
-use super::cables::Cables;
 use super::error::Refusal;
+use super::network::Network;
 use super::plan::{MACHINES, Plan};
 use super::processes;
 use harness_client::NodeClient;
@@ -17,41 +17,41 @@ use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
-/// So long a machine takes to boot: long enough to be seen.
+/// How long a machine takes to boot: long enough to be noticed.
 const BOOT: Duration = Duration::from_secs(2);
-/// So long a node may take to leave: its services move away first.
-const LEAVE: Duration = Duration::from_secs(60);
-/// How often it is looked at what runs.
-const LOOK: Duration = Duration::from_millis(50);
-/// A slow machine stands still for so long, and then runs for a third of that.
+/// How long a node may take to shut down. Its services move away first.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(60);
+/// The polling interval.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// A slow machine is stopped for this long, and then runs for a third of it.
 const HALT: Duration = Duration::from_millis(300);
 /// Writes to it fail as on a full disk: full(4).
 const FULL: &str = "/dev/full";
-/// What has happened longer ago is forgotten.
-const KEPT: usize = 1000;
+/// The number of events that are kept.
+const MAX_EVENTS: usize = 1000;
 
 /// A machine that has power.
 struct Running {
     process: Child,
-    /// Its power.
+    /// Closing this pipe powers the machine off.
     _power: ChildStdin,
 }
 
-/// What stands behind the power switches.
+/// The power state of a machine.
 #[derive(Default)]
 struct Switch {
     running: Option<Running>,
-    /// Counts what was done to it: a boot that waits is off if it was switched meanwhile.
+    /// Counts power changes, so that a later one cancels a delayed boot.
     switched: u64,
     pace: Pace,
 }
 
 struct Site {
     place: Folder,
-    cables: Arc<Cables>,
+    network: Arc<Network>,
     switches: [Mutex<Switch>; MACHINES.len()],
-    /// What has happened, and how much was forgotten.
-    story: Mutex<(usize, Vec<String>)>,
+    /// The number of discarded events, and the latest ones.
+    events: Mutex<(usize, Vec<String>)>,
     web: String,
 }
 
@@ -59,12 +59,12 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Runs the machines until standard input ends or somebody says so.
+/// Runs the machines until standard input closes or a client ends the playground.
 ///
 /// # Errors
 /// They cannot be run.
 pub(super) fn run(place: Folder) -> io::Result<()> {
-    // Neither a terminal's keys nor its end are for the machines.
+    // Keeps the terminal's SIGINT and SIGHUP away from the machines.
     let _ = rustix::process::setsid();
     set_child_subreaper(Some(rustix::process::getpid()))?;
     let held = place.clone();
@@ -78,7 +78,7 @@ pub(super) fn run(place: Folder) -> io::Result<()> {
         let _ = io::stdin().lock().read_to_end(&mut Vec::new());
         over.end();
     })?;
-    for part in [Site::watch_services as fn(&Site), Site::watch_cluster, Site::brake] {
+    for part in [Site::watch_services as fn(&Site), Site::watch_cluster, Site::throttle] {
         let site = site.clone();
         harness_drive::threads::spawn("site", move || part(&site))?;
     }
@@ -93,8 +93,8 @@ pub(super) fn run(place: Folder) -> io::Result<()> {
 fn open(place: Folder) -> io::Result<(Arc<Site>, UnixListener)> {
     let plan = Plan::read(&place)?;
     let listener = UnixListener::bind(place.power())?;
-    let (cables, web) = (Cables::lay(&plan)?, format!("http://{}/", plan.shop()));
-    let site = Site { place, cables, switches: Default::default(), story: Mutex::default(), web };
+    let (network, web) = (Network::start(&plan)?, format!("http://{}/", plan.shop()));
+    let site = Site { place, network, switches: Default::default(), events: Mutex::default(), web };
     for machine in 0..MACHINES.len() {
         site.power_on(machine, &mut lock(&site.switches[machine]))?;
     }
@@ -102,13 +102,13 @@ fn open(place: Folder) -> io::Result<(Arc<Site>, UnixListener)> {
 }
 
 impl Site {
-    fn tell(&self, text: &str) {
+    fn log(&self, text: &str) {
         let time = jiff::Zoned::now().strftime("%T%.3f");
-        let mut story = lock(&self.story);
-        story.1.push(format!("{time}  {text}"));
-        if story.1.len() > KEPT {
-            story.1.remove(0);
-            story.0 += 1;
+        let mut events = lock(&self.events);
+        events.1.push(format!("{time}  {text}"));
+        if events.1.len() > MAX_EVENTS {
+            events.1.remove(0);
+            events.0 += 1;
         }
     }
 
@@ -128,7 +128,7 @@ impl Site {
         switch.switched += 1;
         if let Some(mut running) = switch.running.take() {
             if let Ok(root) = i32::try_from(running.process.id()) {
-                processes::end_below(root);
+                processes::kill_descendants(root);
             }
             let _ = running.process.kill().and_then(|()| running.process.wait());
         }
@@ -140,7 +140,7 @@ impl Site {
     /// Sends a signal to everything that runs on a machine.
     fn signal(switch: &Switch, signal: Signal) {
         let root = switch.running.as_ref().and_then(|running| i32::try_from(running.process.id()).ok());
-        root.into_iter().flat_map(processes::below).for_each(|pid| processes::signal(pid, signal));
+        root.into_iter().flat_map(processes::descendants).for_each(|pid| processes::signal(pid, signal));
     }
 
     fn pace(&self, machine: usize, pace: Pace) -> Result<String, Refusal> {
@@ -157,12 +157,12 @@ impl Site {
             return Err(Refusal::Unchanged { name: name.to_owned(), what });
         }
         Site::signal(&switch, if pace == Pace::Paused { Signal::STOP } else { Signal::CONT });
-        self.tell(&format!("{name} {what}"));
+        self.log(&format!("{name} {what}"));
         Ok(String::new())
     }
 
-    /// Stops slow machines, and lets them go on, again and again.
-    fn brake(&self) {
+    /// Throttles slow machines by stopping and continuing their processes.
+    fn throttle(&self) {
         for (signal, time) in [(Signal::STOP, HALT), (Signal::CONT, HALT / 3)].into_iter().cycle() {
             let slow = self.switches.iter().map(lock).filter(|switch| switch.pace == Pace::Slow);
             slow.for_each(|switch| Site::signal(&switch, signal));
@@ -185,12 +185,12 @@ impl Site {
         let linked = std::os::unix::fs::symlink(FULL, self.place.next_configuration(name));
         linked.map_err(|error| Refusal::DiskBusy { name: name.to_owned(), error })?;
         drop(switch);
-        self.tell(&format!("the disk of {name} is full"));
+        self.log(&format!("the disk of {name} is full"));
         // A node notices it when it has something to store.
         let (node, value) = (Some(name.to_owned()), Some(jiff::Zoned::now().strftime("%T%.3f").to_string()));
         let note = Request::SetAttribute { node, name: "filled-at".to_owned(), value, delay_ms: None, permanent: true };
         let live = NodeClient::at(self.place.socket(name).to_str());
-        harness_drive::threads::spawn_or_run("order", move || _ = live.order(note));
+        harness_drive::threads::spawn_or_run("order", move || _ = live.submit(note));
         Ok(String::new())
     }
 
@@ -209,24 +209,24 @@ impl Site {
             }
         });
         if let Err(error) = started {
-            self.tell(&format!("{} does not start: {error}", MACHINES[machine]));
+            self.log(&format!("{} does not start: {error}", MACHINES[machine]));
         }
     }
 
     fn boot(&self, machine: usize, switch: &mut Switch) {
         match self.power_on(machine, switch) {
-            Ok(()) => self.tell(&format!("{} starts", MACHINES[machine])),
-            Err(error) => self.tell(&format!("{} does not start: {error}", MACHINES[machine])),
+            Ok(()) => self.log(&format!("{} starts", MACHINES[machine])),
+            Err(error) => self.log(&format!("{} does not start: {error}", MACHINES[machine])),
         }
     }
 
     fn end(&self) -> ! {
-        // What ends with it is no news.
-        let _silent = lock(&self.story);
+        // Holding the lock suppresses events about the shutdown itself.
+        let _silent = lock(&self.events);
         for (machine, switch) in self.switches.iter().enumerate() {
             self.power_off(machine, &mut lock(switch));
         }
-        processes::end_below(processes::own());
+        processes::kill_descendants(processes::own());
         self.place.remove();
         std::process::exit(0);
     }
@@ -234,10 +234,10 @@ impl Site {
     fn answer(self: &Arc<Site>, mut client: UnixStream) {
         let mut line = String::new();
         let read = BufReader::new((&client).take(1000)).read_line(&mut line);
-        // Whoever asked has gone if it cannot be written.
+        // An error means that the client has gone.
         let _ = match read.map(|_| serde_json::from_str(&line)) {
             Ok(Ok(Action::Follow)) => self.follow(&mut client),
-            Ok(Ok(Action::Look)) => serde_json::to_writer(&client, &self.sight()).map_err(io::Error::from),
+            Ok(Ok(Action::Look)) => serde_json::to_writer(&client, &self.snapshot()).map_err(io::Error::from),
             Ok(Ok(Action::End)) => self.end(),
             Ok(Ok(word)) => {
                 let reply = self.act(&word).map_err(|refusal| refusal.to_string());
@@ -247,13 +247,13 @@ impl Site {
         };
     }
 
-    /// Tells what happens for as long as somebody listens.
+    /// Streams events until the client disconnects.
     fn follow(&self, client: &mut UnixStream) -> io::Result<()> {
         let mut next = 0;
         loop {
             let lines: Vec<String> = {
-                let story = lock(&self.story);
-                let (forgotten, lines) = &*story;
+                let events = lock(&self.events);
+                let (forgotten, lines) = &*events;
                 let from = usize::saturating_sub(next, *forgotten);
                 next = forgotten + lines.len();
                 lines[from..].to_vec()
@@ -261,11 +261,11 @@ impl Site {
             for line in lines {
                 writeln!(client, "{line}")?;
             }
-            std::thread::sleep(LOOK);
+            std::thread::sleep(POLL_INTERVAL);
         }
     }
 
-    /// Does what somebody or the cluster wants; the answer is what to say to him, or why not.
+    /// Carries out a command of the user or the fence agent. Returns the text to print.
     fn act(self: &Arc<Site>, word: &Action) -> Result<String, Refusal> {
         let number = |name: &str| {
             let known = MACHINES.iter().position(|known| *known == name);
@@ -279,7 +279,7 @@ impl Site {
                 if switch.running.is_none() {
                     return Err(Refusal::PoweredOff { name: name.to_owned() });
                 }
-                self.tell(&format!("{name} loses its power"));
+                self.log(&format!("{name} loses its power"));
                 self.power_off(machine, &mut switch);
                 Ok(String::new())
             }
@@ -297,21 +297,21 @@ impl Site {
             Action::Pace(name, pace) => self.pace(number(name)?, *pace),
             Action::Fill(name) => self.fill(number(name)?),
             Action::Free(name) if self.free(MACHINES[number(name)?]) => {
-                self.tell(&format!("the disk of {name} has room again"));
+                self.log(&format!("the disk of {name} has space again"));
                 Ok(String::new())
             }
             Action::Free(name) => Err(Refusal::NotFull { name: name.to_owned() }),
             Action::Cut(name) | Action::Mend(name) => {
                 let (machine, cut) = (number(name)?, matches!(word, Action::Cut(_)));
-                if self.cables.is_cut(machine) == cut {
+                if self.network.is_cut(machine) == cut {
                     return Err(Refusal::NetworkUnchanged {
                         name: name.to_owned(),
                         state: if cut { "is not" } else { "is" },
                     });
                 }
-                self.cables.cut(machine, cut);
+                self.network.cut(machine, cut);
                 let what = if cut { "is cut off from the others" } else { "is connected again" };
-                self.tell(&format!("{name} {what}"));
+                self.log(&format!("{name} {what}"));
                 Ok(String::new())
             }
             Action::Switch { action, machine: name } => {
@@ -319,11 +319,11 @@ impl Site {
                 let mut switch = lock(&self.switches[machine]);
                 match action.as_str() {
                     "off" => {
-                        self.tell(&format!("the cluster switches {name} off"));
+                        self.log(&format!("the cluster switches {name} off"));
                         self.power_off(machine, &mut switch);
                     }
                     "reboot" => {
-                        self.tell(&format!(
+                        self.log(&format!(
                             "the cluster switches {name} off and on again, to be sure that nothing runs there"
                         ));
                         self.power_off(machine, &mut switch);
@@ -343,29 +343,29 @@ impl Site {
     /// The process of the node on a machine.
     fn node(&self, switch: &Switch) -> Option<i32> {
         let root = i32::try_from(switch.running.as_ref()?.process.id()).ok()?;
-        processes::below(root).into_iter().find(|&pid| {
+        processes::descendants(root).into_iter().find(|&pid| {
             let words = processes::words(pid);
             words.get(1).is_some_and(|word| word == "node") && !words.iter().any(|word| word == "guardian")
         })
     }
 
-    /// A node leaves in order, and its machine is switched off.
+    /// Shuts a node down cleanly, and powers its machine off.
     fn stop(self: &Arc<Site>, machine: usize) -> Result<String, Refusal> {
         let name = MACHINES[machine];
         let (node, switched) = {
             let switch = lock(&self.switches[machine]);
             (self.node(&switch).ok_or_else(|| Refusal::NoNode { name: name.to_owned() })?, switch.switched)
         };
-        self.tell(&format!("{name} shuts down: its services move away first"));
+        self.log(&format!("{name} shuts down: its services move away first"));
         processes::signal(node, Signal::TERM);
         let begin = Instant::now();
-        while processes::is_alive(node) && begin.elapsed() < LEAVE {
-            std::thread::sleep(LOOK);
+        while processes::is_alive(node) && begin.elapsed() < SHUTDOWN_TIMEOUT {
+            std::thread::sleep(POLL_INTERVAL);
         }
         let mut switch = lock(&self.switches[machine]);
         if switch.switched == switched {
             self.power_off(machine, &mut switch);
-            self.tell(&format!("{name} is off"));
+            self.log(&format!("{name} is off"));
         }
         Ok(String::new())
     }
@@ -377,7 +377,7 @@ impl Site {
             let running = if known.is_empty() { "nothing runs".to_owned() } else { known.join(", ") };
             return Err(Refusal::UnknownTarget { name: name.to_owned(), machines: MACHINES.join(", "), running });
         };
-        self.tell(&format!("{name} is killed on {machine}"));
+        self.log(&format!("{name} is killed on {machine}"));
         processes::signal(*pid, Signal::KILL);
         Ok(String::new())
     }
@@ -398,7 +398,7 @@ impl Site {
         found
     }
 
-    fn sight(&self) -> Status {
+    fn snapshot(&self) -> Status {
         let services = self.services();
         let machines = MACHINES.iter().enumerate().map(|(machine, name)| {
             let switch = lock(&self.switches[machine]);
@@ -406,7 +406,7 @@ impl Site {
                 name: (*name).to_owned(),
                 power: switch.running.is_some(),
                 node: self.node(&switch),
-                connected: !self.cables.is_cut(machine),
+                connected: !self.network.is_cut(machine),
                 paused: switch.pace == Pace::Paused,
                 slow: switch.pace == Pace::Slow,
                 full: self.is_full(name),
@@ -422,39 +422,39 @@ impl Site {
         }
     }
 
-    /// Tells which services come and go, and lets go of machines that have ended by themselves.
+    /// Logs services that start and stop, and reaps machines that have exited.
     fn watch_services(&self) {
         let mut before = self.services();
         let mut lost: BTreeMap<String, Instant> = BTreeMap::new();
         loop {
-            std::thread::sleep(LOOK);
+            std::thread::sleep(POLL_INTERVAL);
             let now = self.services();
             for (service, (machine, _)) in before.iter().filter(|(service, _)| !now.contains_key(*service)) {
                 lost.insert(service.clone(), Instant::now());
-                self.tell(&format!("{service} no longer runs on {machine}"));
+                self.log(&format!("{service} no longer runs on {machine}"));
             }
             for (service, (machine, _)) in now.iter().filter(|(service, place)| before.get(*service) != Some(place)) {
                 let after = lost.remove(service).map(|since| format!(", {:.1} s later", since.elapsed().as_secs_f64()));
-                self.tell(&format!("{service} runs on {machine}{}", after.unwrap_or_default()));
+                self.log(&format!("{service} runs on {machine}{}", after.unwrap_or_default()));
             }
             before = now;
-            self.let_go();
+            self.reap_machines();
         }
     }
 
-    fn let_go(&self) {
-        // Looked at first: whatever starts from here on is no orphan.
+    fn reap_machines(&self) {
+        // Listed first, so that a machine that starts meanwhile is not mistaken for an orphan.
         let children = processes::children();
         let mut machines = Vec::new();
         for (machine, switch) in self.switches.iter().enumerate() {
-            // Somebody switches it: next time.
+            // Another thread is switching it. Try again at the next poll.
             let Ok(mut switch) = switch.try_lock() else { return };
             if let Some(running) = &mut switch.running {
                 match running.process.try_wait() {
                     Ok(None) => machines.extend(i32::try_from(running.process.id()).ok()),
                     _ => {
                         self.power_off(machine, &mut switch);
-                        self.tell(&format!("{} is off: nothing ran there any more", MACHINES[machine]));
+                        self.log(&format!("{} is off: nothing ran there any more", MACHINES[machine]));
                     }
                 }
             }
@@ -466,11 +466,11 @@ impl Site {
         }
     }
 
-    /// Tells whom the cluster consists of.
+    /// Logs membership changes.
     fn watch_cluster(&self) {
         let mut before = Vec::new();
         loop {
-            std::thread::sleep(4 * LOOK);
+            std::thread::sleep(4 * POLL_INTERVAL);
             let reports = MACHINES.iter().filter_map(|name| {
                 let socket = self.place.socket(name);
                 // A paused node does not answer.
@@ -480,7 +480,7 @@ impl Site {
             let Some(mut now) = reports.map(|report| report.online).next() else { continue };
             now.sort();
             if now != before {
-                self.tell(&format!("the cluster has {}", now.join(", ")));
+                self.log(&format!("the cluster has {}", now.join(", ")));
                 before = now;
             }
         }

@@ -14,7 +14,7 @@ pub(super) struct Described {
 pub(super) enum Numbers {
     /// Exit codes of the tools.
     Exit,
-    /// Results within the released programs.
+    /// Pacemaker's internal result codes.
     Internal,
     /// Results in messages of older releases.
     Legacy,

@@ -47,7 +47,7 @@ fn tell(args: &Arguments, mut output: Output) -> Finished {
     let codes: Vec<i32> = if list {
         numbers.range().filter(|&code| numbers.describe(code).name.is_some()).collect()
     } else {
-        // Words that are no numbers count as unknown codes.
+        // Words that are not numbers count as unknown codes.
         args.rest.iter().map(|word| word.parse().unwrap_or(i32::MIN)).collect()
     };
     let (named, columns) = (args.has("name"), list || args.has("verbose"));

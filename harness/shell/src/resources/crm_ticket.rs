@@ -378,7 +378,7 @@ fn last_granted(ticket: &Ticket) -> Option<String> {
     Some(ticket.last_granted).filter(|&time| time > 0).map(date)
 }
 
-/// All attributes of a ticket except its id, in the order of the released programs.
+/// All attributes of a ticket except its id, in the order of Pacemaker's tools.
 fn attributes_of<'m>(model: &'m Model, ticket: &Ticket) -> Vec<(&'m str, &'m str)> {
     let all: Vec<(&str, &str)> =
         ticket.state.iter().map(|(name, value)| (model.text(name), model.text(value))).collect();
@@ -450,7 +450,8 @@ mod tests {
     fn a_ticket_in_a_line() {
         let cib = Document::parse(
             "<cib validate-with='pacemaker-4.0' admin_epoch='0' epoch='1' \
-             num_updates='0'><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status><tickets><ticket_state \
+             num_updates='0'><configuration><crm_config/><nodes/><resources/><constraints/></configuration><status>\
+            <tickets><ticket_state \
              id='t' granted='true' standby='true' owner='b'/></tickets></status></cib>",
         )
         .unwrap();

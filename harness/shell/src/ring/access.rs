@@ -1,4 +1,4 @@
-//! Connects the ring's tools to their node, and tells a user who may not use it from a node that does not run [QG-9.5].
+//! Connects the ring's tools to their node, and distinguishes missing permission from a node that is down [QG-9.5].
 
 use harness_drive::control::{Answer, Client, Request, socket_path};
 use std::io::ErrorKind;
@@ -16,7 +16,7 @@ pub(super) enum ConnectError {
 /// A connection on which the ring answers this user.
 ///
 /// # Errors
-/// What to print. `words` makes the tool's own sentence of the error.
+/// The node is down, or refuses this user. `words` formats the tool's own message.
 pub(super) fn connect(words: impl FnOnce(CsError) -> String) -> Result<Client, ConnectError> {
     let asked =
         Client::reach(&socket_path()).and_then(|mut client| Ok((client.ask(Request::Addresses { node: 0 })?, client)));

@@ -88,7 +88,7 @@ pub(super) fn links(report: &LinkReport, brief: bool) -> String {
     out
 }
 
-/// What differs between the configurations of the nodes, behind the output of `-s`: nothing as a rule.
+/// Differences between the nodes' configurations, printed after the output of `-s`. Usually empty.
 fn differences(found: &[(String, TypedValue)]) -> String {
     let texts = found.iter().flat_map(|(_, value)| value.value.split("; ")).filter(|text| !text.is_empty());
     let lines: String = texts.map(|text| format!("\t{text}\n")).collect();
@@ -178,7 +178,7 @@ pub fn corosync_cfgtool(args: &[String]) -> ExitCode {
     })
 }
 
-/// Prints what the members have not taken, and why. Where they cannot be asked, it is in their logs alone.
+/// Prints which settings the members have rejected, and why. If they cannot be asked, only their logs show it.
 fn explain_reload(everywhere: bool) {
     let remarks = super::Members::reach(&socket_path()).and_then(|mut members| members.last_reload(everywhere));
     remarks.iter().flatten().for_each(|remark| eprintln!("{remark}"));

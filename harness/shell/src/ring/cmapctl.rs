@@ -102,7 +102,7 @@ fn fail(text: impl AsRef<str>) -> ExitCode {
 }
 
 /// The arguments of the command line.
-struct Asked {
+struct Invocation {
     action: Action,
     map: MapName,
     binary: bool,
@@ -117,7 +117,7 @@ pub fn corosync_cmapctl(args: &[String]) -> ExitCode {
         Ok(words) => words,
         Err(wrong) => return fail(wrong.0),
     };
-    let mut asked = Asked {
+    let mut asked = Invocation {
         action: Action::List,
         map: MapName::Icmap,
         binary: false,
@@ -170,7 +170,7 @@ pub fn corosync_cmapctl(args: &[String]) -> ExitCode {
     run(&mut client, &asked).unwrap_or_else(|error| fail(format!("{TOOL}: {error}")))
 }
 
-fn run(client: &mut Client, asked: &Asked) -> std::io::Result<ExitCode> {
+fn run(client: &mut Client, asked: &Invocation) -> std::io::Result<ExitCode> {
     match asked.action {
         Action::List => list(client, asked),
         Action::Get => get(client, asked),
@@ -208,7 +208,7 @@ fn keys(answer: Answer) -> Vec<(String, TypedValue)> {
     if let Answer::Keys(keys) = answer { keys } else { Vec::new() }
 }
 
-fn list(client: &mut Client, asked: &Asked) -> std::io::Result<ExitCode> {
+fn list(client: &mut Client, asked: &Invocation) -> std::io::Result<ExitCode> {
     let found = keys(client.ask(Request::List { map: asked.map, prefixes: asked.words.clone() })?);
     let mut out = std::io::stdout().lock();
     for (key, value) in &found {
@@ -217,7 +217,7 @@ fn list(client: &mut Client, asked: &Asked) -> std::io::Result<ExitCode> {
     Ok(if found.is_empty() { ExitCode::from(1) } else { ExitCode::SUCCESS })
 }
 
-fn get(client: &mut Client, asked: &Asked) -> std::io::Result<ExitCode> {
+fn get(client: &mut Client, asked: &Invocation) -> std::io::Result<ExitCode> {
     for key in &asked.words {
         let found = keys(client.ask(Request::Get { map: asked.map, keys: vec![key.clone()] })?);
         let Some((_, value)) = found.first() else {
@@ -307,7 +307,7 @@ fn load(client: &mut Client, file: &str) -> std::io::Result<ExitCode> {
 }
 
 /// Prints changes until a line that begins with `q`, or the end of input.
-fn track(asked: &Asked) -> std::io::Result<ExitCode> {
+fn track(asked: &Invocation) -> std::io::Result<ExitCode> {
     let mut watch = Client::reach(&socket_path())?;
     watch.ask(Request::Watch)?;
     println!("Type \"q\" to finish");

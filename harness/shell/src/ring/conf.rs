@@ -29,7 +29,7 @@ enum CheckError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{text}")]
 pub(crate) struct Refused {
-    /// What is wrong and where, in the words of the released program.
+    /// What is wrong and where, in the words of Corosync.
     pub(crate) text: String,
     /// The exit status that it ends with [QG-14.2].
     pub(crate) status: u8,
@@ -83,7 +83,7 @@ fn check(path: &Path, parsed: Parsed, bytes: Vec<u8>, host: &Host) -> Result<Con
     Ok(Conf { config, remarks, risks, parsed, bytes })
 }
 
-/// Evaluates `quorum {}` as a start does. Returns what there is to say about it.
+/// Evaluates `quorum {}` as a start does. Returns its warnings.
 fn check_votes(config: &Config) -> Result<Option<String>, CheckError> {
     let mut log = Vec::new();
     match config.quorum.provider.as_deref() {
@@ -225,7 +225,7 @@ fn read_again(path: &Path, bytes: Vec<u8>, name: Option<&str>, started: &Conf) -
         false => parsed.keep_fixed(&started.parsed),
     };
     if !fixed.is_empty() {
-        // A mistake in what only the next start takes must not wait until then.
+        // An error in a setting that needs a restart must be reported now, not at that restart.
         check(path, written, Vec::new(), &host)?;
     }
     let kept = |mut refused: Refused| {
@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_read_again_keeps_what_a_start_alone_takes_in() {
+    fn a_reload_keeps_settings_that_need_a_restart() {
         let (_folder, path) = folder(TEXT);
         let started = read(&path, Some("me")).unwrap();
         let again = reader(path.clone(), Some("me".to_owned()), started);

@@ -1,9 +1,8 @@
-//! `corosync`: runs a ring member in the place of the released program, with its name, options and local sockets
-//! [QG-14].
+//! `corosync`: runs a ring member in the place of Corosync, with its name, options and local sockets [QG-14].
 
 use super::conf::{self, Conf, Refused};
 use super::getopt::{self, Word};
-use super::logbook::{Logbook, Terminal};
+use super::logger::{Logger, Terminal};
 use super::member::{End, Frame, drive, listen};
 use crate::command_line::{Opt, Takes};
 use harness_drive::control::{Client, socket_path};
@@ -36,14 +35,14 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
     ],
     notes: "",
 };
-/// The release of Corosync that programs are told when they ask, since this program can do what that one can.
+/// The Corosync version that is reported to clients. This program has its features.
 const LIKE: &str = "3.1.7";
 const STATE: &str = "/var/lib/corosync";
 const PID_FILE: &str = "/run/corosync.pid";
 /// The exit status after another node has killed this one [QG-14.2].
 const KILLED: u8 = 255;
 /// How long a start in the background may take.
-const PATIENCE: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// `corosync`: check a configuration, or run a ring member with it.
 pub fn corosync(args: &[String]) -> ExitCode {
@@ -143,9 +142,9 @@ fn only_one() -> Result<Option<File>, Refused> {
 fn run(path: &Path, conf: &Conf) -> Result<ExitCode, Refused> {
     let wrong = |error: &dyn std::fmt::Display| Refused::new(error.to_string(), 15);
     let only = only_one()?;
-    let (mut log, trouble) = Logbook::open(&conf.config, Terminal::Ring, false);
+    let (mut log, problem) = Logger::open(&conf.config, Terminal::Ring, false);
     log.main(Level::Notice, format!("Corosync Cluster Engine ('Metronome {}') starting up", env!("CARGO_PKG_VERSION")));
-    conf.remarks.iter().chain(&trouble).for_each(|remark| log.main(Level::Warning, remark.as_str()));
+    conf.remarks.iter().chain(&problem).for_each(|remark| log.main(Level::Warning, remark.as_str()));
     let signals = listen().map_err(|error| wrong(&error))?;
     priority::of_process(&conf.config).into_iter().for_each(|refused| log.main(Level::Warning, refused));
     // This thread is the ring's.
@@ -173,7 +172,7 @@ fn go_to_background(path: &Path) -> ExitCode {
         Err(error) => return end(&Refused::new(format!("cannot go to the background: {error}"), 4)),
     };
     let begin = Instant::now();
-    while begin.elapsed() < PATIENCE {
+    while begin.elapsed() < START_TIMEOUT {
         if let Ok(Some(status)) = child.try_wait() {
             let status = status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(15);
             let text = "it ended at once; start it with -f to see why".to_owned();

@@ -1,5 +1,5 @@
-//! Compares the tools' output with that of the released ones. Each section is read into a report, which must print the
-//! same section again, byte for byte.
+//! Compares the tools' output with that of Corosync's. Each section is read into a report, which must print the same
+//! section again, byte for byte.
 
 use std::path::PathBuf;
 

@@ -1,5 +1,4 @@
-//! What a member has as the machine's daemon: Corosync's local sockets for other programs, and a service manager that
-//! wants to know how it is.
+//! The daemon's interfaces to its machine: Corosync's IPC sockets, and notifications to the service manager.
 
 use harness_drive::desk::Desk;
 use harness_drive::ipc::Sockets;
@@ -21,7 +20,7 @@ pub(super) struct Daemon {
     manager: Option<Manager>,
     /// Whether the ring or its quorum has changed since the manager was told.
     changed: bool,
-    turns: u64,
+    iterations: u64,
 }
 
 impl Daemon {
@@ -29,7 +28,7 @@ impl Daemon {
         Daemon { manager: Manager::of_environment(), ..Daemon::default() }
     }
 
-    /// Opens the sockets. Returns what is readable when clients have done something.
+    /// Opens the sockets. Returns a waker that becomes readable when clients have sent requests.
     pub(super) fn open(&mut self, config: &Config) -> io::Result<OwnedFd> {
         self.sockets.insert(Sockets::open(Server::new(), config)?).as_fd().try_clone_to_owned()
     }
@@ -59,17 +58,17 @@ impl Daemon {
         self.sockets.as_ref().is_some_and(Sockets::has_device)
     }
 
-    /// Serves the clients, after a turn of the ring.
-    pub(super) fn work(&mut self, readable: bool, driver: &mut RingDriver, desk: &mut Desk) {
+    /// Serves the clients, after an iteration of the ring's event loop.
+    pub(super) fn work(&mut self, readable: bool, driver: &mut RingDriver, handler: &mut Desk) {
         let Some(sockets) = &mut self.sockets else { return };
         if readable {
             sockets.receive();
         }
-        sockets.work(driver.now(), driver.member(), desk);
+        sockets.work(driver.now(), driver.member(), handler);
     }
 
-    /// Tells clients what there is for them, and then the manager: what that starts finds them open. Returns lines for
-    /// the log.
+    /// Flushes output to the clients, and only then notifies the service manager, so that dependent services find the
+    /// sockets ready. Returns lines for the log.
     pub(super) fn send(&mut self, driver: &mut RingDriver, config: &Config) -> Vec<LogLine> {
         let log = self.sockets.as_mut().map(Sockets::send).unwrap_or_default();
         let Some(manager) = &mut self.manager else { return log };
@@ -81,8 +80,8 @@ impl Daemon {
             manager.hear(&Event::Quorum(status.quorate));
             manager.hear(&Event::Ring { id: status.ring.ring.to_string(), members });
         }
-        self.turns += 1;
-        manager.turn(now, self.turns);
+        self.iterations += 1;
+        manager.turn(now, self.iterations);
         log
     }
 }

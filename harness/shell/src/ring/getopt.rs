@@ -1,4 +1,4 @@
-//! Reads options as the released tools do, with the same error messages.
+//! Reads options as Corosync's tools do, with the same error messages.
 
 use crate::command_line::{Opt, Takes, argument, listed};
 
@@ -12,7 +12,7 @@ pub(super) enum Word {
 
 /// An error in the command line, in the words of the C library.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Wrong(pub(super) String);
+pub(super) struct GetoptError(pub(super) String);
 
 /// A tool whose options all have a letter.
 pub struct Tool {
@@ -51,7 +51,7 @@ impl Tool {
 }
 
 /// Reads the arguments of a tool.
-pub(super) fn words(tool: &Tool, args: &[String]) -> Result<Vec<Word>, Wrong> {
+pub(super) fn words(tool: &Tool, args: &[String]) -> Result<Vec<Word>, GetoptError> {
     let mut out = Vec::new();
     let mut args = args.iter();
     let (tool, options) = (tool.name, tool.options);
@@ -61,11 +61,12 @@ pub(super) fn words(tool: &Tool, args: &[String]) -> Result<Vec<Word>, Wrong> {
         } else if let Some(name) = arg.strip_prefix("--") {
             let (name, inline) = name.split_once('=').map_or((name, None), |(n, v)| (n, Some(v.to_owned())));
             let Some(&Opt(c, _, takes, ..)) = options.iter().find(|o| o.1 == name && !name.is_empty()) else {
-                return Err(Wrong(format!("{tool}: unrecognized option '--{name}'")));
+                return Err(GetoptError(format!("{tool}: unrecognized option '--{name}'")));
             };
             if takes != Takes::Nothing {
                 let value = inline.or_else(|| args.next().cloned());
-                let value = value.ok_or_else(|| Wrong(format!("{tool}: option '--{name}' requires an argument")))?;
+                let value =
+                    value.ok_or_else(|| GetoptError(format!("{tool}: option '--{name}' requires an argument")))?;
                 out.push(Word::Valued(c, value));
             } else {
                 out.push(Word::Option(c));
@@ -73,14 +74,16 @@ pub(super) fn words(tool: &Tool, args: &[String]) -> Result<Vec<Word>, Wrong> {
         } else if arg.len() > 1 && arg.starts_with('-') {
             for (at, c) in arg[1..].char_indices() {
                 let option = options.iter().find(|option| option.0 == c);
-                let Opt(_, _, takes, ..) = option.ok_or_else(|| Wrong(format!("{tool}: invalid option -- '{c}'")))?;
+                let Opt(_, _, takes, ..) =
+                    option.ok_or_else(|| GetoptError(format!("{tool}: invalid option -- '{c}'")))?;
                 if *takes == Takes::Nothing {
                     out.push(Word::Option(c));
                     continue;
                 }
                 let rest = &arg[1 + at + c.len_utf8()..];
                 let value = if rest.is_empty() { args.next().cloned() } else { Some(rest.to_owned()) };
-                let value = value.ok_or_else(|| Wrong(format!("{tool}: option requires an argument -- '{c}'")))?;
+                let value =
+                    value.ok_or_else(|| GetoptError(format!("{tool}: option requires an argument -- '{c}'")))?;
                 out.push(Word::Valued(c, value));
                 break;
             }
@@ -108,7 +111,7 @@ mod tests {
         notes: "",
     };
 
-    fn read(args: &[&str]) -> Result<Vec<Word>, Wrong> {
+    fn read(args: &[&str]) -> Result<Vec<Word>, GetoptError> {
         words(&TOOL, &args.iter().map(|a| (*a).to_owned()).collect::<Vec<_>>())
     }
 
@@ -125,9 +128,9 @@ mod tests {
 
     #[test]
     fn mistakes_are_named() {
-        assert_eq!(read(&["-x"]), Err(Wrong("tool: invalid option -- 'x'".into())));
-        assert_eq!(read(&["-k"]), Err(Wrong("tool: option requires an argument -- 'k'".into())));
-        assert_eq!(read(&["--no"]), Err(Wrong("tool: unrecognized option '--no'".into())));
+        assert_eq!(read(&["-x"]), Err(GetoptError("tool: invalid option -- 'x'".into())));
+        assert_eq!(read(&["-k"]), Err(GetoptError("tool: option requires an argument -- 'k'".into())));
+        assert_eq!(read(&["--no"]), Err(GetoptError("tool: unrecognized option '--no'".into())));
     }
 
     #[test]

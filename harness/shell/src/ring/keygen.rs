@@ -22,7 +22,7 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
         Opt('k', "key-file", Takes::Value, "FILE", "the file to write (/etc/corosync/authkey)"),
         Opt('s', "size", Takes::Value, "BYTES", "its length, 128 to 4096 (256)"),
         Opt('r', "random-file", Takes::Value, "FILE", "the source of random bytes (/dev/urandom)"),
-        // The released program has it in its help and manual, but refuses it. Here it works as described there.
+        // Corosync has it in its help and manual, but refuses it. Here it works as described there.
         Opt('m', "", Takes::Value, "FILE", ""),
         Opt('l', "less-secure", Takes::Nothing, "", ""),
         Opt('R', "renew", Takes::Nothing, "", "replace the key on all nodes of the running cluster"),
@@ -104,7 +104,7 @@ fn draw(source: &str, size: usize) -> Result<Vec<u8>, (u8, String)> {
     let mut random =
         std::fs::File::open(source).map_err(|e| (1, format!("Failed to open random source: {}", reason(&e))))?;
     let mut key = vec![0; size];
-    // The released program never ends if the source has too few bytes.
+    // Corosync never ends if the source has too few bytes.
     random.read_exact(&mut key).map_err(|e| (1, format!("Could not read {source}: {}", reason(&e))))?;
     Ok(key)
 }

@@ -3,8 +3,8 @@
 
 use super::conf::{self, Conf};
 use super::daemon::Daemon;
-use super::logbook::Logbook;
-use crate::signals::{self, Wish};
+use super::logger::Logger;
+use crate::signals::{self, SignalRequest};
 use bytes::Bytes;
 use clap::Parser;
 use harness_drive::control::{Answer, Event, Question, Reply, Request, Server, socket_path};
@@ -31,10 +31,10 @@ use totem_core::ring::{ConfigurationKind, Guarantee};
 use totem_core::wire::NodeId;
 
 const REREAD: u8 = b'r';
-/// How often tools are served that ask nothing, since the rest of a long answer may wait for them.
+/// How often idle tool connections are served, since the rest of a long reply may be pending.
 const TOOLS: Duration = Duration::from_millis(5);
 /// How long the last messages of a daemon that stops may wait for the token.
-const LAST_WORDS: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Run a ring member on real sockets. Requests are lines on standard input: `join GROUP`, `leave GROUP`,
 /// `send GROUP TEXT`, `burst GROUP COUNT BYTES`, `status`, `quit`. Messages and events of the ring are printed, one on
@@ -92,11 +92,11 @@ pub(super) struct Frame {
     socket: Option<PathBuf>,
     end: Option<Instant>,
     /// If set, takes requests from standard input and prints events.
-    talks: Option<Talk>,
+    talks: Option<Verbosity>,
     /// What signals ask for, from [`listen`].
     pub(super) signals: Option<UnixStream>,
     /// The log for administrators.
-    pub(super) log: Option<Logbook>,
+    pub(super) log: Option<Logger>,
 }
 
 /// Why a member has ended.
@@ -110,7 +110,7 @@ pub(super) enum End {
 
 /// What to print.
 #[derive(Clone, Copy)]
-struct Talk {
+struct Verbosity {
     quiet: bool,
     log: bool,
 }
@@ -124,8 +124,8 @@ impl Frame {
 
 /// The state of a running member.
 struct Session {
-    talks: Option<Talk>,
-    logbook: Option<Logbook>,
+    talks: Option<Verbosity>,
+    logger: Option<Logger>,
     daemon: Daemon,
     /// For tools that watch, and for the quorum device.
     events: Vec<Event>,
@@ -147,7 +147,7 @@ fn run(arguments: &Arguments) -> Result<(), Box<dyn std::error::Error>> {
         signals: Some(listen()?),
         socket: arguments.socket.clone(),
         end: arguments.seconds.map(|s| Instant::now() + Duration::from_secs(s)),
-        talks: Some(Talk { quiet: arguments.quiet, log: arguments.log }),
+        talks: Some(Verbosity { quiet: arguments.quiet, log: arguments.log }),
         ..Frame::new(&arguments.config, conf, arguments.state_dir.clone())
     })
     .map(drop)
@@ -155,22 +155,22 @@ fn run(arguments: &Arguments) -> Result<(), Box<dyn std::error::Error>> {
 
 /// A socket with a byte for each signal that asks for something: [`REREAD`], or any other to leave.
 pub(super) fn listen() -> io::Result<UnixStream> {
-    let (mut bell, woken) = UnixStream::pair()?;
+    let (mut waker, woken) = UnixStream::pair()?;
     // An error means that the loop has already ended.
-    signals::watch(move |asked| drop(bell.write_all(if asked == Wish::Reread { &[REREAD] } else { b"!" })))?;
+    signals::watch(move |asked| drop(waker.write_all(if asked == SignalRequest::Reread { &[REREAD] } else { b"!" })))?;
     Ok(woken)
 }
 
 /// Runs a member until it is to leave. One that takes no requests from standard input is the machine's
 /// [daemon](Daemon).
 pub(super) fn drive(frame: Frame) -> Result<End, Box<dyn std::error::Error>> {
-    let Frame { path, conf, state, socket, end, talks, mut signals, log: logbook } = frame;
+    let Frame { path, conf, state, socket, end, talks, mut signals, log: logger } = frame;
     let config = conf.config.clone();
-    // What there is to say about the votes is among the remarks.
+    // Warnings about the votes are already among the remarks.
     let mut driver = RingDriver::start(&config, &state, &mut Vec::new())?;
     let mut session = Session {
         talks,
-        logbook,
+        logger,
         daemon: if talks.is_some() { Daemon::default() } else { Daemon::new() },
         events: Vec::new(),
         votes: Vec::new(),
@@ -185,7 +185,7 @@ pub(super) fn drive(frame: Frame) -> Result<End, Box<dyn std::error::Error>> {
     session.say(|| format!("node {}", driver.member().node()));
     let clients = talks.is_none().then(|| session.daemon.open(&config));
     let clients = clients.and_then(|opened| opened.inspect_err(|error| session.complain(&ipc::not_opened(error))).ok());
-    let mut desk = Desk::new(config);
+    let mut handler = Desk::new(config);
     let mut server = match Server::open(socket.unwrap_or_else(socket_path)) {
         Ok(server) => Some(server),
         Err(e) => {
@@ -193,7 +193,7 @@ pub(super) fn drive(frame: Frame) -> Result<End, Box<dyn std::error::Error>> {
             None
         }
     };
-    let mut device = DeviceSlot::open(desk.config())?;
+    let mut device = DeviceSlot::open(handler.config())?;
     let mut reloads = Reloads::new(conf::reader(path, None, conf));
     let mut input = BufReader::new(std::io::stdin());
     let (mut input_open, mut served) = (talks.is_some(), Duration::ZERO);
@@ -207,7 +207,7 @@ pub(super) fn drive(frame: Frame) -> Result<End, Box<dyn std::error::Error>> {
         let due = device.poll_timeout().into_iter().chain(session.daemon.poll_timeout());
         let wait = due.map(|at| at.saturating_sub(now)).fold(wait, Duration::min);
         let (attention, wait) = match session.daemon.keeps_token(&mut driver) {
-            Some(patience) => (Attention::Nothing, wait.min(patience)),
+            Some(timeout) => (Attention::Nothing, wait.min(timeout)),
             None => (Attention::All, wait),
         };
         let stdin = std::io::stdin();
@@ -219,9 +219,9 @@ pub(super) fn drive(frame: Frame) -> Result<End, Box<dyn std::error::Error>> {
         let of_tools = others.len();
         others.extend(server.iter().flat_map(Server::fds));
         others.extend(device.fds());
-        let ready = driver.turns(attention, wait, &others, &mut |output| session.hear(output, &mut desk))?;
+        let ready = driver.turns(attention, wait, &others, &mut |output| session.dispatch(output, &mut handler))?;
         drop(others);
-        session.daemon.work(ready[of_clients..of_tools].contains(&true), &mut driver, &mut desk);
+        session.daemon.work(ready[of_clients..of_tools].contains(&true), &mut driver, &mut handler);
         if let Some(signals) = signals.as_mut().filter(|_| ready.get(signalled) == Some(&true)) {
             let mut asked = [0];
             signals.read_exact(&mut asked)?;
@@ -242,15 +242,15 @@ pub(super) fn drive(frame: Frame) -> Result<End, Box<dyn std::error::Error>> {
             let checked = reloads.check(&driver, &mut session);
             session.reload_all = checked == Err(CsError::TryAgain);
             if checked.is_ok() {
-                desk.reply(driver.now(), driver.member(), Question::Request(Request::Reload));
+                handler.reply(driver.now(), driver.member(), Question::Request(Request::Reload));
             }
         }
         if std::mem::take(&mut session.reload) {
             reloads.begin();
         }
         if let Some(read) = reloads.ended() {
-            reload(read, &mut desk, &mut driver, &mut session);
-            if let Err(error) = device.reconfigure(driver.now(), desk.config(), driver.member()) {
+            reload(read, &mut handler, &mut driver, &mut session);
+            if let Err(error) = device.reconfigure(driver.now(), handler.config(), driver.member()) {
                 session.complain(&format!("the quorum device stays as it was: {error}"));
             }
         }
@@ -260,14 +260,14 @@ pub(super) fn drive(frame: Frame) -> Result<End, Box<dyn std::error::Error>> {
             served = now;
             server.serve_all(|question| match &question {
                 Question::Request(Request::Reload) => match reloads.check(&driver, &mut session) {
-                    Ok(()) => desk.reply(now, driver.member(), question),
+                    Ok(()) => handler.reply(now, driver.member(), question),
                     Err(why) => Reply::Answer(Answer::Error(why.code())),
                 },
-                _ => desk.reply(now, driver.member(), question),
+                _ => handler.reply(now, driver.member(), question),
             });
         }
-        session.events.extend(desk.events());
-        session.events.extend(desk.link_events(driver.member()));
+        session.events.extend(handler.events());
+        session.events.extend(handler.link_events(driver.member()));
         for event in session.events.drain(..) {
             server.iter_mut().for_each(|server| server.publish(&event));
         }
@@ -281,8 +281,8 @@ pub(super) fn drive(frame: Frame) -> Result<End, Box<dyn std::error::Error>> {
                 session.request(&mut driver, line.trim());
             }
         }
-        driver.carry_out(&mut |output| session.hear(output, &mut desk))?;
-        for line in session.daemon.send(&mut driver, desk.config()) {
+        driver.carry_out(&mut |output| session.dispatch(output, &mut handler))?;
+        for line in session.daemon.send(&mut driver, handler.config()) {
             session.log(&Output::Log(line));
         }
         std::io::stdout().flush()?;
@@ -292,7 +292,7 @@ pub(super) fn drive(frame: Frame) -> Result<End, Box<dyn std::error::Error>> {
             return Ok(End::Killed);
         }
         session.daemon = Daemon::default();
-        say_last_words(&mut driver, &mut session)?;
+        flush_on_exit(&mut driver, &mut session)?;
     }
     driver.shutdown(&mut |output| session.tell(output))?;
     session.say(|| "left".to_owned());
@@ -300,10 +300,11 @@ pub(super) fn drive(frame: Frame) -> Result<End, Box<dyn std::error::Error>> {
     Ok(End::Left)
 }
 
-/// Sends what clients have been told is sent, and that this node's vote goes, where the others want to know [QG-14.3].
-fn say_last_words(driver: &mut RingDriver, session: &mut Session) -> Result<(), RingError> {
+/// Flushes the messages that were acknowledged to clients, and announces that this node's vote is withdrawn if the
+/// others need to know [QG-14.3].
+fn flush_on_exit(driver: &mut RingDriver, session: &mut Session) -> Result<(), RingError> {
     driver.member().with_votes(VoteQuorum::leave);
-    let end = driver.now() + LAST_WORDS;
+    let end = driver.now() + FLUSH_TIMEOUT;
     while let Some(left) = end.checked_sub(driver.now()) {
         let status = driver.member().status();
         if status.outgoing + status.ring.queued == 0 {
@@ -369,16 +370,16 @@ impl Reloads {
 }
 
 /// Takes over a configuration that was read again. If it cannot be used, everything stays as it was.
-fn reload(read: Result<Rereading, String>, desk: &mut Desk, driver: &mut RingDriver, session: &mut Session) {
+fn reload(read: Result<Rereading, String>, handler: &mut Desk, driver: &mut RingDriver, session: &mut Session) {
     let read = read.and_then(|read| driver.reload(&read.config).map(|()| read).map_err(|e| e.to_string()));
     session.daemon.reloaded(read.is_ok());
     match read {
         Ok(Rereading { config, remarks, .. }) => {
             remarks.iter().for_each(|text| session.complain(text));
-            if let Some(log) = &mut session.logbook {
+            if let Some(log) = &mut session.logger {
                 log.reconfigure(&config);
             }
-            session.events.extend(desk.replace_config(config, driver.member()));
+            session.events.extend(handler.replace_config(config, driver.member()));
         }
         Err(e) => session.complain(&format!("Unable to reload config file: {e}")),
     }
@@ -401,14 +402,14 @@ impl Session {
 
     /// Logs a line about the program itself.
     fn main(&mut self, text: &str) {
-        if let Some(log) = &mut self.logbook {
+        if let Some(log) = &mut self.logger {
             log.main(Level::Notice, text);
         }
     }
 
     /// Writes a problem to the log and to the terminal.
     fn complain(&mut self, text: &str) {
-        match &mut self.logbook {
+        match &mut self.logger {
             Some(log) => log.main(Level::Warning, text),
             None => println!("{text}"),
         }
@@ -416,7 +417,7 @@ impl Session {
 
     /// Logs an output of the member, if it belongs there.
     fn log(&mut self, output: &Output) {
-        let Some(log) = &mut self.logbook else { return };
+        let Some(log) = &mut self.logger else { return };
         match output {
             Output::Log(line) | Output::Control(ControlOutput::Log(line)) => log.ring(line),
             Output::Notice(notice) => log.ring(&line_of(notice)),
@@ -427,10 +428,10 @@ impl Session {
         }
     }
 
-    /// Passes an output of the member to all whom it concerns.
-    fn hear(&mut self, output: Output, desk: &mut Desk) {
+    /// Dispatches an output of the member.
+    fn dispatch(&mut self, output: Output, handler: &mut Desk) {
         if !self.daemon.note(&output) {
-            self.events.extend(desk.note(&output));
+            self.events.extend(handler.note(&output));
             self.votes.extend(matches!(output, Output::Votes(_)).then(|| output.clone()));
             self.tell(output);
         }
@@ -442,7 +443,7 @@ impl Session {
 
     fn tell(&mut self, output: Output) {
         self.log(&output);
-        let Some(Talk { quiet, log }) = self.talks else {
+        let Some(Verbosity { quiet, log }) = self.talks else {
             match output {
                 Output::Stop => self.stop(),
                 Output::Control(control) => self.control(control),

@@ -11,7 +11,7 @@ pub(crate) mod cpgtool;
 mod daemon;
 mod getopt;
 pub(crate) mod keygen;
-pub(crate) mod logbook;
+pub(crate) mod logger;
 pub(crate) mod member;
 pub(crate) mod notifyd;
 pub(crate) mod qnetd;

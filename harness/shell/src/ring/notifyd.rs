@@ -139,7 +139,7 @@ mod tests {
     use harness_drive::control::TypedValue;
 
     #[test]
-    fn only_changes_are_told() {
+    fn only_changes_are_printed() {
         let mut local = LocalNode { name: "a".into(), node: 1, quorate: false };
         let quorum = |quorate| Event::Quorum { quorate };
         let none = |_| None;

@@ -1,5 +1,4 @@
-//! `corosync-qnetd`: the arbiter for quorum devices, with the options of the released program. It stays in the
-//! foreground.
+//! `corosync-qnetd`: the arbiter for quorum devices, with the options of Corosync. It stays in the foreground.
 
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::process::ExitCode;
@@ -57,7 +56,7 @@ Supported message types: Preinit (0), Preinit reply (1), StartTLS (2), Init (3),
 
 /// The command line.
 #[derive(Debug, PartialEq, Eq)]
-enum Asked {
+enum Invocation {
     Serve(ArbiterServerOptions, Option<ArbiterTls>),
     Say(String),
     /// The name to listen on does not resolve: the text for standard error.
@@ -65,7 +64,7 @@ enum Asked {
 }
 
 /// Reads the options. An error is the text for standard error.
-fn read(args: &[String]) -> Result<Asked, UsageError> {
+fn read(args: &[String]) -> Result<Invocation, UsageError> {
     let words =
         getopt::words(&OPTIONS, args).map_err(|w| UsageError::Syntax { message: w.0, usage: OPTIONS.usage() })?;
     let (mut v4, mut v6, mut host, mut port, mut max_clients) = (true, true, None, 5403u16, 0);
@@ -74,8 +73,8 @@ fn read(args: &[String]) -> Result<Asked, UsageError> {
         match word {
             Word::Option('4') => v6 = false,
             Word::Option('6') => v4 = false,
-            Word::Option('h') => return Ok(Asked::Say(OPTIONS.usage())),
-            Word::Option('v') => return Ok(Asked::Say(VERSION.to_owned())),
+            Word::Option('h') => return Ok(Invocation::Say(OPTIONS.usage())),
+            Word::Option('v') => return Ok(Invocation::Say(VERSION.to_owned())),
             Word::Valued('l', text) => host = Some(text),
             Word::Valued('p', text) => {
                 port = text.parse().ok().filter(|p| *p != 0).ok_or(UsageError::Port)?;
@@ -106,7 +105,7 @@ fn read(args: &[String]) -> Result<Asked, UsageError> {
         Some(host) => {
             let found = match (host.as_str(), port).to_socket_addrs() {
                 Ok(found) => found,
-                Err(error) => return Ok(Asked::Unresolved(format!("{TOOL}: {host}: {error}\n"))),
+                Err(error) => return Ok(Invocation::Unresolved(format!("{TOOL}: {host}: {error}\n"))),
             };
             found.filter(|a| if a.is_ipv4() { v4 } else { v6 }).collect()
         }
@@ -116,18 +115,18 @@ fn read(args: &[String]) -> Result<Asked, UsageError> {
             [(v6, six), (v4, four)].into_iter().filter_map(|(on, address)| on.then_some(address)).collect()
         }
     };
-    Ok(Asked::Serve(ArbiterServerOptions { listen, max_clients }, offered.then_some(tls)))
+    Ok(Invocation::Serve(ArbiterServerOptions { listen, max_clients }, offered.then_some(tls)))
 }
 
 /// `corosync-qnetd`: run an arbiter for quorum devices.
 pub fn corosync_qnetd(args: &[String]) -> ExitCode {
     let (options, tls) = match read(args) {
-        Ok(Asked::Serve(options, tls)) => (options, tls),
-        Ok(Asked::Say(text)) => {
+        Ok(Invocation::Serve(options, tls)) => (options, tls),
+        Ok(Invocation::Say(text)) => {
             print!("{text}");
             return ExitCode::SUCCESS;
         }
-        Ok(Asked::Unresolved(text)) => {
+        Ok(Invocation::Unresolved(text)) => {
             eprint!("{text}");
             return Cause::Transient.exit();
         }
@@ -165,15 +164,17 @@ pub fn corosync_qnetd(args: &[String]) -> ExitCode {
 mod tests {
     use super::*;
 
-    fn ask(line: &str) -> Result<Asked, UsageError> {
+    fn ask(line: &str) -> Result<Invocation, UsageError> {
         read(&line.split_whitespace().map(str::to_owned).collect::<Vec<_>>())
     }
 
     #[test]
     fn options_and_refusals_are_those_of_the_original() {
-        let Ok(Asked::Serve(options, None)) = ask("-f -p 5500 -4 -s off -m 7") else { panic!() };
+        let Ok(Invocation::Serve(options, None)) = ask("-f -p 5500 -4 -s off -m 7") else { panic!() };
         assert_eq!(options, ArbiterServerOptions { listen: vec!["0.0.0.0:5500".parse().unwrap()], max_clients: 7 });
-        let Ok(Asked::Serve(options, Some(tls))) = ask("-l 127.0.0.1 -s req -c off -S nss_db_dir=/q") else { panic!() };
+        let Ok(Invocation::Serve(options, Some(tls))) = ask("-l 127.0.0.1 -s req -c off -S nss_db_dir=/q") else {
+            panic!()
+        };
         assert_eq!((tls.required, tls.client_certificates, tls.folder), (true, false, "/q".into()));
         assert_eq!(options.listen, ["127.0.0.1:5403".parse().unwrap()]);
         for (line, text) in [
@@ -192,6 +193,6 @@ mod tests {
                 .to_string()
                 .starts_with("corosync-qnetd: invalid option -- 'x'\nusage: corosync-qnetd [OPTION]")
         );
-        assert_eq!(ask("-h").unwrap(), Asked::Say(OPTIONS.usage()));
+        assert_eq!(ask("-h").unwrap(), Invocation::Say(OPTIONS.usage()));
     }
 }

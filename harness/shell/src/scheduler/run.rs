@@ -80,7 +80,7 @@ fn parsed(stored: Result<Document, XmlError>, report: &mut Report) -> Result<Doc
 /// The exit status. The report says why.
 pub fn ready(stored: Document, report: &mut Report) -> Result<Document, u8> {
     let cib = prepare(stored).map_err(|error| {
-        // The released program prints nothing about an unknown schema.
+        // Pacemaker prints nothing about an unknown schema.
         if !matches!(error, PrepareError::Upgrade(UpgradeError::Unknown(_))) {
             report.error(error);
         }

@@ -1,7 +1,7 @@
 //! Adds, replaces and removes the arbiter of a running cluster, and renews its certificates.
 
+use super::cluster::{Cluster, within};
 use super::machines::{Located, Machine, locate};
-use super::present::{Cluster, within};
 use super::secrets::Secrets;
 use super::service::{self, ARBITER};
 use super::task::Task;
@@ -17,7 +17,7 @@ use totem_core::config::{DeviceModel, DeviceSettings, NetSettings};
 
 const PORT: u16 = 5403;
 /// How long the nodes may take to get its vote.
-const VOTED: Duration = Duration::from_secs(30);
+const VOTE_TIMEOUT: Duration = Duration::from_secs(30);
 const NONE: &str = "this cluster has no arbiter";
 
 fn settings(cluster: &Cluster) -> Option<NetSettings> {
@@ -52,7 +52,7 @@ pub(super) fn add(cluster: &mut Cluster, machine: &Machine) -> Result<(), Proble
         // The last vote of the old arbiter counts for this long, and would pass for that of the new one.
         std::thread::sleep(old.map_or(Duration::ZERO, |old| old.timeout));
     }
-    if !within(VOTED, || without_vote().is_some_and(|nodes| nodes.is_empty())) {
+    if !within(VOTE_TIMEOUT, || without_vote().is_some_and(|nodes| nodes.is_empty())) {
         let nodes = without_vote().unwrap_or_default().join(" ");
         return Err(format!(
             "the arbiter does not vote for {nodes}: is its TCP port {} open for them? Their logs say more",
@@ -79,8 +79,10 @@ fn certify(cluster: &Cluster, arbiter: &Located) -> Result<(), Problem> {
     cluster.all_online()?;
     let name = cluster.config.totem.cluster_name.as_deref().ok_or("an arbiter needs totem.cluster_name")?;
     let address = *arbiter.addresses.first().ok_or_else(|| format!("the address of {} is not known", arbiter.name))?;
-    let secrets =
-        Secrets { remote_key: None, ..cluster.way.order(arbiter, &Task::Arbitrate { cluster: name.to_owned() })? };
+    let secrets = Secrets {
+        remote_key: None,
+        ..cluster.transport.order(arbiter, &Task::Arbitrate { cluster: name.to_owned() })?
+    };
     let trial = tempfile::tempdir()?;
     for (path, content) in secrets.files() {
         save(&trial.path().join(path.file_name().unwrap_or_default()), content, 0o400)?;
@@ -96,7 +98,7 @@ fn certify(cluster: &Cluster, arbiter: &Located) -> Result<(), Problem> {
     Ok(())
 }
 
-/// Connections that exist go on, and so does the vote.
+/// Existing connections stay open, so the vote is not interrupted.
 pub(super) fn renew(cluster: &Cluster) -> Result<(), Problem> {
     let name = settings(cluster).ok_or(NONE)?.host;
     certify(cluster, &Located { addresses: look_up(&name), name })
@@ -115,7 +117,7 @@ pub(super) fn remove(cluster: &mut Cluster, machines: &[Machine]) -> Result<(), 
     Ok(())
 }
 
-/// On the arbiter's machine: sees to it that an arbiter runs, and makes certificates for it and for a cluster.
+/// On the arbiter's machine: makes sure that an arbiter runs, and creates certificates for it and for a cluster.
 pub(super) fn arbitrate(cluster: &str) -> Result<(String, Secrets), Problem> {
     let authority = Authority::open(Path::new(OF_ARBITER))?;
     authority.renew_arbiter(USUAL_DAYS)?;

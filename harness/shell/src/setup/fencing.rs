@@ -1,7 +1,7 @@
 //! Sets up the usual kinds of fencing: asks for what a device needs, tries it, and only then relies on it.
 
-use super::drill::TESTED;
-use super::present::{Cluster, crm, within};
+use super::cluster::{Cluster, crm, within};
+use super::fence_test::TESTED;
 use super::questions::{ask, ask_password};
 use super::{Problem, cib, hosts};
 use agents::process::run_once;
@@ -13,7 +13,7 @@ use std::process::Command;
 use std::time::Duration;
 
 /// How long a device may take to say whether a machine is on.
-const PATIENCE: Duration = Duration::from_secs(60);
+const STATUS_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How machines are switched off.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -53,10 +53,10 @@ impl Device {
             agent: AgentName::plain(Standard::Stonith, self.agent),
             action: "status".to_owned(),
             interval_ms: 0,
-            timeout_ms: PATIENCE.as_secs() * 1000,
+            timeout_ms: STATUS_TIMEOUT.as_secs() * 1000,
             parameters: parameters.into(),
         };
-        let why = match super::ways::runtime()?.block_on(run_once(&call, &places(), PATIENCE)) {
+        let why = match super::transport::runtime()?.block_on(run_once(&call, &places(), STATUS_TIMEOUT)) {
             Exit::Exited { code: 0, .. } => return Ok(()),
             Exit::Exited { code: 2, .. } => "says that the machine is off: is it that of another one?".to_owned(),
             Exit::Exited { stderr, .. } => {
@@ -68,7 +68,7 @@ impl Device {
                 )
             }
             Exit::NotStarted(_) => "is missing: install the package fence-agents on all nodes".to_owned(),
-            _ => format!("gets no answer within {} s", PATIENCE.as_secs()),
+            _ => format!("gets no answer within {} s", STATUS_TIMEOUT.as_secs()),
         };
         Err(format!("{}: {} {why}", self.machine, self.agent).into())
     }
@@ -103,7 +103,7 @@ impl Device {
             "op",
             &[("id", &format!("{id}-monitor-10min")), ("name", "monitor"), ("interval", "10min"), ("timeout", "60s")],
         )?;
-        // It is the others that need it, so one of them watches it.
+        // The other nodes use the device, so one of them monitors it.
         add(
             constraints,
             "rsc_location",
@@ -204,7 +204,7 @@ pub(super) fn set_up(cluster: &Cluster, kind: Kind, named: &[String]) -> Result<
             }
             Err(error) => return Err(format!("{error}. Nothing has changed").into()),
         }
-        // Two nodes that lose sight of each other would switch each other off at the same moment.
+        // After a partition, two nodes would fence each other at the same moment.
         if cluster.config.quorum.two_node
             && all.iter().find(|name| cluster.node(name).is_some()) == Some(&device.machine)
         {
@@ -212,7 +212,9 @@ pub(super) fn set_up(cluster: &Cluster, kind: Kind, named: &[String]) -> Result<
         }
     }
     cib::edit(|cib| devices.iter().try_for_each(|device| device.write(cib)))?;
-    all.retain(|name| !machines.contains(name) && *name != cluster.nodes[0].name && !super::drill::has_device(name));
+    all.retain(|name| {
+        !machines.contains(name) && *name != cluster.nodes[0].name && !super::fence_test::has_device(name)
+    });
     if !all.is_empty() {
         println!("No device can fence {} yet, so fencing is not turned on or off.", all.join(" "));
         return Ok(());

@@ -1,9 +1,9 @@
 //! Finds out which ports between the machines of a cluster are closed.
 
+use super::cluster::{Cluster, within};
 use super::machines::Located;
-use super::present::{Cluster, within};
 use super::task::Task;
-use super::ways::Way;
+use super::transport::Transport;
 use super::{Problem, SetupError, name_of};
 use harness_drive::control::{Answer, Client, LinkReport, Request, socket_path};
 use std::io;
@@ -11,21 +11,21 @@ use std::net::{SocketAddr, TcpStream};
 use std::time::Duration;
 
 /// Long enough for one lost packet: TCP sends it again after a second (RFC 6298, 2.1).
-const PATIENCE: Duration = Duration::from_secs(2);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// How long a service may take to listen, or a link to come up.
-const STARTED: Duration = Duration::from_secs(8);
-/// How far a link's TCP port is above its UDP port.
-const LIFELINE: u16 = 10;
+const START_TIMEOUT: Duration = Duration::from_secs(8);
+/// The offset of the liveness connection's TCP port from the link's UDP port.
+const LIVENESS_PORT_OFFSET: u16 = 10;
 
-fn knock(address: SocketAddr) -> io::Result<TcpStream> {
-    TcpStream::connect_timeout(&address, PATIENCE)
+fn probe(address: SocketAddr) -> io::Result<TcpStream> {
+    TcpStream::connect_timeout(&address, CONNECT_TIMEOUT)
 }
 
 /// Connects to a service that has just been started.
 pub(super) fn reach(name: &str, address: SocketAddr) -> Result<TcpStream, SetupError> {
     let mut reached = Err(io::ErrorKind::TimedOut.into());
-    within(STARTED, || {
-        reached = knock(address);
+    within(START_TIMEOUT, || {
+        reached = probe(address);
         reached.is_ok()
     });
     let (port, ip) = (address.port(), address.ip());
@@ -33,22 +33,22 @@ pub(super) fn reach(name: &str, address: SocketAddr) -> Result<TcpStream, SetupE
 }
 
 /// One link from this node to another one.
-struct Stretch {
+struct PeerLink {
     node: String,
     to: SocketAddr,
     connected: bool,
     /// Whether any link reaches that node.
     reachable: bool,
-    has_lifeline: bool,
+    has_liveness: bool,
 }
 
-impl Stretch {
-    fn lifeline(&self) -> SocketAddr {
-        SocketAddr::new(self.to.ip(), self.to.port().saturating_add(LIFELINE))
+impl PeerLink {
+    fn liveness_address(&self) -> SocketAddr {
+        SocketAddr::new(self.to.ip(), self.to.port().saturating_add(LIVENESS_PORT_OFFSET))
     }
 }
 
-fn stretches() -> Result<Vec<Stretch>, Problem> {
+fn peer_links() -> Result<Vec<PeerLink>, Problem> {
     let config = Cluster::here(false)?.config;
     let Answer::Links(LinkReport { node: own, nodes, transport, .. }) =
         Client::connect(&socket_path())?.ask(Request::Links)?
@@ -59,12 +59,12 @@ fn stretches() -> Result<Vec<Stretch>, Problem> {
     for node in config.nodes.iter().filter(|node| node.id != own) {
         let row = nodes.iter().find(|row| row.node == node.id);
         all.extend(config.links.iter().filter_map(|link| {
-            Some(Stretch {
+            Some(PeerLink {
                 node: name_of(node),
                 to: SocketAddr::new(*node.addresses.get(&link.number)?, link.port),
                 connected: row.is_some_and(|row| row.links.iter().any(|it| it.link == link.number && it.connected)),
                 reachable: row.is_some_and(|row| row.reachable),
-                has_lifeline: transport == "knet",
+                has_liveness: transport == "knet",
             })
         }));
     }
@@ -72,12 +72,13 @@ fn stretches() -> Result<Vec<Stretch>, Problem> {
 }
 
 /// A line for each TCP port of another member that this machine does not reach.
-pub(super) fn closed_lifelines() -> Result<Vec<String>, Problem> {
-    let closed = stretches()?.into_iter().filter(|it| it.has_lifeline && it.connected && knock(it.lifeline()).is_err());
-    let line = |it: Stretch| {
+pub(super) fn closed_liveness_ports() -> Result<Vec<String>, Problem> {
+    let closed =
+        peer_links()?.into_iter().filter(|it| it.has_liveness && it.connected && probe(it.liveness_address()).is_err());
+    let line = |it: PeerLink| {
         format!(
             "TCP port {} of {} ({}) is closed. The cluster works, but notices later when that node ends",
-            it.lifeline().port(),
+            it.liveness_address().port(),
             it.node,
             it.to.ip()
         )
@@ -87,10 +88,10 @@ pub(super) fn closed_lifelines() -> Result<Vec<String>, Problem> {
 
 /// Says why this node does not see another one.
 pub(super) fn explain_absence(own: &str, name: &str) {
-    for stretch in stretches().unwrap_or_default().iter().filter(|stretch| stretch.node == name) {
-        let (port, ip) = (stretch.to.port(), stretch.to.ip());
-        match knock(stretch.lifeline()) {
-            Ok(_) if stretch.connected => {
+    for peer_link in peer_links().unwrap_or_default().iter().filter(|peer_link| peer_link.node == name) {
+        let (port, ip) = (peer_link.to.port(), peer_link.to.ip());
+        match probe(peer_link.liveness_address()) {
+            Ok(_) if peer_link.connected => {
                 println!("{name} runs and answers, but has not joined: `crm status` and its log say why")
             }
             Ok(_) => {
@@ -104,13 +105,12 @@ pub(super) fn explain_absence(own: &str, name: &str) {
     }
 }
 
-/// Says what is closed between nodes that have found each other. `others` look from their side, too, if `ssh` reaches
-/// them.
-pub(super) fn survey(own: &Located, others: &[Located], way: Way) {
+/// Reports closed ports between nodes that have joined. `others` also check from their side, if `ssh` reaches them.
+pub(super) fn survey(own: &Located, others: &[Located], transport: Transport) {
     let down =
-        || stretches().unwrap_or_default().into_iter().filter(|it| it.has_lifeline && it.reachable && !it.connected);
-    within(STARTED, || down().next().is_none());
-    for Stretch { node, to, .. } in down() {
+        || peer_links().unwrap_or_default().into_iter().filter(|it| it.has_liveness && it.reachable && !it.connected);
+    within(START_TIMEOUT, || down().next().is_none());
+    for PeerLink { node, to, .. } in down() {
         println!(
             "{}: UDP port {} to {node} ({}) is closed, or that network is down. The cluster works without this link",
             own.name,
@@ -118,9 +118,9 @@ pub(super) fn survey(own: &Located, others: &[Located], way: Way) {
             to.ip()
         );
     }
-    closed_lifelines().unwrap_or_default().iter().for_each(|line| println!("{}: {line}", own.name));
-    for other in others.iter().filter(|_| way == Way::Ssh) {
-        // An older release cannot look, and is a good node all the same.
-        let _ = way.order(other, &Task::Knock);
+    closed_liveness_ports().unwrap_or_default().iter().for_each(|line| println!("{}: {line}", own.name));
+    for other in others.iter().filter(|_| transport == Transport::Ssh) {
+        // An older release does not know this task, which is harmless.
+        let _ = transport.order(other, &Task::ProbePorts);
     }
 }

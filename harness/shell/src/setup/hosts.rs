@@ -1,8 +1,8 @@
 //! Adds, replaces and removes remote hosts, which run agents without being members, and renews their key.
 
+use super::cluster::{Cluster, crm, within};
+use super::files::{new_key, put_aside, there};
 use super::machines::{Located, Machine, locate};
-use super::place::{new_key, put_aside, there};
-use super::present::{Cluster, crm, within};
 use super::secrets::{self, Secrets};
 use super::service::REMOTE;
 use super::task::Task;
@@ -18,7 +18,7 @@ use std::time::Duration;
 /// The key that is about to replace it. Hosts accept both; on a node it lets an interrupted renewal go on.
 pub(super) const NEXT_KEY: &str = "/etc/pacemaker/authkey.next";
 /// How long the cluster may take to connect.
-const CONNECTED: Duration = Duration::from_secs(90);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// The resource that connects a host.
 pub(super) fn connection(cib: &Document, name: &str) -> Option<XmlNode> {
@@ -64,7 +64,7 @@ pub(super) fn add(cluster: &Cluster, machine: &Machine, replace: bool) -> Result
         }
     };
     cluster.share(&Secrets { remote_key: Some(key.clone()), ..Secrets::default() })?;
-    cluster.way.order(&located, &Task::BecomeHost { key, replace })?;
+    cluster.transport.order(&located, &Task::BecomeHost { key, replace })?;
     let address = located.addresses[0];
     let port = resource.and_then(|it| cib::value(&cib, it, "port")?.parse().ok()).unwrap_or(PORT);
     firewall::reach(name, (address, port).into())?;
@@ -78,7 +78,7 @@ pub(super) fn add(cluster: &Cluster, machine: &Machine, replace: bool) -> Result
         }
         crm(&format!("resource cleanup {name}"))?;
     }
-    if !within(CONNECTED, || cib::is_online_now(name)) {
+    if !within(CONNECT_TIMEOUT, || cib::is_online_now(name)) {
         return Err(format!("the cluster has not connected {name}: `metronome why {name}` says why").into());
     }
     println!("{name} is online as a remote host.");
@@ -97,7 +97,7 @@ pub(super) fn remove(cluster: &Cluster, name: &str) -> Result<(), Problem> {
         entries.into_iter().flatten().for_each(|entry| cib.remove(entry));
         Ok(())
     })?;
-    if let Err(error) = cluster.way.order(&host, &Task::LeaveAsHost) {
+    if let Err(error) = cluster.transport.order(&host, &Task::LeaveAsHost) {
         eprintln!("{error}. It keeps the key: `metronome setup --renew --remote` makes that worthless");
     }
     println!("{name} is out of the cluster.");
@@ -119,8 +119,11 @@ pub(super) fn renew(cluster: &Cluster) -> Result<(), Problem> {
         return Err(format!("{name} would keep the old key, as the containers of bundles do: stop it first").into());
     }
     let key = secrets::read(NEXT_KEY)?.map_or_else(new_key, Ok)?;
+    // Stored before any host gets it, so that an interrupted renewal resumes with the same key.
     secrets::write(NEXT_KEY, &key)?;
-    let order = |task: Task| hosts.iter().try_for_each(|host| cluster.way.order(host, &task).map(drop));
+    let order = |task: Task| hosts.iter().try_for_each(|host| cluster.transport.order(host, &task).map(drop));
+    // Hosts accept both keys before any node switches, and drop the old one only after all nodes have
+    // switched. Otherwise a reconnect could fail, and the host would be fenced.
     order(Task::ExpectKey(key.clone()))?;
     cluster.share(&Secrets { remote_key: Some(key.clone()), ..Secrets::default() })?;
     println!("All nodes use the new key.");

@@ -6,7 +6,7 @@ use std::net::{IpAddr, SocketAddr, UdpSocket};
 use std::str::FromStr;
 use totem_core::config::Host;
 
-/// The most links of a ring.
+/// The maximum number of links of a ring.
 pub(super) const LINKS: usize = 8;
 
 /// A machine on the command line: `NAME` or `NAME=ADDRESS[,ADDRESS...]`, with an address or host name for each link.

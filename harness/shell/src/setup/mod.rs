@@ -3,44 +3,44 @@
 mod arbiter;
 pub(crate) mod certificates;
 mod cib;
-pub(crate) mod drill;
+mod cluster;
 pub(crate) mod error;
+pub(crate) mod fence_test;
 mod fencing;
+mod files;
 mod firewall;
 mod hosts;
 mod machines;
 mod nodes;
-mod place;
-mod present;
 mod questions;
 pub(crate) mod reminders;
 mod secrets;
 pub(crate) mod service;
 mod task;
 mod text;
-mod ways;
+mod transport;
 
 use clap::Parser;
+use cluster::{Cluster, within};
 use error::SetupError;
+use files::{Bundle, Paths, check, new_key};
 use harness_client::NodeClient;
 use harness_client::playground::current;
 use harness_drive::transport::{addresses, host};
 use machines::{Located, Machine, is_name, locate, own_address_towards};
-use place::{Bundle, Place, check, new_key};
-use present::{Cluster, within};
 use std::net::{IpAddr, ToSocketAddrs};
 use std::process::ExitCode;
 use std::time::Duration;
 use task::Task;
 use totem_core::config::{Config, HostAddress};
-use ways::Way;
+use transport::Transport;
 
 pub use certificates::certificates;
 
 type Problem = Box<dyn std::error::Error>;
 
 /// How long the nodes may take to find each other before there is a warning.
-const FORMED: Duration = Duration::from_secs(30);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Make a cluster of machines: write corosync.conf and a key on each of them, and start their nodes.
 ///
@@ -77,7 +77,8 @@ pub struct Arguments {
     #[arg(long)]
     code: bool,
     /// Add this machine to the cluster that the code is from. Without CODE, you are asked for it.
-    #[arg(long, value_name = "CODE", num_args = 0..=1, default_missing_value = "-", conflicts_with_all = ["name", "add", "remove", "machines", "code", "part", "fencing"])]
+    #[arg(long, value_name = "CODE", num_args = 0..=1, default_missing_value = "-")]
+    #[arg(conflicts_with_all = ["name", "add", "remove", "machines", "code", "part", "fencing"])]
     join: Option<String>,
     /// Rename files that another cluster has left on a machine, and keep them.
     #[arg(long)]
@@ -134,10 +135,10 @@ pub fn setup(args: &[String]) -> ExitCode {
 /// Carries out the command. Returns whether everything was done; an error is about this machine or the command line.
 fn run(arguments: &Arguments) -> Result<bool, Problem> {
     current::ensure_outside()?;
-    let place = Place::default();
+    let place = Paths::default();
     let start = !arguments.no_start;
     if arguments.receive {
-        return Ok(said(ways::take(&place, &serde_json::from_reader(std::io::stdin().lock())?)));
+        return Ok(said(transport::take(&place, &serde_json::from_reader(std::io::stdin().lock())?)));
     }
     if arguments.task {
         println!("{}", serde_json::from_reader::<_, Task>(std::io::stdin().lock())?.carry_out().encode());
@@ -147,7 +148,7 @@ fn run(arguments: &Arguments) -> Result<bool, Problem> {
         return Ok(said(leave(&place)));
     }
     if let Some(code) = &arguments.join {
-        return ways::join(code, arguments.replace, start).map(|()| true);
+        return transport::join(code, arguments.replace, start).map(|()| true);
     }
     let needs_no_machines = arguments.renew || arguments.fencing.is_some() || (arguments.remove && arguments.arbiter);
     match &arguments.name {
@@ -162,24 +163,24 @@ fn run(arguments: &Arguments) -> Result<bool, Problem> {
     }
 }
 
-/// What a machine is to a cluster.
+/// The role of a machine in a cluster.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Part {
+enum Role {
     Node,
     Remote,
     Arbiter,
 }
 
-/// The part that the command line names, or else the one that its machines have.
-fn part(arguments: &Arguments, cluster: &Cluster) -> Result<Part, Problem> {
+/// The role that the command line names, or else the one that its machines have.
+fn part(arguments: &Arguments, cluster: &Cluster) -> Result<Role, Problem> {
     let cib = NodeClient::at(None).read().ok();
     let known = |machine: &Machine| match &cib {
-        _ if cluster.node(&machine.name).is_some() => Some((Part::Node, "a node")),
-        Some(cib) if hosts::connection(cib, &machine.name).is_some() => Some((Part::Remote, "a remote host")),
-        _ => arbiter::is(cluster, machine).then_some((Part::Arbiter, "the arbiter")),
+        _ if cluster.node(&machine.name).is_some() => Some((Role::Node, "a node")),
+        Some(cib) if hosts::connection(cib, &machine.name).is_some() => Some((Role::Remote, "a remote host")),
+        _ => arbiter::is(cluster, machine).then_some((Role::Arbiter, "the arbiter")),
     };
-    let mut wanted = arguments.remote.then_some(Part::Remote).or(arguments.arbiter.then_some(Part::Arbiter));
-    let unknown = (wanted.unwrap_or(Part::Node), "new");
+    let mut wanted = arguments.remote.then_some(Role::Remote).or(arguments.arbiter.then_some(Role::Arbiter));
+    let unknown = (wanted.unwrap_or(Role::Node), "new");
     for machine in &arguments.machines {
         let (part, words) = known(machine).unwrap_or(unknown);
         if *wanted.get_or_insert(part) != part {
@@ -190,7 +191,7 @@ fn part(arguments: &Arguments, cluster: &Cluster) -> Result<Part, Problem> {
             .into());
         }
     }
-    Ok(wanted.unwrap_or(Part::Node))
+    Ok(wanted.unwrap_or(Role::Node))
 }
 
 /// Changes the cluster that this machine is in.
@@ -201,17 +202,17 @@ fn change(arguments: &Arguments, cluster: &mut Cluster) -> Result<bool, Problem>
         return fencing::set_up(cluster, kind, &names).map(|()| true);
     }
     match (part(arguments, cluster)?, machines) {
-        (Part::Node, _) if arguments.add => return nodes::add(arguments, cluster),
-        (Part::Node, _) => nodes::remove(machines, cluster),
-        (Part::Remote, _) if arguments.renew => hosts::renew(cluster),
-        (Part::Remote, _) if arguments.add => {
+        (Role::Node, _) if arguments.add => return nodes::add(arguments, cluster),
+        (Role::Node, _) => nodes::remove(machines, cluster),
+        (Role::Remote, _) if arguments.renew => hosts::renew(cluster),
+        (Role::Remote, _) if arguments.add => {
             machines.iter().try_for_each(|host| hosts::add(cluster, host, arguments.replace))
         }
-        (Part::Remote, _) => machines.iter().try_for_each(|host| hosts::remove(cluster, &host.name)),
-        (Part::Arbiter, _) if arguments.renew => arbiter::renew(cluster),
-        (Part::Arbiter, _) if arguments.remove => arbiter::remove(cluster, machines),
-        (Part::Arbiter, [machine]) => arbiter::add(cluster, machine),
-        (Part::Arbiter, _) => Err("a cluster has one arbiter".into()),
+        (Role::Remote, _) => machines.iter().try_for_each(|host| hosts::remove(cluster, &host.name)),
+        (Role::Arbiter, _) if arguments.renew => arbiter::renew(cluster),
+        (Role::Arbiter, _) if arguments.remove => arbiter::remove(cluster, machines),
+        (Role::Arbiter, [machine]) => arbiter::add(cluster, machine),
+        (Role::Arbiter, _) => Err("a cluster has one arbiter".into()),
     }
     .map(|()| true)
 }
@@ -258,7 +259,7 @@ fn is_made_of(present: &[Located], wanted: &[Machine]) -> bool {
 }
 
 /// The configuration of the new cluster, or the existing one if the command runs again.
-fn plan(arguments: &Arguments, place: &Place, name: &str) -> Result<String, Problem> {
+fn plan(arguments: &Arguments, place: &Paths, name: &str) -> Result<String, Problem> {
     if !is_name(name) {
         return Err(format!("a cluster's name has letters, digits, '.', '_' and '-', not '{name}'").into());
     }
@@ -283,7 +284,7 @@ fn plan(arguments: &Arguments, place: &Place, name: &str) -> Result<String, Prob
     Ok(text::fresh(name, &machines))
 }
 
-fn create(arguments: &Arguments, place: &Place, name: &str) -> Result<bool, Problem> {
+fn create(arguments: &Arguments, place: &Paths, name: &str) -> Result<bool, Problem> {
     let configuration = plan(arguments, place, name)?;
     let config = check(&configuration, &host())?;
     let machines = machines_of(&config);
@@ -293,20 +294,20 @@ fn create(arguments: &Arguments, place: &Place, name: &str) -> Result<bool, Prob
     let known = place.text()?.is_none_or(|text| text == configuration);
     let key = if known { place.key(&config)? } else { new_key()? };
     let bundle = Bundle { configuration, key, replace, start, ..Bundle::default() };
-    let done = ways::take(place, &bundle).map_err(|error| format!("{}: {error}", own.name))?;
+    let done = transport::take(place, &bundle).map_err(|error| format!("{}: {error}", own.name))?;
     println!("{}: {done}", own.name);
     // Nodes that are already members need no code.
     let online = NodeClient::at(None).status().map_or_else(|_| Vec::new(), |report| report.online);
-    let way = Way::from(own, arguments.code);
+    let transport = Transport::from(own, arguments.code);
     let others: Vec<Located> =
-        others.iter().filter(|other| way == Way::Ssh || !online.contains(&other.name)).cloned().collect();
-    let all = way.deliver_all(&others, &bundle);
+        others.iter().filter(|other| transport == Transport::Ssh || !online.contains(&other.name)).cloned().collect();
+    let all = transport.deliver_all(&others, &bundle);
     if !all {
         eprintln!("Once that is mended, the same command does what is left.");
     }
     let done = all && (!start || arrived(&machines));
     if done && start {
-        conclude(&machines, &others, way);
+        conclude(&machines, &others, transport);
     }
     Ok(done)
 }
@@ -320,16 +321,16 @@ fn missing(machines: &[Located]) -> Option<(String, Vec<&str>)> {
 
 /// Waits until the node here sees these machines, and says why if it does not.
 fn arrived(machines: &[Located]) -> bool {
-    within(FORMED, || missing(machines).is_none_or(|(_, names)| names.is_empty()));
+    within(JOIN_TIMEOUT, || missing(machines).is_none_or(|(_, names)| names.is_empty()));
     let (own, names) = missing(machines).unwrap_or_default();
     names.iter().for_each(|name| firewall::explain_absence(&own, name));
     names.is_empty()
 }
 
-/// Says how the cluster is, after the machines `reached` were set up.
-fn conclude(machines: &[Located], reached: &[Located], way: Way) {
+/// Prints the state of the cluster, after the machines `reached` were set up.
+fn conclude(machines: &[Located], reached: &[Located], transport: Transport) {
     let (Ok(report), Some((_, absent))) = (NodeClient::at(None).status(), missing(machines)) else { return };
-    firewall::survey(&machines[0], reached, way);
+    firewall::survey(&machines[0], reached, transport);
     match absent[..] {
         [] => println!("The cluster is complete: {}. `crm status` shows it.", report.online.join(" ")),
         _ => println!("The cluster runs with {}, and without {}.", report.online.join(" "), absent.join(" ")),
@@ -369,13 +370,19 @@ pub fn join_host(other: &str, machine: &str) -> Result<(), SetupError> {
     }
     let word = format!("{}={}", machine.name, machine.given.join(","));
     let mut bundle: Option<Bundle> = None;
-    ways::ssh(other, other, &["--add", "--hand-over", &word], b"", &mut |line| match serde_json::from_str(line) {
-        Ok(found) => bundle = Some(found),
-        Err(_) => ways::say(other, line),
-    })?;
+    transport::ssh(
+        other,
+        other,
+        &["--add", "--hand-over", &word],
+        b"",
+        &mut |line| match serde_json::from_str(line) {
+            Ok(found) => bundle = Some(found),
+            Err(_) => transport::say(other, line),
+        },
+    )?;
     println!(
         "{}",
-        ways::take(&Place::default(), &bundle.ok_or_else(|| SetupError::NoBundle { other: other.to_owned() })?)?
+        transport::take(&Paths::default(), &bundle.ok_or_else(|| SetupError::NoBundle { other: other.to_owned() })?)?
     );
     let nodes = Cluster::here(false)?.nodes;
     let is_other =
@@ -383,14 +390,14 @@ pub fn join_host(other: &str, machine: &str) -> Result<(), SetupError> {
     if !arrived(&nodes.iter().filter(is_other).cloned().collect::<Vec<_>>()) {
         return Err(SetupError::NotJoined);
     }
-    conclude(&nodes, &[], Way::Ssh);
+    conclude(&nodes, &[], Transport::Ssh);
     Ok(())
 }
 
 /// Removes this machine from its cluster.
-fn leave(place: &Place) -> Result<String, SetupError> {
+fn leave(place: &Paths) -> Result<String, SetupError> {
     service::stop()?;
     place.put_aside()?;
-    place::put_aside(secrets::Secrets::paths())?;
+    files::put_aside(secrets::Secrets::paths())?;
     Ok("the node has left, and its files are put aside".to_owned())
 }

@@ -1,9 +1,9 @@
 //! Adds, replaces, moves and removes the nodes of a running cluster.
 
+use super::cluster::{Cluster, within};
+use super::files::{Bundle, check};
 use super::machines::{Located, Machine, is_called, locate};
-use super::place::{Bundle, check};
-use super::present::{Cluster, within};
-use super::ways::{self, Way};
+use super::transport::{self, Transport};
 use super::{Arguments, Problem, arrived, cib, conclude, look_up, machines_of, text};
 use cib_core::xml::Document;
 use harness_client::NodeClient;
@@ -13,9 +13,9 @@ use std::time::Duration;
 
 const UNUSUAL: &str = "corosync.conf is written in an unusual way: change the node by hand, then `crm corosync push`";
 /// How long the others may take to see that a node has left.
-const MISSED: Duration = Duration::from_secs(10);
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Takes the machines in one after the other, so that those that run stay a majority.
+/// Adds the machines one at a time, so that the running nodes stay a majority.
 pub(super) fn add(arguments: &Arguments, cluster: &mut Cluster) -> Result<bool, Problem> {
     if arguments.hand_over && std::io::stdout().is_terminal() {
         return Err("the key is for a machine, and not for a screen".into());
@@ -30,17 +30,17 @@ pub(super) fn add(arguments: &Arguments, cluster: &mut Cluster) -> Result<bool, 
             println!("{}", serde_json::to_string(&bundle)?);
             return Ok(true);
         }
-        if node.name == cluster.nodes[0].name || ((changed || cluster.way != Way::Ssh) && runs(&node)) {
+        if node.name == cluster.nodes[0].name || ((changed || cluster.transport != Transport::Ssh) && runs(&node)) {
             continue;
         }
         let node = [node];
-        if !cluster.way.deliver_all(&node, &bundle) || (start && !arrived(&node)) {
+        if !cluster.transport.deliver_all(&node, &bundle) || (start && !arrived(&node)) {
             return Ok(false);
         }
         reached.extend(node);
     }
     if start {
-        conclude(&cluster.nodes, &reached, cluster.way);
+        conclude(&cluster.nodes, &reached, cluster.transport);
     }
     Ok(true)
 }
@@ -49,14 +49,13 @@ fn runs(node: &Located) -> bool {
     NodeClient::at(None).status().is_ok_and(|report| report.online.contains(&node.name))
 }
 
-/// Sees to it that all members list the machine, at the addresses that are given. Returns it, and whether that was a
-/// change.
+/// Adds the machine with its addresses to the node list of all members. Returns it, and whether the list changed.
 fn list(cluster: &mut Cluster, machine: &Machine, force: bool) -> Result<(Located, bool), Problem> {
     let known = cluster.node(&machine.name).cloned();
     if let Some(node) = known.as_ref().filter(|_| machine.given.is_empty()) {
         return Ok((node.clone(), false));
     }
-    // Beside the others, so that it gets addresses of their families, and none of theirs.
+    // Resolved together with the others, so that the address families match and no address is used twice.
     let others = cluster.nodes.iter().filter(|node| Some(*node) != known.as_ref()).map(Machine::from);
     let name = known.as_ref().map_or(&machine.name, |node| &node.name).clone();
     let all: Vec<Machine> = others.chain([Machine { name, ..machine.clone() }]).collect();
@@ -86,7 +85,7 @@ fn id_for(name: &str, listed: &[u32], cib: &Document) -> u32 {
     own.unwrap_or(last.unwrap_or(0).saturating_add(1))
 }
 
-/// Takes them out one after the other, for the same reason; those that do not run go first.
+/// Removes the machines one at a time, those that are down first, so that the running nodes stay a majority.
 pub(super) fn remove(machines: &[Machine], cluster: &mut Cluster) -> Result<(), Problem> {
     let mut gone = Vec::new();
     for Machine { name, .. } in machines {
@@ -103,13 +102,16 @@ pub(super) fn remove(machines: &[Machine], cluster: &mut Cluster) -> Result<(), 
         if check(&text, &host())?.nodes.len() != left {
             return Err(UNUSUAL.into());
         }
-        let stopped = match cluster.way {
-            Way::Ssh => {
-                ways::ssh(&ways::target(&node), name, &["--leave"], b"", &mut |line| ways::say(name, line)).is_ok()
-            }
-            Way::Code(_) => false,
+        let stopped = match cluster.transport {
+            Transport::Ssh => transport::ssh(&transport::target(&node), name, &["--leave"], b"", &mut |line| {
+                transport::say(name, line)
+            })
+            .is_ok(),
+            Transport::Code(_) => false,
         };
-        if !within(MISSED, || !runs(&node)) {
+        // The node must have left before it is taken off the list: afterwards it could keep running services
+        // outside the membership.
+        if !within(LEAVE_TIMEOUT, || !runs(&node)) {
             return Err(format!("{name} still runs: `metronome setup --leave` there, then this command again").into());
         }
         if !stopped {

@@ -1,7 +1,7 @@
 //! What `crm status` reminds of in a running cluster.
 
 use super::cib;
-use super::drill::TESTED;
+use super::fence_test::TESTED;
 use cib_core::rules::parse_boolean;
 use cib_core::xml::Document;
 use harness_drive::certificates::{self, AUTHORITY, NODE, OF_NODE};
@@ -15,7 +15,7 @@ pub fn reminders(cib: &Document) -> String {
     }
     let own = [NODE, AUTHORITY].map(|name| certificates::in_file(&Path::new(OF_NODE).join(name))).concat();
     // The files stay when the arbiter goes.
-    let in_use = || super::present::Cluster::here(false).is_ok_and(|cluster| cluster.config.quorum.device.is_some());
+    let in_use = || super::cluster::Cluster::here(false).is_ok_and(|cluster| cluster.config.quorum.device.is_some());
     for warning in certificates::warnings(&own).filter(|_| in_use()) {
         lines += &format!("  * For the arbiter, {warning}: metronome setup --renew --arbiter\n");
     }

@@ -1,7 +1,7 @@
 //! What all nodes need beside the cluster's key: the key of remote hosts, and the certificates for the arbiter.
 
 use super::SetupError;
-use super::place::there;
+use super::files::there;
 use crate::cluster::REMOTE_KEY;
 use harness_drive::certificates::authority::save;
 use harness_drive::certificates::{AUTHORITY, NODE, OF_NODE};

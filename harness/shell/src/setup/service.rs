@@ -22,7 +22,7 @@ pub(super) const ARBITER: Unit = Unit {
 /// The path of the packaged program.
 const PACKAGED: &str = "/usr/sbin/metronome";
 /// How long a node may need to move its resources away: the default of `shutdown-escalation`.
-const PATIENCE: Duration = Duration::from_secs(20 * 60);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 /// The folder for a unit that is not from a package.
 const OWN: &str = "/etc/systemd/system";
 
@@ -144,10 +144,10 @@ fn shut_down() -> Result<(), SetupError> {
         Answer::Ok => {}
         other => return Err(SetupError::StopRefused(Box::new(other))),
     }
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + SHUTDOWN_TIMEOUT;
     while runs() {
         if Instant::now() > end {
-            return Err(SetupError::StopTimeout { minutes: PATIENCE.as_secs() / 60 });
+            return Err(SetupError::StopTimeout { minutes: SHUTDOWN_TIMEOUT.as_secs() / 60 });
         }
         std::thread::sleep(Duration::from_millis(100));
     }

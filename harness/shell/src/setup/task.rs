@@ -22,22 +22,27 @@ pub(super) enum Task {
         cluster: String,
     },
     /// Say which ports of the other nodes are closed.
-    Knock,
+    #[serde(rename = "knock")]
+    ProbePorts,
 }
 
 /// The result of a task, or of becoming a node. Also the first message of a machine that has used a code.
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct Word {
+pub(super) struct TaskResult {
     pub(super) said: String,
     pub(super) done: bool,
     #[serde(default)]
     pub(super) secrets: Secrets,
 }
 
-impl Word {
-    pub(super) fn of(result: Result<impl ToString, impl ToString>) -> Word {
+impl TaskResult {
+    pub(super) fn of(result: Result<impl ToString, impl ToString>) -> TaskResult {
         let done = result.is_ok();
-        Word { said: result.map_or_else(|error| error.to_string(), |said| said.to_string()), done, ..Word::default() }
+        TaskResult {
+            said: result.map_or_else(|error| error.to_string(), |said| said.to_string()),
+            done,
+            ..TaskResult::default()
+        }
     }
 
     pub(super) fn encode(&self) -> String {
@@ -46,17 +51,17 @@ impl Word {
 }
 
 impl Task {
-    pub(super) fn carry_out(self) -> Word {
+    pub(super) fn carry_out(self) -> TaskResult {
         match self {
-            Task::BecomeHost { key, replace } => Word::of(hosts::become_host(&key, replace)),
-            Task::ExpectKey(key) => Word::of(hosts::expect_key(&key)),
-            Task::SwitchKey(key) => Word::of(hosts::switch_key(&key)),
-            Task::LeaveAsHost => Word::of(hosts::leave()),
+            Task::BecomeHost { key, replace } => TaskResult::of(hosts::become_host(&key, replace)),
+            Task::ExpectKey(key) => TaskResult::of(hosts::expect_key(&key)),
+            Task::SwitchKey(key) => TaskResult::of(hosts::switch_key(&key)),
+            Task::LeaveAsHost => TaskResult::of(hosts::leave()),
             Task::Arbitrate { cluster } => match arbiter::arbitrate(&cluster) {
-                Ok((said, secrets)) => Word { said, done: true, secrets },
-                Err(error) => Word::of(Err::<&str, Problem>(error)),
+                Ok((said, secrets)) => TaskResult { said, done: true, secrets },
+                Err(error) => TaskResult::of(Err::<&str, Problem>(error)),
             },
-            Task::Knock => Word::of(firewall::closed_lifelines().map(|lines| lines.join("\n"))),
+            Task::ProbePorts => TaskResult::of(firewall::closed_liveness_ports().map(|lines| lines.join("\n"))),
         }
     }
 }

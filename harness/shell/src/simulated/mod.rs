@@ -1,5 +1,5 @@
-//! Runs the real commands against a simulated node. They are processes as ever, whose control socket the simulation
-//! serves, and whose waiting takes virtual time.
+//! Runs the real commands against a simulated node. They are ordinary processes, but the simulation serves their
+//! control socket, and they wait in virtual time.
 
 mod allowed;
 mod process;

@@ -23,7 +23,7 @@ const SILENCE: Duration = Duration::from_secs(120);
 const NOT_RUN: i32 = 126;
 
 pub(super) struct Process {
-    /// Until its first turn.
+    /// The command, until it is started.
     command: Option<io::Result<Command>>,
     running: Option<Running>,
     ended: Sender<io::Result<Output>>,

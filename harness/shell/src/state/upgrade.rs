@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 /// How long it may take until the node that was asked has received the confirmation, which is sent to all nodes in the
 /// same way.
-const PATIENCE: Duration = Duration::from_secs(30);
+const CONFIRM_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Show which release each node runs, which message format the cluster uses, and which nodes still have to be upgraded.
 ///
@@ -75,7 +75,7 @@ fn confirm(live: &NodeClient, without: Vec<String>) -> Result<Status, ClientErro
         if status.confirmed >= wanted {
             return Ok(status);
         }
-        if begin.elapsed() > PATIENCE {
+        if begin.elapsed() > CONFIRM_TIMEOUT {
             let text = "the cluster has not accepted the confirmation yet: check with 'metronome upgrade', and confirm \
                 again if necessary";
             return Err(ClientError::Refused(text.to_owned()));

@@ -1,13 +1,11 @@
-//! `metronome travel`: a run of the past, moment by moment, and what would have come of it if one thing had been
-//! different.
+//! `metronome travel`: steps through a past run, and shows what a change at any point would have led to.
 //!
-//! What real nodes decided on is read from what they keep (`saved`), a story of the simulator is played again
-//! (`played`). Either way a moment has the document that a coordinator had before it: its state and its plan are what
-//! `crm_simulate` makes of that.
+//! A run consists of the saved scheduler inputs of real nodes (`saved`), or of a replayed scenario (`replay`). Either
+//! way each moment has the coordinator's CIB, from which `crm_simulate` computes the state and the plan.
 
 mod error;
-mod foreseen;
-mod played;
+mod forecast;
+mod replay;
 mod saved;
 
 use crate::difference::unified;
@@ -25,7 +23,7 @@ use std::process::ExitCode;
 const WORDS: &str = "Words:
   list             the moments that there are
   next, back       to the next moment, or the one before; an empty line is next
-  go 3, go 02:13   to a moment by its number or its time (of a story: go 65s)
+  go 3, go 02:13   to a moment by its number or its time (in a scenario: go 65s)
   state            how the cluster was, as its coordinator saw it
   plan             what it was going to do
   result           what happened until the next moment, and how the cluster was then
@@ -38,12 +36,12 @@ const EXAMPLES: &str = "Examples:
   metronome travel                                          the running cluster's last day
   metronome travel report.tar.bz2 --at 02:13                a report of `crm_report`, from that time on
   metronome travel pe-input-12.bz2 try crm node standby n1  one answer
-  metronome travel failover.scenario                        a story of the simulator";
+  metronome travel failover.scenario                        a scenario of the simulator";
 
 /// Step through what happened in a cluster, and see what would have happened otherwise.
 ///
-/// It reads one word a line from standard input, so that other programs can use it, too; a word behind the source is
-/// answered alone.
+/// It reads one command per line from standard input, so that other programs can use it, too. If a command follows the
+/// source, only that one is run.
 #[derive(Parser)]
 #[command(name = "metronome travel", after_help = format!("{WORDS}\n\n{EXAMPLES}"))]
 pub struct Arguments {
@@ -64,38 +62,38 @@ pub struct Arguments {
 /// A moment at which something was decided, or done to the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Moment {
-    /// Milliseconds: since 1970, or since the beginning of a story.
+    /// Milliseconds since 1970, or since the start of a scenario.
     time: i64,
-    /// For people.
+    /// The time as it is displayed.
     shown: String,
     about: String,
     /// What happened until the next one.
     then: Vec<String>,
 }
 
-/// A run that can be visited.
+/// A past run of a cluster.
 trait Run {
     fn moments(&self) -> &[Moment];
 
     /// The state before a moment's decision.
     ///
     /// # Errors
-    /// It is gone.
+    /// The input was deleted, or cannot be read.
     fn document(&self, at: usize) -> Result<String, TravelError>;
 
-    /// How it was in the end, if that is known.
+    /// The final CIB, if it is known.
     fn end(&self) -> Option<String>;
 
-    /// What somebody typed as a time; the moment of it is looked for from the first time to the second.
+    /// Parses a time. Returns the range in which to look for a moment.
     ///
     /// # Errors
-    /// It is none.
+    /// The text is not a time.
     fn time(&self, text: &str) -> Result<(i64, i64), TravelError>;
 
     /// What would have happened.
     ///
     /// # Errors
-    /// It cannot be tried, and why.
+    /// The change cannot be applied.
     fn attempt(&self, at: usize, change: &Event) -> Result<String, TravelError>;
 }
 
@@ -105,7 +103,7 @@ pub fn travel(args: &[String]) -> ExitCode {
         Ok(arguments) => arguments,
         Err(code) => return code,
     };
-    match set_out(&arguments) {
+    match run_commands(&arguments) {
         Ok(code) => code,
         Err(text) => {
             eprintln!("travel: {text}");
@@ -114,16 +112,16 @@ pub fn travel(args: &[String]) -> ExitCode {
     }
 }
 
-fn set_out(arguments: &Arguments) -> Result<ExitCode, TravelError> {
-    let mut visit = open(arguments)?;
+fn run_commands(arguments: &Arguments) -> Result<ExitCode, TravelError> {
+    let mut cursor = open(arguments)?;
     if let Some(time) = &arguments.at {
-        visit.go(time)?;
+        cursor.go(time)?;
     }
     if !arguments.words.is_empty() {
-        tell(&visit.perform(&arguments.words.join(" "))?);
+        tell(&cursor.perform(&arguments.words.join(" "))?);
         return Ok(ExitCode::SUCCESS);
     }
-    tell(&format!("{} moments; `list` shows them, `help` the words\n{}", visit.run.moments().len(), visit.arrived()));
+    tell(&format!("{} moments; `list` shows them, `help` the words\n{}", cursor.run.moments().len(), cursor.arrived()));
     let (mut code, at_terminal) = (ExitCode::SUCCESS, std::io::stdin().is_terminal());
     for line in std::io::stdin().lock().lines() {
         let line = line?;
@@ -131,11 +129,11 @@ fn set_out(arguments: &Arguments) -> Result<ExitCode, TravelError> {
         if matches!(line, "quit" | "exit" | "q" | "bye") {
             break;
         }
-        match visit.perform(line) {
+        match cursor.perform(line) {
             Ok(text) => tell(&text),
             Err(text) => {
                 eprintln!("travel: {}", printable(&text.to_string()));
-                // Somebody at a terminal has seen it.
+                // An interactive user has seen the error, so it does not affect the exit code.
                 code = if at_terminal { code } else { ExitCode::FAILURE };
             }
         }
@@ -143,27 +141,27 @@ fn set_out(arguments: &Arguments) -> Result<ExitCode, TravelError> {
     Ok(code)
 }
 
-/// Texts of agents and users do nothing to a terminal.
+/// Prints a text with control characters escaped, because it may come from agents or users.
 fn tell(text: &str) {
     text.lines().for_each(|line| harness_tool::print(&format!("{}\n", printable(line))));
 }
 
-/// A run, and where somebody is in it.
-struct Visit {
+/// A run, and the current position in it.
+struct Cursor {
     run: Box<dyn Run>,
     at: usize,
 }
 
-fn open(arguments: &Arguments) -> Result<Visit, TravelError> {
-    let is_story = |path: &&String| path.ends_with(".scenario");
+fn open(arguments: &Arguments) -> Result<Cursor, TravelError> {
+    let is_scenario = |path: &&String| path.ends_with(".scenario");
     let (run, at): (Box<dyn Run>, usize) = match &arguments.source {
-        Some(path) if is_story(&path) => {
+        Some(path) if is_scenario(&path) => {
             let text = reading::text(path).map_err(|error| TravelError::Read { path: path.to_owned(), error })?;
             let script = Script::read(&text).map_err(|error| TravelError::Scenario { path: path.to_owned(), error })?;
             let seed = arguments.seed.or(script.scenario.seed).unwrap_or(1);
             (
                 Box::new(
-                    played::Played::play(script, seed)
+                    replay::Replay::play(script, seed)
                         .map_err(|error| TravelError::Play { path: path.clone(), error })?,
                 ),
                 0,
@@ -178,10 +176,10 @@ fn open(arguments: &Arguments) -> Result<Visit, TravelError> {
     if run.moments().is_empty() {
         return Err(TravelError::Empty);
     }
-    Ok(Visit { run, at })
+    Ok(Cursor { run, at })
 }
 
-impl Visit {
+impl Cursor {
     fn perform(&mut self, line: &str) -> Result<String, TravelError> {
         let (word, rest) = line.split_once(char::is_whitespace).unwrap_or((line, ""));
         let rest = rest.trim();
@@ -230,13 +228,13 @@ impl Visit {
         format!("{here}{:>4}  {}  {}\n", at + 1, moment.shown, moment.about)
     }
 
-    /// Where one is, and what is about to happen.
+    /// Describes the current moment and its plan.
     fn arrived(&self) -> String {
         self.heading(self.at) + &self.plan().unwrap_or_else(|error| format!("{error}\n"))
     }
 
     fn plan(&self) -> Result<String, TravelError> {
-        let actions = foreseen::next(&self.run.document(self.at)?)?.actions;
+        let actions = forecast::next(&self.run.document(self.at)?)?.actions;
         Ok(if actions.is_empty() { "  nothing to change\n".to_owned() } else { actions.concat() })
     }
 
@@ -249,7 +247,7 @@ impl Visit {
         let (document, how) = match after {
             Some(document) => (document, "Then it was so:"),
             None => (
-                foreseen::next(&self.run.document(self.at)?)?.after,
+                forecast::next(&self.run.document(self.at)?)?.after,
                 "Nobody has kept what came of it. It should be so:",
             ),
         };
@@ -258,7 +256,7 @@ impl Visit {
     }
 }
 
-/// By what the end with a change differs from the end without it.
+/// The diff between the final states without and with a change.
 fn otherwise(was: &str, would: &str) -> String {
     match unified("without it", "with it", was, would) {
         lines if lines.is_empty() => "Without it, the end is the same.\n".to_owned(),
@@ -278,7 +276,7 @@ fn nodes(document: &str) -> Result<String, TravelError> {
     if names.is_empty() { Err(TravelError::NoNodes) } else { Ok(names.join(" ")) }
 }
 
-/// What stands behind `try`: an event as scenarios have them. Commands of the shell need no `crm` in front.
+/// Parses the argument of `try` as a scenario event. The prefix `crm` is optional.
 fn change(text: &str, nodes: &str) -> Result<Event, TravelError> {
     let first = text.split_whitespace().next().ok_or(TravelError::MissingChange)?;
     let crm = if matches!(first, "node" | "resource" | "configure") { "crm " } else { "" };

@@ -1,6 +1,6 @@
 //! What real nodes decided: the inputs that coordinators kept, with what the journals tell about the time between them.
 
-use super::{Moment, Run, TravelError, foreseen, parsed};
+use super::{Moment, Run, TravelError, forecast, parsed};
 use crate::texts::status_text;
 use cib_core::crmsh::{Circumstances, command, configure};
 use cib_core::rules::parse_interval;
@@ -17,7 +17,7 @@ use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
 use std::path::Path;
 
-/// Of a running cluster the last day.
+/// How far back the history of a running cluster is read, in milliseconds.
 const DAY: i64 = 24 * 60 * 60 * 1000;
 
 pub(super) struct Saved {
@@ -30,7 +30,7 @@ impl Saved {
     /// Reads a report, a folder of inputs, or the folder of one input, and says where to begin.
     ///
     /// # Errors
-    /// There is nothing of that kind.
+    /// The source is none of these, or cannot be read.
     pub(super) fn open(source: Option<&str>) -> Result<(Saved, usize), TravelError> {
         let (history, file) = match source {
             None => {
@@ -67,7 +67,7 @@ impl Saved {
     }
 }
 
-/// What is there, and the file that somebody meant in particular.
+/// Reads the history at a path. If the path is a single input, also returns its location.
 fn read(source: &str) -> Result<(History, Option<Place>), TravelError> {
     let path = Path::new(source);
     let is_input = |name: &str| name.starts_with("pe-") || name.ends_with(".xml");
@@ -117,7 +117,7 @@ impl Run for Saved {
     fn attempt(&self, at: usize, change: &Event) -> Result<String, TravelError> {
         let before = self.document(at)?;
         let (document, options) = apply(&before, change)?;
-        let (was, would) = (foreseen::to_the_end(&before, &[])?, foreseen::to_the_end(&document, &options)?);
+        let (was, would) = (forecast::to_the_end(&before, &[])?, forecast::to_the_end(&document, &options)?);
         let state = |document: &str| Ok::<_, TravelError>(status_text(&parsed(document)?)?);
         let (was, status) = (state(&was.after)?, state(&would.after)?);
         let actions =
@@ -131,7 +131,7 @@ impl Run for Saved {
     }
 }
 
-/// A state with a change in it; what `crm_simulate` has options for is left to those.
+/// Applies a change to a CIB, or translates it to options of `crm_simulate`.
 fn apply(before: &str, change: &Event) -> Result<(String, Vec<String>), TravelError> {
     let mut cib = parsed(before)?;
     let option = |name: &str, value: &str| Ok((before.to_owned(), vec![name.to_owned(), value.to_owned()]));
@@ -153,7 +153,7 @@ fn apply(before: &str, change: &Event) -> Result<(String, Vec<String>), TravelEr
     Ok((cib.write(), Vec::new()))
 }
 
-/// The interval of the monitor that would notice its end: milliseconds.
+/// The interval in milliseconds of the monitor that would detect the resource's failure.
 fn monitor_of(cib: &Document, resource: &str) -> Option<u32> {
     let primitive = cib.find_id(cib.root(), resource)?;
     let monitors =

@@ -18,11 +18,11 @@ const STATE: &str = r#"<cib crm_feature_set="3.19.0" validate-with="pacemaker-3.
   </status>
 </cib>"#;
 
-const STORY: &str = "nodes n1 n2 n3\nconfigure {\n primitive web ocf:heartbeat:Dummy op monitor interval=10s\n \
+const SCENARIO: &str = "nodes n1 n2 n3\nconfigure {\n primitive web ocf:heartbeat:Dummy op monitor interval=10s\n \
     location near web 100: n1\n property stonith-enabled=false\n\
     }\nat 60s crash n1\nby 90s web started\n";
 
-fn visit(file: &std::path::Path) -> Visit {
+fn cursor(file: &std::path::Path) -> Cursor {
     let source = Some(file.to_str().unwrap().to_owned());
     open(&Arguments { source, words: Vec::new(), at: None, seed: None }).unwrap()
 }
@@ -34,34 +34,34 @@ fn a_saved_state_tells_its_plan_and_what_a_change_would_have_done() {
         let text = STATE.replace("1797732785", &(1_797_732_785 + more).to_string());
         std::fs::write(folder.path().join(name), text).unwrap();
     }
-    let mut visit = visit(&folder.path().join("pe-input-3"));
-    assert!(visit.arrived().starts_with(">   1  ") && visit.arrived().contains("Start"), "{}", visit.arrived());
-    assert!(visit.perform("next").unwrap().contains("pe-input-4"));
-    assert_eq!(visit.perform("next").unwrap_err().to_string(), "this was the last moment");
-    assert!(visit.perform("state").unwrap().contains("web\t(ocf:heartbeat:Dummy):\t Stopped"));
-    assert!(visit.perform("result").unwrap().contains("Started n1"));
+    let mut cursor = cursor(&folder.path().join("pe-input-3"));
+    assert!(cursor.arrived().starts_with(">   1  ") && cursor.arrived().contains("Start"), "{}", cursor.arrived());
+    assert!(cursor.perform("next").unwrap().contains("pe-input-4"));
+    assert_eq!(cursor.perform("next").unwrap_err().to_string(), "this was the last moment");
+    assert!(cursor.perform("state").unwrap().contains("web\t(ocf:heartbeat:Dummy):\t Stopped"));
+    assert!(cursor.perform("result").unwrap().contains("Started n1"));
     for change in ["crm node standby n1", "node standby n1", "standby n1", "crash n1", "stop n1"] {
-        let told = visit.perform(&format!("try {change}")).unwrap();
+        let told = cursor.perform(&format!("try {change}")).unwrap();
         assert!(told.contains("Started n2"), "{change}: {told}");
     }
-    assert!(visit.perform("try cut n1").unwrap_err().to_string().contains("no network"));
-    assert!(visit.perform("try dance").is_err() && visit.perform("try crm resource stop nothing").is_err());
-    assert!(visit.perform("go 7").unwrap_err().to_string().contains("from 1 to 2"));
+    assert!(cursor.perform("try cut n1").unwrap_err().to_string().contains("no network"));
+    assert!(cursor.perform("try dance").is_err() && cursor.perform("try crm resource stop nothing").is_err());
+    assert!(cursor.perform("go 7").unwrap_err().to_string().contains("from 1 to 2"));
 }
 
 #[test]
-fn a_story_goes_on_otherwise_from_the_moment_that_is_changed() {
+fn a_scenario_diverges_at_the_changed_moment() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("a.scenario");
-    std::fs::write(&path, STORY).unwrap();
-    let mut visit = visit(&path);
-    assert!(visit.perform("go 60s").unwrap().contains("crash n1"));
-    assert!(visit.perform("state").unwrap().contains("Started n1"));
-    assert!(visit.perform("next").unwrap().contains("decides what to do"));
-    assert!(visit.perform("result").unwrap().contains("web started"));
-    visit.perform("go 60s").unwrap();
-    let told = visit.perform("try standby n2").unwrap();
+    std::fs::write(&path, SCENARIO).unwrap();
+    let mut cursor = cursor(&path);
+    assert!(cursor.perform("go 60s").unwrap().contains("crash n1"));
+    assert!(cursor.perform("state").unwrap().contains("Started n1"));
+    assert!(cursor.perform("next").unwrap().contains("decides what to do"));
+    assert!(cursor.perform("result").unwrap().contains("web started"));
+    cursor.perform("go 60s").unwrap();
+    let told = cursor.perform("try standby n2").unwrap();
     assert!(told.contains("Started n3"), "{told}");
     assert!(!told.contains("started on n2") && !told.contains("   0.000s"), "only from that moment on: {told}");
-    assert!(visit.perform("try crash nobody").is_err());
+    assert!(cursor.perform("try crash nobody").is_err());
 }

@@ -9,7 +9,7 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 /// How long completion waits for a node that does not answer.
-const PATIENCE: Duration = Duration::from_secs(2);
+const NODE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Print a script that lets a shell complete Metronome's commands, also under their own names: options with their
 /// descriptions, and names of the cluster's nodes and resources.
@@ -59,7 +59,7 @@ pub fn completions(args: &[String]) -> ExitCode {
     let (tell, told) = mpsc::channel();
     // Without a thread there are no suggestions.
     let _ = std::thread::Builder::new().spawn(move || tell.send(answer(arguments.shell, &arguments.typed)));
-    harness_tool::print(&told.recv_timeout(PATIENCE).unwrap_or_default());
+    harness_tool::print(&told.recv_timeout(NODE_TIMEOUT).unwrap_or_default());
     ExitCode::SUCCESS
 }
 

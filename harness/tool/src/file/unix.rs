@@ -44,7 +44,7 @@ pub(super) fn too_many_links() -> io::Error {
     rustix::io::Errno::LOOP.into()
 }
 
-/// Reserves room on the disk. If the file system cannot do that, writing shows whether there is enough.
+/// Reserves space on the disk. If the file system cannot do that, writing shows whether there is enough.
 #[cfg(target_os = "linux")]
 pub(super) fn reserve(file: &File, length: u64) -> io::Result<()> {
     if length == 0 {

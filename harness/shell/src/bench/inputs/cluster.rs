@@ -1,4 +1,4 @@
-//! Generates clusters of any size with full operation history, as a CIB that released schedulers can read, too.
+//! Generates clusters of any size with full operation history, as a CIB that Pacemaker can read, too.
 
 use std::fmt::Write;
 

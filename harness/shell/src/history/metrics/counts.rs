@@ -30,8 +30,8 @@ pub(super) struct Counts {
 
 /// The time since the last entry, if the node had no quorum then.
 struct Inquorate {
-    /// The node's start, and its uptime in milliseconds, up to which the time has been counted.
-    life: u32,
+    /// The node's incarnation, and its uptime in milliseconds, up to which the time has been counted.
+    incarnation: u32,
     counted: u64,
     /// A moment, and the node's uptime then.
     clock: (Instant, u64),
@@ -137,8 +137,9 @@ impl Counts {
             self.seen = (entry.number, entry.time);
             self.count(entry);
         }
-        if let Some(&Inquorate { life, clock: (at, up), .. }) = self.without_quorum.as_ref().filter(|_| !quorate) {
-            self.count_without_quorum(life, up.saturating_add(at.elapsed().as_millis() as u64));
+        if let Some(&Inquorate { incarnation, clock: (at, up), .. }) = self.without_quorum.as_ref().filter(|_| !quorate)
+        {
+            self.count_without_quorum(incarnation, up.saturating_add(at.elapsed().as_millis() as u64));
         }
         // A sum that may be a little less than that of the last process begins at 0. Otherwise Prometheus would see a
         // reset, and take the whole sum for new events.
@@ -174,8 +175,10 @@ impl Counts {
     }
 
     /// Counts by the node's uptime, so that its downtime is left out. Returns the uptime up to which it has counted.
-    fn count_without_quorum(&mut self, life: u32, up: u64) -> u64 {
-        let Some(since) = self.without_quorum.as_mut().filter(|since| since.life == life) else { return up };
+    fn count_without_quorum(&mut self, incarnation: u32, up: u64) -> u64 {
+        let Some(since) = self.without_quorum.as_mut().filter(|since| since.incarnation == incarnation) else {
+            return up;
+        };
         let counted = since.counted.max(up);
         let passed = counted - std::mem::replace(&mut since.counted, counted);
         self.add(WITHOUT_QUORUM, String::new(), passed as f64 / 1e3);
@@ -186,7 +189,7 @@ impl Counts {
         let counted = self.count_without_quorum(entry.life, entry.up);
         let age = u64::try_from(jiff::Timestamp::now().as_millisecond() - entry.time).unwrap_or(0);
         let clock = (Instant::now(), entry.up.saturating_add(age));
-        self.without_quorum = (!entry.quorate).then_some(Inquorate { life: entry.life, counted, clock });
+        self.without_quorum = (!entry.quorate).then_some(Inquorate { incarnation: entry.life, counted, clock });
     }
 
     fn count(&mut self, entry: &Entry) {
@@ -320,9 +323,9 @@ mod tests {
     fn time_without_quorum_grows_while_it_passes_and_counts_once() {
         let mut counts = served();
         counts.take(&[], true);
-        let mut after = |life, up, age, quorate| {
+        let mut after = |incarnation, up, age, quorate| {
             let mut entry = Entry::new("n1", Kind::Quorum, "");
-            (entry.life, entry.up, entry.time, entry.quorate) = (life, up, entry.time - age, quorate);
+            (entry.life, entry.up, entry.time, entry.quorate) = (incarnation, up, entry.time - age, quorate);
             counts.take(&[entry], quorate);
             (counts.totals[WITHOUT_QUORUM][""] / 60.0).round()
         };

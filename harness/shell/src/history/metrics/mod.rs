@@ -16,15 +16,15 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-/// The most requests that are answered at the same time. Further ones are refused.
+/// The maximum number of requests that are answered at the same time. Further ones are refused.
 const AT_ONCE: usize = 8;
 /// How long a client may take to send a request, and to read the answer.
-const PATIENCE: Duration = Duration::from_secs(5);
+const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
 /// The largest request. Those of Prometheus are shorter.
 const LONGEST: usize = 8 * 1024;
 
-/// Serve metrics of the engine to Prometheus: recovery times, decisions, operations, fencing, and the longest turn of
-/// the ring's loop.
+/// Serve metrics of the engine to Prometheus: recovery times, decisions, operations, fencing, and the longest iteration
+/// of the ring's event loop.
 ///
 /// It complements ha_cluster_exporter, which works with this engine's tools as it does with those of Corosync and
 /// Pacemaker. Only this machine can connect, unless --listen says otherwise.
@@ -69,7 +69,7 @@ fn serve(at: SocketAddr, counts: Counts) -> io::Result<()> {
     let (counts, busy) = (Arc::new(Mutex::new(counts)), Arc::new(AtomicUsize::new(0)));
     for stream in listener.incoming() {
         let Ok(stream) = stream else {
-            // Perhaps there are no descriptors left, which passes.
+            // Probably a temporary lack of file descriptors.
             std::thread::sleep(Duration::from_millis(100));
             continue;
         };
@@ -92,7 +92,7 @@ fn request(stream: &mut TcpStream) -> io::Result<String> {
     let begin = Instant::now();
     let (mut request, mut piece) = (Vec::new(), [0; 1024]);
     while !request.windows(4).any(|end| end == b"\r\n\r\n") {
-        let left = PATIENCE.checked_sub(begin.elapsed()).filter(|left| !left.is_zero());
+        let left = CLIENT_TIMEOUT.checked_sub(begin.elapsed()).filter(|left| !left.is_zero());
         stream.set_read_timeout(Some(left.ok_or(io::ErrorKind::TimedOut)?))?;
         match stream.read(&mut piece)? {
             0 => return Err(io::ErrorKind::UnexpectedEof.into()),
@@ -107,7 +107,7 @@ fn request(stream: &mut TcpStream) -> io::Result<String> {
 }
 
 fn answer(mut stream: TcpStream, text: impl FnOnce() -> String) -> io::Result<()> {
-    stream.set_write_timeout(Some(PATIENCE))?;
+    stream.set_write_timeout(Some(CLIENT_TIMEOUT))?;
     let line = request(&mut stream)?;
     let mut words = line.split(' ');
     let (method, path) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());

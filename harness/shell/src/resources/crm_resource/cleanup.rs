@@ -38,7 +38,7 @@ impl Call<'_> {
         self.args.value("operation").map(|name| (name.to_owned(), interval.into()))
     }
 
-    /// Reports that the controllers have accepted orders.
+    /// Reports that the controllers have accepted the requests.
     fn tell_replies(&mut self, count: usize) {
         if count == 0 {
             return;
@@ -87,7 +87,7 @@ pub(super) fn clean_up(call: &mut Call<'_>, subject: &Subject) -> Result<(), Fai
     let mut requests: Vec<Request> = histories.map(|(r, node)| request_for(m, r, node, true, &None)).collect();
     let (replies, node) = (requests.len(), subject.node.map(|node| m.node_name(node).to_owned()));
     requests.push(Request::ClearFailures { resource: None, operation: only, node });
-    live.order_all(requests).map_err(|error| lost(&format!("Unable to clean up all failures on {place}"), &error))?;
+    live.submit_all(requests).map_err(|error| lost(&format!("Unable to clean up all failures on {place}"), &error))?;
     call.output.info(&format!("Cleaned up all resources on {place}"));
     call.tell_replies(replies);
     Ok(())
@@ -113,7 +113,7 @@ pub(super) fn refresh(call: &mut Call<'_>, subject: &Subject) -> Result<(), Fail
     };
     let node = subject.node.map(|node| m.node_name(node).to_owned());
     let request = Request::CleanUp { resource: None, node };
-    live.order(request).map_err(|error| lost(&format!("Unable to refresh {place}"), &error))?;
+    live.submit(request).map_err(|error| lost(&format!("Unable to refresh {place}"), &error))?;
     call.tell_replies(1);
     Ok(())
 }
@@ -176,7 +176,7 @@ fn of_resource(call: &mut Call<'_>, subject: &Subject, refresh: bool) -> Result<
     }
     let replies = requests.iter().filter(|request| matches!(request, Request::CleanUp { .. })).count();
     if let Some(live) = live {
-        live.order_all(requests).map_err(|error| lost(&format!("Unable to clean up {}", m.id(whole)), &error))?;
+        live.submit_all(requests).map_err(|error| lost(&format!("Unable to clean up {}", m.id(whole)), &error))?;
     }
     lines.iter().for_each(|line| call.output.info(line));
     // Explains why a resource stays stopped, if it does.
@@ -211,7 +211,7 @@ pub(super) fn fail(call: &mut Call<'_>, subject: &Subject) -> Result<(), Failure
         return refused(call, text, NO_CLUSTER);
     }
     let request = Request::Fail { resource: history_name(m, r), node: place.to_owned() };
-    live.order(request).map_err(|error| lost(&format!("Could not fail {name} on {place}"), &error))?;
+    live.submit(request).map_err(|error| lost(&format!("Could not fail {name} on {place}"), &error))?;
     call.tell_replies(1);
     Ok(())
 }

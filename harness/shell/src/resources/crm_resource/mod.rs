@@ -50,7 +50,7 @@ pub fn crm_resource(args: &[String]) -> ExitCode {
     run(args, &Surroundings::of_process()).exit()
 }
 
-/// Runs the tool in these surroundings.
+/// Runs the tool in this environment.
 pub(crate) fn run(words: &[String], around: &Surroundings) -> Finished {
     let finished = TOOL.run(words, around, |args, output| {
         if let Some(text) = options::refused(args) {
@@ -66,7 +66,7 @@ pub(crate) fn run(words: &[String], around: &Surroundings) -> Finished {
         let source = Source::of(around, args.value("socket"));
         let mut call = Call { args, around, source, output, overrides: Vec::new() };
         if args.has("quiet") {
-            call.output.hush();
+            call.output.set_quiet();
         }
         let done = call.carry_out().map_err(|failure| failure.reported(&mut call.output));
         end(call.output, done)
@@ -97,7 +97,7 @@ fn usage(text: impl Into<String>) -> Failure {
 }
 
 impl Call<'_> {
-    /// Makes the checks in the order of the released program [TR-4.4], then runs the command.
+    /// Makes the checks in the order of Pacemaker [TR-4.4], then runs the command.
     fn carry_out(&mut self) -> Result<(), Failure> {
         let args = self.args;
         let command = args.options.iter().rev().find_map(|(name, value)| {
@@ -166,7 +166,7 @@ impl Call<'_> {
         }
     }
 
-    /// Reads the words that are no options ([TR-4.4] step 2).
+    /// Reads the words that are not options ([TR-4.4] step 2).
     fn words(&self) -> Result<Vec<(String, String)>, Failure> {
         let runs = |name: &str| name == "digests" || name == "validate" || name.starts_with("force-");
         let words = &self.args.rest;

@@ -27,7 +27,7 @@ fn promoted_nodes(m: &Model, r: ResourceIx) -> Vec<NodeIx> {
 }
 
 impl Call<'_> {
-    /// When the order expires. Reports it, too.
+    /// When the constraint expires. Reports it, too.
     fn end(&mut self) -> Result<Option<String>, Failure> {
         let Some(text) = self.args.value("lifetime") else { return Ok(None) };
         let Ok(duration) = IsoDuration::parse(text) else {
@@ -108,7 +108,7 @@ pub(super) fn relocate(call: &mut Call<'_>, subject: &Subject) -> Result<(), Fai
     let target = m.node_name(node);
     let end = call.end()?;
     let order = Order::prefer(&name, target).of_promoted(promoted).until(end.as_deref());
-    // The released program removes each earlier order in a change of its own, which the epoch shows.
+    // Pacemaker removes each earlier constraint in a separate change, which shows in the epoch.
     order.replaces().into_iter().try_for_each(|id| call.forget(&[id]))?;
     call.write(&order)?;
     if !call.force() || current == Some(node) {

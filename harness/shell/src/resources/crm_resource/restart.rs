@@ -41,7 +41,7 @@ fn without(list: &[String], gone: &[String]) -> Vec<String> {
 }
 
 /// How the resource is stopped.
-enum Means {
+enum StopMethod {
     /// Its clone or bundle is banned from this node.
     Ban { node: String },
     /// Its target role is set to stopped. `before` is the previous value.
@@ -67,15 +67,15 @@ pub(super) fn restart(call: &mut Call<'_>, subject: &Subject) -> Result<(), Fail
     let before = active(m, subject.node);
     let collective = matches!(m[family].kind(), Kind::Clone | Kind::Bundle);
     let means = match place.filter(|_| collective) {
-        Some(node) => Means::Ban { node },
-        None => {
-            Means::Role { before: m.meta(r, sym::TARGET_ROLE).filter(|_| has_own_role(subject, r)).map(str::to_owned) }
-        }
+        Some(node) => StopMethod::Ban { node },
+        None => StopMethod::Role {
+            before: m.meta(r, sym::TARGET_ROLE).filter(|_| has_own_role(subject, r)).map(str::to_owned),
+        },
     };
     let ran = before.iter().map(|id| (id.clone(), running(m, id))).collect();
     let mut restart = Restart { call, means, ran, node: subject.node.map(|node| m.node_name(node).to_owned()) };
     restart.stop()?;
-    let stays = restart.foresee().map_err(|error| restart.give_up("would be stopped", error))?;
+    let stays = restart.predict().map_err(|error| restart.give_up("would be stopped", error))?;
     let stopping = without(&before, &stays);
     restart.phase(&stopping, true)?;
     restart.undo()?;
@@ -97,7 +97,7 @@ fn has_own_role(subject: &Subject, r: ResourceIx) -> bool {
 
 struct Restart<'a, 'c> {
     call: &'a mut Call<'c>,
-    means: Means,
+    means: StopMethod,
     /// How many primitives ran in each resource before.
     ran: BTreeMap<String, usize>,
     /// The node, if only one is concerned.
@@ -129,20 +129,20 @@ impl Restart<'_, '_> {
 
     fn stop(&mut self) -> Result<(), Failure> {
         match &self.means {
-            Means::Ban { node } => {
+            StopMethod::Ban { node } => {
                 let node = node.clone();
                 self.call.ban_from(&node)?;
-                self.call.output.hush();
+                self.call.output.set_quiet();
                 Ok(())
             }
-            Means::Role { .. } => self.set_role(Some("Stopped")),
+            StopMethod::Role { .. } => self.set_role(Some("Stopped")),
         }
     }
 
     fn undo(&mut self) -> Result<(), Failure> {
         match &self.means {
-            Means::Ban { node } => self.call.forget(&[Order::ban(self.call.name(), node).id()]),
-            Means::Role { before } => {
+            StopMethod::Ban { node } => self.call.forget(&[Order::ban(self.call.name(), node).id()]),
+            StopMethod::Role { before } => {
                 let before = before.clone();
                 self.set_role(before.as_deref())
             }
@@ -157,7 +157,7 @@ impl Restart<'_, '_> {
     }
 
     /// The resources that run after the cluster has reacted to the change, if nothing fails.
-    fn foresee(&self) -> Result<Vec<String>, Failure> {
+    fn predict(&self) -> Result<Vec<String>, Failure> {
         let Reading { mut document, mut model, .. } = self.read()?;
         let graph = model.decide();
         let clock = local_now().epoch_seconds();

@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 const UNSUPPORTED: u8 = 3;
 const UNSAFE: u8 = 107;
 /// The default timeout of an agent.
-const PATIENCE: Duration = Duration::from_secs(20);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The agent's action for a command.
 fn task(command: &str) -> &'static str {
@@ -147,8 +147,8 @@ fn configured(m: &mut Model, r: ResourceIx, given: &str, action: &str) -> Called
 }
 
 fn execute(call: &mut Call<'_>, command: &str, mut called: Called, level: &str) -> Result<(), Failure> {
-    let patience = timeout(call).or(called.timeout).unwrap_or(PATIENCE);
-    let ms = u64::try_from(patience.as_millis()).unwrap_or(u64::MAX);
+    let timeout = timeout(call).or(called.timeout).unwrap_or(DEFAULT_TIMEOUT);
+    let ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
     called.parameters.insert("CRM_meta_timeout".to_owned(), ms.to_string());
     called.parameters.insert("crm_feature_set".to_owned(), FEATURE_SET.to_owned());
     let of = called.resource.as_ref().map(|id| format!(" for '{id}'")).unwrap_or_default();
@@ -167,8 +167,8 @@ fn execute(call: &mut Call<'_>, command: &str, mut called: Called, level: &str) 
     };
     let places = surroundings(call, level);
     let (outcome, stdout, stderr) = match called.agent.standard {
-        Standard::Ocf | Standard::Lsb => ended(&run, &places, patience)?,
-        Standard::Service if matches!(places.find(&called.agent), Found::Program(_)) => ended(&run, &places, patience)?,
+        Standard::Ocf | Standard::Lsb => ended(&run, &places, timeout)?,
+        Standard::Service if matches!(places.find(&called.agent), Found::Program(_)) => ended(&run, &places, timeout)?,
         _ => {
             let standard = called.agent.standard.as_str();
             let reason = format!("Manual execution of the {standard} standard is unsupported");
@@ -204,16 +204,16 @@ fn surroundings(call: &Call<'_>, level: &str) -> Places {
     places
 }
 
-fn ended(run: &Run, places: &Places, patience: Duration) -> Result<(Outcome, String, String), Failure> {
+fn ended(run: &Run, places: &Places, timeout: Duration) -> Result<(Outcome, String, String), Failure> {
     let begun = Instant::now();
-    let exit = run_to_end(run_once(run, places, patience))?;
+    let exit = run_to_end(run_once(run, places, timeout))?;
     let (stdout, stderr) = match &exit {
         Exit::Exited { stdout, stderr, .. } | Exit::Signalled { stdout, stderr, .. } => {
             (stdout.clone(), stderr.clone())
         }
         _ => (String::new(), String::new()),
     };
-    let late = matches!(exit, Exit::Signalled { .. }) && begun.elapsed() >= patience;
+    let late = matches!(exit, Exit::Signalled { .. }) && begun.elapsed() >= timeout;
     Ok((if late { timed_out(run) } else { outcome(run, exit) }, stdout, stderr))
 }
 

@@ -60,7 +60,7 @@ impl Place {
 }
 
 #[test]
-fn places_are_told() {
+fn locations_are_listed() {
     let place = Place::new();
     assert_eq!(place.out("-r g -W"), "resource g is running on: n1\n");
     assert_eq!(place.out("-r each -W -Q").lines().count(), 2);
@@ -69,7 +69,7 @@ fn places_are_told() {
 }
 
 #[test]
-fn mistakes_are_told_as_the_released_program_does() {
+fn error_messages_match_pacemaker() {
     let place = Place::new();
     for (line, code, text) in [
         ("-r nothere -W", 105, "Resource 'nothere' not found\nError performing operation: No such object"),

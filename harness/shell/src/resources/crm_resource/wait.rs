@@ -11,7 +11,7 @@ use std::time::Duration;
 /// The time between two checks.
 pub(super) const PAUSE: Duration = Duration::from_secs(2);
 /// The default timeout.
-const PATIENCE: Duration = Duration::from_secs(3600);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3600);
 const TOO_LATE: u8 = 124;
 
 /// The value of `--timeout` in whole seconds, at least one.
@@ -21,7 +21,7 @@ pub(super) fn timeout(call: &Call<'_>) -> Option<Duration> {
 }
 
 pub(super) fn wait(call: &mut Call<'_>) -> Result<(), Failure> {
-    let (mut timer, limit) = (Timer::start(), timeout(call).unwrap_or(PATIENCE));
+    let (mut timer, limit) = (Timer::start(), timeout(call).unwrap_or(DEFAULT_TIMEOUT));
     loop {
         timer.sleep(PAUSE.min(limit.saturating_sub(timer.elapsed())));
         let left = pending(Reading::of(&call.source)?);

@@ -1,9 +1,9 @@
 //! The cluster that this machine is a node of, and how changes reach its members.
 
+use super::files::{Bundle, Paths, check};
 use super::machines::Located;
-use super::place::{Bundle, Place, check};
 use super::secrets::Secrets;
-use super::ways::{self, Way};
+use super::transport::{self, Transport};
 use super::{Problem, SetupError, machines_of, service};
 use crate::ring::{Members, Unspread};
 use harness_client::NodeClient;
@@ -21,17 +21,17 @@ pub(super) struct Cluster {
     /// This one first.
     pub(super) nodes: Vec<Located>,
     /// How machines outside its ring are reached.
-    pub(super) way: Way,
+    pub(super) transport: Transport,
 }
 
 impl Cluster {
     pub(super) fn here(by_code: bool) -> Result<Cluster, SetupError> {
-        let text = Place::default().text()?;
+        let text = Paths::default().text()?;
         let text = text.ok_or(SetupError::NoCluster)?;
         let config = check(&text, &host())?;
         let nodes = machines_of(&config);
-        let way = Way::from(nodes.first().ok_or(SetupError::NoNodes)?, by_code);
-        Ok(Cluster { text, config, nodes, way })
+        let transport = Transport::from(nodes.first().ok_or(SetupError::NoNodes)?, by_code);
+        Ok(Cluster { text, config, nodes, transport })
     }
 
     pub(super) fn node(&self, name: &str) -> Option<&Located> {
@@ -50,7 +50,7 @@ impl Cluster {
 
     /// The files of a node.
     pub(super) fn bundle(&self) -> Result<Bundle, Problem> {
-        let key = Place::default().key(&self.config)?;
+        let key = Paths::default().key(&self.config)?;
         Ok(Bundle { configuration: self.text.clone(), key, secrets: Secrets::here()?, ..Bundle::default() })
     }
 
@@ -86,10 +86,10 @@ impl Cluster {
     fn change_one_by_one(&self, members: &[Located], text: &str) -> Result<(), Problem> {
         let (own, others) = members.split_first().ok_or(SetupError::NoNodes)?;
         let bundle = Bundle { configuration: text.to_owned(), before: Some(self.text.clone()), ..self.bundle()? };
-        if !self.way.deliver_all(others, &bundle) {
+        if !self.transport.deliver_all(others, &bundle) {
             return Err("the cluster has not changed. After you have fixed that, run the same command again".into());
         }
-        println!("{}: {}", own.name, ways::take(&Place::default(), &bundle)?);
+        println!("{}: {}", own.name, transport::take(&Paths::default(), &bundle)?);
         Ok(service::reload()?)
     }
 
@@ -97,7 +97,7 @@ impl Cluster {
     pub(super) fn share(&self, secrets: &Secrets) -> Result<(), Problem> {
         secrets.install()?;
         if !self.config.totem.is_protected() {
-            let all = self.way.deliver_all(&self.nodes[1..], &self.bundle()?);
+            let all = self.transport.deliver_all(&self.nodes[1..], &self.bundle()?);
             return if all { Ok(()) } else { Err("not all nodes have got the files".into()) };
         }
         let mut members = Members::reach(&socket_path())?;

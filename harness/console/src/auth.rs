@@ -1,8 +1,8 @@
-//! Decides who gets an answer [HC-10.4]: people with the printed token or, if the console is open to other machines,
-//! with a name and a password. Changes are accepted from the console's own pages only.
+//! Authentication and authorization [HC-10.4], by the printed token or, if the console is open to other machines, by
+//! name and password. Changes are accepted from the console's own pages only.
 
 use super::error::AccessError;
-use super::exchange::Asked;
+use super::exchange::HttpRequest;
 use super::{accounts, locked};
 use sha2::{Digest, Sha256};
 use std::io::{self, Read};
@@ -67,7 +67,7 @@ pub(super) struct People {
 
 impl People {
     /// # Errors
-    /// One of those who may only read is unknown: with a misspelt name somebody could change more than is meant.
+    /// A read-only name is unknown. A misspelt name would leave that user with write access.
     pub(super) fn check(&self) -> Result<(), AccessError> {
         let is_known = |name: &str| self.passwords.0.iter().any(|(known, _)| known == name) || accounts::exists(name);
         match self.read_only.iter().find(|name| !is_known(name)) {
@@ -84,8 +84,8 @@ struct Session {
     since: Instant,
 }
 
-/// Decides who gets an answer.
-pub(super) struct Guard {
+/// Authenticates requests.
+pub(super) struct Authenticator {
     token: String,
     /// Name of the cookie. Cookies are shared by all ports of a machine, so each console has a name of its own.
     cookie: String,
@@ -94,12 +94,12 @@ pub(super) struct Guard {
     people: People,
     sessions: Mutex<Vec<Session>>,
     /// Held while a password is checked.
-    door: Mutex<()>,
+    login_lock: Mutex<()>,
     /// Wrong attempts with their addresses.
     wrong: Mutex<Vec<(Option<IpAddr>, Instant)>>,
 }
 
-/// Somebody who gets an answer.
+/// How a request was authenticated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Admitted {
     /// The token was part of the address. It is to be replaced by a cookie.
@@ -108,10 +108,10 @@ pub(super) enum Admitted {
     WithCookie(Option<String>),
 }
 
-/// Why somebody gets no page.
+/// Why a request is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Refusal {
-    /// The address was asked for by a name that another site may have given to this machine.
+    /// The `Host` header has a name that could be used for DNS rebinding.
     Host,
     /// No token, or a wrong one.
     Token,
@@ -153,16 +153,16 @@ fn same(a: &str, b: &str) -> bool {
     Sha256::digest(a) == Sha256::digest(b)
 }
 
-impl Guard {
-    pub(super) fn new(token: String, address: SocketAddr, encrypted: bool, people: People) -> Guard {
+impl Authenticator {
+    pub(super) fn new(token: String, address: SocketAddr, encrypted: bool, people: People) -> Authenticator {
         let cookie = format!("metronome-{}", address.port());
-        Guard {
+        Authenticator {
             token,
             cookie,
             encrypted,
             people,
             sessions: Mutex::default(),
-            door: Mutex::default(),
+            login_lock: Mutex::default(),
             wrong: Mutex::default(),
         }
     }
@@ -177,20 +177,20 @@ impl Guard {
         self.people.accounts && self.people.passwords.0.iter().all(|(known, _)| known != name)
     }
 
-    /// Whether somebody has the role that changes things. Whoever started the console has no name, and has it.
+    /// Whether a user has write access. The token's holder has no name, and always does.
     pub(super) fn may_change(&self, name: Option<&str>) -> bool {
         let names =
             |name: &str, one: &str| one.strip_prefix('@').map_or(one == name, |group| accounts::is_in(name, group));
         name.is_none_or(|name| !self.people.read_only.iter().any(|one| names(name, one)))
     }
 
-    /// Ends the session of whoever asks; returns a cookie that replaces its own.
-    pub(super) fn logout(&self, asked: &Asked) -> String {
+    /// Ends the caller's session. Returns a cookie that overwrites the session cookie.
+    pub(super) fn logout(&self, asked: &HttpRequest) -> String {
         locked(&self.sessions).retain(|session| !asked.cookies.iter().any(|(_, secret)| same(secret, &session.secret)));
         self.set_cookie("") + "; Max-Age=0"
     }
 
-    /// The secret in all forms, which other sites do not know.
+    /// The CSRF token in all forms.
     pub(super) fn form_key(&self) -> String {
         let digest = Sha256::digest(format!("form {}", self.token));
         digest.iter().take(16).map(|byte| format!("{byte:02x}")).collect()
@@ -207,8 +207,8 @@ impl Guard {
     }
 
     /// Decides whether a request is answered.
-    pub(super) fn admits(&self, asked: &Asked) -> Result<Admitted, Refusal> {
-        if !self.is_called_right(asked) {
+    pub(super) fn admits(&self, asked: &HttpRequest) -> Result<Admitted, Refusal> {
+        if !self.is_trusted_host(asked) {
             return Err(Refusal::Host);
         }
         let in_address = asked.value("token").filter(|_| !asked.changes);
@@ -217,21 +217,22 @@ impl Guard {
         let admitted = match in_cookies.find_map(|(_, secret)| self.holder(secret)) {
             Some(name) => Admitted::WithCookie(name),
             None => {
-                // A cookie of a console that has ended is no attempt.
+                // A stale cookie of an earlier console does not count as a failed attempt.
                 if !same(in_address.ok_or(Refusal::Token)?, &self.token) {
                     return Err(self.wrong_attempt(asked.peer));
                 }
                 Admitted::WithToken
             }
         };
-        if asked.changes && !(is_from_here(asked) && asked.value("key").is_some_and(|key| same(key, &self.form_key())))
+        if asked.changes
+            && !(is_same_origin(asked) && asked.value("key").is_some_and(|key| same(key, &self.form_key())))
         {
             return Err(Refusal::Origin);
         }
         Ok(if in_address.is_some() { Admitted::WithToken } else { admitted })
     }
 
-    /// The person behind a cookie; `Some(None)` is whoever started the console.
+    /// The user of a cookie; `Some(None)` is the token's holder.
     fn holder(&self, secret: &str) -> Option<Option<String>> {
         if same(secret, &self.token) {
             return Some(None);
@@ -240,17 +241,17 @@ impl Guard {
         sessions.retain(|session| session.since.elapsed() < SESSION);
         let name = sessions.iter().find(|session| same(&session.secret, secret))?.name.clone();
         drop(sessions);
-        // Whoever is taken out of the group is out at once.
+        // Removing a user from the group revokes access immediately.
         (!self.is_account(&name) || accounts::is_client(&name)).then_some(Some(name))
     }
 
     /// Checks name and password; returns the cookie of the session.
-    pub(super) fn login(&self, asked: &Asked) -> Result<String, Refusal> {
-        if !self.is_called_right(asked) || !is_from_here(asked) {
+    pub(super) fn login(&self, asked: &HttpRequest) -> Result<String, Refusal> {
+        if !self.is_trusted_host(asked) || !is_same_origin(asked) {
             return Err(Refusal::Origin);
         }
         // One at a time, or many attempts could begin before the first is counted.
-        let _alone = locked(&self.door);
+        let _alone = locked(&self.login_lock);
         if self.has_to_wait(asked.peer) {
             return Err(Refusal::Attempts);
         }
@@ -283,7 +284,7 @@ impl Guard {
 
     /// Whether the `Host` line has a name that nobody else can give to this machine: an address, or `localhost`. The
     /// port may be that of a tunnel. With TLS the browser has compared the name with the certificate.
-    fn is_called_right(&self, asked: &Asked) -> bool {
+    fn is_trusted_host(&self, asked: &HttpRequest) -> bool {
         let Some(host) = asked.host.as_deref() else { return false };
         let name = match host.strip_prefix('[') {
             Some(rest) => rest.split(']').next().unwrap_or_default(),
@@ -294,7 +295,7 @@ impl Guard {
 }
 
 /// Whether a form was sent by a page of this console.
-fn is_from_here(asked: &Asked) -> bool {
+fn is_same_origin(asked: &HttpRequest) -> bool {
     let host = asked.host.as_deref().unwrap_or_default();
     let origin = asked.origin.as_deref().and_then(|origin| origin.split_once("://"));
     origin.is_some_and(|(_, place)| place.eq_ignore_ascii_case(host))
@@ -307,9 +308,9 @@ mod tests {
     const TOKEN: &str = "0123456789abcdef";
     const HOST: &str = "127.0.0.1:8000";
 
-    fn guard(passwords: &[(&str, &str)]) -> Guard {
+    fn guard(passwords: &[(&str, &str)]) -> Authenticator {
         let passwords = passwords.iter().map(|(name, password)| ((*name).to_owned(), (*password).to_owned())).collect();
-        Guard::new(
+        Authenticator::new(
             TOKEN.to_owned(),
             HOST.parse().unwrap(),
             false,
@@ -317,10 +318,10 @@ mod tests {
         )
     }
 
-    fn asked(host: &str, cookie: Option<&str>, words: &[(&str, &str)]) -> Asked {
+    fn asked(host: &str, cookie: Option<&str>, words: &[(&str, &str)]) -> HttpRequest {
         let words = words.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect();
         let cookies = cookie.map(|token| ("metronome-8000".to_owned(), token.to_owned())).into_iter().collect();
-        Asked { host: Some(host.to_owned()), cookies, words, ..Asked::default() }
+        HttpRequest { host: Some(host.to_owned()), cookies, words, ..HttpRequest::default() }
     }
 
     #[test]
@@ -335,7 +336,7 @@ mod tests {
         let tunnel = asked("localhost:9000", Some(TOKEN), &[]);
         assert_eq!(guard.admits(&tunnel), Ok(Admitted::WithCookie(None)), "a tunnel has another port");
         assert_eq!(guard.admits(&asked("evil.example:8000", Some(TOKEN), &[])), Err(Refusal::Host));
-        assert_eq!(guard.admits(&Asked::default()), Err(Refusal::Host));
+        assert_eq!(guard.admits(&HttpRequest::default()), Err(Refusal::Host));
     }
 
     #[test]
@@ -350,7 +351,7 @@ mod tests {
         let login = |peer: &str| {
             let asked = asked(HOST, None, &[("name", "anna"), ("password", "correct horse")]);
             let origin = Some(format!("http://{HOST}"));
-            guard.login(&Asked { changes: true, origin, peer: peer.parse().ok(), ..asked })
+            guard.login(&HttpRequest { changes: true, origin, peer: peer.parse().ok(), ..asked })
         };
         assert_eq!(login("unknown"), Err(Refusal::Attempts), "a password is not even looked at");
         assert!(login("192.0.2.1").is_ok());
@@ -362,7 +363,7 @@ mod tests {
         let key = guard.form_key();
         let change = |origin: Option<&str>, key: &str| {
             let asked = asked(HOST, Some(TOKEN), &[("key", key)]);
-            guard.admits(&Asked { changes: true, origin: origin.map(str::to_owned), ..asked })
+            guard.admits(&HttpRequest { changes: true, origin: origin.map(str::to_owned), ..asked })
         };
         let own = "http://127.0.0.1:8000";
         assert_eq!(change(Some(own), &key), Ok(Admitted::WithCookie(None)));
@@ -371,7 +372,7 @@ mod tests {
         {
             assert_eq!(change(origin, key), Err(Refusal::Origin), "{origin:?}");
         }
-        let without = Asked { changes: true, ..asked(HOST, None, &[("token", TOKEN)]) };
+        let without = HttpRequest { changes: true, ..asked(HOST, None, &[("token", TOKEN)]) };
         assert_eq!(guard.admits(&without), Err(Refusal::Token), "a token in a form is none");
     }
 
@@ -380,7 +381,7 @@ mod tests {
         let guard = guard(&[("anna", "correct horse"), ("ben", "battery staple")]);
         let login = |name: &str, password: &str, origin: &str| {
             let asked = asked(HOST, None, &[("name", name), ("password", password)]);
-            guard.login(&Asked { changes: true, origin: Some(origin.to_owned()), ..asked })
+            guard.login(&HttpRequest { changes: true, origin: Some(origin.to_owned()), ..asked })
         };
         let own = "http://127.0.0.1:8000";
         assert_eq!(login("anna", "battery staple", own), Err(Refusal::Token));

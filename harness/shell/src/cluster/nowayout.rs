@@ -1,5 +1,5 @@
 //! Watchdogs that cannot be stopped (`nowayout`). After a node has left, its machine must not be reset, so a small
-//! process, the keeper, goes on feeding the watchdog until the next node takes it over or the machine shuts down.
+//! process keeps feeding the watchdog until the next node takes it over or the machine shuts down.
 
 use crate::signals;
 use harness_drive::guard::room::{self, Room};
@@ -12,12 +12,12 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
-/// Where a keeper can be asked to make room.
+/// The location of the feeder's takeover socket.
 fn place(state: &Path) -> PathBuf {
     state.join("watchdog")
 }
 
-/// Opens the watchdog for a node, and takes it from a keeper if there is one.
+/// Opens the watchdog for a node, and takes it over from a feeder process if there is one.
 pub(super) fn open(device: &Path, timeout: Duration, state: &Path) -> io::Result<Watchdog> {
     let launched = (device.to_owned(), state.to_owned());
     let launch = move || launch(&launched.0, timeout, &launched.1);
@@ -30,23 +30,23 @@ pub(super) fn open(device: &Path, timeout: Duration, state: &Path) -> io::Result
     Ok(opened?.kept_by(Box::new(launch)))
 }
 
-/// Starts a keeper. It takes the watchdog when this process has ended, which it sees by its standard input.
+/// Starts a feeder process. It opens the watchdog when its standard input closes, that is when this process exits.
 fn launch(device: &Path, timeout: Duration, state: &Path) -> io::Result<()> {
     let mut command = Command::new("/proc/self/exe");
     command.arg0("metronome").args(["node", "--guard", "keeper", "--watchdog"]).arg(device);
     command.arg("--watchdog-timeout").arg(timeout.as_secs().to_string()).arg("--state-dir").arg(state);
-    let mut keeper = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn()?;
+    let mut feeder = command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn()?;
     // This stays open until then.
-    keeper.stdin.take().map(IntoRawFd::into_raw_fd);
+    feeder.stdin.take().map(IntoRawFd::into_raw_fd);
     say(&format!(
         "the watchdog {} cannot be stopped (nowayout), so process {} feeds it until the node starts again",
         device.display(),
-        keeper.id()
+        feeder.id()
     ));
     Ok(())
 }
 
-/// Tells the administrator, if somebody reads standard error.
+/// Writes to standard error, and ignores failure.
 fn say(text: &str) {
     let _ = writeln!(io::stderr(), "node: {text}");
 }
@@ -58,32 +58,32 @@ pub(super) fn keep(device: &Path, timeout: Duration, state: &Path) -> io::Result
     signals::hold()?;
     let mut end = signals::ends(1)?;
     io::copy(&mut io::stdin(), &mut io::sink())?;
-    let room = Room::open(&place(state));
+    let takeover = Room::open(&place(state));
     let mut watchdog = match Watchdog::open(device, timeout) {
         // The next node was faster.
         Err(error) if error.kind() == ErrorKind::ResourceBusy => return Ok(()),
         opened => opened?,
     };
     let clock = Clock::default();
-    let asker = runtime.block_on(async {
+    let caller = runtime.block_on(async {
         loop {
             watchdog.turn(clock.now(), true)?;
             tokio::select! {
                 () = tokio::time::sleep(watchdog.due().saturating_sub(clock.now())) => {}
-                asker = room.wanted() => return io::Result::Ok(Some(asker)),
+                caller = takeover.wanted() => return io::Result::Ok(Some(caller)),
                 () = &mut end => return Ok(None),
             }
         }
     })?;
-    if asker.is_none() {
+    if caller.is_none() {
         let left = watchdog.postpone().as_secs();
         say(&format!(
             "the watchdog {watchdog} cannot be stopped (nowayout), and nobody feeds it any more: it resets this \
              machine in {left} s"
         ));
     }
-    // Who asks opens the watchdog as soon as the connection ends.
+    // The caller opens the watchdog as soon as the connection closes.
     drop(watchdog);
-    drop(asker);
+    drop(caller);
     Ok(())
 }

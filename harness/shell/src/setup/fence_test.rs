@@ -1,6 +1,6 @@
 //! `crm cluster test-fencing`: really switches a node off and on, after its services have moved away.
 
-use super::present::{crm, within};
+use super::cluster::{crm, within};
 use super::{Problem, cib};
 use cib_core::rules::is_true;
 use harness_client::NodeClient;
@@ -15,10 +15,10 @@ pub(super) const TESTED: &str = "fencing-tested";
 const MARK: &str = "fencing-test";
 /// How long each device may take, unless it has a timeout of its own.
 const DEVICE_S: u64 = 120;
-/// How long the ring may take to miss a machine.
-const MISSED: Duration = Duration::from_secs(60);
+/// How long the ring may take to notice that a machine is down.
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(60);
 /// Servers boot slowly.
-const BOOTED: Duration = Duration::from_secs(15 * 60);
+const BOOT_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 /// Whether this node can fence that machine.
 pub(super) fn has_device(target: &str) -> bool {
@@ -98,18 +98,18 @@ fn reboot(live: &NodeClient, node: &str, online: &[String]) -> Result<(), Proble
     }
     let lost =
         || marked(live).map(|marked| online.iter().filter(|name| !marked.contains(name)).cloned().collect::<Vec<_>>());
-    if !within(MISSED, || lost().is_ok_and(|lost| lost.is_empty())) {
+    if !within(LEAVE_TIMEOUT, || lost().is_ok_and(|lost| lost.is_empty())) {
         return Err("nodes are coming and going: try again when the cluster is at rest".into());
     }
     let other = || lost().ok()?.into_iter().find(|name| name != node);
     let joined =
         || live.status().is_ok_and(|report| report.online.iter().any(|name| name == node)) && cib::is_online_now(node);
     let returned = fence(live, node).and_then(|()| {
-        if !within(MISSED, || lost().is_ok_and(|lost| !lost.is_empty())) {
+        if !within(LEAVE_TIMEOUT, || lost().is_ok_and(|lost| !lost.is_empty())) {
             return Err(format!("the device reports success, but {node} has not stopped").into());
         }
-        println!("{node} is fenced. Waiting up to {} minutes for it to boot and join.", BOOTED.as_secs() / 60);
-        Ok(within(BOOTED, || other().is_some() || joined()))
+        println!("{node} is fenced. Waiting up to {} minutes for it to boot and join.", BOOT_TIMEOUT.as_secs() / 60);
+        Ok(within(BOOT_TIMEOUT, || other().is_some() || joined()))
     });
     match other() {
         Some(other) => Err(format!("{other} went down when {node} was fenced: are their devices mixed up?").into()),
@@ -124,7 +124,7 @@ fn reboot(live: &NodeClient, node: &str, online: &[String]) -> Result<(), Proble
 fn fence(live: &NodeClient, node: &str) -> Result<(), Problem> {
     let mut order = FencingOrder::new(node, "reboot", DEVICE_S);
     "test-fencing".clone_into(&mut order.client);
-    match live.inquire_for(BOOTED, Question::Fencing(FencingQuestion::Fence(order)))? {
+    match live.inquire_for(BOOT_TIMEOUT, Question::Fencing(FencingQuestion::Fence(order)))? {
         Reply::Fencing(FencingReply::Ended(result)) if result.is_ok() => Ok(()),
         Reply::Fencing(FencingReply::Ended(result)) => {
             let why = result.reason.unwrap_or_else(|| "no device has succeeded".to_owned());

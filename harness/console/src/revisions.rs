@@ -8,7 +8,7 @@ use harness_client::history::{History, Input, Place};
 use harness_node::journal::{Entry, Step};
 use std::sync::Arc;
 
-/// So many decisions on each side of a change are looked at: the clocks of nodes differ.
+/// How many transitions on each side of a change are tried, because the clocks of nodes differ.
 const NEAR: usize = 3;
 
 /// The configurations before and after the change that `entries[at]` tells, if both are kept.

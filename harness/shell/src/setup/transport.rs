@@ -1,9 +1,9 @@
 //! How files get to another machine: by `ssh`, or by a code that the administrator types there.
 
+use super::files::{Bundle, Paths};
 use super::machines::Located;
-use super::place::{Bundle, Place};
 use super::secrets::Secrets;
-use super::task::{Task, Word};
+use super::task::{Task, TaskResult};
 use super::{Problem, SetupError, service};
 use harness_drive::invitation::{self, Code, PORT, follow, invite};
 use std::io::{BufRead, BufReader, Read, Write};
@@ -15,20 +15,20 @@ use tokio::net::TcpListener;
 /// How long a code is valid.
 const VALID: Duration = Duration::from_secs(10 * 60);
 /// How long the other machine may take to write its files and start its node.
-const STARTED: Duration = Duration::from_secs(3 * 60);
+const START_TIMEOUT: Duration = Duration::from_secs(3 * 60);
 
 /// How files get to the other machines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Way {
+pub(super) enum Transport {
     Ssh,
     /// By a code. The other machines fetch the files from this address.
     Code(IpAddr),
 }
 
-impl Way {
-    /// The way from this machine.
-    pub(super) fn from(own: &Located, by_code: bool) -> Way {
-        if by_code { Way::Code(own.addresses[0]) } else { Way::Ssh }
+impl Transport {
+    /// The transport that this machine uses.
+    pub(super) fn from(own: &Located, by_code: bool) -> Transport {
+        if by_code { Transport::Code(own.addresses[0]) } else { Transport::Ssh }
     }
 
     /// Installs a bundle on each machine, and returns whether all have it. A failure is reported and does not keep the
@@ -38,8 +38,10 @@ impl Way {
         let mut all = true;
         for machine @ Located { name, .. } in machines {
             let done = match self {
-                Way::Ssh => send(machine, &bundle),
-                Way::Code(own) => hand_out(own, machine, &bundle).and_then(|word| heard(name, word)).map(drop),
+                Transport::Ssh => send(machine, &bundle),
+                Transport::Code(own) => {
+                    hand_out(own, machine, &bundle).and_then(|word| check_result(name, word)).map(drop)
+                }
             };
             all &= done.inspect_err(|error| eprintln!("{name}: {error}")).is_ok();
         }
@@ -51,25 +53,25 @@ impl Way {
     /// # Errors
     /// What went wrong, on the other machine or on the way.
     pub(super) fn order(self, machine: &Located, task: &Task) -> Result<Secrets, SetupError> {
-        let of_node = matches!(task, Task::Knock);
+        let of_node = matches!(task, Task::ProbePorts);
         let task = serde_json::to_vec(task).expect("text can be written");
         let word = match self {
-            Way::Ssh => {
+            Transport::Ssh => {
                 // The name of a remote host or an arbiter is only a label, and may mean another machine.
                 let address = elsewhere(machine).filter(|_| !of_node);
                 let mut word = None;
-                let hear = &mut |line: &str| word = serde_json::from_str(line).ok().or(word.take());
-                let done = ssh(&address.unwrap_or_else(|| target(machine)), &machine.name, &["--task"], &task, hear);
+                let on_line = &mut |line: &str| word = serde_json::from_str(line).ok().or(word.take());
+                let done = ssh(&address.unwrap_or_else(|| target(machine)), &machine.name, &["--task"], &task, on_line);
                 done.and_then(|()| word.ok_or(SetupError::NoAnswer))
             }
-            Way::Code(own) => hand_out(own, machine, &task),
+            Transport::Code(own) => hand_out(own, machine, &task),
         };
-        word.and_then(|word| heard(&machine.name, word))
+        word.and_then(|word| check_result(&machine.name, word))
             .map_err(|error| SetupError::OnMachine { name: machine.name.clone(), error: Box::new(error) })
     }
 }
 
-fn heard(name: &str, word: Word) -> Result<Secrets, SetupError> {
+fn check_result(name: &str, word: TaskResult) -> Result<Secrets, SetupError> {
     if !word.done {
         return Err(SetupError::Remote { output: policy_core::display::report::printable(&word.said).into_owned() });
     }
@@ -103,8 +105,8 @@ pub(super) fn target(machine: &Located) -> String {
     }
 }
 
-/// Runs `metronome setup WORDS` on another machine with this input. `hear` gets the lines of its output. `ssh` itself
-/// talks to the terminal.
+/// Runs `metronome setup WORDS` on another machine with this input. `on_line` gets the lines of its output. `ssh`
+/// itself talks to the terminal.
 ///
 /// # Errors
 /// The machine cannot be reached, has no `metronome`, or the command has failed.
@@ -113,7 +115,7 @@ pub(super) fn ssh(
     name: &str,
     words: &[&str],
     input: &[u8],
-    hear: &mut dyn FnMut(&str),
+    on_line: &mut dyn FnMut(&str),
 ) -> Result<(), SetupError> {
     let mut command = Command::new("ssh");
     command.args(["-o", "ConnectTimeout=10", "--", target, "metronome", "setup"]).args(words);
@@ -122,7 +124,7 @@ pub(super) fn ssh(
     // An error means that it has ended. Its status says why.
     let _ = child.stdin.take().map(|mut stdin| stdin.write_all(input));
     let lines = child.stdout.take().into_iter().flat_map(|stdout| BufReader::new(stdout).split(b'\n'));
-    lines.map_while(Result::ok).for_each(|line| hear(String::from_utf8_lossy(&line).trim_end()));
+    lines.map_while(Result::ok).for_each(|line| on_line(String::from_utf8_lossy(&line).trim_end()));
     let status = child.wait().map_err(|error| SetupError::Ssh { error })?;
     match status.code() {
         Some(0) => Ok(()),
@@ -142,7 +144,7 @@ pub(super) fn runtime() -> Result<tokio::runtime::Runtime, SetupError> {
 }
 
 /// Prints a code, and waits until the machine has fetched its files.
-fn hand_out(own: IpAddr, machine: &Located, message: &[u8]) -> Result<Word, SetupError> {
+fn hand_out(own: IpAddr, machine: &Located, message: &[u8]) -> Result<TaskResult, SetupError> {
     let name = &machine.name;
     runtime()?.block_on(async {
         let listener = TcpListener::bind((own, PORT)).await.map_err(|error| SetupError::Listen { own, error })?;
@@ -154,11 +156,11 @@ fn hand_out(own: IpAddr, machine: &Located, message: &[u8]) -> Result<Word, Setu
                 std::io::ErrorKind::TimedOut => SetupError::CodeExpired,
                 _ => error.into(),
             })?;
-        let who = serde_json::from_slice(&hello).map_or_else(|_| String::new(), |word: Word| word.said);
+        let who = serde_json::from_slice(&hello).map_or_else(|_| String::new(), |word: TaskResult| word.said);
         say(name, &format!("{who} ({}) has used the code", from.ip()));
         let broken = |error: std::io::Error| SetupError::Disconnected { error };
         other.send(message).await.map_err(broken)?;
-        let answer = tokio::time::timeout(STARTED, other.receive()).await.map_err(|_| SetupError::NoAnswer)?;
+        let answer = tokio::time::timeout(START_TIMEOUT, other.receive()).await.map_err(|_| SetupError::NoAnswer)?;
         serde_json::from_slice(&answer.map_err(broken)?).map_err(SetupError::from)
     })
 }
@@ -168,7 +170,7 @@ pub(super) fn join(code: &str, replace: bool, start: bool) -> Result<(), Problem
     let code: Code = if code == "-" { asked()?.parse()? } else { code.parse()? };
     let host = harness_drive::transport::host();
     runtime()?.block_on(async {
-        let hello = Word { said: host.name, done: true, ..Word::default() };
+        let hello = TaskResult { said: host.name, done: true, ..TaskResult::default() };
         let mut other = follow(&code, invitation::PORT, hello.encode().as_bytes()).await?;
         let message = other.receive().await.map_err(|error| SetupError::Disconnected { error })?;
         let word = match serde_json::from_slice(&message) {
@@ -178,7 +180,7 @@ pub(super) fn join(code: &str, replace: bool, start: bool) -> Result<(), Problem
                 let mut bundle: Bundle = serde_json::from_slice(&message)?;
                 bundle.replace |= replace;
                 bundle.start &= start;
-                Word::of(take(&Place::default(), &bundle))
+                TaskResult::of(take(&Paths::default(), &bundle))
             }
         };
         // The machine that gave the code may have given up, but this one is set up nevertheless.
@@ -203,8 +205,8 @@ fn asked() -> Result<String, Problem> {
 ///
 /// # Errors
 /// What could not be done.
-pub(super) fn take(place: &Place, bundle: &Bundle) -> Result<String, SetupError> {
-    use super::place::Installed;
+pub(super) fn take(place: &Paths, bundle: &Bundle) -> Result<String, SetupError> {
+    use super::files::Installed;
     let installed = place.install(bundle)?;
     let files = match installed {
         Installed::New => "corosync.conf and the key are there",

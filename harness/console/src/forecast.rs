@@ -1,4 +1,4 @@
-//! What the scheduler would make of a CIB, and how that compares with what is.
+//! Predicts what the scheduler would do with a CIB, and compares the result with the current state.
 
 use super::snapshot::{Form, Resource, State, options};
 use crate::error::SourceError;
@@ -17,7 +17,7 @@ pub(super) type Shift = (String, Nodes, Nodes);
 
 /// What the scheduler would do.
 #[derive(Debug, Default)]
-pub(super) struct Foreseen {
+pub(super) struct Forecast {
     /// Its actions, each in a line.
     pub(super) actions: Vec<String>,
     /// Resources that end up elsewhere.
@@ -27,8 +27,8 @@ pub(super) struct Foreseen {
 /// Lets the scheduler decide, and carries that out on a copy.
 ///
 /// # Errors
-/// The document cannot be scheduled; why.
-pub(super) fn foresee(before: &State, cib: &Document) -> Result<Foreseen, SourceError> {
+/// The document cannot be scheduled.
+pub(super) fn predict(before: &State, cib: &Document) -> Result<Forecast, SourceError> {
     let (mut cib, options) = (prepare(cib.clone())?, options(false));
     let mut model = Model::read(&cib, &options)?;
     let (graph, mut summary) = (model.decide_compact(), Report::of_elements("console"));
@@ -36,7 +36,7 @@ pub(super) fn foresee(before: &State, cib: &Document) -> Result<Foreseen, Source
     let mut copy = simulate::Copy::new(&mut cib, options.clock, false);
     simulate::execute_compact(&mut copy, &model, &graph, &[], &mut Report::new());
     let actions = summary.elements().map(actions).unwrap_or_default();
-    Ok(Foreseen { actions, places: moved(before, &State::displayed(&cib, None)?) })
+    Ok(Forecast { actions, places: moved(before, &State::displayed(&cib, None)?) })
 }
 
 fn actions(doc: &Document) -> Vec<String> {

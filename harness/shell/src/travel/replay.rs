@@ -1,4 +1,4 @@
-//! A story of the simulator, which is played again from its beginning for every change.
+//! A scenario, which is replayed from its start for every change.
 
 use super::{Moment, Run, TravelError};
 use cib_core::xml::Document;
@@ -6,20 +6,19 @@ use harness_sim::scenario::{Event, Script, describe};
 use harness_sim::{BuildError, Kind, Simulation};
 use std::time::Duration;
 
-/// So long before something that is done to the cluster a change is made: a cluster that has just lost a node takes
-/// none.
+/// How long before a fault a change is applied. A cluster that has just lost a node accepts no changes.
 const BEFORE: Duration = Duration::from_secs(1);
 
-pub(super) struct Played {
+pub(super) struct Replay {
     script: Script,
     seed: u64,
     moments: Vec<Moment>,
-    /// Beside each moment: what the coordinator had, and when a change has to be made to count.
+    /// For each moment: the coordinator's CIB, and the time at which to apply a change.
     documents: Vec<(Document, Duration)>,
     end: (Document, String),
 }
 
-/// The copy of whoever coordinates, or of any node that is up.
+/// The CIB of the coordinator, or else of any node that is up.
 fn copy(simulation: &Simulation) -> Document {
     let up = || simulation.names().filter_map(|name| simulation.node(name));
     up().find(|node| node.is_dc())
@@ -31,12 +30,12 @@ fn shown(time: Duration) -> String {
     format!("{:>9.3}s", time.as_secs_f64())
 }
 
-impl Played {
+impl Replay {
     /// Plays it to its end.
     ///
     /// # Errors
     /// Its configuration or its nodes are wrong.
-    pub(super) fn play(script: Script, seed: u64) -> Result<Played, BuildError> {
+    pub(super) fn play(script: Script, seed: u64) -> Result<Replay, BuildError> {
         let (mut simulation, end) = script.begin(seed)?;
         let (mut moments, mut times, mut documents) = (Vec::new(), Vec::new(), Vec::new());
         let names: Vec<String> = simulation.names().map(str::to_owned).collect();
@@ -72,7 +71,7 @@ impl Played {
             moment.then = lines.map(ToString::to_string).collect();
         }
         let end = (copy(&simulation), simulation.status_text());
-        Ok(Played { script, seed, moments, documents, end })
+        Ok(Replay { script, seed, moments, documents, end })
     }
 }
 
@@ -80,7 +79,7 @@ fn millis(time: Duration) -> i64 {
     i64::try_from(time.as_millis()).unwrap_or(i64::MAX)
 }
 
-impl Run for Played {
+impl Run for Replay {
     fn moments(&self) -> &[Moment] {
         &self.moments
     }

@@ -1,5 +1,4 @@
-//! The network between the machines: each reaches each other one through a socket here, so that a cable can be cut
-//! without any rights.
+//! The network between the machines. Each pair talks through a UDP relay, so that a link can be cut without privileges.
 
 use super::plan::{MACHINES, Plan, pairs};
 use std::io;
@@ -7,42 +6,42 @@ use std::net::UdpSocket;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// No datagram is longer.
+/// The maximum size of a datagram.
 const LONGEST: usize = 65_535;
 
 /// Which machines are cut off.
 #[derive(Debug, Default)]
-pub(super) struct Cables([AtomicBool; MACHINES.len()]);
+pub(super) struct Network([AtomicBool; MACHINES.len()]);
 
-impl Cables {
+impl Network {
     /// Connects all machines, for as long as this process lives.
     ///
     /// # Errors
     /// An address has been taken meanwhile.
-    pub(super) fn lay(plan: &Plan) -> io::Result<Arc<Cables>> {
-        let cables = Arc::new(Cables::default());
+    pub(super) fn start(plan: &Plan) -> io::Result<Arc<Network>> {
+        let network = Arc::new(Network::default());
         let ends = pairs().filter(|(one, other)| one < other);
         for (one, other) in ends {
             let near = Arc::new(UdpSocket::bind(plan.ring(one, other))?);
             let far = Arc::new(UdpSocket::bind(plan.ring(other, one))?);
             for (from, to, entry, exit) in [(one, other, near.clone(), far.clone()), (other, one, far, near)] {
-                let (cables, source, target) = (cables.clone(), plan.ring(from, from), plan.ring(to, to));
+                let (network, source, target) = (network.clone(), plan.ring(from, from), plan.ring(to, to));
                 harness_drive::threads::spawn("cable", move || {
-                    let mut room = vec![0; LONGEST];
+                    let mut buffer = vec![0; LONGEST];
                     loop {
-                        // What gets lost is sent again by those who miss it.
-                        if let Ok((length, sender)) = entry.recv_from(&mut room)
+                        // The ring retransmits lost datagrams.
+                        if let Ok((length, sender)) = entry.recv_from(&mut buffer)
                             && sender == source
-                            && !cables.is_cut(from)
-                            && !cables.is_cut(to)
+                            && !network.is_cut(from)
+                            && !network.is_cut(to)
                         {
-                            let _ = exit.send_to(&room[..length], target);
+                            let _ = exit.send_to(&buffer[..length], target);
                         }
                     }
                 })?;
             }
         }
-        Ok(cables)
+        Ok(network)
     }
 
     pub(super) fn cut(&self, machine: usize, cut: bool) {

@@ -55,15 +55,15 @@ pub(super) enum Installed {
 
 /// The paths of these files on a machine.
 #[derive(Clone, Debug)]
-pub(super) struct Place {
+pub(super) struct Paths {
     pub(super) configuration: PathBuf,
     pub(super) key: PathBuf,
     state: PathBuf,
 }
 
-impl Default for Place {
-    fn default() -> Place {
-        Place {
+impl Default for Paths {
+    fn default() -> Paths {
+        Paths {
             configuration: "/etc/corosync/corosync.conf".into(),
             key: "/etc/corosync/authkey".into(),
             state: "/var/lib/metronome".into(),
@@ -125,7 +125,7 @@ fn nodes(config: &Config) -> Vec<(Option<&str>, Vec<String>)> {
     nodes
 }
 
-impl Place {
+impl Paths {
     /// The text of `corosync.conf`.
     pub(super) fn text(&self) -> Result<Option<String>, SetupError> {
         there(fs::read(&self.configuration).and_then(|bytes| conf::text(&bytes)), &self.configuration)
@@ -155,7 +155,7 @@ impl Place {
     /// Installs the files on this machine. If that is refused, nothing changes.
     ///
     /// # Errors
-    /// Why not.
+    /// The files are invalid, conflict with those of another cluster, or cannot be written.
     pub(super) fn install(&self, bundle: &Bundle) -> Result<Installed, SetupError> {
         let installed = self.install_on(bundle, &host())?;
         bundle.secrets.install().map(|()| installed)
@@ -240,8 +240,8 @@ mod tests {
     use super::super::machines::Located;
     use super::*;
 
-    fn place(folder: &Path) -> Place {
-        Place {
+    fn place(folder: &Path) -> Paths {
+        Paths {
             configuration: folder.join("corosync/corosync.conf"),
             key: folder.join("corosync/authkey"),
             state: folder.join("state"),

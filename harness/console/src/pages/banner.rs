@@ -1,7 +1,7 @@
-//! The banner of the first page: how the cluster is, why, and what to do about it.
+//! The banner of the status page: the cluster's health, the causes, and what to do.
 
 use super::parts::{self, Mark};
-use super::{Visit, constraints};
+use super::{Context, constraints};
 use crate::change::quoted;
 use crate::snapshot::{Failure, Form, Resource, Snapshot, State};
 use crate::texts::{self, t};
@@ -9,18 +9,18 @@ use harness_node::journal::sentence::Sentence;
 use maud::{Markup, html};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// So many troubled resources are explained in the banner, each with so many reasons.
+/// The maximum numbers of unhealthy resources in the banner, and of reasons for each.
 const EXPLAINED: usize = 5;
 const REASONS: usize = 3;
 
 /// The banner. It stays the same element, so that screen readers announce what changes in it.
-pub(super) fn banner(visit: &Visit<'_>, snapshot: &Snapshot) -> Markup {
-    let (state, young) = (&*snapshot.state, visit.view.is_young());
+pub(super) fn banner(visit: &Context<'_>, snapshot: &Snapshot) -> Markup {
+    let (state, fresh) = (&*snapshot.state, visit.view.is_fresh());
     let all: Vec<&Resource> = state.resources.iter().flat_map(Resource::all).collect();
     let mut known = BTreeSet::new();
-    let is_new_trouble =
-        |one: &&Resource| one.form == Form::Primitive && one.is_trouble() && known.insert(one.id.clone());
-    let troubled: Vec<&Resource> = all.iter().copied().filter(is_new_trouble).collect();
+    let is_new_issue =
+        |one: &&Resource| one.form == Form::Primitive && one.needs_attention() && known.insert(one.id.clone());
+    let unhealthy: Vec<&Resource> = all.iter().copied().filter(is_new_issue).collect();
     let named = |is: fn(&crate::snapshot::Node) -> bool| -> Vec<&str> {
         state.nodes.iter().filter(|node| is(node)).map(|node| node.name.as_str()).collect()
     };
@@ -29,13 +29,13 @@ pub(super) fn banner(visit: &Visit<'_>, snapshot: &Snapshot) -> Markup {
         t!("running", count = all.iter().filter(|one| one.form == Form::Primitive && one.is_active()).count());
     let of = |key: &str, nodes: &[&str]| t!(key, count = nodes.len(), nodes = nodes.join(", "));
     let (mark, sentence, advice) = match () {
-        () if !young => (Mark::Off, t!("not-known"), None),
+        () if !fresh => (Mark::Off, t!("not-known"), None),
         () if !state.quorate => (Mark::Bad, t!("without-quorum"), Some("advice-quorum")),
         () if !lost.is_empty() => (Mark::Bad, of("to-be-fenced", &lost), Some("advice-lost")),
         () if !full.is_empty() => (Mark::Bad, of("cannot-store", &full), None),
         () if snapshot.view.as_ref().is_some_and(|view| !view.idle) => (Mark::Busy, t!("at-work"), None),
-        () if troubled.len() == 1 => (Mark::Bad, t!("needs-attention", resource = troubled[0].id), None),
-        () if !troubled.is_empty() => (Mark::Bad, t!("need-attention", count = troubled.len()), None),
+        () if unhealthy.len() == 1 => (Mark::Bad, t!("needs-attention", resource = unhealthy[0].id), None),
+        () if !unhealthy.is_empty() => (Mark::Bad, t!("need-attention", count = unhealthy.len()), None),
         () if cib_core::rules::is_true(state.options.get("maintenance-mode").map(String::as_str)) => {
             (Mark::Care, t!("maintenance-mode"), None)
         }
@@ -50,12 +50,16 @@ pub(super) fn banner(visit: &Visit<'_>, snapshot: &Snapshot) -> Markup {
             h1 { (mark.with(sentence)) }
             @if let Some(advice) = advice { p { (t!(advice)) } }
             @for node in &state.nodes {
-                @if let Some(why) = node.disk_failure() { p { (parts::node(&node.name)) ": " span lang="en" { (why) } } }
+                @if let Some(why) = node.disk_failure() {
+                    p { (parts::node(&node.name)) ": " span lang="en" { (why) } }
+                }
             }
             // Without quorum everything is stopped, for one reason.
             @if state.quorate {
-                @for resource in troubled.iter().take(EXPLAINED) { (trouble(visit, state, resource)) }
-                @if troubled.len() > EXPLAINED { p { a href="/?state=trouble" { (t!("all-troubled", count = troubled.len())) } } }
+                @for resource in unhealthy.iter().take(EXPLAINED) { (issue(visit, state, resource)) }
+                @if unhealthy.len() > EXPLAINED {
+                    p { a href="/?state=trouble" { (t!("all-troubled", count = unhealthy.len())) } }
+                }
             }
         }
     }
@@ -73,7 +77,7 @@ pub(super) fn failure(failure: &Failure) -> Sentence {
 }
 
 /// What is wrong with a resource, and what to do.
-fn trouble(visit: &Visit<'_>, state: &State, resource: &Resource) -> Markup {
+fn issue(visit: &Context<'_>, state: &State, resource: &Resource) -> Markup {
     let id = resource.configured_id();
     let last =
         state.failures.iter().filter(|failure| failure.resource == resource.id).max_by_key(|failure| failure.time);
@@ -100,7 +104,7 @@ fn trouble(visit: &Visit<'_>, state: &State, resource: &Resource) -> Markup {
                 () if reason.contains("constraint") => "advice-constraint",
                 () => "advice-nodes",
             };
-            (hindrances(state, id, reason), advice, moved.and_then(|moved| moved.about.first()).map(clear))
+            (blockers(state, id, reason), advice, moved.and_then(|moved| moved.about.first()).map(clear))
         }
     };
     html! {
@@ -112,7 +116,7 @@ fn trouble(visit: &Visit<'_>, state: &State, resource: &Resource) -> Markup {
 }
 
 /// Why a resource is stopped: the scheduler's first sentence, and its reasons with the nodes for which each holds.
-fn hindrances(state: &State, id: &str, reason: &str) -> Markup {
+fn blockers(state: &State, id: &str, reason: &str) -> Markup {
     let mut reasons: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     let mut general = Vec::new();
     for line in reason.lines().map(str::trim) {

@@ -1,10 +1,10 @@
-//! What the scheduler makes of a state, as `crm_simulate` carries it out.
+//! Predicts the scheduler's actions with `crm_simulate`.
 
 use super::TravelError;
 use crate::scheduler::{arguments, clock, run};
 use harness_drive::calendar::utc_offset;
 
-/// A cluster that still has something to do after so many plans will never be at rest.
+/// The maximum number of transitions. A cluster that needs more is assumed never to settle.
 const PLANS: usize = 20;
 
 /// A plan that was carried out.

@@ -26,16 +26,16 @@ const CLUSTER_SUBSYSTEM: &str = "NODE";
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Terminal {
     /// The node's own format: time, kind, node, text.
-    Story,
+    Node,
     /// The format of Corosync: time, priority, subsystem, text.
     Ring,
     /// No lines on the terminal.
     Silent,
 }
 
-pub(crate) struct Logbook {
+pub(crate) struct Logger {
     config: Config,
-    look: Terminal,
+    terminal_format: Terminal,
     verbose: bool,
     host: String,
     terminal: Option<Printer>,
@@ -44,14 +44,14 @@ pub(crate) struct Logbook {
     destinations: BTreeMap<String, Destinations>,
 }
 
-impl Logbook {
+impl Logger {
     /// Opens the log. With `verbose`, the terminal shows details whatever the configuration says. Returns messages
     /// about files that cannot be written.
-    pub(crate) fn open(config: &Config, look: Terminal, verbose: bool) -> (Logbook, Vec<String>) {
+    pub(crate) fn open(config: &Config, terminal_format: Terminal, verbose: bool) -> (Logger, Vec<String>) {
         let host = nix::unistd::gethostname().ok().and_then(|name| name.into_string().ok()).unwrap_or_default();
-        let mut book = Logbook {
+        let mut book = Logger {
             config: config.clone(),
-            look,
+            terminal_format,
             verbose,
             host,
             terminal: None,
@@ -60,13 +60,13 @@ impl Logbook {
             destinations: BTreeMap::new(),
         };
         let main = book.destinations_of("MAIN");
-        let trouble = main.file.and_then(|(path, _)| match LogFile::at(&path).open() {
+        let problem = main.file.and_then(|(path, _)| match LogFile::at(&path).open() {
             Ok(_) => None,
             Err(error) => {
                 Some(format!("logging.logfile: {path} cannot be written, and is tried again with every line: {error}"))
             }
         });
-        (book, trouble.into_iter().collect())
+        (book, problem.into_iter().collect())
     }
 
     /// Takes over another configuration.
@@ -106,12 +106,12 @@ impl Logbook {
             &format!("  {subsystem} {text}"),
         );
         let kind = kind_of(line.level);
-        match self.look {
+        match self.terminal_format {
             Terminal::Ring if self.verbose || to.debug || priority < 7 => {
                 let time = self.time("%b %d %T");
                 self.show(&to, &format!("{time}{:<7} {subsystem} {text}", word(priority)));
             }
-            Terminal::Story if self.verbose || to.debug || kind != Kind::Detail => {
+            Terminal::Node if self.verbose || to.debug || kind != Kind::Detail => {
                 let host = self.config.local_node().name.clone().unwrap_or_else(|| self.host.clone());
                 self.tell(&to, kind, &host, &format!("[{}] {text}", line.subsystem));
             }
@@ -136,9 +136,9 @@ impl Logbook {
 
     /// The same for file and syslog only, if the terminal already has it.
     pub(crate) fn note(&mut self, level: Level, text: &str) {
-        let shown = std::mem::replace(&mut self.look, Terminal::Silent);
+        let shown = std::mem::replace(&mut self.terminal_format, Terminal::Silent);
         self.main(level, text);
-        self.look = shown;
+        self.terminal_format = shown;
     }
 
     /// Writes a warning of a node that starts. Standard error has it, too, whatever the configuration says, unless the
@@ -164,10 +164,10 @@ impl Logbook {
     fn show(&mut self, to: &Destinations, line: &str) {
         // Otherwise the systemd journal would have the line twice, because it also gets syslog.
         if to.to_stderr && !(to.syslog.is_some() && is_journal()) {
-            let look = self.look;
-            let terminal = self.terminal.get_or_insert_with(|| match look {
+            let terminal_format = self.terminal_format;
+            let terminal = self.terminal.get_or_insert_with(|| match terminal_format {
                 Terminal::Ring => Printer::to(io::stderr()),
-                Terminal::Story | Terminal::Silent => Printer::start(),
+                Terminal::Node | Terminal::Silent => Printer::start(),
             });
             terminal.print(line);
         }
@@ -332,8 +332,8 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("cluster/corosync.log");
         let log = format!("to_logfile: yes\nlogfile: {}\ntimestamp: off", path.display());
-        let (mut book, trouble) = Logbook::open(&config(&log), Terminal::Story, false);
-        assert_eq!(trouble, [""; 0]);
+        let (mut book, problem) = Logger::open(&config(&log), Terminal::Node, false);
+        assert_eq!(problem, [""; 0]);
         let formed = "A new membership (1.2f) was formed. Members left: 2";
         book.ring(&LogLine { level: Level::Notice, subsystem: "TOTEM", text: formed.to_owned() });
         book.ring(&LogLine { level: Level::Debug, subsystem: "TOTEM", text: "entering GATHER".to_owned() });
