@@ -43,6 +43,7 @@
 pub mod behaviour;
 
 mod acl_view;
+pub mod admin;
 pub mod agent_writes;
 mod batching;
 mod builder;

@@ -167,6 +167,8 @@ mod pending_actions;
 mod plans;
 #[cfg(feature = "programs")]
 mod programs;
+#[cfg(test)]
+mod push;
 mod releases;
 mod remote;
 mod replacing;

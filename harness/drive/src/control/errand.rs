@@ -1,11 +1,10 @@
-//! What root on one node asks of the machines of all members, over the ring: to show and take files, and to change
-//! `corosync.conf` and the key together.
+//! Admin RPC on the control socket: root on one node reads and writes files on all members, and changes
+//! `corosync.conf` and the key.
 //!
-//! A change has steps, and the tool goes on only when every member has done the last one: [offer](Errand::Offer),
-//! [write](Step::Write), [use](Step::Use), [look](Errand::Look) until nothing is pending, [keep](Step::Keep). A member
-//! that hears of no next step within [`TRIAL`] goes back by itself.
+//! [`harness_node::admin`] describes and implements the protocol. These types convert to and from its messages.
 
 use super::{from_hex, to_hex};
+use harness_node::admin;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
@@ -13,9 +12,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// How long a member waits for the next step of a change.
-pub const TRIAL: Duration = Duration::from_secs(60);
+pub const TRIAL: Duration = admin::ROLLBACK_TIMEOUT;
 /// The largest file that travels, in bytes. The cluster's own messages wait behind it.
-pub const LARGEST_FILE: u64 = 4 << 20;
+pub const LARGEST_FILE: u64 = admin::MAX_FILE_SIZE;
 
 /// Something for each member to do.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -102,8 +101,7 @@ impl Content {
 
     /// Whether a `corosync.conf` has the key itself in it. Zero bytes are passed over, for UTF-16.
     pub fn holds_key(&self) -> bool {
-        let text = String::from_utf8_lossy(&self.0).replace('\0', "");
-        text.split(['\n', '\r']).any(|line| line.split_once(':').is_some_and(|(name, _)| name.trim() == "key"))
+        admin::Content::from(self.0.clone()).holds_key()
     }
 }
 
@@ -169,6 +167,9 @@ pub struct Finding {
     /// After [`Errand::Put`]: whether its release writes ACLs.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub writes_acls: bool,
+    /// See [`admin::Response::change`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    change: Option<u64>,
 }
 
 /// The answers to an errand.
@@ -190,4 +191,55 @@ pub struct Round {
     pub absent: Vec<String>,
     /// Members that run no errands: older releases, and rings without a node.
     pub older: Vec<String>,
+}
+
+/// Converts between types that have the same JSON. That fails for a path that is not UTF-8, or an incomplete file.
+macro_rules! convert {
+    ($($from:ty => $to:ty),+) => {$(
+        impl TryFrom<$from> for $to {
+            type Error = std::io::Error;
+
+            fn try_from(value: $from) -> std::io::Result<$to> {
+                Ok(serde_json::from_value(serde_json::to_value(value)?)?)
+            }
+        }
+    )+};
+}
+
+convert!(Errand => admin::Request, admin::Request => Errand);
+convert!(Round => admin::Responses, admin::Responses => Round);
+convert!(File => admin::File, admin::File => File);
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn conversions_lose_nothing() {
+        let (text, texts) = (|| "a".to_owned(), || vec!["b".to_owned()]);
+        let acl = vec![AclEntry { tag: 2, permissions: 4, name: Some(text()) }];
+        let folders = vec![Access { mode: 0o700, user: text(), group: text(), acl: acl.clone() }];
+        let content = Content(vec![0, 255]);
+        let file = File { content, mode: 0o640, user: text(), group: text(), enclosed: true, acl, folders };
+        for request in
+            [Errand::Fetch { path: Some("/a".into()) }, Errand::Put { path: "/a".into(), file: file.clone() }]
+        {
+            assert_eq!(admin::Request::try_from(request.clone()).and_then(Errand::try_from).unwrap(), request);
+        }
+        let finding = Finding {
+            remarks: texts(),
+            risks: texts(),
+            refused: Some(text()),
+            silent: texts(),
+            old_key: true,
+            key_digest: Some(text()),
+            file: Some(file),
+            writes_acls: true,
+            change: Some(u64::MAX),
+        };
+        let (findings, conf) = ([(text(), Ok(finding))].into(), "/a".into());
+        let round =
+            Round { here: text(), conf, encrypted: true, asked: vec![1], findings, absent: texts(), older: texts() };
+        assert_eq!(admin::Responses::try_from(round.clone()).and_then(Round::try_from).unwrap(), round);
+    }
 }

@@ -8,12 +8,12 @@
 //! when its number is. If the disk cannot be written to any more, the node says so, tries again, and keeps its
 //! resources.
 
+mod admin;
 mod answers;
 mod clients;
 mod device;
 mod disk;
 mod embedded;
-mod errands;
 mod inputs;
 mod journal;
 mod pauses;
@@ -28,11 +28,11 @@ mod supervision;
 mod workers;
 
 #[doc(hidden)]
+pub use admin::{ConfFile, Rollback};
+#[doc(hidden)]
 pub use device::DeviceSlot;
 pub use disk::{Disk, DiskError, backup, restore};
 pub use embedded::{Embedded, NodeHandle, StartError};
-#[doc(hidden)]
-pub use errands::{ConfFile, Rollback};
 #[doc(hidden)]
 pub use inputs::Inputs;
 #[doc(hidden)]
@@ -182,7 +182,7 @@ pub struct Beside {
     /// Reads its configuration again, in a thread that may wait; used instead of [`Adapters::reread`].
     #[doc(hidden)]
     pub reader: Option<Reader>,
-    /// The file that the reader reads. With it, the node runs errands for root on other members.
+    /// The file that the reader reads. With it, the node serves admin RPC.
     #[doc(hidden)]
     pub conf: Option<ConfFile>,
     /// Takes the log lines of the ring with their priorities. Without it they are details in the node's log.
@@ -284,7 +284,7 @@ struct Driver<'g> {
     log: Sink,
     reread: Reread,
     rereading: rereading::Rereading,
-    errands: Option<errands::Errands>,
+    admin: Option<admin::AdminHandle>,
     beside: Beside,
     stop: Option<Pin<Box<dyn Future<Output = ()>>>>,
     on_reset: OnReset,
@@ -358,7 +358,7 @@ impl<'g> Driver<'g> {
             log: io.log,
             reread: io.reread,
             rereading: rereading::Rereading::new(beside.reader.take()),
-            errands: None,
+            admin: None,
             beside,
             stop: Some(io.stop),
             on_reset: io.on_reset,
@@ -379,7 +379,7 @@ impl<'g> Driver<'g> {
             calendar: Calendar::default(),
             end: None,
         };
-        driver.start_errands().map_err(DriveError::Sockets)?;
+        driver.start_admin().map_err(DriveError::Sockets)?;
         driver.node.name_directory(&directory);
         if let Some(inputs) = &driver.beside.inputs {
             driver.node.keep_inputs(&inputs.prefix(), ".bz2", inputs.next());
@@ -614,8 +614,8 @@ impl<'g> Driver<'g> {
             Some(Said::Event(event)) => self.note_event(&event),
             Some(Said::Device(line)) => self.note(crate::device::kind_of(&line), format!("quorum device: {line}")),
             Some(Said::Reloaded(Ok(config))) => self.reloaded(&config),
-            Some(Said::Reloaded(Err(error))) => self.not_reloaded(&error),
-            Some(Said::Errand(from, message)) => self.hear_errand(from, message),
+            Some(Said::Reloaded(Err(error))) => self.not_reloaded(&error.into()),
+            Some(Said::Admin(from, message)) => self.handle_admin_message(from, message),
             Some(Said::Late(pause)) => self.note(Kind::Fault, pause.to_string()),
             Some(Said::Failed(error)) => self.end = Some(Err(DriveError::Sockets(error))),
             None => self.end = Some(Err(DriveError::Sockets(io::Error::other("the ring's loop has ended")))),
@@ -646,7 +646,7 @@ impl<'g> Driver<'g> {
     // --- tools -------------------------------------------------------------------------------------------------------
 
     fn answer(&mut self, ask: Ask) {
-        let Some(ask) = self.asked_to_reread(ask).and_then(|ask| self.asked_for_errand(ask)) else { return };
+        let Some(ask) = self.asked_to_reread(ask).and_then(|ask| self.intercept_admin(ask)) else { return };
         let now = self.clock.now();
         let parts = Parts { ring: &self.ring, workers: &mut self.workers, shelf: &self.beside.shelf };
         self.answers.ask(&mut self.node, Some(parts), now, ask);

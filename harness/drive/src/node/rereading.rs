@@ -4,6 +4,7 @@
 use super::{Ask, Driver};
 use crate::control::{Answer, Question, Reply, Request};
 use crate::keys;
+use crate::ring::RingError;
 use harness_node::Asker;
 use harness_node::timeline::Kind;
 use std::collections::VecDeque;
@@ -32,19 +33,31 @@ pub struct Reread {
 #[doc(hidden)]
 pub type Reader = Arc<dyn Fn() -> Result<Reread, String> + Send + Sync>;
 
-type Read = Result<(Reread, Option<Guard>), String>;
+/// Why a configuration was not reloaded.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ReloadError {
+    /// The file was refused, with this message.
+    #[error("{0}")]
+    Refused(String),
+    #[error(transparent)]
+    Ring(#[from] RingError),
+    #[error("the node has ended")]
+    Ended,
+}
+
+type Read = Result<(Reread, Option<Guard>), ReloadError>;
 
 /// A configuration that was read, and why.
 pub(super) enum News {
     /// A tool wants the whole cluster to reload. The other nodes are told only if this node can use its file.
-    Checked(Result<(), String>, Box<Ask>),
+    Checked(Result<(), ReloadError>, Box<Ask>),
     /// The whole cluster reloads.
     Read(Box<Read>),
-    /// An errand wants this node to reload.
+    /// The admin server wants this node to reload.
     Wanted,
-    /// An errand wants to know how the reloads so far have ended.
+    /// The admin server wants to know how the reloads so far have ended.
     Asked(oneshot::Sender<Last>),
-    /// An errand has a line for the log.
+    /// The admin server has a line for the log.
     Note(String),
 }
 
@@ -61,15 +74,15 @@ pub(super) struct Last {
 pub(super) struct Reloader(mpsc::UnboundedSender<News>);
 
 impl Reloader {
-    pub(super) fn last(&self) -> Result<Last, String> {
+    pub(super) fn last(&self) -> Result<Last, ReloadError> {
         let (reply, replied) = oneshot::channel();
         let _ = self.0.send(News::Asked(reply));
-        replied.blocking_recv().map_err(|_| "the node has ended".to_owned())
+        replied.blocking_recv().map_err(|_| ReloadError::Ended)
     }
 
-    pub(super) fn reload(&self) -> Result<(), String> {
+    pub(super) fn reload(&self) -> Result<(), ReloadError> {
         let _ = self.0.send(News::Wanted);
-        self.last()?.refused.map_or(Ok(()), Err)
+        self.last()?.refused.map(ReloadError::Refused).map_or(Ok(()), Err)
     }
 
     pub(super) fn note(&self, text: String) {
@@ -83,7 +96,7 @@ pub(super) struct Rereading {
     news: mpsc::UnboundedReceiver<News>,
     /// Tools that wait until the configuration is in use.
     tools: Vec<oneshot::Sender<Reply>>,
-    errands: Vec<oneshot::Sender<Last>>,
+    waiters: Vec<oneshot::Sender<Last>>,
     /// How many reloads have begun and not ended.
     under_way: usize,
     /// What becomes of those that the ring's loop has, if it takes them.
@@ -92,8 +105,8 @@ pub(super) struct Rereading {
 }
 
 fn with_keys(read: Result<Reread, String>) -> Read {
-    let read = read?;
-    let protection = keys::protection(&read.config).map_err(|error| error.to_string())?;
+    let read = read.map_err(ReloadError::Refused)?;
+    let protection = keys::protection(&read.config)?;
     Ok((read, protection))
 }
 
@@ -105,7 +118,7 @@ impl Rereading {
             tell,
             news,
             tools: Vec::new(),
-            errands: Vec::new(),
+            waiters: Vec::new(),
             under_way: 0,
             given: VecDeque::new(),
             last: Last::default(),
@@ -127,12 +140,12 @@ impl Rereading {
             let _ = tool.send(Reply::Answer(answer.clone()));
         }
         self.under_way -= 1;
-        self.answer_errands();
+        self.answer_waiters();
     }
 
-    fn answer_errands(&mut self) {
+    fn answer_waiters(&mut self) {
         if self.under_way == 0 {
-            self.errands.drain(..).for_each(|errand| drop(errand.send(self.last.clone())));
+            self.waiters.drain(..).for_each(|waiter| drop(waiter.send(self.last.clone())));
         }
     }
 }
@@ -207,9 +220,9 @@ impl Driver<'_> {
                 }
             },
             News::Wanted => self.reload(),
-            News::Asked(errand) => {
-                self.rereading.errands.push(errand);
-                self.rereading.answer_errands();
+            News::Asked(waiter) => {
+                self.rereading.waiters.push(waiter);
+                self.rereading.answer_waiters();
             }
             News::Note(text) => self.note(Kind::Fault, text),
         }
@@ -229,14 +242,14 @@ impl Driver<'_> {
         self.rereading.end(&Answer::Ok);
     }
 
-    pub(super) fn not_reloaded(&mut self, error: &str) {
+    pub(super) fn not_reloaded(&mut self, error: &ReloadError) {
         self.rereading.given.pop_front();
         self.refuse(error);
         self.rereading.end(&REFUSED);
     }
 
-    fn refuse(&mut self, error: &str) {
+    fn refuse(&mut self, error: &ReloadError) {
         self.note(Kind::Fault, format!("cannot read the configuration again, so nothing changes: {error}"));
-        (self.rereading.last.remarks, self.rereading.last.refused) = (Vec::new(), Some(error.to_owned()));
+        (self.rereading.last.remarks, self.rereading.last.refused) = (Vec::new(), Some(error.to_string()));
     }
 }

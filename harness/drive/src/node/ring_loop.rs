@@ -9,10 +9,9 @@
 //! requests.
 
 use super::device::DeviceSlot;
-use super::errands::{self, Survey};
 use super::pauses::{Pause, Pauses};
+use super::rereading::ReloadError;
 use super::{Ask, Clock};
-use crate::control::errand::TRIAL;
 use crate::control::{Event as Told, Question, Reply};
 use crate::desk::Desk;
 use crate::ipc::{self, Sockets};
@@ -23,6 +22,7 @@ use crate::transport::Transport;
 use crate::turn::{self, Attention, Driver};
 use crate::{keys, priority};
 use bytes::Bytes;
+use harness_node::admin::{self, ROLLBACK_TIMEOUT, RingStatus};
 use harness_node::{Event, RingMember, RingOutput, Wish};
 use std::collections::VecDeque;
 use std::io;
@@ -55,9 +55,9 @@ enum Order {
     /// It could not be read.
     NotReloaded,
     /// Check that such a reload would work, and accept its keys already.
-    Prepare(Box<Config>, Option<Guard>, oneshot::Sender<Result<(), String>>),
-    Survey(oneshot::Sender<Survey>),
-    /// Join the group of errands.
+    Prepare(Box<Config>, Option<Guard>, oneshot::Sender<Result<(), RingError>>),
+    Status(oneshot::Sender<RingStatus>),
+    /// Join the group of admin RPC.
     Join,
     /// Send to that group.
     Post(Bytes),
@@ -74,9 +74,9 @@ pub(super) enum Said {
     /// A line of the quorum device for the log.
     Device(String),
     /// The result of a reload.
-    Reloaded(Result<Box<Config>, String>),
-    /// A message of this node to the group of errands.
-    Errand(u32, Bytes),
+    Reloaded(Result<Box<Config>, RingError>),
+    /// A message of this node to the group of admin RPC.
+    Admin(u32, Bytes),
     /// The loop did not run for a while.
     Late(Pause),
     /// It cannot go on.
@@ -103,18 +103,18 @@ struct Shared {
 pub(super) struct Remote(Orders<Order>);
 
 impl Remote {
-    fn ask<T>(&self, order: impl FnOnce(oneshot::Sender<T>) -> Order) -> Result<T, String> {
+    fn ask<T>(&self, order: impl FnOnce(oneshot::Sender<T>) -> Order) -> Result<T, ReloadError> {
         let (reply, replied) = oneshot::channel();
         self.0.give(order(reply));
-        replied.blocking_recv().map_err(|_| "the node has ended".to_owned())
+        replied.blocking_recv().map_err(|_| ReloadError::Ended)
     }
 
-    pub(super) fn prepare(&self, config: Config, protection: Option<Guard>) -> Result<(), String> {
-        self.ask(|reply| Order::Prepare(Box::new(config), protection, reply))?
+    pub(super) fn prepare(&self, config: Config, protection: Option<Guard>) -> Result<(), ReloadError> {
+        Ok(self.ask(|reply| Order::Prepare(Box::new(config), protection, reply))??)
     }
 
-    pub(super) fn survey(&self) -> Result<Survey, String> {
-        self.ask(Order::Survey)
+    pub(super) fn status(&self) -> Result<RingStatus, ReloadError> {
+        self.ask(Order::Status)
     }
 
     pub(super) fn join(&self) {
@@ -270,7 +270,7 @@ struct RingLoop {
     say: to_runtime::UnboundedSender<Said>,
     shared: Arc<Shared>,
     pauses: Pauses,
-    /// Messages of errands that the ring has not taken yet.
+    /// Messages of admin RPC that the ring has not taken yet.
     posted: VecDeque<Bytes>,
 }
 
@@ -309,7 +309,7 @@ impl Driver for RingLoop {
     fn offer(&mut self) -> bool {
         let waiting = self.posted.len();
         while let Some(message) = self.posted.front() {
-            match self.member.member().send(&errands::group(), message.clone(), Guarantee::Agreed) {
+            match self.member.member().send(&admin::group(), message.clone(), Guarantee::Agreed) {
                 Err(Busy::Synchronising | Busy::Queue { .. }) => break,
                 _ => self.posted.pop_front(),
             };
@@ -339,10 +339,10 @@ impl Driver for RingLoop {
             return;
         }
         match output {
-            Output::Message { group, from, payload, .. } if group.as_bytes() == errands::GROUP => {
-                self.tell(Said::Errand(from.0, payload));
+            Output::Message { group, from, payload, .. } if group.as_bytes() == admin::GROUP => {
+                self.tell(Said::Admin(from.0, payload));
             }
-            Output::Group(change) if change.group.as_bytes() == errands::GROUP => {}
+            Output::Group(change) if change.group.as_bytes() == admin::GROUP => {}
             output => {
                 let now = self.clock.now();
                 let events = self.desk.note(&output);
@@ -426,15 +426,15 @@ impl RingLoop {
                 Ok(Order::Reload(config, protection)) => {
                     let ended = self.reload(transport, now, &config, protection);
                     self.sockets.iter_mut().for_each(|sockets| sockets.reloaded(ended.is_ok()));
-                    self.tell(Said::Reloaded(ended.map(|()| config).map_err(|error| error.to_string())));
+                    self.tell(Said::Reloaded(ended.map(|()| config)));
                 }
                 Ok(Order::NotReloaded) => self.sockets.iter_mut().for_each(|sockets| sockets.reloaded(false)),
                 Ok(Order::Prepare(config, protection, reply)) => {
                     drop(reply.send(self.prepare(transport, now, &config, protection)))
                 }
-                Ok(Order::Survey(reply)) => drop(reply.send(Survey::of(self.member.member(), self.desk.config()))),
+                Ok(Order::Status(reply)) => drop(reply.send(RingStatus::of(self.member.member(), self.desk.config()))),
                 // This fails only for a member that has joined already.
-                Ok(Order::Join) => drop(self.member.member().join(errands::group())),
+                Ok(Order::Join) => drop(self.member.member().join(admin::group())),
                 Ok(Order::Post(message)) => self.posted.push_back(message),
             }
         }
@@ -446,11 +446,11 @@ impl RingLoop {
         now: Duration,
         config: &Config,
         protection: Option<Guard>,
-    ) -> Result<(), String> {
+    ) -> Result<(), RingError> {
         let member = self.member.member();
-        transport.prepare(member, config, protection.as_ref()).map_err(|error| error.to_string())?;
+        transport.prepare(member, config, protection.as_ref())?;
         if let Some(protection) = protection {
-            member.with_links(now, |links| links.expect_protection(now + TRIAL, protection));
+            member.with_links(now, |links| links.expect_protection(now + ROLLBACK_TIMEOUT, protection));
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Reads and writes the files of errands, with their rights.
+//! Reads and writes the files of admin RPC, with their rights.
 
 use crate::control::errand::{Access, Content, File, LARGEST_FILE};
 use rustix::fs::{Mode, OFlags};
@@ -8,13 +8,13 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 
 /// The path with something added to its name.
-pub(super) fn beside(path: &Path, ending: &str) -> PathBuf {
+pub(super) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
     let mut name = path.as_os_str().to_owned();
-    name.push(ending);
+    name.push(suffix);
     name.into()
 }
 
-pub(super) fn named(path: &Path, error: &io::Error) -> io::Error {
+pub(super) fn with_path(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
@@ -47,7 +47,7 @@ impl File {
             let enclosed = folders_around(&fs::canonicalize(path)?)?.iter().any(Access::is_closed);
             Ok(File { enclosed, content: Content(content), mode, user, group, acl, folders: folders_around(path)? })
         };
-        read().map_err(|error| named(path, &error))
+        read().map_err(|error| with_path(path, &error))
     }
 
     /// Whether not every user of its machine may read it.
@@ -65,15 +65,10 @@ impl File {
         File { mode: self.mode & 0o700, acl: Vec::new(), ..self }
     }
 
-    /// The same rights with another content.
-    pub(super) fn with(&self, content: Content) -> File {
-        File { content, ..self.clone() }
-    }
-
     /// Writes a file of another machine, and makes missing folders. Returns a remark if it had to get fewer rights.
     pub(super) fn install(self, path: &Path) -> io::Result<Option<String>> {
         let exposed = self.make_folders(path).and_then(|()| self.is_exposed_at(path));
-        if !exposed.map_err(|error| named(path, &error))? {
+        if !exposed.map_err(|error| with_path(path, &error))? {
             return self.write(path).map(|()| None);
         }
         let remark =
@@ -109,7 +104,7 @@ impl File {
     /// Puts it at `path` as a whole or not at all. A symbolic link there is replaced: whoever made it must not choose
     /// what root writes to.
     pub(super) fn write(&self, path: &Path) -> io::Result<()> {
-        let new = beside(path, ".metronome-new");
+        let new = with_suffix(path, ".metronome-new");
         let write = || {
             if fs::metadata(path).is_ok_and(|found| !found.is_file()) {
                 return Err(io::Error::other("not an ordinary file"));
@@ -125,7 +120,7 @@ impl File {
             fs::rename(&new, path)?;
             fs::File::open(folder)?.sync_all()
         };
-        write().inspect_err(|_| drop(fs::remove_file(&new))).map_err(|error| named(path, &error))
+        write().inspect_err(|_| drop(fs::remove_file(&new))).map_err(|error| with_path(path, &error))
     }
 }
 
@@ -145,7 +140,7 @@ mod tests {
         assert!(file.is_private());
         file.clone().install(&to).unwrap();
         std::os::unix::fs::symlink(&to, &link).unwrap();
-        file.with(Content(Vec::new())).write(&link).unwrap();
+        File { content: Content(Vec::new()), ..file.clone() }.write(&link).unwrap();
         assert_eq!(File { folders: file.folders.clone(), ..File::read(&to).unwrap() }, file);
         assert!(file.write(to.parent().unwrap()).is_err() && File::read(folder.path()).is_err());
     }

@@ -1,4 +1,4 @@
-//! What errands need to know of the ring.
+//! What admin RPC needs to know about the ring.
 
 use super::group;
 use totem_core::config::{Cipher, Config, CryptoModel};
@@ -7,25 +7,29 @@ use totem_core::member::Member;
 use totem_core::quorum::{Options, Roster};
 
 /// The ring at one moment.
-pub(in crate::node) struct Survey {
-    pub(super) config: Config,
+#[derive(Clone, Debug)]
+pub struct RingStatus {
+    /// The configuration in use.
+    pub config: Config,
     pub(super) members: Vec<u32>,
-    /// The members that run errands.
-    pub(super) runners: Vec<u32>,
+    /// The members that run a server.
+    pub(super) servers: Vec<u32>,
     quorate: bool,
     /// `None` with plain datagrams.
     pub(super) links: Option<Vec<LinkStatus>>,
-    pub(super) protection: Option<Guard>,
+    /// The cipher and key of the links.
+    pub protection: Option<Guard>,
     pub(super) rekeying: bool,
 }
 
-impl Survey {
-    pub(in crate::node) fn of(member: &Member, config: &Config) -> Survey {
+impl RingStatus {
+    /// The state of `member`, which runs with `config`.
+    pub fn of(member: &Member, config: &Config) -> RingStatus {
         let status = member.status();
-        Survey {
+        RingStatus {
             config: config.clone(),
             members: status.ring.members.iter().map(|node| node.0).collect(),
-            runners: status.groups.membership(&group()).iter().map(|process| process.node.0).collect(),
+            servers: status.groups.membership(&group()).iter().map(|process| process.node.0).collect(),
             quorate: status.quorate,
             links: status.links.map(|links| links.links().collect()),
             protection: status.links.and_then(|links| links.protection().cloned()),
@@ -45,11 +49,11 @@ impl Survey {
     }
 
     /// The links to other members that do not answer.
-    pub(super) fn silent(&self) -> Vec<String> {
+    pub(super) fn links_down(&self) -> Vec<String> {
         let Some(links) = &self.links else { return Vec::new() };
         let others = self.members.iter().filter(|id| **id != self.config.local_node().id);
         let wanted = others.flat_map(|id| self.config.links.iter().map(move |own| (*id, own)));
-        let silent = wanted.filter_map(|(id, own)| {
+        let down = wanted.filter_map(|(id, own)| {
             let (name, number) = (self.name(id), own.number);
             match links.iter().find(|link| (link.host.0, link.link) == (id, number)) {
                 Some(link) if link.connected => None,
@@ -59,10 +63,10 @@ impl Survey {
                 None => Some(format!("{name} has no address on link {number}")),
             }
         });
-        silent.collect()
+        down.collect()
     }
 
-    /// Says so if the members have quorum, and would lose it with this configuration. A quorum device is taken to vote
+    /// A warning if the members have quorum, and would lose it with this configuration. A quorum device is assumed to vote
     /// for them.
     pub(super) fn loss_of_quorum(&self, new: &Config) -> Option<String> {
         let options = Options::at_start(&new.quorum, Some(Roster::of(new)?), 0, &mut Vec::new()).ok()?;
