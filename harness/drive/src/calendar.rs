@@ -3,8 +3,8 @@
 use super::node::Clock;
 use std::time::Duration;
 
-/// How often the calendar is looked at.
-const EVERY: Duration = Duration::from_secs(1);
+/// How often the calendar is checked.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Smaller differences do not matter, since records count in seconds.
 const STEP: Duration = Duration::from_secs(1);
 
@@ -24,12 +24,12 @@ pub(crate) struct Calendar {
 impl Calendar {
     /// The calendar time of the clock's origin and the offset from UTC, if the node has to be told: at first, when the
     /// clock was set, and when summer time begins or ends.
-    pub(crate) fn news(&mut self, clock: &Clock) -> Option<(Duration, i32)> {
+    pub(crate) fn poll_change(&mut self, clock: &Clock) -> Option<(Duration, i32)> {
         let now = clock.now();
         if now < self.next {
             return None;
         }
-        self.next = now + EVERY;
+        self.next = now + CHECK_INTERVAL;
         let epoch = clock.epoch();
         self.announce_if_changed(epoch, utc_offset(i64::try_from((epoch + now).as_secs()).unwrap_or(i64::MAX)))
     }
@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn steps_of_the_clock_and_summer_time_are_news() {
+    fn clock_steps_and_summer_time_are_reported() {
         let mut calendar = Calendar::default();
         let at = Duration::from_millis;
         assert_eq!(calendar.announce_if_changed(at(5000), 3600), Some((at(5000), 3600)));

@@ -160,7 +160,7 @@ pub struct NodeReport {
     pub digest: String,
     /// Whether the copy is known to equal that of all members.
     pub synchronized: bool,
-    /// Whether nothing is under way and nothing is left to do.
+    /// Whether nothing is in progress and nothing is left to do.
     pub idle: bool,
 }
 

@@ -19,7 +19,8 @@ use super::control::{
 /// The reason that a killed node logs.
 const KILL_REASON: &str = "Killed by corosync-cfgtool";
 
-/// What a driver keeps in addition to its ring member to answer tools.
+/// The control request handler of a ring member.
+#[doc(alias = "control request handler")]
 pub struct Desk {
     config: Config,
     map: Cmap,
@@ -29,9 +30,9 @@ pub struct Desk {
     /// The last pauses in which the ring was not served, newest first: when, in milliseconds since 1970, and how many
     /// milliseconds.
     pauses: VecDeque<(u64, f32)>,
-    /// The longest turns of the loops of a whole node, as keys.
+    /// The longest iterations of the loops of a whole node, as keys.
     longest: Cmap,
-    /// Links by node and number, as they were at the last look.
+    /// Links by node and number, as they were at the last check.
     connected: BTreeMap<(u32, u8), bool>,
     /// Changes of keys that tools which watch have not been told of.
     for_tools: Vec<Event>,
@@ -77,7 +78,7 @@ fn answer(result: Result<(), CsError>) -> Answer {
 }
 
 impl Desk {
-    /// The desk of a node with this configuration.
+    /// The handler of a node with this configuration.
     pub fn new(config: Config) -> Self {
         let mut map = config.view();
         if config.quorum.provider.is_some() {
@@ -269,13 +270,13 @@ impl Desk {
             return Err(error);
         }
         let flag = if force { ShutdownFlag::Regardless } else { ShutdownFlag::Request };
-        let asks =
+        let is_asking =
             member.with_control(|control| control.try_shutdown(now, u64::MAX, flag).map(|()| control.is_asking()))?;
-        self.shutdown = (asks && !force).then_some(CsError::TryAgain);
+        self.shutdown = (is_asking && !force).then_some(CsError::TryAgain);
         self.shutdown.map_or(Ok(()), Err)
     }
 
-    /// What changed in the key store since the last look.
+    /// What changed in the key store since the last check.
     pub fn events(&mut self) -> Vec<Event> {
         self.changes()
     }
@@ -391,14 +392,14 @@ impl Desk {
         self.pauses.truncate(KEPT);
     }
 
-    /// Notes the longest turns so far of the ring's loop and the services' loop.
+    /// Notes the longest iterations so far of the ring's loop and the services' loop.
     pub(super) fn note_longest(&mut self, ring: Duration, services: Duration) {
         for (name, longest) in [("ring", ring), ("services", services)] {
             let _ = self.longest.set(&format!("stats.loop.{name}.longest"), Value::Float(longest.as_secs_f32() * 1e3));
         }
     }
 
-    /// Links that came up or went down since the last look.
+    /// Links that came up or went down since the last check.
     pub fn link_events(&mut self, member: &Member) -> Vec<Event> {
         let Some(links) = member.status().links else { return Vec::new() };
         let mut events = Vec::new();
@@ -531,7 +532,7 @@ mod tests {
     }
 
     #[test]
-    fn refusals_carry_the_numbers_of_the_original() {
+    fn errors_have_the_codes_of_corosync() {
         let (mut desk, mut member) = node();
         let mut ask = |request| desk.answer(Duration::ZERO, &mut member, request);
         assert_eq!(ask(Request::Kill { node: 9 }), Answer::Error(12));

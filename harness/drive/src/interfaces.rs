@@ -1,5 +1,5 @@
-//! Notices that the interface with a certain address was made anew, which takes a socket's multicast groups and its way
-//! out (ip(7), `IP_ADD_MEMBERSHIP` and `IP_MULTICAST_IF`: both are kept by interface).
+//! Notices that the interface with a certain address was recreated, which drops a socket's multicast groups and its
+//! outgoing interface (ip(7), `IP_ADD_MEMBERSHIP` and `IP_MULTICAST_IF`: both are kept by interface).
 
 use super::transport::interface_of;
 use crate::sys::InterfaceEvents;
@@ -9,7 +9,7 @@ use std::os::fd::BorrowedFd;
 
 /// Watches the interface of an address.
 pub(super) struct Interface {
-    news: InterfaceEvents,
+    events: InterfaceEvents,
     address: IpAddr,
     index: u32,
     /// Whether it has gone, or an address of it. What comes back may have the same number.
@@ -18,10 +18,10 @@ pub(super) struct Interface {
 
 impl Interface {
     /// # Errors
-    /// If the system tells nobody of its interfaces.
+    /// If interface events are not available.
     pub(super) fn watch(address: IpAddr) -> io::Result<Interface> {
-        let news = InterfaceEvents::open()?;
-        Ok(Interface { news, address, index: interface_of(address), gone: false })
+        let events = InterfaceEvents::open()?;
+        Ok(Interface { events, address, index: interface_of(address), gone: false })
     }
 
     /// The number of the interface that has the address, or had it last.
@@ -29,9 +29,9 @@ impl Interface {
         self.index
     }
 
-    /// Reads the news. Returns whether there is an interface with the address that was made anew since the last call.
+    /// Reads the events. Returns whether there is an interface with the address that was recreated since the last call.
     pub(super) fn was_renewed(&mut self) -> bool {
-        self.gone |= self.news.was_removed(self.index);
+        self.gone |= self.events.was_removed(self.index);
         let index = interface_of(self.address);
         if index == 0 || index == self.index && !self.gone {
             return false;
@@ -42,7 +42,7 @@ impl Interface {
 
     /// A descriptor that is readable when any interface changes, if the system has one.
     pub(super) fn fd(&self) -> Option<BorrowedFd<'_>> {
-        self.news.fd()
+        self.events.fd()
     }
 }
 

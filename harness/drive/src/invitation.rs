@@ -19,9 +19,9 @@ use tokio::time::timeout;
 /// A TCP port; the ring has the UDP port of the same number.
 pub const PORT: u16 = 5405;
 /// How long connecting, and the first message, may take.
-const PATIENCE: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The most connections that may try at the same time.
-const AT_ONCE: usize = 16;
+const MAX_CONCURRENT: usize = 16;
 
 /// Letters and digits that are hard to confuse.
 const SYMBOLS: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
@@ -87,7 +87,7 @@ impl Other {
     }
 }
 
-/// Waits for the one machine that knows the code, and returns its first message. `stranger` is called for others.
+/// Waits for the one machine that knows the code, and returns its first message. `on_rejected` is called for others.
 /// Afterwards nothing listens any more.
 ///
 /// # Errors
@@ -96,14 +96,14 @@ pub async fn invite(
     listener: TcpListener,
     code: &Code,
     time: Duration,
-    mut stranger: impl FnMut(IpAddr),
+    mut on_rejected: impl FnMut(IpAddr),
 ) -> io::Result<(SocketAddr, Vec<u8>, Other)> {
     let mut tries = JoinSet::new();
     let key = code.key();
     let first = async {
         loop {
             tokio::select! {
-                came = listener.accept(), if tries.len() < AT_ONCE => {
+                came = listener.accept(), if tries.len() < MAX_CONCURRENT => {
                     let Ok((stream, from)) = came else {
                         // One that failed before it was accepted ends nothing (accept(2)), and descriptors may be free
                         // again soon.
@@ -111,11 +111,11 @@ pub async fn invite(
                         continue;
                     };
                     let key = key.clone();
-                    tries.spawn(async move { (from, timeout(PATIENCE, greeted(stream, key)).await) });
+                    tries.spawn(async move { (from, timeout(HANDSHAKE_TIMEOUT, authenticate(stream, key)).await) });
                 }
                 Some(tried) = tries.join_next() => match tried {
                     Ok((from, Ok(Ok((hello, other))))) => return Ok((from, hello, other)),
-                    Ok((from, _)) => stranger(from.ip()),
+                    Ok((from, _)) => on_rejected(from.ip()),
                     Err(error) => return Err(io::Error::other(error)),
                 }
             }
@@ -126,7 +126,7 @@ pub async fn invite(
 
 /// Waits for the first message. Only that proves that the other side has the key, since the handshake's first part
 /// could be a recording.
-async fn greeted(stream: TcpStream, key: Key) -> Result<(Vec<u8>, Other), HandshakeError> {
+async fn authenticate(stream: TcpStream, key: Key) -> Result<(Vec<u8>, Other), HandshakeError> {
     let (sender, mut receiver) = accept(stream, &key).await?;
     let hello = receiver.receive().await?;
     Ok((hello, Other { sender, receiver }))
@@ -138,14 +138,14 @@ async fn greeted(stream: TcpStream, key: Key) -> Result<(Vec<u8>, Other), Handsh
 /// A text for the administrator.
 pub async fn follow(code: &Code, port: u16, hello: &[u8]) -> Result<Other, String> {
     let host = &code.host;
-    let reached = timeout(PATIENCE, crate::threads::connect(host.clone(), port)).await;
+    let reached = timeout(HANDSHAKE_TIMEOUT, crate::threads::connect(host.clone(), port)).await;
     let stream = reached.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())).map_err(|error| {
         format!(
             "{host}, TCP port {port}: {error}. A code is valid for a few minutes and only once; or a firewall may \
             block the connection"
         )
     })?;
-    let met = timeout(PATIENCE, async {
+    let met = timeout(HANDSHAKE_TIMEOUT, async {
         let (sender, receiver) = connect(stream, &code.key()).await?;
         let mut other = Other { sender, receiver };
         other.send(hello).await?;
@@ -186,8 +186,8 @@ mod tests {
         let code = Code::new([127, 0, 0, 1].into()).unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
-        let mut strangers = 0;
-        let inviting = invite(listener, &code, Duration::from_secs(20), |_| strangers += 1);
+        let mut rejected = 0;
+        let inviting = invite(listener, &code, Duration::from_secs(20), |_| rejected += 1);
         let wrong = Code::new([127, 0, 0, 1].into()).unwrap();
         let joining = async {
             let refused = follow(&wrong, port, b"let me in").await.err().unwrap();
@@ -203,11 +203,11 @@ mod tests {
             other.send(b"the key").await.unwrap();
         };
         let (secret, ()) = tokio::join!(joining, handing);
-        assert_eq!((secret.as_slice(), strangers), (&b"the key"[..], 1));
+        assert_eq!((secret.as_slice(), rejected), (&b"the key"[..], 1));
     }
 
     #[tokio::test]
-    async fn a_code_has_its_time() {
+    async fn a_code_expires() {
         let code = Code::new([127, 0, 0, 1].into()).unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let ended = invite(listener, &code, Duration::from_millis(20), |_| {}).await;

@@ -73,13 +73,14 @@ pub(super) fn check(member: &Member, protection: Option<&Guard>) -> Result<(), R
     Ok(())
 }
 
-/// Takes over a configuration that was read again: nodes, timers and keys. A change of keys travels in the order of
+/// Applies a reloaded configuration: nodes, timers and keys. A change of keys travels in the order of
 /// messages, so that every member makes it at the same point.
 ///
 /// # Errors
 /// If timers are not valid, or the encryption cannot be changed in this way while the ring runs; then everything stays
 /// as it was.
 pub fn apply(member: &mut Member, now: Duration, config: &Config, protection: Option<Guard>) -> Result<(), RingError> {
+    // Both steps that can fail come before the keys change, so that a refused reload changes nothing.
     check(member, protection.as_ref())?;
     member.reconfigure(now, config).map_err(|error| RingError::Config(error.to_string()))?;
     let Some(present) = member.with_links(now, |links| links.protection().cloned()) else { return Ok(()) };

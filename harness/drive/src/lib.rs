@@ -17,7 +17,7 @@
 //! ([`transport`]), and answer the same tools over the same kind of control socket ([`control`], and [`cluster`] for
 //! requests that only a whole node can answer).
 
-// What only other rooms need is public, but hidden, and its comments may name private items.
+// What only other crates of this workspace need is public, but hidden, and its comments may name private items.
 #![allow(rustdoc::private_intra_doc_links)]
 
 #[cfg(all(doc, not(doctest)))]
@@ -59,7 +59,7 @@ cfg_if::cfg_if! {
         pub mod ipc;
         #[doc(hidden)]
         pub mod keys;
-        mod lifelines;
+        mod liveness;
         #[doc(hidden)]
         pub mod locked;
         #[cfg(feature = "node")]

@@ -10,11 +10,11 @@ use totem_core::config::{
 };
 
 /// How many names are looked up at the same time.
-const AT_ONCE: usize = 16;
+const MAX_CONCURRENT: usize = 16;
 
 /// Looks up host names, several at a time, and adds them to `host`, each with all its addresses in the system's order.
 fn look_up(host: &mut Host, names: &[String]) {
-    for some in names.chunks(AT_ONCE) {
+    for some in names.chunks(MAX_CONCURRENT) {
         let addresses = |name: &str| -> Vec<IpAddr> {
             // An unknown name gets no address. Code that needs one reports it.
             (name, 0).to_socket_addrs().map_or_else(|_| Vec::new(), |found| found.map(|found| found.ip()).collect())
@@ -22,7 +22,7 @@ fn look_up(host: &mut Host, names: &[String]) {
         let found: Vec<Vec<IpAddr>> = thread::scope(|scope| {
             let ask = |name| thread::Builder::new().spawn_scoped(scope, move || addresses(name)).map_err(|_| name);
             let asked: Vec<_> = some.iter().map(String::as_str).map(ask).collect();
-            // Names for which the system gave no thread are looked up here.
+            // Names for which no thread could be created are looked up here.
             asked.into_iter().map(|asked| asked.map_or_else(addresses, |it| it.join().unwrap_or_default())).collect()
         });
         host.resolved.extend(some.iter().cloned().zip(found));

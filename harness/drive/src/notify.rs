@@ -18,8 +18,8 @@ pub struct Manager {
     /// How often to tell it that the node is alive, if it wants that.
     alive_every: Option<Duration>,
     next_alive: Duration,
-    /// Number of turns of the ring's loop when it was last told.
-    ring_turns: u64,
+    /// Number of iterations of the ring's loop when it was last told.
+    ring_iterations: u64,
     members: Vec<String>,
     quorate: bool,
     leaves: bool,
@@ -31,29 +31,29 @@ impl Manager {
         let variable = |name: &str| std::env::var_os(name);
         let own = std::process::id();
         // `$WATCHDOG_USEC` is only for the process in `$WATCHDOG_PID`, and not for a node that was started by its
-        // guardian.
+        // supervisor.
         let meant =
             variable("WATCHDOG_PID").is_none_or(|pid| pid.to_str().and_then(|pid| pid.parse().ok()) == Some(own));
-        let patience = variable("WATCHDOG_USEC").filter(|_| meant);
-        Manager::open(&variable("NOTIFY_SOCKET")?, patience).ok()
+        let timeout = variable("WATCHDOG_USEC").filter(|_| meant);
+        Manager::open(&variable("NOTIFY_SOCKET")?, timeout).ok()
     }
 
-    fn open(name: &OsStr, patience: Option<OsString>) -> io::Result<Manager> {
+    fn open(name: &OsStr, timeout: Option<OsString>) -> io::Result<Manager> {
         let to = match name.as_bytes() {
             [b'@', name @ ..] => SocketAddr::from_abstract_name(name)?,
             _ => SocketAddr::from_pathname(name)?,
         };
         let socket = UnixDatagram::unbound()?;
         socket.set_nonblocking(true)?;
-        let patience = patience.and_then(|time| time.to_str()?.parse().ok()).filter(|time| *time > 0);
+        let timeout = timeout.and_then(|time| time.to_str()?.parse().ok()).filter(|time| *time > 0);
         Ok(Manager {
             socket,
             to,
             unsent: String::new(),
             // Several messages in the manager's time, so that a single late one does not end the node.
-            alive_every: patience.map(|time| Duration::from_micros(time) / 4),
+            alive_every: timeout.map(|time| Duration::from_micros(time) / 4),
             next_alive: Duration::ZERO,
-            ring_turns: 0,
+            ring_iterations: 0,
             members: Vec::new(),
             quorate: false,
             leaves: false,
@@ -65,7 +65,7 @@ impl Manager {
         match event {
             Event::Ring { members, .. } => {
                 if self.members.is_empty() {
-                    self.say("READY=1");
+                    self.queue("READY=1");
                 }
                 self.members.clone_from(members);
             }
@@ -74,7 +74,7 @@ impl Manager {
         }
         if !self.leaves && !self.members.is_empty() {
             let quorum = if self.quorate { "with quorum" } else { "WITHOUT QUORUM: no resource is started" };
-            self.say(&format!(
+            self.queue(&format!(
                 "STATUS=Member of a ring of {}: {}; {quorum}",
                 self.members.len(),
                 self.members.join(" ")
@@ -85,7 +85,7 @@ impl Manager {
     /// The node has begun to leave.
     pub(crate) fn leaves(&mut self) {
         self.leaves = true;
-        self.say("STOPPING=1\nSTATUS=Leaves the cluster: its resources move away first");
+        self.queue("STOPPING=1\nSTATUS=Leaves the cluster: its resources move away first");
     }
 
     /// When to call [`Manager::turn`] next.
@@ -93,25 +93,25 @@ impl Manager {
         self.alive_every.map(|_| self.next_alive)
     }
 
-    /// Call this in each turn of the services' loop, with the number of turns of the ring's loop. The node counts as
-    /// alive only while both turn.
-    pub fn turn(&mut self, now: Duration, ring_turns: u64) {
+    /// Call this in each iteration of the services' loop, with the number of iterations of the ring's loop. The node
+    /// counts as alive only while both run.
+    pub fn turn(&mut self, now: Duration, ring_iterations: u64) {
         if let Some(every) = self.alive_every.filter(|_| self.next_alive <= now) {
             self.next_alive = now + every;
-            if std::mem::replace(&mut self.ring_turns, ring_turns) != ring_turns {
-                self.say("WATCHDOG=1");
+            if std::mem::replace(&mut self.ring_iterations, ring_iterations) != ring_iterations {
+                self.queue("WATCHDOG=1");
             }
         }
         self.send();
     }
 
-    fn say(&mut self, lines: &str) {
+    fn queue(&mut self, lines: &str) {
         self.unsent.push_str(lines);
         self.unsent.push('\n');
         self.send();
     }
 
-    /// Sends without waiting. What a busy manager does not take is sent in a later turn.
+    /// Sends without waiting. What a busy manager does not take is sent in a later iteration.
     fn send(&mut self) {
         if self.unsent.is_empty() {
             return;
@@ -142,7 +142,7 @@ mod tests {
     }
 
     #[test]
-    fn it_hears_when_a_node_is_a_member_and_how_it_is() {
+    fn readiness_and_status_are_reported() {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("notify");
         let socket = UnixDatagram::bind(&path).unwrap();
@@ -165,13 +165,13 @@ mod tests {
     }
 
     #[test]
-    fn its_watchdog_is_fed_while_both_loops_turn() {
+    fn its_watchdog_is_fed_while_both_loops_run() {
         let name = format!("metronome-test-{}", std::process::id());
         let socket = UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(&name).unwrap()).unwrap();
         let mut manager = Manager::open(OsStr::new(&format!("@{name}")), Some("4000000".into())).unwrap();
-        let mut fed = |second: u64, ring_turns: u64| {
+        let mut fed = |second: u64, ring_iterations: u64| {
             assert!(manager.due().is_some());
-            manager.turn(Duration::from_secs(second), ring_turns);
+            manager.turn(Duration::from_secs(second), ring_iterations);
             heard(&socket).len()
         };
         assert_eq!([fed(0, 1), fed(0, 2), fed(1, 3), fed(2, 3), fed(3, 3), fed(4, 4)], [1, 0, 1, 0, 0, 1]);

@@ -1,9 +1,9 @@
 //! Keeps the ring's sockets open while services run without their node.
 //!
-//! When the last process is gone that holds a lifeline (`lifelines.rs`), the other nodes conclude that everything on
-//! this machine has ended, and start its services at once. So the guardian holds them, too, and the node's ports, from
-//! whose end nodes of older releases conclude the same. The node passes them on as the first thing on the connection,
-//! with an empty line.
+//! When the last process is gone that holds a liveness connection (`liveness.rs`), the other nodes conclude that
+//! everything on this machine has ended, and start its services at once. So the supervisor holds them, too, and the
+//! node's ports, from whose end nodes of older releases conclude the same. The node passes them on as the first thing
+//! on the connection, with an empty line.
 
 use rustix::cmsg_space;
 use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
@@ -14,16 +14,16 @@ use std::os::fd::OwnedFd;
 use tokio::io::Interest;
 use tokio::net::UnixStream;
 
-pub(crate) use crate::lifelines::hand_over as give;
+pub(crate) use crate::liveness::hand_over as give;
 
-/// A node has one socket for each of at most eight links, and one that holds its lifelines.
-const MOST: usize = 9;
+/// A node has one socket for each of at most eight links, and one that holds its liveness connections.
+const MAX_SOCKETS: usize = 9;
 
 /// Takes the sockets of a node.
 pub(crate) async fn take(stream: &UnixStream) -> io::Result<Vec<OwnedFd>> {
     let receive = || {
         let mut line = [0; 1];
-        let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmRights(MOST))];
+        let mut space = [MaybeUninit::uninit(); cmsg_space!(ScmRights(MAX_SOCKETS))];
         let mut with = RecvAncillaryBuffer::new(&mut space);
         recvmsg(stream, &mut [IoSliceMut::new(&mut line)], &mut with, RecvFlags::CMSG_CLOEXEC)?;
         let rights = |message| if let RecvAncillaryMessage::ScmRights(ports) = message { Some(ports) } else { None };
@@ -32,7 +32,7 @@ pub(crate) async fn take(stream: &UnixStream) -> io::Result<Vec<OwnedFd>> {
     stream.async_io(Interest::READABLE, receive).await
 }
 
-/// Lets a returning node open the same ports while the guardian still holds them (socket(7), `SO_REUSEADDR`).
+/// Lets a returning node open the same ports while the supervisor still holds them (socket(7), `SO_REUSEADDR`).
 pub(crate) fn share(ports: &[OwnedFd]) {
     for port in ports {
         // If this fails, the returning node reports that its address is in use, and the services are stopped.

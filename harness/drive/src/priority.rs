@@ -17,7 +17,7 @@ const ORDINARY: ThreadSchedulePolicy = ThreadSchedulePolicy::Normal(NormalThread
 /// The nice value of the highest ordinary priority.
 const HIGHEST: i32 = -20;
 
-/// Sets the priority of the ring's thread, since a node that is late with the token is taken for dead. As in Corosync,
+/// Sets the priority of the ring's thread, since a node that is late with the token is declared dead. As in Corosync,
 /// the default is real-time, and where the system refuses that, the highest ordinary priority (corosync.conf(5),
 /// `sched_rr`). Returns what it refuses.
 pub fn of_ring(config: &Config) -> Option<String> {
@@ -75,7 +75,7 @@ fn real_time(priority: ThreadPriority) -> io::Result<()> {
     })
 }
 
-/// Sets ordinary priority, for a thread that is in no hurry.
+/// Sets ordinary priority, for a thread that is not time-critical.
 pub fn ordinary() {
     // If the process may not change the priority, it was not raised either.
     if thread_schedule_policy().is_ok_and(|policy| policy != ORDINARY) {
@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_started_later_is_in_no_hurry() {
+    fn worker_threads_drop_the_raised_priority() {
         if !rustix::process::geteuid().is_root() {
             return eprintln!("skipped: only root may raise priorities");
         }

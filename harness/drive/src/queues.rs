@@ -1,7 +1,7 @@
-//! What connects the loop that serves a ring with the one of its services.
+//! The queues between the ring's loop and that of its services.
 //!
-//! Orders go to the ring, which waits for its sockets and is woken by a [bell](Orders::wake). Back goes what the ring
-//! has heard, and a [`Backlog`] counts it: if the services are too far behind, the ring stops listening, so that the
+//! Commands go to the ring, which waits for its sockets and has a [waker](Orders::wake). The ring's outputs go the
+//! other way, and a [`Backlog`] counts them: if the services are too far behind, the ring stops listening, so that the
 //! others go on without this member.
 
 use crate::sys::Waker;
@@ -13,104 +13,104 @@ use std::sync::{Arc, Mutex, PoisonError};
 use totem_core::member::Output;
 
 /// How many bytes of messages may wait for the services before the ring stops listening.
-const BEHIND: usize = 256 << 20;
+const MAX_BACKLOG: usize = 256 << 20;
 /// The memory that a message takes in addition to its content.
 pub const ENVELOPE: usize = 128;
 
-/// The end at which orders are given.
+/// The sending end of a command queue.
 pub struct Orders<T> {
     queue: mpsc::Sender<T>,
-    /// Dropped after the queue, so that whoever its last ring wakes finds that closed.
-    bell: Arc<Bell>,
-    rung: Arc<AtomicBool>,
+    /// Dropped after the queue, so that the receiver finds it closed after the last wake-up.
+    waker: Arc<WakeOnDrop>,
+    notified: Arc<AtomicBool>,
 }
 
 impl<T> Clone for Orders<T> {
     fn clone(&self) -> Self {
-        Orders { queue: self.queue.clone(), bell: self.bell.clone(), rung: self.rung.clone() }
+        Orders { queue: self.queue.clone(), waker: self.waker.clone(), notified: self.notified.clone() }
     }
 }
 
 /// Makes the descriptor of the other end readable.
-struct Bell(Arc<Waker>);
+struct WakeOnDrop(Arc<Waker>);
 
-impl Bell {
-    fn ring(&self) {
+impl WakeOnDrop {
+    fn wake(&self) {
         self.0.wake();
     }
 }
 
-impl Drop for Bell {
+impl Drop for WakeOnDrop {
     fn drop(&mut self) {
-        self.ring();
+        self.wake();
     }
 }
 
-/// The ring's end. Its descriptor is readable when orders may wait, and once when nobody is left who could give one.
+/// The ring's end. Its descriptor is readable when commands may wait, and once when all senders are dropped.
 pub struct Ordered<T> {
     /// Only its owner takes from it. Threads may share released types that have one, so it needs a lock.
     queue: Mutex<mpsc::Receiver<T>>,
     woken: Arc<Waker>,
-    /// Whether the ring has been woken for the orders that wait.
-    rung: Arc<AtomicBool>,
+    /// Whether the ring has been woken for the commands that wait.
+    notified: Arc<AtomicBool>,
 }
 
 /// Makes the two ends.
 pub fn orders<T>() -> io::Result<(Orders<T>, Ordered<T>)> {
     let woken = Arc::new(Waker::new()?);
-    let bell = Bell(woken.clone());
+    let waker = WakeOnDrop(woken.clone());
     let (give, take) = mpsc::channel();
-    let rung = Arc::new(AtomicBool::new(false));
+    let notified = Arc::new(AtomicBool::new(false));
     Ok((
-        Orders { queue: give, bell: Arc::new(bell), rung: rung.clone() },
-        Ordered { queue: Mutex::new(take), woken, rung },
+        Orders { queue: give, waker: Arc::new(waker), notified: notified.clone() },
+        Ordered { queue: Mutex::new(take), woken, notified },
     ))
 }
 
 impl<T> Orders<T> {
-    /// Gives an order, and wakes the ring.
+    /// Sends a command, and wakes the ring.
     pub fn give(&self, order: T) {
         self.leave(order);
         self.wake();
     }
 
-    /// Gives an order that is looked at when the ring is [woken](Self::wake).
+    /// Sends a command that is read when the ring is [woken](Self::wake).
     pub fn leave(&self, order: T) {
         // If the loop has ended, it has said why.
         let _ = self.queue.send(order);
     }
 
     pub fn wake(&self) {
-        if !self.rung.swap(true, Ordering::AcqRel) {
-            self.bell.ring();
+        if !self.notified.swap(true, Ordering::AcqRel) {
+            self.waker.wake();
         }
     }
 
     /// For the loop itself: it is awake, so nobody needs to wake it until it [listens](Self::listen) again.
     pub fn mute(&self) {
-        self.rung.store(true, Ordering::Release);
+        self.notified.store(true, Ordering::Release);
     }
 
-    /// For the loop itself, before it waits. It has to look for orders once more after this.
+    /// For the loop itself, before it waits. It has to look for commands once more after this.
     pub fn listen(&self) {
-        self.rung.swap(false, Ordering::AcqRel);
+        self.notified.swap(false, Ordering::AcqRel);
     }
 }
 
 impl<T> Ordered<T> {
-    /// Call this when the descriptor is readable, and then take all orders.
+    /// Call this when the descriptor is readable, and then take all commands.
     pub fn silence(&mut self) {
         self.woken.reset();
-        // This must come after resetting the waker and before reading the orders. Orders given from here on wake the
-        // loop again, and earlier ones are read next. In another order, a wake-up could be lost, and no later order
+        // This must come after resetting the waker and before reading the commands. Commands sent from here on wake the
+        // loop again, and earlier ones are read next. In another order, a wake-up could be lost, and no later command
         // would be noticed.
-        self.rung.swap(false, Ordering::AcqRel);
+        self.notified.swap(false, Ordering::AcqRel);
     }
 
-    /// The next order.
+    /// The next command.
     ///
     /// # Errors
-    /// None waits, or nobody is left who could give one.
+    /// None waits, or all senders are dropped.
     pub fn take(&mut self) -> Result<T, TryRecvError> {
         self.queue.get_mut().unwrap_or_else(PoisonError::into_inner).try_recv()
     }
@@ -122,7 +122,7 @@ impl<T> AsFd for Ordered<T> {
     }
 }
 
-/// Bytes that the ring has told, and that the services have not taken yet.
+/// Bytes that the ring has delivered, and that the services have not taken yet.
 #[derive(Default)]
 pub struct Backlog(AtomicUsize);
 
@@ -136,7 +136,7 @@ impl Backlog {
     }
 
     pub fn is_full(&self) -> bool {
-        self.0.load(Ordering::Relaxed) >= BEHIND
+        self.0.load(Ordering::Relaxed) >= MAX_BACKLOG
     }
 }
 
@@ -151,24 +151,24 @@ mod tests {
     use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 
     #[test]
-    fn whoever_is_woken_finds_all_orders_and_later_ones_wake_again() {
+    fn no_wake_up_is_lost() {
         let (give, mut ordered) = orders().unwrap();
-        let rings = |ordered: &Ordered<u8>| {
+        let is_readable = |ordered: &Ordered<u8>| {
             poll(&mut [PollFd::new(ordered.as_fd(), PollFlags::POLLIN)], PollTimeout::ZERO).unwrap() == 1
         };
         give.leave(1);
-        assert!(!rings(&ordered));
+        assert!(!is_readable(&ordered));
         give.clone().give(2);
-        assert!(rings(&ordered));
+        assert!(is_readable(&ordered));
         ordered.silence();
-        assert!(!rings(&ordered));
+        assert!(!is_readable(&ordered));
         give.give(3);
-        assert!(rings(&ordered));
+        assert!(is_readable(&ordered));
         assert_eq!([(); 3].map(|()| ordered.take()), [Ok(1), Ok(2), Ok(3)]);
         assert_eq!(ordered.take(), Err(TryRecvError::Empty));
         ordered.silence();
         drop(give);
-        assert!(rings(&ordered));
+        assert!(is_readable(&ordered));
         assert_eq!(ordered.take(), Err(TryRecvError::Disconnected));
     }
 }

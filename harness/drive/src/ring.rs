@@ -18,9 +18,9 @@ use totem_core::member::{self, Identity, Member, Output};
 use totem_core::quorum::{LogLine, Options, Roster};
 use totem_core::wire::NodeId;
 
-/// For how long a driver's caller is not bothered with an idle token.
+/// How long an idle token is forwarded without returning to the caller.
 const UNEVENTFUL: Duration = Duration::from_millis(1);
-/// How often the loop looks whether a ring sequence has reached the disk.
+/// How often the loop checks whether a ring sequence has reached the disk.
 const WRITE_POLL: Duration = Duration::from_millis(2);
 
 /// Why a member could not start or go on.
@@ -35,7 +35,7 @@ pub enum RingError {
     Store {
         /// The file.
         path: PathBuf,
-        /// What the system said.
+        /// The system's error.
         error: io::Error,
     },
     /// The configuration cannot be run.
@@ -99,6 +99,7 @@ impl RingDriver {
     ) -> Result<Self, RingError> {
         let ring_sequence = store.load()?;
         let reserved = ring_sequence.saturating_add(member::STOCK);
+        // Durable before the member sends anything: a ring id must never be used twice, even after a crash.
         store.save(reserved)?;
         config.ring = config.ring.within_room(transport.receive_room());
         let process_id = std::process::id();
@@ -113,7 +114,7 @@ impl RingDriver {
         Ok(Self { member, transport, store: Writer::new(store), origin })
     }
 
-    /// Takes over a configuration that was read again: nodes, addresses, links, timers and keys. A change of keys
+    /// Applies a reloaded configuration: nodes, addresses, links, timers and keys. A change of keys
     /// travels in the order of messages, so that every member makes it at the same point [LK-14].
     ///
     /// # Errors
@@ -150,11 +151,12 @@ impl RingDriver {
         self.transport.counts()
     }
 
-    /// Waits for datagrams, timers or one of `others`, for `wait` at most, and handles them. `tell` takes the member's
-    /// news. Returns which of `others` are ready.
+    /// One iteration of the event loop: waits for datagrams, timers or one of `others`, for `wait` at most, and handles
+    /// them. `tell` takes the member's outputs. Returns which of `others` are ready.
     ///
     /// # Errors
     /// If waiting fails or the ring sequence cannot be written.
+    #[doc(alias = "poll")]
     pub fn turn(
         &mut self,
         wait: Option<Duration>,
@@ -167,7 +169,7 @@ impl RingDriver {
         turn::turn(&mut caller, transport).map(|_| caller.ready)
     }
 
-    /// A [turn](Self::turn) with this `attention`. While turns only pass an idle token on, more follow for a
+    /// An [iteration](Self::turn) with this `attention`. While iterations only pass an idle token on, more follow for a
     /// millisecond, which spares the caller its own work between them.
     ///
     /// # Errors
@@ -187,7 +189,7 @@ impl RingDriver {
         caller.carry_out(transport)?;
         while turn::turn(&mut caller, transport)?.is_continue()
             && is_idle
-            && !caller.has_news
+            && !caller.has_events
             && caller.origin.elapsed() < now + wait.min(UNEVENTFUL)
         {}
         Ok(caller.ready)
@@ -201,7 +203,7 @@ impl RingDriver {
     ) -> (Caller<'a, T>, &'a mut Transport) {
         let Self { member, transport, store, origin } = self;
         let (origin, attention, ready) = (*origin, Attention::All, Vec::new());
-        (Caller { member, store, origin, attention, until, others, ready, has_news: false, tell }, transport)
+        (Caller { member, store, origin, attention, until, others, ready, has_events: false, tell }, transport)
     }
 
     /// Carries out what calls to the member have caused, without waiting for anything.
@@ -223,7 +225,7 @@ impl RingDriver {
     }
 }
 
-/// What the caller of a [`RingDriver`] brings to one turn.
+/// What the caller of a [`RingDriver`] brings to one iteration.
 struct Caller<'a, T> {
     member: &'a mut Member,
     store: &'a mut Writer,
@@ -234,7 +236,7 @@ struct Caller<'a, T> {
     /// Which of `others` were ready.
     ready: Vec<bool>,
     /// Whether one of them was, or the caller was told something.
-    has_news: bool,
+    has_events: bool,
     tell: T,
 }
 
@@ -279,7 +281,7 @@ impl<'a, T: FnMut(Output)> Driver for Caller<'a, T> {
 
     fn woken(&mut self, _: &mut Transport, _: Option<Duration>, ready: &[bool]) -> ControlFlow<()> {
         ready.clone_into(&mut self.ready);
-        self.has_news |= ready.contains(&true);
+        self.has_events |= ready.contains(&true);
         ControlFlow::Continue(())
     }
 
@@ -289,7 +291,7 @@ impl<'a, T: FnMut(Output)> Driver for Caller<'a, T> {
     }
 
     fn take(&mut self, output: Output) {
-        self.has_news = true;
+        self.has_events = true;
         (self.tell)(output);
     }
 }

@@ -19,12 +19,12 @@ const SLOTS: usize = 16;
 const FEW: usize = 2;
 /// The size of a slot in bytes.
 const SLOT: usize = 65536;
-/// How many slots that were passed on are kept in sight.
+/// How many slots that were passed on are tracked for reuse.
 const LENT: usize = 32;
 /// Datagrams up to this size are copied out of their slot, so that the slot can be used again.
 const SMALL: usize = 4096;
-/// The most error reports of the network that are read in one turn, and how often a call may fail without any before
-/// the socket counts as broken.
+/// The most error reports of the network that are read in one iteration, and how often a call may fail without any
+/// before the socket counts as broken.
 const REPORTS: usize = 64;
 /// The size of socket buffers that Corosync asks for [TM-2].
 const BUFFER: usize = 16 * 136_192;
@@ -63,7 +63,7 @@ pub struct RingSockets {
     /// Whether the paths carry them.
     segments_allowed: bool,
     slots: Vec<BytesMut>,
-    /// Slots that were passed on, oldest first: used again when nobody looks at them any more.
+    /// Slots that were passed on, oldest first: used again when they have no other references.
     lent: VecDeque<Bytes>,
     /// How many slots the next call offers: more while all get filled, few while tokens arrive one by one.
     offered: usize,
@@ -101,11 +101,11 @@ fn socket(address: SocketAddr, dscp: u8) -> io::Result<Socket> {
 enum Sharing {
     /// Nobody. If two sockets share a port, only the later one receives (socket(7), `SO_REUSEADDR`), and the other
     /// member would be cut off.
-    Alone,
+    Exclusive,
     /// Other members of a group, on the same machine.
     Group,
     /// The process that holds the port until this one has it.
-    Heir,
+    Takeover,
 }
 
 /// Opens and binds a socket. With `early`, the machine need not have the address yet.
@@ -117,7 +117,7 @@ fn bound(address: SocketAddr, dscp: u8, early: bool, sharing: Sharing) -> io::Re
     if address.is_ipv6() {
         socket.set_only_v6(true)?;
     }
-    socket.set_reuse_address(sharing != Sharing::Alone)?;
+    socket.set_reuse_address(sharing != Sharing::Exclusive)?;
     socket.bind(&SockAddr::from(address)).map_err(|error| match error.kind() {
         io::ErrorKind::AddrInUse => {
             let text = format!("{address}: Address already in use, perhaps by a node that runs here");
@@ -172,24 +172,24 @@ impl RingSockets {
     /// Opens and binds the sockets.
     ///
     /// # Errors
-    /// Whatever the system refuses.
+    /// A system call fails.
     pub fn open(options: &RingSocketOptions) -> io::Result<Self> {
-        Self::open_bound(options, false, Sharing::Alone)
+        Self::open_bound(options, false, Sharing::Exclusive)
     }
 
     /// The same, if another process holds the port for this one with a socket that allows sharing. From here on this
     /// process receives. `early` is as in [`open_early`](Self::open_early).
     pub(crate) fn open_held(options: &RingSocketOptions, early: bool) -> io::Result<Self> {
-        Self::open_bound(options, early, Sharing::Heir)
+        Self::open_bound(options, early, Sharing::Takeover)
     }
 
     /// The same for an address that the machine does not have yet, for instance because a network card is missing. It
     /// works once the address is there. Only Linux allows that.
     ///
     /// # Errors
-    /// Whatever the system refuses.
+    /// A system call fails.
     pub fn open_early(options: &RingSocketOptions) -> io::Result<Self> {
-        Self::open_bound(options, true, Sharing::Alone)
+        Self::open_bound(options, true, Sharing::Exclusive)
     }
 
     fn open_bound(options: &RingSocketOptions, early: bool, sharing: Sharing) -> io::Result<Self> {
@@ -201,8 +201,8 @@ impl RingSockets {
         }
         receivers.push(bound(options.own, options.dscp, early, sharing)?);
         receivers.iter().for_each(sys::accept_segments);
-        let guarded = receivers.iter().filter(|_| sharing == Sharing::Heir);
-        let copies = guarded.map(Socket::try_clone).collect::<io::Result<_>>()?;
+        let supervised = receivers.iter().filter(|_| sharing == Sharing::Takeover);
+        let copies = supervised.map(Socket::try_clone).collect::<io::Result<_>>()?;
         Ok(Self {
             options: options.clone(),
             copies,
@@ -229,7 +229,7 @@ impl RingSockets {
     /// they were set to before comes back.
     ///
     /// # Errors
-    /// Whatever the system refuses. Then there are no sockets until this succeeds.
+    /// A system call fails. Then there are no sockets until this succeeds.
     pub(super) fn renew(&mut self, interface: u32) -> io::Result<()> {
         let old = self.receivers.drain(..).chain(self.sender.take()).chain(self.copies.drain(..));
         for (n, old) in old.enumerate() {
@@ -238,7 +238,7 @@ impl RingSockets {
                 let _ = old.into_raw_fd();
                 continue;
             }
-            // A guardian holds the port, too.
+            // A supervisor holds the port, too.
             let _ = old.set_reuse_address(true);
             // An old socket that is closed later would take the group from a new interface with the old number.
             let _ = match (self.options.group.map(|group| group.ip()), self.options.own.ip()) {
@@ -254,13 +254,13 @@ impl RingSockets {
         {
             own.set_scope_id(interface);
         }
-        let new = Self::open_bound(&self.options, true, Sharing::Heir)?;
+        let new = Self::open_bound(&self.options, true, Sharing::Takeover)?;
         (self.receivers, self.sender, self.copies) = (new.receivers, new.sender, new.copies);
         (self.failures, self.broken) = (0, None);
         Ok(())
     }
 
-    /// Closes the sockets. A guardian may go on holding the port, which must not keep this member from opening it
+    /// Closes the sockets. A supervisor may go on holding the port, which must not keep this member from opening it
     /// again.
     pub(super) fn give_up(mut self) {
         self.flush();
@@ -290,12 +290,13 @@ impl RingSockets {
         self.receivers.iter().map(AsFd::as_fd)
     }
 
-    /// Datagrams sent, received, and dropped because the system had no room.
+    /// Datagrams sent, received, and dropped because the system had no space.
     pub fn counts(&self) -> (u64, u64, u64) {
         (self.sent, self.received, self.dropped)
     }
 
-    /// The smallest receive buffer of the sockets, in bytes.
+    /// The smallest receive buffer size of the sockets, in bytes.
+    #[doc(alias = "receive_buffer_size")]
     pub fn receive_room(&self) -> usize {
         self.receivers.iter().filter_map(|socket| socket.recv_buffer_size().ok()).min().unwrap_or(0)
     }
@@ -335,9 +336,7 @@ impl RingSockets {
                 Ok(_) => self.sent += run as u64,
                 Err(nix::Error::EINTR) => continue,
                 // If the error is about an earlier datagram, it comes only once, and this one was not sent yet.
-                Err(e)
-                    if e != nix::Error::EAGAIN && (self.look_at_reports() || failures == 0) && failures < REPORTS =>
-                {
+                Err(e) if e != nix::Error::EAGAIN && (self.read_reports() || failures == 0) && failures < REPORTS => {
                     failures += 1;
                     continue;
                 }
@@ -361,17 +360,17 @@ impl RingSockets {
         self.queue = queue;
     }
 
-    /// Passes datagrams that have arrived to `hand`: all multicasts first, then one batch of tokens. Returns how many
-    /// there were.
+    /// Passes datagrams that have arrived to `deliver`: all multicasts first, then one batch of tokens. Returns how
+    /// many there were.
     ///
     /// # Errors
     /// None: a socket that is broken is opened again.
-    pub fn receive(&mut self, mut hand: impl FnMut(SocketAddr, Bytes)) -> io::Result<usize> {
+    pub fn receive(&mut self, mut deliver: impl FnMut(SocketAddr, Bytes)) -> io::Result<usize> {
         let mut total = 0;
         for i in 0..self.receivers.len() {
             let drain = i + 1 < self.receivers.len();
             loop {
-                let n = self.receive_batch(i, &mut hand)?;
+                let n = self.receive_batch(i, &mut deliver)?;
                 total += n;
                 if n == 0 || !drain {
                     break;
@@ -379,7 +378,7 @@ impl RingSockets {
             }
         }
         if total == 0 {
-            self.look_at_reports();
+            self.read_reports();
         }
         Ok(total)
     }
@@ -411,7 +410,7 @@ impl RingSockets {
 
     /// Reads all error reports, because a socket counts as ready as long as there are any. Returns whether there were
     /// some.
-    fn look_at_reports(&mut self) -> bool {
+    fn read_reports(&mut self) -> bool {
         let mut any = false;
         let refused = &mut self.refused;
         for socket in self.receivers.iter().chain(&self.sender) {
@@ -430,7 +429,7 @@ impl RingSockets {
     }
 
     /// Receives as many datagrams as there are slots. Returns how many slots were filled.
-    fn receive_batch(&mut self, i: usize, hand: &mut dyn FnMut(SocketAddr, Bytes)) -> io::Result<usize> {
+    fn receive_batch(&mut self, i: usize, deliver: &mut dyn FnMut(SocketAddr, Bytes)) -> io::Result<usize> {
         let offered = self.offered;
         for slot in &mut self.slots[..offered] {
             if slot.len() < SLOT {
@@ -446,7 +445,7 @@ impl RingSockets {
         };
         match failed {
             None => self.failures = 0,
-            Some(_) if self.look_at_reports() => {}
+            Some(_) if self.read_reports() => {}
             Some(error) => {
                 self.failures += 1;
                 self.check(false);
@@ -474,10 +473,10 @@ impl RingSockets {
             let size = if segment == 0 { len } else { segment };
             while whole.len() > size {
                 self.received += 1;
-                hand(from, whole.split_to(size));
+                deliver(from, whole.split_to(size));
             }
             self.received += 1;
-            hand(from, whole);
+            deliver(from, whole);
         }
         Ok(got.len())
     }
@@ -550,13 +549,13 @@ mod tests {
         held.receivers[0].set_reuse_address(true).unwrap();
         let options = RingSocketOptions { own: to, group: None, ttl: 1, dscp: 0, interface: 0 };
         assert!(RingSockets::open(&options).is_err());
-        let mut heir = RingSockets::open_held(&options, false).unwrap();
+        let mut successor = RingSockets::open_held(&options, false).unwrap();
         let mut got = 0;
         for _ in 0..2 {
             peer.queue(to, Bytes::from_static(b"x"));
             peer.flush();
             std::thread::sleep(std::time::Duration::from_millis(5));
-            got += heir.receive(|_, _| ()).unwrap();
+            got += successor.receive(|_, _| ()).unwrap();
         }
         drop(held);
         assert_eq!(got, 2);

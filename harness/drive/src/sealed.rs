@@ -11,22 +11,22 @@ use totem_core::link::Protection;
 use totem_core::quorum::{Level, LogLine};
 
 /// The most unknown senders that are reported. If there are more, something else is wrong than a forgotten key.
-const STRANGERS: usize = 64;
+const MAX_UNKNOWN_SENDERS: usize = 64;
 /// How long to wait before the same sender is reported again.
-const AGAIN: Duration = Duration::from_secs(5);
+const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
 pub(super) struct Seal {
     protection: Protection,
     salts: ChaCha20Rng,
     /// When each unknown sender was last reported.
-    strangers: BTreeMap<IpAddr, Instant>,
+    unknown_senders: BTreeMap<IpAddr, Instant>,
     log: Vec<LogLine>,
 }
 
 impl Seal {
     /// `seed` must come from the system's random numbers.
     pub(super) fn new(protection: Protection, seed: [u8; 32]) -> Seal {
-        Seal { protection, salts: ChaCha20Rng::from_seed(seed), strangers: BTreeMap::new(), log: Vec::new() }
+        Seal { protection, salts: ChaCha20Rng::from_seed(seed), unknown_senders: BTreeMap::new(), log: Vec::new() }
     }
 
     pub(super) fn close(&mut self, datagram: &Bytes) -> Bytes {
@@ -38,9 +38,13 @@ impl Seal {
     /// Decrypts a datagram. `None` if it was not made with this key; then its sender is reported from time to time.
     pub(super) fn open(&mut self, from: IpAddr, datagram: &Bytes) -> Option<Bytes> {
         let opened = self.protection.open(datagram).ok();
-        let told = || self.strangers.get(&from).map_or(self.strangers.len() >= STRANGERS, |at| at.elapsed() < AGAIN);
+        let told = || {
+            self.unknown_senders
+                .get(&from)
+                .map_or(self.unknown_senders.len() >= MAX_UNKNOWN_SENDERS, |at| at.elapsed() < REPORT_INTERVAL)
+        };
         if opened.is_none() && !told() {
-            self.strangers.insert(from, Instant::now());
+            self.unknown_senders.insert(from, Instant::now());
             let text = format!(
                 "Unable to decrypt packet from {from}: its node has a different key, or different values of \
                  crypto_cipher, crypto_hash or secauth"
@@ -61,7 +65,7 @@ mod tests {
     use totem_core::config::{Cipher, Crypto, Hash};
 
     #[test]
-    fn only_who_has_the_key_is_heard_and_others_are_told_of() {
+    fn datagrams_without_the_key_are_dropped_and_logged() {
         let seal = |key: u8| {
             let crypto = Crypto { cipher: Cipher::Aes256, hash: Hash::Sha256 };
             Seal::new(Protection::new(crypto, Bytes::from(vec![key; 128])).unwrap(), [key; 32])

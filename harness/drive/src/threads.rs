@@ -10,9 +10,9 @@ use tokio::net::TcpStream;
 /// Runs `work` on a new thread, which tools such as `top` show under `name`.
 ///
 /// # Errors
-/// The system gives no thread.
+/// No thread can be created.
 pub fn spawn<T: Send + 'static>(name: &str, work: impl FnOnce() -> T + Send + 'static) -> io::Result<JoinHandle<T>> {
-    start(name, Box::new(work))
+    Builder::new().name(name.to_owned()).spawn(work)
 }
 
 /// Work without a result.
@@ -21,7 +21,7 @@ pub type Job = Box<dyn FnOnce() + Send>;
 /// Runs `job` on a new thread.
 ///
 /// # Errors
-/// The job, if the system gives no thread.
+/// The job, if no thread can be created.
 pub fn try_spawn(name: &str, job: Job) -> Result<(), Job> {
     let (sender, receiver) = mpsc::channel::<Job>();
     match spawn(name, move || receiver.into_iter().for_each(|job| job())) {
@@ -38,11 +38,11 @@ pub fn spawn_or_run(name: &str, work: impl FnOnce() + Send + 'static) {
 /// Waits for `work`, which runs on a new thread inside the present runtime.
 ///
 /// # Errors
-/// The system gives no thread, or the work has panicked.
+/// No thread can be created, or the work has panicked.
 pub async fn blocking<T: Send + 'static>(name: &str, work: impl FnOnce() -> T + Send + 'static) -> io::Result<T> {
     let ((sender, result), runtime) = (tokio::sync::oneshot::channel(), tokio::runtime::Handle::current());
     spawn(name, move || {
-        // Only nodes raise theirs.
+        // Only nodes raise their priority.
         #[cfg(feature = "node")]
         crate::priority::ordinary();
         let _inside = runtime.enter();
@@ -54,17 +54,11 @@ pub async fn blocking<T: Send + 'static>(name: &str, work: impl FnOnce() -> T + 
 /// Connects to a host. Looking up its name takes a thread.
 ///
 /// # Errors
-/// The system gives no thread, the name is unknown, or no connection is made.
+/// No thread can be created, the name is unknown, or no connection is made.
 pub async fn connect(host: String, port: u16) -> io::Result<TcpStream> {
     let addresses: Vec<SocketAddr> = match host.parse::<IpAddr>() {
         Ok(ip) => vec![(ip, port).into()],
         Err(_) => blocking("name look-up", move || (host, port).to_socket_addrs()).await??.collect(),
     };
     TcpStream::connect(&addresses[..]).await
-}
-
-/// Compiled once for all closures.
-#[inline(never)]
-fn start<T: Send + 'static>(name: &str, work: Box<dyn FnOnce() -> T + Send>) -> io::Result<JoinHandle<T>> {
-    Builder::new().name(name.to_owned()).spawn(work)
 }

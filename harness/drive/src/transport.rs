@@ -7,7 +7,7 @@ mod tcp_probes;
 
 use super::interfaces::Interface;
 use super::keys;
-use super::lifelines::Lifelines;
+use super::liveness::Liveness;
 use super::ring::RingError;
 use super::ring_udp::{RingSocketOptions, RingSockets};
 use super::sealed::Seal;
@@ -27,8 +27,8 @@ use totem_core::link::{Guard, Knet, Settings};
 use totem_core::member::{self, LinkIx, Member};
 use totem_core::quorum::{Level, LogLine};
 
-/// How often the transport looks after its sockets.
-const LOOK: Duration = Duration::from_millis(100);
+/// How often the transport maintains its sockets.
+const MAINTENANCE_INTERVAL: Duration = Duration::from_millis(100);
 
 /// This host for the reader of `corosync.conf`: its name and the addresses of its interfaces.
 pub fn host() -> Host {
@@ -44,7 +44,6 @@ pub fn host_called(name: impl Into<String>) -> Host {
 }
 
 /// All addresses of this machine with the names of their interfaces.
-#[doc(hidden)]
 pub fn addresses() -> Vec<(String, HostAddress)> {
     let Ok(interfaces) = nix::ifaddrs::getifaddrs() else { return Vec::new() };
     let ip = |address: Option<SockaddrStorage>| {
@@ -91,7 +90,6 @@ fn mtu_of(ip: IpAddr) -> Option<u32> {
 
 /// Whether nodes use redundant links. Files for older releases of Corosync ask for redundancy and encryption without
 /// knet. Members of this engine then use these links for both.
-#[doc(hidden)]
 pub fn is_linked(config: &Config) -> bool {
     let wanted = config.totem.transport == Configured::Knet || config.links.len() > 1 || config.totem.is_protected();
     wanted && !config.seals_datagrams()
@@ -101,7 +99,6 @@ pub fn is_linked(config: &Config) -> bool {
 ///
 /// # Errors
 /// What it cannot do, and what to change.
-#[doc(hidden)]
 pub fn check(config: &Config) -> Result<(), String> {
     if !is_linked(config) {
         return Ok(());
@@ -126,7 +123,6 @@ pub fn check(config: &Config) -> Result<(), String> {
 ///
 /// # Errors
 /// What is missing.
-#[doc(hidden)]
 pub fn check_addresses(config: &Config) -> Result<(), RingError> {
     let zones = Zones::of(config)?;
     // Any port will do. The link's own may belong to a node that runs.
@@ -156,7 +152,7 @@ pub struct Transport {
     sockets: BTreeMap<u8, RingSockets>,
     /// Whether they were opened for the redundant links of a configuration, and so follow the next one.
     linked: bool,
-    /// Whether a guardian holds the ports, too.
+    /// Whether a supervisor holds the ports, too.
     held: bool,
     zones: Zones,
     /// Encrypts plain datagrams, if the configuration says so.
@@ -164,12 +160,12 @@ pub struct Transport {
     /// The interface of a multicast group.
     interface: Option<Interface>,
     /// Tell when a member on redundant links has ended.
-    lifelines: Option<Lifelines>,
+    liveness: Option<Liveness>,
     tcp_probes: TcpProbes,
     /// Links whose sockets are broken and cannot be opened again yet.
     lost: BTreeSet<u8>,
-    /// When to look after the sockets again.
-    look_at: Duration,
+    /// When to maintain the sockets again.
+    maintain_at: Duration,
     /// The last wait has found nothing in the sockets.
     empty: bool,
     /// Takes datagrams with this prefix, which are not for the ring.
@@ -185,7 +181,7 @@ impl From<RingSockets> for Transport {
 
 impl Transport {
     fn with(sockets: BTreeMap<u8, RingSockets>) -> Self {
-        let (lost, look_at, log) = (BTreeSet::new(), Duration::ZERO, Vec::new());
+        let (lost, maintain_at, log) = (BTreeSet::new(), Duration::ZERO, Vec::new());
         Self {
             sockets,
             linked: false,
@@ -193,10 +189,10 @@ impl Transport {
             zones: Zones::default(),
             seal: None,
             interface: None,
-            lifelines: None,
+            liveness: None,
             tcp_probes: TcpProbes::default(),
             lost,
-            look_at,
+            maintain_at,
             empty: false,
             diverted: None,
             log,
@@ -217,7 +213,6 @@ impl Transport {
     ///
     /// # Errors
     /// As [`open`](Transport::open).
-    #[doc(hidden)]
     pub fn open_held(config: &Config) -> Result<(Self, Option<Settings>), RingError> {
         Self::open_shared(config, true)
     }
@@ -248,7 +243,7 @@ impl Transport {
         transport.interface = group.map(|_| Interface::watch(own.ip())).transpose().map_err(RingError::Sockets)?;
         transport.seal = match keys::protection(config)? {
             None => None,
-            Some(Guard::Stock(protection)) => Some(Seal::new(protection, chance()?)),
+            Some(Guard::Stock(protection)) => Some(Seal::new(protection, random_seed()?)),
             Some(Guard::Own(_)) => {
                 let text = "crypto_model metronome needs a node list whose node ids are below 65536";
                 return Err(RingError::Config(text.to_owned()));
@@ -283,32 +278,31 @@ impl Transport {
         }
         let protection = keys::protection(config)?;
         let settings =
-            Settings { config: config.clone(), protection, interface_mtu: interface_mtu(config), seed: chance()? };
+            Settings { config: config.clone(), protection, interface_mtu: interface_mtu(config), seed: random_seed()? };
         let mut transport = Self { linked: true, held, zones, ..Self::with(sockets) };
-        transport.offer_lifelines();
+        transport.listen_for_liveness();
         Ok((transport, settings))
     }
 
-    /// Takes lifelines at the addresses that the links have.
-    fn offer_lifelines(&mut self) {
+    /// Takes liveness connections at the addresses that the links have.
+    fn listen_for_liveness(&mut self) {
         let own = self.sockets.range(..=MAX_LINK).map(|(link, sockets)| (*link, sockets.own())).collect();
-        let offered = match &mut self.lifelines {
-            Some(lifelines) => lifelines.listen_at(&own),
-            None => Lifelines::open(&own, self.held).map(|lifelines| self.lifelines = Some(lifelines)),
+        let offered = match &mut self.liveness {
+            Some(liveness) => liveness.listen_at(&own),
+            None => Liveness::open(&own, self.held).map(|liveness| self.liveness = Some(liveness)),
         };
         if let Err(error) = offered {
             self.note(format!("members that end are noticed later, because the system refuses TCP: {error}"));
         }
     }
 
-    /// Copies of the links' sockets. Whoever has them keeps the ports open, and the lifelines of the others.
+    /// Copies of the links' sockets. Whoever has them keeps the ports open, and the liveness connections of the others.
     ///
     /// # Errors
     /// If the system has none left.
-    #[doc(hidden)]
     pub fn ports(&self) -> io::Result<Vec<OwnedFd>> {
-        let lifelines = self.lifelines.as_ref().and_then(Lifelines::kept);
-        self.readable().chain(lifelines).map(|port| port.try_clone_to_owned()).collect()
+        let liveness = self.liveness.as_ref().and_then(Liveness::kept);
+        self.readable().chain(liveness).map(|port| port.try_clone_to_owned()).collect()
     }
 
     /// From here on, datagrams with this prefix go to the returned queue. They are dropped while it is full.
@@ -329,7 +323,6 @@ impl Transport {
     ///
     /// # Errors
     /// If the system cannot wait.
-    #[doc(hidden)]
     pub fn wait(
         &mut self,
         wait: Option<Duration>,
@@ -343,10 +336,10 @@ impl Transport {
             Some(d) => i32::try_from(d.as_millis() + 1)
                 .map_or(PollTimeout::MAX, |ms| PollTimeout::try_from(ms).unwrap_or(PollTimeout::MAX)),
         };
-        // Somebody else may have closed a socket, which would then be ready for ever.
+        // Somebody else may have closed a socket, which would then be ready forever.
         let closed = crate::sys::POLL_SHUT_DOWN | PollFlags::POLLHUP | PollFlags::POLLNVAL;
-        let news = [self.interface.as_ref().and_then(Interface::fd), self.lifelines.as_ref().map(AsFd::as_fd)];
-        let own = news.into_iter().flatten().chain(self.readable()).filter(|_| listening);
+        let events = [self.interface.as_ref().and_then(Interface::fd), self.liveness.as_ref().map(AsFd::as_fd)];
+        let own = events.into_iter().flatten().chain(self.readable()).filter(|_| listening);
         let mut fds: Vec<PollFd<'_>> =
             others.iter().copied().chain(own).map(|fd| PollFd::new(fd, PollFlags::POLLIN | closed)).collect();
         match poll(&mut fds, timeout) {
@@ -359,22 +352,21 @@ impl Transport {
         let ready = seen.by_ref().take(others.len()).map(|seen| !seen.is_empty()).collect();
         let mut any =
             |count, what: PollFlags| seen.by_ref().take(count).fold(false, |any, seen| any | seen.intersects(what));
-        let heard = any(news.iter().flatten().count(), PollFlags::all());
+        let heard = any(events.iter().flatten().count(), PollFlags::all());
         let dead = self.sockets.iter().filter(|(_, sockets)| any(sockets.readable().count(), closed));
         let dead: Vec<u8> = dead.map(|(link, _)| *link).collect();
         self.empty = empty;
         if heard || !dead.is_empty() {
-            self.look_at = Duration::ZERO;
+            self.maintain_at = Duration::ZERO;
         }
         let dead = self.sockets.iter_mut().filter(|(link, _)| dead.contains(link));
         dead.for_each(|(_, sockets)| sockets.note_closed());
         Ok(ready)
     }
 
-    /// The part of a turn that all drivers of a member share. Gives it what has come for it, if it is `listening`:
-    /// datagrams, hints of the network about those that it has sent, and the ends of other members. Then its timers
-    /// run. `clock` is read for each datagram when it has come out of its socket, and not before [SV-12.11].
-    #[doc(hidden)]
+    /// The part of an iteration that all drivers of a member share. Gives it what has come for it, if it is
+    /// `listening`: datagrams, hints of the network about those that it has sent, and the ends of other members. Then
+    /// its timers run. `clock` is read for each datagram when it has come out of its socket, and not before [SV-12.11].
     pub fn serve(&mut self, member: &mut Member, clock: impl Fn() -> Duration, listening: bool) -> io::Result<()> {
         let is_due = |member: &Member, now| member.poll_timeout().is_some_and(|at| at <= now);
         if listening {
@@ -382,7 +374,7 @@ impl Transport {
             if !std::mem::take(&mut self.empty) || is_due(member, clock()) {
                 self.receive(|link, from, datagram| member.handle_datagram(clock(), LinkIx(link), from, datagram))?;
             }
-            self.hear_of_others(member, clock());
+            self.poll_peers(member, clock());
         }
         let now = clock();
         if is_due(member, now) {
@@ -393,20 +385,20 @@ impl Transport {
         Ok(())
     }
 
-    /// Passes on hints and the ends of other members, and looks after the sockets.
-    fn hear_of_others(&mut self, member: &mut Member, now: Duration) {
+    /// Passes on hints and the ends of other members, and maintains the sockets.
+    fn poll_peers(&mut self, member: &mut Member, now: Duration) {
         for (link, to) in self.refused() {
             member.handle_refused(now, LinkIx(link), to);
         }
-        if now >= self.look_at {
-            self.look_at = now + LOOK;
-            if let Some(lifelines) = &mut self.lifelines {
-                lifelines.ended().for_each(|host| member.handle_hang_up(now, host));
-                lifelines.follow(now, member);
+        if now >= self.maintain_at {
+            self.maintain_at = now + MAINTENANCE_INTERVAL;
+            if let Some(liveness) = &mut self.liveness {
+                liveness.ended().for_each(|host| member.handle_hang_up(now, host));
+                liveness.follow(now, member);
             }
             self.diagnose(member, now);
             self.close_former(member);
-            self.look_after_sockets();
+            self.maintain_sockets();
         }
     }
 
@@ -418,8 +410,8 @@ impl Transport {
         self.tcp_probes.poll(now, member, |link| self.sockets.get(&link).map(RingSockets::own));
     }
 
-    /// Opens sockets again that are broken, or whose interface was made anew.
-    fn look_after_sockets(&mut self) {
+    /// Opens sockets again that are broken, or whose interface was recreated.
+    fn maintain_sockets(&mut self) {
         let anew = self.interface.as_mut().is_some_and(Interface::was_renewed);
         let interface = self.interface.as_ref().map_or(0, Interface::index);
         let mut notes = Vec::new();
@@ -442,8 +434,8 @@ impl Transport {
                 Err(_) => {}
             }
         }
-        if !notes.is_empty() && self.lifelines.is_some() {
-            self.offer_lifelines();
+        if !notes.is_empty() && self.liveness.is_some() {
+            self.listen_for_liveness();
         }
         notes.into_iter().for_each(|text| self.note(text));
     }
@@ -452,7 +444,8 @@ impl Transport {
         self.log.push(LogLine { level: Level::Warning, subsystem: "TOTEM", text });
     }
 
-    /// The smallest receive buffer of the links, in bytes.
+    /// The smallest receive buffer size of the links, in bytes.
+    #[doc(alias = "receive_buffer_size")]
     pub fn receive_room(&self) -> usize {
         self.sockets.values().map(RingSockets::receive_room).min().unwrap_or(0)
     }
@@ -501,7 +494,6 @@ impl Transport {
     }
 
     /// Lines for the log about rejected datagrams and broken sockets, since the last call.
-    #[doc(hidden)]
     pub fn take_log(&mut self) -> Vec<LogLine> {
         let sealed = self.seal.as_mut().map_or_else(Vec::new, Seal::take_log);
         self.log.drain(..).chain(sealed).collect()
@@ -514,7 +506,7 @@ impl Transport {
 }
 
 /// Like [`random`], with the transport's error type.
-fn chance() -> Result<[u8; 32], RingError> {
+fn random_seed() -> Result<[u8; 32], RingError> {
     random().map_err(|error| RingError::Store { path: "/dev/urandom".into(), error })
 }
 
@@ -545,7 +537,7 @@ mod tests {
             peer.send_to(b"x", free).unwrap();
             transport.wait(Some(Duration::from_secs(1)), true, &[]).unwrap();
             let heard = transport.receive(|_, _, _| ()).unwrap();
-            transport.look_after_sockets();
+            transport.maintain_sockets();
             heard
         };
         assert_eq!(hear(&mut transport), 1);

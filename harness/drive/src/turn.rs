@@ -1,10 +1,10 @@
 //! The loop that serves a ring member on real sockets.
 //!
-//! A [turn](fn@turn) waits for datagrams, timers and the descriptors of the [`Driver`], gives the member what has come,
-//! and [carries out](carry_out) what it answers. A member alone, a whole node and a member of a fleet differ only in
-//! their `Driver`.
+//! An [iteration](fn@turn) waits for datagrams, timers and the descriptors of the [`Driver`], gives the member what has
+//! come, and [carries out](carry_out) what it answers. A member alone, a whole node and a member of a fleet differ only
+//! in their `Driver`.
 //!
-//! If the token is late, the others take the member for lost. So a driver's methods do not wait.
+//! If the token is late, the others declare the member lost. So a driver's methods do not wait.
 
 use crate::ring::RingError;
 use crate::transport::Transport;
@@ -14,10 +14,10 @@ use std::time::Duration;
 use totem_core::member::{Member, Output};
 
 /// While the member does not listen, how often the driver is asked whether that still holds.
-const LOOK_AGAIN: Duration = Duration::from_millis(20);
+const RECHECK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// What a member attends to during a turn. Datagrams that it does not take stay in their sockets, so that the others go
-/// on without it.
+/// What a member attends to during an iteration. Datagrams that it does not take stay in their sockets, so that the
+/// others go on without it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Attention {
@@ -25,11 +25,11 @@ pub enum Attention {
     All,
     /// Only timers: it soon finds itself alone.
     Timers,
-    /// Neither: it stands still.
+    /// Neither: it is paused.
     Nothing,
 }
 
-/// The owner of a member: what it adds to a turn, in the order of the calls.
+/// The owner of a member: what it adds to an iteration, in the order of the calls.
 pub trait Driver {
     /// Whether [`take`](Self::take) only collects outputs. Otherwise datagrams leave before each call, so that the
     /// token does not wait for it.
@@ -41,7 +41,7 @@ pub trait Driver {
     /// What reads the member's time.
     fn clock(&self) -> impl Fn() -> Duration + use<Self>;
 
-    /// What the member attends to in the turn that begins.
+    /// What the member attends to in the iteration that begins.
     fn attention(&mut self, _now: Duration) -> Attention {
         Attention::All
     }
@@ -53,7 +53,7 @@ pub trait Driver {
     fn fds(&self) -> Vec<BorrowedFd<'_>>;
 
     /// The wait is over, and should have been at `due` at the latest. `ready` says which of [`fds`](Self::fds) are.
-    /// This is the place for orders and requests: what they send leaves with a token that has just come. `Break` ends
+    /// This is the place for commands and requests: what they send leaves with a token that has just come. `Break` ends
     /// the loop.
     fn woken(&mut self, transport: &mut Transport, due: Option<Duration>, ready: &[bool]) -> ControlFlow<()>;
 
@@ -68,7 +68,7 @@ pub trait Driver {
     }
 
     /// Has a ring sequence written to disk: before it returns, or else later for a member that
-    /// [keeps a stock](Member::keep_stock).
+    /// [reserves sequence numbers](Member::keep_stock).
     ///
     /// # Errors
     /// If it cannot be written, and the member must not go on.
@@ -80,12 +80,12 @@ pub trait Driver {
     /// All outputs are taken, and all datagrams have left.
     fn sent(&mut self) {}
 
-    /// Does what may wait until the token is passed on. Returns whether that may have given the member more to say.
+    /// Does what may wait until the token is passed on. Returns whether that may have produced more outputs.
     fn work(&mut self, _ready: &[bool]) -> bool {
         false
     }
 
-    /// The turn is over.
+    /// The iteration is over.
     fn turned(&mut self) {}
 }
 
@@ -110,14 +110,14 @@ pub fn turn(driver: &mut impl Driver, transport: &mut Transport) -> Result<Contr
     }
 }
 
-/// A turn between its halves.
+/// An iteration between its halves.
 #[derive(Debug)]
 pub struct Woken {
     attention: Attention,
     ready: Vec<bool>,
 }
 
-/// The first half of a turn, up to [`Driver::woken`]. Datagrams stay in their sockets.
+/// The first half of an iteration, up to [`Driver::woken`]. Datagrams stay in their sockets.
 ///
 /// # Errors
 /// If the system cannot wait.
@@ -126,7 +126,7 @@ pub fn wait(driver: &mut impl Driver, transport: &mut Transport) -> Result<Contr
     let attention = driver.attention(now);
     let (listening, running) = (attention == Attention::All, attention != Attention::Nothing);
     let timer = driver.member().poll_timeout().filter(|_| running);
-    let due = [timer, driver.poll_timeout(), (!listening).then(|| now + LOOK_AGAIN)].into_iter().flatten().min();
+    let due = [timer, driver.poll_timeout(), (!listening).then(|| now + RECHECK_INTERVAL)].into_iter().flatten().min();
     let wait = due.map(|at| at.saturating_sub(now));
     let ready = transport.wait(wait, listening, &driver.fds()).map_err(RingError::Poll)?;
     Ok(driver.woken(transport, due, &ready).map_continue(|()| Woken { attention, ready }))

@@ -13,7 +13,7 @@ use totem_core::config::Config;
 /// Members of this group may use the cluster, as with Pacemaker.
 const GROUP: &str = "haclient";
 
-/// Opens a socket to everybody. [`guest`] then decides who may ask for what.
+/// Opens a socket to everybody. [`permissions`] then decides who may ask for what.
 pub(super) fn admit_all(socket: &Path) -> io::Result<()> {
     std::fs::set_permissions(socket, std::fs::Permissions::from_mode(0o666))
 }
@@ -71,9 +71,9 @@ impl RingUsers {
 
 /// What a connected user may ask for.
 #[derive(Debug)]
-pub(super) struct Guest {
+pub(super) struct Permissions {
     /// The user, for the access rules of the cluster.
-    pub(super) asker: Asker,
+    pub(super) caller: Asker,
     /// May use everything of the ring.
     pub(super) ring: bool,
     /// May use the cluster, as far as its access rules allow.
@@ -82,11 +82,11 @@ pub(super) struct Guest {
 
 /// Finds the user of a tool and what that user may ask for. Looking up users may be slow, so this runs in a thread of
 /// its own.
-pub(super) async fn guest(tool: &UnixStream, ring: &RingUsers) -> io::Result<Guest> {
+pub(super) async fn permissions(tool: &UnixStream, ring: &RingUsers) -> io::Result<Permissions> {
     if is_owner(tool) {
         // The name of root needs no look-up.
         let user = tool.peer_cred().is_ok_and(|peer| peer.uid() == 0).then(|| "root".to_owned());
-        return Ok(Guest { asker: Asker { user, groups: Vec::new() }, ring: true, cluster: true });
+        return Ok(Permissions { caller: Asker { user, groups: Vec::new() }, ring: true, cluster: true });
     }
     let peer = tool.peer_cred()?;
     let (uid, gid) = (Uid::from_raw(peer.uid()), Gid::from_raw(peer.gid()));
@@ -94,18 +94,18 @@ pub(super) async fn guest(tool: &UnixStream, ring: &RingUsers) -> io::Result<Gue
     crate::threads::blocking("user look-up", move || known(uid, gid, &ring)).await
 }
 
-fn known(uid: Uid, gid: Gid, ring: &RingUsers) -> Guest {
+fn known(uid: Uid, gid: Gid, ring: &RingUsers) -> Permissions {
     let user = User::from_uid(uid).ok().flatten();
     let all = user.as_ref().map_or_else(|| vec![gid], |user| all_groups(user, gid));
     // Without `uidgid` sections, the permissions of the socket have already decided.
     let is_member = || Group::from_name(GROUP).ok().flatten().is_some_and(|group| all.contains(&group.gid));
-    let asker = match &user {
+    let caller = match &user {
         Some(user) => Asker { user: Some(user.name.clone()), groups: groups_that_list(user) },
         // A user without a name is called by its number.
         None => Asker { user: Some(uid.to_string()), groups: Vec::new() },
     };
     let named = ring.users.contains(&uid.as_raw()) || all.iter().any(|gid| ring.groups.contains(&gid.as_raw()));
-    Guest { ring: named || asker.is_privileged(), cluster: !ring.open || is_member(), asker }
+    Permissions { ring: named || caller.is_privileged(), cluster: !ring.open || is_member(), caller }
 }
 
 fn all_groups(user: &User, gid: Gid) -> Vec<Gid> {
@@ -130,16 +130,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn users_have_names_and_strangers_a_number() {
+    fn unknown_users_are_named_by_number() {
         let mut ring = RingUsers { users: [3_999_999_998].into(), groups: BTreeSet::new(), open: true };
-        let guest = |uid| known(Uid::from_raw(uid), Gid::from_raw(3_999_999_990), &ring);
-        let root = guest(0);
-        assert_eq!(root.asker.user.as_deref(), Some("root"));
-        assert!(root.ring && root.asker.is_privileged());
-        let stranger = guest(3_999_999_999);
-        assert_eq!(stranger.asker, Asker { user: Some("3999999999".to_owned()), groups: Vec::new() });
+        let permissions = |uid| known(Uid::from_raw(uid), Gid::from_raw(3_999_999_990), &ring);
+        let root = permissions(0);
+        assert_eq!(root.caller.user.as_deref(), Some("root"));
+        assert!(root.ring && root.caller.is_privileged());
+        let stranger = permissions(3_999_999_999);
+        assert_eq!(stranger.caller, Asker { user: Some("3999999999".to_owned()), groups: Vec::new() });
         assert!(!stranger.ring && !stranger.cluster);
-        let named = guest(3_999_999_998);
+        let named = permissions(3_999_999_998);
         assert!(named.ring && !named.cluster, "uidgid opens the ring alone");
         ring.replace(RingUsers::default());
         let late = known(Uid::from_raw(3_999_999_998), Gid::from_raw(3_999_999_990), &ring);

@@ -67,21 +67,22 @@ impl Watchdog {
 
     /// Refuses what cannot be a watchdog, without opening it.
     pub(crate) fn check(path: &Path) -> io::Result<()> {
-        let told = |error: io::Error| io::Error::new(error.kind(), format!("watchdog {}: {error}", path.display()));
-        let is_device = std::fs::metadata(path).map_err(told)?.file_type().is_char_device();
+        let with_path =
+            |error: io::Error| io::Error::new(error.kind(), format!("watchdog {}: {error}", path.display()));
+        let is_device = std::fs::metadata(path).map_err(with_path)?.file_type().is_char_device();
         if is_device || std::env::var_os(STAND_IN).is_some_and(|value| value == "1") {
             return Ok(());
         }
         let text = "this is not a character device, so it resets nothing: remove it, and load the watchdog's driver";
-        Err(told(io::Error::new(ErrorKind::InvalidInput, text)))
+        Err(with_path(io::Error::new(ErrorKind::InvalidInput, text)))
     }
 
     fn open_with(sys: &Path, path: &Path, timeout: Duration) -> io::Result<Watchdog> {
-        let told = |error: io::Error| {
+        let with_path = |error: io::Error| {
             let more = if error.kind() == ErrorKind::ResourceBusy { ": another program feeds it" } else { "" };
             io::Error::new(error.kind(), format!("watchdog {}: {error}{more}", path.display()))
         };
-        open(sys, path, timeout).map_err(told)
+        open(sys, path, timeout).map_err(with_path)
     }
 
     /// The time without feeding after which it resets the machine.
@@ -111,11 +112,12 @@ impl Watchdog {
         self.next
     }
 
-    /// Feeds it if it is time to and the node is `fit`. A node that is not fit may recover before the watchdog's time
-    /// is up.
+    /// The periodic tick: feeds it if that is due and the node is `fit`. A node that is not fit may recover before the
+    /// watchdog's time is up.
     ///
     /// # Errors
     /// It cannot be fed.
+    #[doc(alias = "tick")]
     pub fn turn(&mut self, now: Duration, fit: bool) -> io::Result<()> {
         if now < self.next {
             return Ok(());
@@ -150,7 +152,6 @@ impl Watchdog {
 
     /// Gives this machine time to shut down before it is reset, if the device can count so far. For one that cannot be
     /// stopped, and is fed no longer.
-    #[doc(hidden)]
     pub fn postpone(&mut self) -> Duration {
         if let Device::Kernel(device) = &self.device
             && let Some(seconds) = LAST.into_iter().find_map(|seconds| device.set_timeout(seconds).ok())
@@ -294,23 +295,23 @@ mod tests {
     fn it_is_fed_in_time_by_a_fit_node_and_closed_by_one_that_leaves() {
         let file = tempfile::NamedTempFile::new().unwrap();
         let seconds = Duration::from_secs;
-        let eaten = || std::fs::read_to_string(file.path()).unwrap();
+        let written = || std::fs::read_to_string(file.path()).unwrap();
         let mut dog = Watchdog::open_with(Path::new("/sys"), file.path(), seconds(5)).unwrap();
         for tenth in 0..50 {
             dog.turn(Duration::from_millis(tenth * 100), true).unwrap();
         }
-        assert_eq!(eaten(), ".....", "once a second");
+        assert_eq!(written(), ".....", "once a second");
         dog.turn(seconds(5), false).unwrap();
         dog.turn(seconds(6), true).unwrap();
-        assert_eq!(eaten(), "......", "nothing from a node that is not fit");
+        assert_eq!(written(), "......", "nothing from a node that is not fit");
         dog.close().unwrap();
-        assert_eq!(eaten(), "......V");
+        assert_eq!(written(), "......V");
         let mut dog = Watchdog::open_with(Path::new("/sys"), file.path(), seconds(5)).unwrap();
         dog.turn(seconds(0), true).unwrap();
         drop(dog);
-        assert_eq!(eaten(), "......V.", "a node that ends otherwise leaves it running");
+        assert_eq!(written(), "......V.", "a node that ends otherwise leaves it running");
         drop(Watchdog::open_with(Path::new("/sys"), file.path(), seconds(5)).unwrap());
-        assert_eq!(eaten(), "......V.V", "a node that could not start resets nothing");
+        assert_eq!(written(), "......V.V", "a node that could not start resets nothing");
     }
 
     #[test]

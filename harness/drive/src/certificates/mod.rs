@@ -1,5 +1,5 @@
 //! Certificates of the arbiter, its clusters and the web console: reading them, noticing that they were renewed, and
-//! warning before they end.
+//! warning before they expire.
 
 pub mod authority;
 mod nss;
@@ -7,7 +7,7 @@ mod nss;
 use jiff::Timestamp;
 use rustls::RootCertStore;
 use rustls::crypto::CryptoProvider;
-use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use std::fmt::Display;
 use std::io;
@@ -32,10 +32,10 @@ pub(crate) const ARBITER_NAME: &str = "Qnetd Server";
 
 /// How often a warning is repeated.
 pub const DAY: Duration = Duration::from_secs(24 * 60 * 60);
-/// How many days before the end the warnings begin.
+/// How many days before the expiry the warnings begin.
 const NOTICE_DAYS: i64 = 30;
 
-/// Whose a certificate is, and how long.
+/// The subject and expiry of a certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Summary {
@@ -59,12 +59,12 @@ impl Summary {
         Some(Summary { name, end: Timestamp::from_second(*validity.get(1)?).unwrap_or(Timestamp::MAX) })
     }
 
-    /// The day of its end, in UTC.
+    /// The day of its expiry, in UTC.
     pub fn last_day(&self) -> impl Display {
         self.end.strftime("%F")
     }
 
-    /// A warning if it ends within 30 days, or has ended.
+    /// A warning if it expires within 30 days, or has expired.
     pub fn warning(&self, now: Timestamp) -> Option<String> {
         let (name, day) = (self.name.escape_debug(), self.last_day());
         match now.duration_until(self.end).as_hours() / 24 {
@@ -98,7 +98,7 @@ pub fn in_file(path: &Path) -> Vec<Summary> {
     all.filter_map(|one| Summary::of(&one)).collect()
 }
 
-/// Warnings for those of these certificates that end soon.
+/// Warnings for those of these certificates that expire soon.
 pub fn warnings(certificates: &[Summary]) -> impl Iterator<Item = String> {
     certificates.iter().filter_map(|one| one.warning(Timestamp::now()))
 }
@@ -130,6 +130,18 @@ fn unusable(path: &Path, error: impl Display) -> io::Error {
     io::Error::other(format!("{} cannot be used: {error}", path.display()))
 }
 
+#[derive(Debug, thiserror::Error)]
+enum PemError {
+    #[error("{AUTHORITY}: {0}")]
+    Authority(pem::Error),
+    #[error("{AUTHORITY} has no certificate in PEM")]
+    NoAuthority,
+    #[error("the own certificate: {0}")]
+    Certificate(pem::Error),
+    #[error("the private key: {0}")]
+    Key(pem::Error),
+}
+
 /// What an arbiter or a node needs for TLS.
 pub(crate) struct Credentials {
     pub(crate) roots: RootCertStore,
@@ -151,19 +163,18 @@ impl Credentials {
         Self::parse(&read(AUTHORITY)?, pem.as_deref()).map_err(|error| unusable(folder, error))
     }
 
-    fn parse(authorities: &[u8], own: Option<&[u8]>) -> Result<Credentials, String> {
+    fn parse(authorities: &[u8], own: Option<&[u8]>) -> Result<Credentials, PemError> {
         let all = |pem| CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
-        let authorities = all(authorities).map_err(|error| format!("{AUTHORITY}: {error}"))?;
+        let authorities = all(authorities).map_err(PemError::Authority)?;
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(authorities.clone());
         if roots.is_empty() {
-            return Err(format!("{AUTHORITY} has no certificate in PEM"));
+            return Err(PemError::NoAuthority);
         }
-        let mut chain = all(own.unwrap_or_default()).map_err(|error| format!("the own certificate: {error}"))?;
+        let mut chain = all(own.unwrap_or_default()).map_err(PemError::Certificate)?;
         // Programs that export a certificate add its issuer, before or after it.
         chain.retain(|one| !authorities.contains(one));
-        let key =
-            own.map(PrivateKeyDer::from_pem_slice).transpose().map_err(|error| format!("the private key: {error}"))?;
+        let key = own.map(PrivateKeyDer::from_pem_slice).transpose().map_err(PemError::Key)?;
         let summaries = chain.iter().chain(&authorities).filter_map(|one| Summary::of(one)).collect();
         Ok(Credentials { roots, own: key.map(|key| (chain, key)), summaries })
     }

@@ -31,10 +31,10 @@ impl Database {
         let file = tempfile::NamedTempFile::new()?;
         // Each key that is derived from the empty password takes a second of a slow processor, and protects nothing in
         // a file that only we can read.
-        let words = ["-n", name, "-W", "", "-C", "NONE", "-o"];
-        self.run(self.tool("pk12util").args(words).arg(file.path()).arg("-k").arg(self.password()))?;
-        let words = ["pkcs12", "-nodes", "-nomacver", "-passin", "pass:", "-in"];
-        self.run(Command::new("openssl").args(words).arg(file.path()))
+        let arguments = ["-n", name, "-W", "", "-C", "NONE", "-o"];
+        self.run(self.tool("pk12util").args(arguments).arg(file.path()).arg("-k").arg(self.password()))?;
+        let arguments = ["pkcs12", "-nodes", "-nomacver", "-passin", "pass:", "-in"];
+        self.run(Command::new("openssl").args(arguments).arg(file.path()))
     }
 
     /// The certificate for a request, both PEM. Its days are rounded to months.
@@ -42,8 +42,8 @@ impl Database {
         let file = tempfile::NamedTempFile::new()?;
         std::fs::write(&file, request)?;
         let months = days.div_ceil(30).to_string();
-        let words = ["-C", "-a", "-c", ISSUER, "-v", &months, "-i"];
-        self.run(self.tool("certutil").args(words).arg(file.path()).arg("-f").arg(self.password()))
+        let arguments = ["-C", "-a", "-c", ISSUER, "-v", &months, "-i"];
+        self.run(self.tool("certutil").args(arguments).arg(file.path()).arg("-f").arg(self.password()))
     }
 
     fn password(&self) -> PathBuf {

@@ -8,7 +8,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 use thiserror::Error;
 
-/// A socket that is there, and nobody listens: the node has ended without leaving, and its guardian starts it again
+/// A socket that is there, and nobody listens: the node has ended without leaving, and its supervisor starts it again
 /// within this time.
 const RESTART: Duration = Duration::from_secs(2);
 
@@ -63,12 +63,13 @@ impl Client {
         }
     }
 
-    /// Sets how long to wait for an answer. The default is for ever.
+    /// Sets the timeout for answers. By default there is none.
     ///
     /// # Errors
     /// If the system refuses.
-    pub fn set_patience(&mut self, patience: Duration) -> io::Result<()> {
-        self.stream.get_ref().set_read_timeout(Some(patience))
+    #[doc(alias = "set_timeout")]
+    pub fn set_patience(&mut self, timeout: Duration) -> io::Result<()> {
+        self.stream.get_ref().set_read_timeout(Some(timeout))
     }
 
     /// Asks a question that every release knows, and waits for the answer.
@@ -145,7 +146,7 @@ impl Client {
             return Err(io::Error::new(io::ErrorKind::FileTooLarge, text));
         }
         match self.stream.get_mut().write_all(line) {
-            // A node that turns a tool away says why before it hangs up, so the answer is still to be read.
+            // A node that rejects a tool says why before it hangs up, so the answer is still to be read.
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Ok(()),
             sent => sent,
         }

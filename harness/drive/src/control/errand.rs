@@ -11,17 +11,19 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// How long a member waits for the next step of a change.
+/// The rollback timeout: how long a member waits for the next step of a change.
+#[doc(alias = "rollback timeout")]
 pub const TRIAL: Duration = admin::ROLLBACK_TIMEOUT;
-/// The largest file that travels, in bytes. The cluster's own messages wait behind it.
+/// The largest file that is sent, in bytes. The cluster's own messages wait behind it.
 pub const LARGEST_FILE: u64 = admin::MAX_FILE_SIZE;
 
-/// Something for each member to do.
+/// An admin RPC request to members.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
+#[doc(alias = "admin RPC")]
 pub enum Errand {
-    /// Say how the last reload went, and what of it does not work yet.
+    /// Report the result of the last reload, and what of it does not work yet.
     Look,
     /// Send a file.
     Fetch {
@@ -62,9 +64,9 @@ pub enum Step {
     Write,
     /// Read the files again.
     Use,
-    /// It stays.
+    /// Commit it.
     Keep,
-    /// Take back what was done of it.
+    /// Roll it back.
     Undo,
 }
 
@@ -99,13 +101,13 @@ impl Content {
         to_hex(&Sha256::digest(&self.0))
     }
 
-    /// Whether a `corosync.conf` has the key itself in it. Zero bytes are passed over, for UTF-16.
+    /// Whether a `corosync.conf` has the key itself in it. Zero bytes are ignored, for UTF-16.
     pub fn holds_key(&self) -> bool {
         admin::Content::from(self.0.clone()).holds_key()
     }
 }
 
-/// A file with its rights.
+/// A file with its permissions.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct File {
@@ -145,10 +147,11 @@ pub(crate) struct AclEntry {
     pub(crate) name: Option<String>,
 }
 
-/// What a member has found.
+/// The response of one member.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
+#[doc(alias = "response")]
 pub struct Finding {
     /// What the administrator should know.
     pub remarks: Vec<String>,
@@ -172,10 +175,11 @@ pub struct Finding {
     change: Option<u64>,
 }
 
-/// The answers to an errand.
+/// The responses to one request.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
+#[doc(alias = "responses")]
 pub struct Round {
     /// The name of the node that was asked.
     pub here: String,
@@ -185,11 +189,11 @@ pub struct Round {
     pub encrypted: bool,
     /// The ids of the members that were asked.
     pub asked: Vec<u32>,
-    /// What each member has found, or why it has failed, by name.
+    /// The response of each member, or why it has failed, by name.
     pub findings: BTreeMap<String, Result<Finding, String>>,
     /// Nodes that are listed, and not in the ring.
     pub absent: Vec<String>,
-    /// Members that run no errands: older releases, and rings without a node.
+    /// Members without admin RPC: older releases, and rings without a node.
     pub older: Vec<String>,
 }
 

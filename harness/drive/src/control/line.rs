@@ -18,20 +18,20 @@ pub(super) const NEWEST: u32 = 2;
 pub(super) const OTHER_VERSION: Answer = Answer::Error(3);
 
 #[derive(Serialize, Deserialize)]
-struct Asked {
+struct RequestLine {
     version: u32,
     request: Request,
 }
 
 #[derive(Serialize, Deserialize)]
-struct Answered {
+struct AnswerLine {
     version: u32,
     answer: Answer,
 }
 
 /// A question as it is sent.
 #[derive(Serialize)]
-struct Newer {
+struct OutgoingQuestion {
     version: u32,
     /// A request that the first release knows, only there because it would hang up without one.
     request: Request,
@@ -40,12 +40,12 @@ struct Newer {
 
 /// A question as it is read.
 #[derive(Deserialize)]
-struct Questioned<T> {
+struct IncomingQuestion<T> {
     question: T,
 }
 
 #[derive(Serialize, Deserialize)]
-struct Replied {
+struct ReplyLine {
     version: u32,
     answer: Reply,
 }
@@ -64,16 +64,16 @@ pub(crate) fn text(line: Vec<u8>) -> String {
 /// Writes a tool's line.
 pub(crate) fn of_question(question: Question) -> Vec<u8> {
     match question {
-        Question::Request(request) => line(&Asked { version: VERSION, request }),
-        question => line(&Newer { version: NEWEST, request: Request::Quorum, question }),
+        Question::Request(request) => line(&RequestLine { version: VERSION, request }),
+        question => line(&OutgoingQuestion { version: NEWEST, request: Request::Quorum, question }),
     }
 }
 
 /// Writes a node's line.
 pub(crate) fn of_reply(reply: Reply) -> Vec<u8> {
     match reply {
-        Reply::Answer(answer) => line(&Answered { version: VERSION, answer }),
-        answer => line(&Replied { version: NEWEST, answer }),
+        Reply::Answer(answer) => line(&AnswerLine { version: VERSION, answer }),
+        answer => line(&ReplyLine { version: NEWEST, answer }),
     }
 }
 
@@ -85,12 +85,12 @@ pub(crate) fn of_reply(reply: Reply) -> Vec<u8> {
 #[expect(clippy::result_large_err, reason = "one of the two is sent at once, whichever it is")]
 pub(crate) fn question(line: &[u8]) -> Result<Question, Reply> {
     let asked = match serde_json::from_slice(line) {
-        Ok(Asked { version: VERSION, request }) => return Ok(Question::Request(request)),
+        Ok(RequestLine { version: VERSION, request }) => return Ok(Question::Request(request)),
         asked => asked,
     };
-    match (serde_json::from_slice::<Questioned<IgnoredAny>>(line), asked) {
-        (Ok(_), _) => match serde_json::from_slice::<Questioned<Question>>(line) {
-            Ok(questioned) => Ok(questioned.question),
+    match (serde_json::from_slice::<IncomingQuestion<IgnoredAny>>(line), asked) {
+        (Ok(_), _) => match serde_json::from_slice::<IncomingQuestion<Question>>(line) {
+            Ok(incoming) => Ok(incoming.question),
             Err(error) => Err(Reply::Unknown { reason: error.to_string() }),
         },
         (Err(_), Ok(_)) => Err(Reply::Answer(OTHER_VERSION)),
@@ -102,7 +102,7 @@ pub(crate) fn question(line: &[u8]) -> Result<Question, Reply> {
 /// line is skipped and reported.
 #[derive(Debug, Default)]
 pub(crate) struct Lines {
-    begun: Vec<u8>,
+    partial: Vec<u8>,
     too_long: bool,
 }
 
@@ -111,14 +111,14 @@ impl Lines {
     pub(crate) fn take(&mut self, bytes: &[u8]) -> Vec<Result<Question, Reply>> {
         let mut questions = Vec::new();
         for piece in bytes.split_inclusive(|&byte| byte == b'\n') {
-            if self.too_long || self.begun.len() + piece.len() > LIMIT {
+            if self.too_long || self.partial.len() + piece.len() > LIMIT {
                 self.too_long = true;
-                self.begun = Vec::new();
+                self.partial = Vec::new();
             } else {
-                self.begun.extend_from_slice(piece);
+                self.partial.extend_from_slice(piece);
             }
             if piece.ends_with(b"\n") {
-                let line = std::mem::take(&mut self.begun);
+                let line = std::mem::take(&mut self.partial);
                 let too_long = std::mem::take(&mut self.too_long);
                 questions.push(if too_long { Err(refusal(TOO_LONG)) } else { question(&line) });
             }
@@ -138,7 +138,7 @@ pub(crate) fn refusal(reason: impl Into<String>) -> Reply {
 /// This release does not know such a line.
 pub(crate) fn reply(line: &[u8]) -> io::Result<Reply> {
     match serde_json::from_slice(line) {
-        Ok(Answered { version: VERSION, answer }) => Ok(Reply::Answer(answer)),
-        _ => Ok(serde_json::from_slice::<Replied>(line)?.answer),
+        Ok(AnswerLine { version: VERSION, answer }) => Ok(Reply::Answer(answer)),
+        _ => Ok(serde_json::from_slice::<ReplyLine>(line)?.answer),
     }
 }

@@ -33,27 +33,27 @@
 //!    every member of a ring can. Check there that the user has the right to ask. Drivers that do not know it refuse it
 //!    by default; a remote host passes it on to its node.
 //! 3. Add its lines to `later.txt`; a test compares them.
-//! 4. A request that has been released keeps its name and meaning for ever. It may get new fields with
+//! 4. A request that has been released keeps its name and meaning forever. It may get new fields with
 //!    `#[serde(default)]`. Nodes of older releases ignore them; if they must not, make it a new request.
 
 mod client;
 pub mod errand;
 pub(crate) mod line;
+mod messages;
 mod question;
 mod server;
-mod words;
 
 use std::path::PathBuf;
 
 pub use client::{Client, Unanswered};
+pub use messages::{
+    Answer, Event, GroupRow, LinkReport, LinkRow, MapName, NodeRow, QuorumReport, QuorumRow, Request, TypedValue,
+    VoteReport,
+};
 pub(crate) use question::FIRST_RELEASE;
 pub use question::{About, Question, Reply};
 pub use server::Server;
 pub(super) use server::listen;
-pub use words::{
-    Answer, Event, GroupRow, LinkReport, LinkRow, MapName, NodeRow, QuorumReport, QuorumRow, Request, TypedValue,
-    VoteReport,
-};
 
 /// The version of lines that every release can read.
 pub const VERSION: u32 = 1;

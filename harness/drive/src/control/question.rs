@@ -19,7 +19,7 @@ pub enum Question {
     Request(Request),
     /// Which release runs there, and which formats it knows. Everybody who can connect may ask.
     About,
-    /// A question or an order about fencing. It needs the same rights as fencing.
+    /// A question or an order about fencing. It needs the same permissions as fencing.
     Fencing(FencingQuestion),
     /// How far the upgrade of the cluster has come. Everybody who can connect may ask.
     Upgrade,
@@ -28,7 +28,8 @@ pub enum Question {
         /// Nodes that are gone for good.
         without: Vec<String>,
     },
-    /// Something for the machines of members to do. Only for root on a member.
+    /// An admin RPC. Only for root on a member.
+    #[doc(alias = "admin RPC")]
     Errand {
         /// The members by name; all if there are none.
         nodes: Vec<String>,
@@ -47,7 +48,7 @@ pub enum Question {
         /// Resource and node of each, as in [`crate::cluster::Request::CleanUp`].
         histories: Vec<(Option<String>, Option<String>)>,
     },
-    /// Set or remove a private node attribute, which is not written to the CIB. It needs the same rights as other
+    /// Set or remove a private node attribute, which is not written to the CIB. It needs the same permissions as other
     /// attributes.
     SetPrivateAttribute {
         /// The node; the asked one if absent.
@@ -58,7 +59,7 @@ pub enum Question {
         value: Option<String>,
     },
     /// Change node attributes in a way that format 1 cannot say: their delay or set, or all whose names match. It needs
-    /// the same rights.
+    /// the same permissions.
     ChangeAttributes {
         /// The change.
         request: attributes::Request,

@@ -11,8 +11,8 @@ use super::line::{self, Lines};
 use super::{About, Answer, Event, Question, Reply, Request};
 
 /// The most tools that can be connected at once.
-const TOOLS: usize = 256;
-/// Bytes that are read at a time, and how often in one turn.
+const MAX_TOOLS: usize = 256;
+/// Bytes that are read at a time, and how often in one iteration.
 const CHUNK: usize = 64 * 1024;
 const CHUNKS: usize = 16;
 
@@ -37,13 +37,13 @@ pub struct Server {
 /// umask, others can neither use the socket nor put another one in its place.
 pub(crate) fn listen(path: &Path) -> io::Result<UnixListener> {
     let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-    own(folder)?;
+    secure_folder(folder)?;
     // It is made in a folder that is closed to others, until its own permissions are set.
     let hidden = folder.join(format!(".{}", std::process::id()));
-    forget(std::fs::remove_dir_all(&hidden))?;
+    ignore_missing(std::fs::remove_dir_all(&hidden))?;
     std::fs::DirBuilder::new().mode(0o700).create(&hidden)?;
     let made = make(&hidden.join("s"), path);
-    forget(std::fs::remove_dir_all(&hidden))?;
+    ignore_missing(std::fs::remove_dir_all(&hidden))?;
     made
 }
 
@@ -57,14 +57,14 @@ fn make(hidden: &Path, path: &Path) -> io::Result<UnixListener> {
 
 /// Makes a folder that everybody may read and only its owner may change. If there is one already that belongs to this
 /// user, others lose the right to write to it. A shared folder with a sticky bit, such as `/tmp`, stays as it is.
-fn own(folder: &Path) -> io::Result<()> {
+fn secure_folder(folder: &Path) -> io::Result<()> {
     const STICKY: u32 = 0o1000;
-    const STRANGERS: u32 = 0o002;
+    const WRITABLE_BY_OTHERS: u32 = 0o002;
     let is_new = !folder.exists();
     std::fs::create_dir_all(folder)?;
     let found = std::fs::metadata(folder)?;
     let mode = found.permissions().mode();
-    let wanted = if is_new { 0o755 } else { mode & !STRANGERS };
+    let wanted = if is_new { 0o755 } else { mode & !WRITABLE_BY_OTHERS };
     let is_ours = found.uid() == rustix::process::geteuid().as_raw();
     if is_ours && mode & STICKY == 0 && mode & 0o7777 != wanted & 0o7777 {
         std::fs::set_permissions(folder, Permissions::from_mode(wanted & 0o7777))?;
@@ -72,8 +72,8 @@ fn own(folder: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Takes a file that is not there for removed.
-fn forget(removed: io::Result<()>) -> io::Result<()> {
+/// Treats a missing file as removed.
+fn ignore_missing(removed: io::Result<()>) -> io::Result<()> {
     removed.or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
 
@@ -107,7 +107,7 @@ impl Server {
             if stream.set_nonblocking(true).is_ok() {
                 let (input, output) = (Lines::default(), Vec::new());
                 let mut tool = Tool { stream, input, output, watching: false, open: true };
-                if self.tools.len() < TOOLS {
+                if self.tools.len() < MAX_TOOLS {
                     self.tools.push(tool);
                 } else {
                     tool.write(line::refusal(line::TOO_MANY));
@@ -150,7 +150,7 @@ impl Drop for Server {
 }
 
 impl Tool {
-    /// Reads the tool's questions. If it sends without end, the rest is read in the next turn.
+    /// Reads the tool's questions. If it sends without end, the rest is read in the next iteration.
     fn read(&mut self) -> Vec<Result<Question, Reply>> {
         let mut questions = Vec::new();
         let mut chunk = vec![0; CHUNK];

@@ -47,7 +47,7 @@ fn what_came_later_is_as_it_was_released() {
 }
 
 #[test]
-fn whoever_is_not_understood_hears_why_in_words_that_his_release_knows() {
+fn a_bad_request_gets_an_error_that_its_release_can_read() {
     let said = |asked: &str| line::text(line::of_reply(line::question(asked.as_bytes()).unwrap_err()));
     assert_eq!(said(r#"{"version":2,"request":"quorum"}"#), "{\"version\":1,\"answer\":{\"error\":3}}\n");
     for (asked, cause) in [

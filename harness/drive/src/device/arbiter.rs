@@ -5,18 +5,18 @@ use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
 
-use super::gate::{ArbiterTls, Gate, Offer};
+use super::tls_session::{ArbiterTls, TlsAcceptor, TlsSession};
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use socket2::{Domain, Protocol, Socket, Type};
 use std::collections::BTreeMap;
 use totem_core::quorum::arbiter::{Arbiter, ArbiterOutput, ClientId};
 
 /// Bytes that may wait for a client that does not read.
-const UNSENT: usize = 1 << 20;
+const MAX_UNSENT: usize = 1 << 20;
 /// The longest wait, after which a request to stop is noticed.
-const LOOK: Duration = Duration::from_millis(200);
+const MAX_WAIT: Duration = Duration::from_millis(200);
 /// How long no connection is accepted after the system had no file descriptor left for one.
-const REST: Duration = Duration::from_millis(100);
+const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 
 /// Options of an arbiter's server.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub struct ArbiterServerOptions {
 struct Connection {
     stream: TcpStream,
     from: SocketAddr,
-    gate: Option<Gate>,
+    tls_session: Option<TlsSession>,
     unsent: Vec<u8>,
     lost: bool,
 }
@@ -40,11 +40,11 @@ pub struct ArbiterServer {
     arbiter: Arbiter,
     listeners: Vec<TcpListener>,
     clients: BTreeMap<ClientId, Connection>,
-    offer: Option<Offer>,
+    acceptor: Option<TlsAcceptor>,
     max_clients: usize,
     next: u64,
     /// No connection is accepted until then.
-    resting: Option<Duration>,
+    backoff_until: Option<Duration>,
     origin: Instant,
 }
 
@@ -81,9 +81,9 @@ impl ArbiterServer {
             listeners,
             clients: BTreeMap::new(),
             max_clients: options.max_clients,
-            offer: None,
+            acceptor: None,
             next: 0,
-            resting: None,
+            backoff_until: None,
             origin: Instant::now(),
         })
     }
@@ -93,7 +93,7 @@ impl ArbiterServer {
     /// # Errors
     /// The certificates are missing or cannot be used; then nothing changes.
     pub fn offer_tls(&mut self, tls: &ArbiterTls) -> io::Result<()> {
-        self.offer = Some(Offer::read(tls)?);
+        self.acceptor = Some(TlsAcceptor::read(tls)?);
         Ok(())
     }
 
@@ -110,7 +110,7 @@ impl ArbiterServer {
         self.run_with_log(stop, |_| {})
     }
 
-    /// The same, with lines for a log: nodes that were refused, and certificates that are new or end within 30 days.
+    /// The same, with lines for a log: nodes that were refused, and certificates that are new or expire within 30 days.
     ///
     /// # Errors
     /// If waiting fails.
@@ -118,8 +118,8 @@ impl ArbiterServer {
         while !stop() {
             self.wait()?;
             let now = self.origin.elapsed();
-            if let Some(offer) = &mut self.offer {
-                offer.look(now, &mut log);
+            if let Some(acceptor) = &mut self.acceptor {
+                acceptor.refresh(now, &mut log);
             }
             self.accept(now);
             self.read(now, &mut log);
@@ -132,14 +132,14 @@ impl ArbiterServer {
     }
 
     fn wait(&self) -> io::Result<()> {
-        let due = [self.arbiter.poll_timeout(), self.resting].into_iter().flatten().min();
-        let wait = due.map_or(LOOK, |at| at.saturating_sub(self.origin.elapsed()).min(LOOK));
+        let due = [self.arbiter.poll_timeout(), self.backoff_until].into_iter().flatten().min();
+        let wait = due.map_or(MAX_WAIT, |at| at.saturating_sub(self.origin.elapsed()).min(MAX_WAIT));
         let timeout = PollTimeout::try_from(wait.as_millis() as i32 + 1).unwrap_or(PollTimeout::MAX);
         let clients = self.clients.values().map(|c| {
             let writes = if c.unsent.is_empty() { PollFlags::empty() } else { PollFlags::POLLOUT };
             PollFd::new(c.stream.as_fd(), PollFlags::POLLIN | writes)
         });
-        let listeners = self.listeners.iter().filter(|_| self.resting.is_none());
+        let listeners = self.listeners.iter().filter(|_| self.backoff_until.is_none());
         let listeners = listeners.map(|l| PollFd::new(l.as_fd(), PollFlags::POLLIN));
         let mut all: Vec<PollFd<'_>> = listeners.chain(clients).collect();
         match poll(&mut all, timeout) {
@@ -149,10 +149,10 @@ impl ArbiterServer {
     }
 
     fn accept(&mut self, now: Duration) {
-        if self.resting.is_some_and(|until| now < until) {
+        if self.backoff_until.is_some_and(|until| now < until) {
             return;
         }
-        self.resting = None;
+        self.backoff_until = None;
         for listener in &self.listeners {
             loop {
                 let (stream, from) = match listener.accept() {
@@ -161,7 +161,7 @@ impl ArbiterServer {
                     // Without a free descriptor the connection stays in the queue, and `poll` would report it again at
                     // once.
                     Err(_) => {
-                        self.resting = Some(now + REST);
+                        self.backoff_until = Some(now + ACCEPT_BACKOFF);
                         break;
                     }
                 };
@@ -172,8 +172,8 @@ impl ArbiterServer {
                 let _ = stream.set_nodelay(true);
                 self.next += 1;
                 let id = ClientId(self.next);
-                let gate = self.offer.as_ref().map(Offer::gate);
-                self.clients.insert(id, Connection { stream, from, gate, unsent: Vec::new(), lost: false });
+                let tls_session = self.acceptor.as_ref().map(TlsAcceptor::tls_session);
+                self.clients.insert(id, Connection { stream, from, tls_session, unsent: Vec::new(), lost: false });
                 self.arbiter.handle_connect(now, id);
             }
         }
@@ -182,7 +182,7 @@ impl ArbiterServer {
     fn read(&mut self, now: Duration, log: &mut dyn FnMut(&str)) {
         let mut buffer = [0; 16384];
         for (id, client) in &mut self.clients {
-            // One buffer each turn, so that no client keeps the others waiting.
+            // One buffer each iteration, so that no client keeps the others waiting.
             match client.stream.read(&mut buffer) {
                 Ok(0) => client.lost = true,
                 Ok(n) => match client.receive(&buffer[..n]) {
@@ -227,15 +227,15 @@ impl ArbiterServer {
 
 impl Connection {
     fn receive(&mut self, bytes: &[u8]) -> io::Result<Vec<u8>> {
-        match &mut self.gate {
-            Some(gate) => gate.receive(bytes, &mut self.unsent),
+        match &mut self.tls_session {
+            Some(tls_session) => tls_session.receive(bytes, &mut self.unsent),
             None => Ok(bytes.to_vec()),
         }
     }
 
     fn send(&mut self, message: &[u8]) {
-        match &mut self.gate {
-            Some(gate) => self.lost |= gate.send(message, &mut self.unsent).is_err(),
+        match &mut self.tls_session {
+            Some(tls_session) => self.lost |= tls_session.send(message, &mut self.unsent).is_err(),
             None => self.unsent.extend_from_slice(message),
         }
         self.flush();
@@ -247,7 +247,7 @@ impl Connection {
                 Ok(n) => drop(self.unsent.drain(..n)),
                 Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock => {
-                    self.lost = self.unsent.len() > UNSENT;
+                    self.lost = self.unsent.len() > MAX_UNSENT;
                     return;
                 }
                 Err(_) => self.lost = true,

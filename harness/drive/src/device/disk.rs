@@ -8,7 +8,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 
 use totem_core::quorum::{DeviceInput, SLOT_BYTES, Slot};
 
-use super::{News, Reporter};
+use super::{Reporter, WorkerEvent};
 
 /// The thread that owns the disk.
 pub(super) struct Worker {
@@ -24,7 +24,7 @@ impl Worker {
         Ok(Worker { slots })
     }
 
-    /// Orders the thread to write this node's slot and read all slots. While it is busy, the order is dropped, and the
+    /// Tells the thread to write this node's slot and read all slots. While it is busy, the request is dropped, and the
     /// others count that as silence.
     pub(super) fn write(&self, slot: Slot) {
         let _ = self.slots.try_send(slot);
@@ -70,7 +70,7 @@ fn serve(disk: &File, (own, all): (usize, usize), slots: &Receiver<Slot>, report
     for slot in slots {
         block.bytes().copy_from_slice(&slot.encode());
         if disk.write_all_at(block.bytes(), place(own)).is_err() {
-            // The others see that this slot does not change. So this node must not vote either, and gets no news.
+            // The others see that this slot does not change. So this node must not vote either, and gets no result.
             continue;
         }
         let mut seen = Vec::new();
@@ -84,7 +84,7 @@ fn serve(disk: &File, (own, all): (usize, usize), slots: &Receiver<Slot>, report
             }
         }
         if whole {
-            reporter.tell(News::Device(DeviceInput::Slots(seen)));
+            reporter.report(WorkerEvent::Device(DeviceInput::Slots(seen)));
         }
     }
 }

@@ -4,17 +4,17 @@
 mod arbiter;
 mod checks;
 mod disk;
-mod gate;
 mod ping;
 mod server_name;
 #[cfg(test)]
 mod tests;
 mod tls;
+mod tls_session;
 
 pub use arbiter::{ArbiterServer, ArbiterServerOptions};
-pub use gate::ArbiterTls;
 #[doc(hidden)]
 pub use tls::try_arbiter;
+pub use tls_session::ArbiterTls;
 
 use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpStream, ToSocketAddrs};
@@ -36,19 +36,19 @@ use totem_core::quorum::{Device, DeviceInput, DeviceOutput, Output as VoteOutput
 use totem_core::wire::NodeId;
 
 pub(crate) use checks::kind_of;
-use tls::{Line, Opened, Wish};
+use tls::{Opened, Stream, TlsMode};
 
 /// The name under which the device registers, as Corosync's does.
 const NAME: &str = "Qdevice";
 /// Bytes that may wait for a server that does not read.
-const UNSENT: usize = 1 << 20;
+const MAX_UNSENT: usize = 1 << 20;
 /// How soon sending is tried again.
-const FLUSH_AGAIN: Duration = Duration::from_millis(50);
+const FLUSH_RETRY: Duration = Duration::from_millis(50);
 /// How soon a registration that was refused for now is tried again.
-const AGAIN: Duration = Duration::from_millis(500);
+const REGISTER_RETRY: Duration = Duration::from_millis(500);
 
 /// The result of a thread's work.
-enum News {
+enum WorkerEvent {
     Connected(io::Result<Opened>),
     Device(DeviceInput),
     Checked(io::Result<Vec<Transcript>>),
@@ -59,13 +59,13 @@ enum News {
 /// Takes results from threads: they go into a channel, and a byte into a socket wakes the loop.
 #[derive(Clone)]
 struct Reporter {
-    news: Sender<News>,
+    events: Sender<WorkerEvent>,
     wake: std::sync::Arc<UnixStream>,
 }
 
 impl Reporter {
-    fn tell(&self, news: News) {
-        if self.news.send(news).is_ok() {
+    fn report(&self, event: WorkerEvent) {
+        if self.events.send(event).is_ok() {
             // If the socket is full, the loop is going to wake anyway.
             let _ = (&*self.wake).write(&[1]);
         }
@@ -94,10 +94,10 @@ pub struct DeviceDriver {
     check_runner: CheckRunner,
     check_filter: LogFilter,
     disk: Option<disk::Worker>,
-    stream: Option<Line>,
+    stream: Option<Stream>,
     /// The arbiter's answer to a greeting that was sent while connecting, and which the device has yet to send.
     greeting: Option<Bytes>,
-    tls: Wish,
+    tls: TlsMode,
     /// When to look at the certificates again.
     review_at: Option<Duration>,
     /// Counts the connections so far.
@@ -106,7 +106,7 @@ pub struct DeviceDriver {
     /// When to try again to send what did not fit into the socket.
     flush_at: Option<Duration>,
     reporter: Reporter,
-    news: Receiver<News>,
+    events: Receiver<WorkerEvent>,
     woken: UnixStream,
     log: Vec<String>,
 }
@@ -115,14 +115,14 @@ impl DeviceDriver {
     /// Starts the device of a configuration; `None` if it has none.
     ///
     /// # Errors
-    /// If its keys are wrong, in Corosync's words, or the system refuses something that it needs.
+    /// If its keys are wrong, with Corosync's message, or the system refuses something that it needs.
     pub fn start(config: &Config) -> io::Result<Option<DeviceDriver>> {
         let Some(settings) = settings(config)? else { return Ok(None) };
         let (wake, woken) = UnixStream::pair()?;
         wake.set_nonblocking(true)?;
         woken.set_nonblocking(true)?;
-        let (sender, news) = channel();
-        let reporter = Reporter { news: sender, wake: wake.into() };
+        let (sender, events) = channel();
+        let reporter = Reporter { events: sender, wake: wake.into() };
         let node = NodeId(config.local_node().id);
         let mut disk = None;
         let device: Box<dyn Device> = match &settings.model {
@@ -130,10 +130,10 @@ impl DeviceDriver {
             DeviceModel::Ping { targets, rule, interval, timeout } => {
                 Box::new(PingTarget::new(targets.clone(), *rule, *interval, *timeout))
             }
-            DeviceModel::Disk { path, interval, patience } => {
+            DeviceModel::Disk { path, interval, patience: timeout } => {
                 let positions = (config.local_node().position, config.nodes.len());
                 disk = Some(disk::Worker::start(path.clone(), positions, reporter.clone())?);
-                Box::new(SharedDisk::new(node, *interval, *patience))
+                Box::new(SharedDisk::new(node, *interval, *timeout))
             }
         };
         Ok(Some(DeviceDriver {
@@ -147,13 +147,13 @@ impl DeviceDriver {
             disk,
             stream: None,
             greeting: None,
-            tls: Wish::of(config),
+            tls: TlsMode::of(config),
             review_at: None,
             connection: 0,
             unsent: Vec::new(),
             flush_at: None,
             reporter,
-            news,
+            events,
             woken,
             log: Vec::new(),
         }))
@@ -207,8 +207,8 @@ impl DeviceDriver {
         self.register(now, member);
         let mut sink = [0; 64];
         while self.woken.read(&mut sink).is_ok_and(|n| n > 0) {}
-        while let Ok(news) = self.news.try_recv() {
-            self.hear(now, news);
+        while let Ok(event) = self.events.try_recv() {
+            self.handle_event(now, event);
         }
         self.receive(now);
         if self.device.poll_timeout().is_some_and(|at| at <= now) {
@@ -237,7 +237,7 @@ impl DeviceDriver {
         self.registration = match member.with_votes(|votes| votes.device_register(NAME)) {
             Some(Ok(true)) => Registration::Done,
             Some(Ok(false)) => Registration::Asked,
-            Some(Err(CsError::TryAgain)) => Registration::Due(now + AGAIN),
+            Some(Err(CsError::TryAgain)) => Registration::Due(now + REGISTER_RETRY),
             Some(Err(error)) => {
                 self.log.push(format!("the quorum device was not registered: {error}"));
                 Registration::Refused
@@ -249,27 +249,29 @@ impl DeviceDriver {
         };
     }
 
-    fn hear(&mut self, now: Duration, news: News) {
-        let input = match news {
-            News::Connected(Ok(Opened { line, greeting, certificates })) => match line.socket().set_nonblocking(true) {
-                Ok(()) => {
-                    let _ = line.socket().set_nodelay(true);
-                    self.set_stream(Some(line));
-                    self.greeting = greeting;
-                    self.review_at = (!certificates.is_empty()).then_some(now + DAY);
-                    self.warn_of(&certificates);
-                    self.check(false);
-                    DeviceInput::Connected
+    fn handle_event(&mut self, now: Duration, event: WorkerEvent) {
+        let input = match event {
+            WorkerEvent::Connected(Ok(Opened { line, greeting, certificates })) => {
+                match line.socket().set_nonblocking(true) {
+                    Ok(()) => {
+                        let _ = line.socket().set_nodelay(true);
+                        self.set_stream(Some(line));
+                        self.greeting = greeting;
+                        self.review_at = (!certificates.is_empty()).then_some(now + DAY);
+                        self.warn_of(&certificates);
+                        self.check(false);
+                        DeviceInput::Connected
+                    }
+                    Err(_) => DeviceInput::Disconnected,
                 }
-                Err(_) => DeviceInput::Disconnected,
-            },
-            News::Connected(Err(error)) => {
+            }
+            WorkerEvent::Connected(Err(error)) => {
                 self.log.push(format!("can't connect to the arbiter: {error}"));
                 DeviceInput::Disconnected
             }
-            News::Certificates(certificates) => return self.warn_of(&certificates),
-            News::Device(input) => input,
-            News::Checked(runs) => DeviceInput::Checked(self.end_checks(now, runs)),
+            WorkerEvent::Certificates(certificates) => return self.warn_of(&certificates),
+            WorkerEvent::Device(input) => input,
+            WorkerEvent::Checked(runs) => DeviceInput::Checked(self.end_checks(now, runs)),
         };
         self.device.handle_input(now, input);
     }
@@ -278,26 +280,26 @@ impl DeviceDriver {
         let mut buffer = [0; 16384];
         while let Some(stream) = &mut self.stream {
             match stream.read(&mut buffer) {
-                Ok(0) => return self.lose(now),
+                Ok(0) => return self.disconnect(now),
                 Ok(n) => self.device.handle_input(now, DeviceInput::Received(Bytes::copy_from_slice(&buffer[..n]))),
                 Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock => return,
                 Err(error) => {
                     self.log.push(format!("the connection to the arbiter has ended: {error}"));
-                    return self.lose(now);
+                    return self.disconnect(now);
                 }
             }
         }
     }
 
-    fn set_stream(&mut self, stream: Option<Line>) {
+    fn set_stream(&mut self, stream: Option<Stream>) {
         self.stream = stream;
         self.greeting = None;
         self.connection += 1;
         self.unsent.clear();
     }
 
-    fn lose(&mut self, now: Duration) {
+    fn disconnect(&mut self, now: Duration) {
         self.set_stream(None);
         self.device.handle_input(now, DeviceInput::Disconnected);
     }
@@ -308,11 +310,11 @@ impl DeviceDriver {
             match stream.write(&self.unsent) {
                 Ok(n) => drop(self.unsent.drain(..n)),
                 Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
-                Err(e) if e.kind() == io::ErrorKind::WouldBlock && self.unsent.len() <= UNSENT => {
-                    self.flush_at = Some(now + FLUSH_AGAIN);
+                Err(e) if e.kind() == io::ErrorKind::WouldBlock && self.unsent.len() <= MAX_UNSENT => {
+                    self.flush_at = Some(now + FLUSH_RETRY);
                     return;
                 }
-                Err(_) => return self.lose(now),
+                Err(_) => return self.disconnect(now),
             }
         }
     }
@@ -343,10 +345,10 @@ impl DeviceDriver {
                 if let DeviceModel::Ping { timeout, .. } = self.settings.model {
                     let reporter = self.reporter.clone();
                     // The device gives up at its timeout, so the result must be there earlier.
-                    let patience = timeout.mul_f64(0.9);
+                    let timeout = timeout.mul_f64(0.9);
                     let started = crate::threads::spawn("quorum ping", move || {
-                        let answered = ping::ask(&targets, patience).unwrap_or_default();
-                        reporter.tell(News::Device(DeviceInput::Reachable(answered)));
+                        let answered = ping::ask(&targets, timeout).unwrap_or_default();
+                        reporter.report(WorkerEvent::Device(DeviceInput::Reachable(answered)));
                     });
                     self.log.extend(started.err().map(|error| format!("cannot ping: {error}")));
                 }
@@ -362,18 +364,18 @@ impl DeviceDriver {
 
     fn connect(&self) {
         let DeviceModel::Net(net) = &self.settings.model else { return };
-        let (net, reporter, wish) = (net.clone(), self.reporter.clone(), self.tls);
+        let (net, reporter, mode) = (net.clone(), self.reporter.clone(), self.tls);
         let started = crate::threads::spawn("arbiter", move || {
             priority::ordinary();
             let opened = connect(&net).and_then(|socket| {
                 socket.set_read_timeout(Some(net.connect_timeout))?;
                 socket.set_write_timeout(Some(net.connect_timeout))?;
-                tls::open(socket, &net.cluster, wish, Path::new(OF_NODE))
+                tls::open(socket, &net.cluster, mode, Path::new(OF_NODE))
             });
-            reporter.tell(News::Connected(opened));
+            reporter.report(WorkerEvent::Connected(opened));
         });
         if let Err(error) = started {
-            self.reporter.tell(News::Connected(Err(error)));
+            self.reporter.report(WorkerEvent::Connected(Err(error)));
         }
     }
 
@@ -381,12 +383,12 @@ impl DeviceDriver {
     fn review_certificates(&self) {
         let DeviceModel::Net(net) = &self.settings.model else { return };
         let (net, reporter) = (net.clone(), self.reporter.clone());
-        // Without a thread they are looked at the next time.
+        // Without a thread they are checked the next time.
         let _ = crate::threads::spawn("certificates", move || {
             priority::ordinary();
             let folder = Path::new(OF_NODE);
             let found = connect(&net).and_then(|socket| try_arbiter(socket, &net.cluster, folder));
-            reporter.tell(News::Certificates(
+            reporter.report(WorkerEvent::Certificates(
                 found.unwrap_or_else(|_| certificates::in_file(&folder.join(certificates::NODE))),
             ));
         });
@@ -410,10 +412,10 @@ impl DeviceDriver {
         let (commands, reporter, runner) = (commands.clone(), self.reporter.clone(), self.check_runner.clone());
         let started = crate::threads::spawn("heuristics", move || {
             priority::ordinary();
-            reporter.tell(News::Checked(checks::run(&runner, commands, limit)));
+            reporter.report(WorkerEvent::Checked(checks::run(&runner, commands, limit)));
         });
         if let Err(error) = started {
-            self.reporter.tell(News::Checked(Err(error)));
+            self.reporter.report(WorkerEvent::Checked(Err(error)));
         }
     }
 

@@ -53,12 +53,12 @@ fn answers(packet: &[u8], v6: bool, raw: bool, id: u16) -> bool {
     icmp.first() == Some(&kind) && ours && icmp.get(8..16) == Some(MARK)
 }
 
-/// Asks all addresses at once, and waits for their answers no longer than `patience`.
+/// Asks all addresses at once, and waits for their answers no longer than `timeout`.
 ///
 /// # Errors
 /// If the system has no socket for this.
-pub(super) fn ask(targets: &[IpAddr], patience: Duration) -> io::Result<Vec<IpAddr>> {
-    let end = Instant::now() + patience;
+pub(super) fn ask(targets: &[IpAddr], timeout: Duration) -> io::Result<Vec<IpAddr>> {
+    let end = Instant::now() + timeout;
     let mut answered = Vec::new();
     let id = std::process::id() as u16;
     for v6 in [false, true] {
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn the_own_host_answers_where_the_system_lets_ask() {
+    fn loopback_answers_if_icmp_is_permitted() {
         let here: IpAddr = "127.0.0.1".parse().unwrap();
         match ask(&[here], Duration::from_secs(2)) {
             Ok(answered) => assert_eq!(answered, [here]),

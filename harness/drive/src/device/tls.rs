@@ -24,7 +24,7 @@ use totem_core::quorum::arbiter::{Framing, Kind, Message};
 
 /// `quorum.device.net.tls`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Wish {
+pub(super) enum TlsMode {
     /// No encryption.
     Off,
     /// Encrypted if the arbiter can do that and the certificates are there.
@@ -33,65 +33,65 @@ pub(super) enum Wish {
     Required,
 }
 
-impl Wish {
-    pub(super) fn of(config: &Config) -> Wish {
+impl TlsMode {
+    pub(super) fn of(config: &Config) -> TlsMode {
         match config.map.get_str("quorum.device.net.tls") {
-            Some("off") => Wish::Off,
-            Some("required") => Wish::Required,
-            _ => Wish::On,
+            Some("off") => TlsMode::Off,
+            Some("required") => TlsMode::Required,
+            _ => TlsMode::On,
         }
     }
 }
 
 /// A connection to an arbiter.
-pub(super) enum Line {
+pub(super) enum Stream {
     Clear(TcpStream),
     Encrypted(Box<StreamOwned<ClientConnection, TcpStream>>),
 }
 
-impl Line {
+impl Stream {
     pub(super) fn socket(&self) -> &TcpStream {
         match self {
-            Line::Clear(socket) => socket,
-            Line::Encrypted(stream) => stream.get_ref(),
+            Stream::Clear(socket) => socket,
+            Stream::Encrypted(stream) => stream.get_ref(),
         }
     }
 }
 
-impl AsFd for Line {
+impl AsFd for Stream {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.socket().as_fd()
     }
 }
 
-impl Read for Line {
+impl Read for Stream {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         match self {
-            Line::Clear(socket) => socket.read(buffer),
-            Line::Encrypted(stream) => stream.read(buffer),
+            Stream::Clear(socket) => socket.read(buffer),
+            Stream::Encrypted(stream) => stream.read(buffer),
         }
     }
 }
 
-impl Write for Line {
+impl Write for Stream {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         match self {
-            Line::Clear(socket) => socket.write(bytes),
-            Line::Encrypted(stream) => stream.write(bytes),
+            Stream::Clear(socket) => socket.write(bytes),
+            Stream::Encrypted(stream) => stream.write(bytes),
         }
     }
 
     fn flush(&mut self) -> io::Result<()> {
         match self {
-            Line::Clear(socket) => socket.flush(),
-            Line::Encrypted(stream) => stream.flush(),
+            Stream::Clear(socket) => socket.flush(),
+            Stream::Encrypted(stream) => stream.flush(),
         }
     }
 }
 
 /// An open connection, and the arbiter's answer to the greeting if that was already sent.
 pub(super) struct Opened {
-    pub(super) line: Line,
+    pub(super) line: Stream,
     pub(super) greeting: Option<Bytes>,
     /// Those of both sides.
     pub(super) certificates: Vec<Summary>,
@@ -102,27 +102,27 @@ pub(super) struct Opened {
 /// # Errors
 /// The arbiter does not answer, one side requires TLS and the other cannot or may not use it, or the arbiter's
 /// certificate is not valid.
-pub(super) fn open(mut socket: TcpStream, cluster: &str, wish: Wish, folder: &Path) -> io::Result<Opened> {
-    if wish == Wish::Off {
-        return Ok(Opened { line: Line::Clear(socket), greeting: None, certificates: Vec::new() });
+pub(super) fn open(mut socket: TcpStream, cluster: &str, mode: TlsMode, folder: &Path) -> io::Result<Opened> {
+    if mode == TlsMode::Off {
+        return Ok(Opened { line: Stream::Clear(socket), greeting: None, certificates: Vec::new() });
     }
     let preinit = Message { cluster: Some(cluster.to_owned()), ..Message::numbered(Kind::Preinit, 1) };
     socket.write_all(&preinit.encode())?;
     let offer = receive(&mut socket)?.tls.unwrap_or(0);
     let clear = |socket, said: u8| {
         let reply = Message { tls: Some(said), certificate: Some(0), ..Message::numbered(Kind::PreinitReply, 1) };
-        Ok(Opened { line: Line::Clear(socket), greeting: Some(reply.encode()), certificates: Vec::new() })
+        Ok(Opened { line: Stream::Clear(socket), greeting: Some(reply.encode()), certificates: Vec::new() })
     };
     if offer == 0 {
-        return match wish {
-            Wish::Required => Err(io::Error::other("it offers no TLS, and quorum.device.net.tls is required")),
+        return match mode {
+            TlsMode::Required => Err(io::Error::other("it offers no TLS, and quorum.device.net.tls is required")),
             _ => clear(socket, 0),
         };
     }
     let (config, mut certificates) = match certificates(folder) {
         Ok(read) => read,
         // The arbiter does not require it, and without certificates the administrator has not set it up.
-        Err(_) if wish == Wish::On && offer == 1 => return clear(socket, 0),
+        Err(_) if mode == TlsMode::On && offer == 1 => return clear(socket, 0),
         Err(error) => return Err(io::Error::other(format!("it wants TLS, and {error}"))),
     };
     socket.write_all(&Message::numbered(Kind::StartTls, 2).encode())?;
@@ -133,7 +133,7 @@ pub(super) fn open(mut socket: TcpStream, cluster: &str, wish: Wish, folder: &Pa
     }
     certificates.extend(connection.peer_certificates().and_then(|chain| Summary::of(chain.first()?)));
     let reply = Message { tls: Some(1), certificate: Some(0), ..Message::numbered(Kind::PreinitReply, 1) };
-    let line = Line::Encrypted(Box::new(StreamOwned::new(connection, socket)));
+    let line = Stream::Encrypted(Box::new(StreamOwned::new(connection, socket)));
     Ok(Opened { line, greeting: Some(reply.encode()), certificates })
 }
 
@@ -174,14 +174,13 @@ fn certificates(folder: &Path) -> io::Result<(ClientConfig, Vec<Summary>)> {
 ///
 /// # Errors
 /// Why a node could not use them.
-#[doc(hidden)]
 pub fn try_arbiter(socket: TcpStream, cluster: &str, folder: &Path) -> io::Result<Vec<Summary>> {
     // An arbiter that has just been started listens at once, but needs seconds of a processor to get its key out of an
     // NSS database.
-    const PATIENCE: Duration = Duration::from_secs(60);
-    socket.set_read_timeout(Some(PATIENCE))?;
-    socket.set_write_timeout(Some(PATIENCE))?;
-    let tried = open(socket, cluster, Wish::Required, folder).and_then(|mut opened| {
+    const TIMEOUT: Duration = Duration::from_secs(60);
+    socket.set_read_timeout(Some(TIMEOUT))?;
+    socket.set_write_timeout(Some(TIMEOUT))?;
+    let tried = open(socket, cluster, TlsMode::Required, folder).and_then(|mut opened| {
         // In TLS 1.3 a client's handshake ends before its certificate is checked (RFC 8446, 4.4.2.4). Any answer shows
         // that it was taken.
         opened.line.write_all(&Message::numbered(Kind::EchoRequest, 3).encode())?;
@@ -191,7 +190,7 @@ pub fn try_arbiter(socket: TcpStream, cluster: &str, folder: &Path) -> io::Resul
     tried.map_err(|error| match error.kind() {
         // What a socket says when its time is up: socket(7), SO_RCVTIMEO.
         io::ErrorKind::WouldBlock => {
-            io::Error::new(io::ErrorKind::TimedOut, format!("it did not answer within {} s", PATIENCE.as_secs()))
+            io::Error::new(io::ErrorKind::TimedOut, format!("it did not answer within {} s", TIMEOUT.as_secs()))
         }
         _ => error,
     })
@@ -307,30 +306,30 @@ mod tests {
     }
 
     #[test]
-    fn words_go_encrypted_to_the_arbiter_that_the_authority_names() {
+    fn traffic_to_a_certified_arbiter_is_encrypted() {
         let folder = folder(true);
-        for (offer, wish) in [(1, Wish::On), (2, Wish::On), (1, Wish::Required)] {
-            let mut opened = open(arbiter(offer, SERVER), "c", wish, folder.path()).unwrap();
-            assert!(matches!(opened.line, Line::Encrypted(_)) && opened.greeting.is_some());
+        for (offer, mode) in [(1, TlsMode::On), (2, TlsMode::On), (1, TlsMode::Required)] {
+            let mut opened = open(arbiter(offer, SERVER), "c", mode, folder.path()).unwrap();
+            assert!(matches!(opened.line, Stream::Encrypted(_)) && opened.greeting.is_some());
             opened.line.write_all(b"hello").unwrap();
             let mut echo = [0; 5];
             opened.line.read_exact(&mut echo).unwrap();
             assert_eq!(&echo, b"hello");
         }
-        let impostor = open(arbiter(2, NODE), "c", Wish::On, folder.path());
+        let impostor = open(arbiter(2, NODE), "c", TlsMode::On, folder.path());
         assert!(impostor.is_err(), "a node of the cluster is no arbiter");
     }
 
     #[test]
-    fn who_requires_tls_says_nothing_in_clear() {
+    fn required_tls_never_falls_back_to_plaintext() {
         let (full, empty) = (folder(true), tempfile::tempdir().unwrap());
-        let error = |offer, wish, folder: &tempfile::TempDir| {
-            open(arbiter(offer, SERVER), "c", wish, folder.path()).err().map(|error| error.to_string())
+        let error = |offer, mode, folder: &tempfile::TempDir| {
+            open(arbiter(offer, SERVER), "c", mode, folder.path()).err().map(|error| error.to_string())
         };
-        assert!(error(0, Wish::Required, &full).unwrap().contains("offers no TLS"));
-        assert!(error(1, Wish::Required, &empty).unwrap().contains(AUTHORITY));
-        assert!(error(2, Wish::On, &empty).unwrap().contains(AUTHORITY));
-        assert_eq!(error(1, Wish::On, &empty), None, "it goes on in clear");
-        assert_eq!(error(0, Wish::On, &full), None);
+        assert!(error(0, TlsMode::Required, &full).unwrap().contains("offers no TLS"));
+        assert!(error(1, TlsMode::Required, &empty).unwrap().contains(AUTHORITY));
+        assert!(error(2, TlsMode::On, &empty).unwrap().contains(AUTHORITY));
+        assert_eq!(error(1, TlsMode::On, &empty), None, "it goes on in clear");
+        assert_eq!(error(0, TlsMode::On, &full), None);
     }
 }

@@ -53,8 +53,8 @@ impl Feeding {
     }
 
     /// As [`Feeder::handle_timeout`]. Returns the first of a series of errors.
-    pub(crate) fn turn(&mut self, now: Duration, ring_turns: u64, may_go_on: bool) -> Option<io::Error> {
-        if self.feeder.handle_timeout(now, ring_turns, may_go_on)? == Action::Feed {
+    pub(crate) fn tick(&mut self, now: Duration, ring_iterations: u64, may_go_on: bool) -> Option<io::Error> {
+        if self.feeder.handle_timeout(now, ring_iterations, may_go_on)? == Action::Feed {
             let error = self.take().and_then(|device| self.device.insert(device).feed()).err();
             let was_failing = std::mem::replace(&mut self.failing, error.is_some());
             return error.filter(|_| !was_failing);

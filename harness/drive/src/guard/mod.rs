@@ -4,23 +4,23 @@
 //! both end at once, only fencing can make sure that the resources are gone.
 
 mod feeding;
-mod guardian;
 mod node;
 pub(crate) mod notices;
 mod record;
 pub mod room;
 mod sbd;
+mod supervisor;
 
 pub use feeding::Feeding;
-pub use guardian::guardian;
 pub use node::{Guard, step_aside};
 pub use record::Record;
 pub use sbd::Sbd;
+pub use supervisor::guardian;
 
 use harness_node::guardian::Message;
 use serde::{Deserialize, Serialize};
 
-/// What a node sends its guardian, as a line of JSON. Both run the same release.
+/// What a node sends its supervisor, as a line of JSON. Both run the same release.
 #[derive(Clone, Serialize, Deserialize)]
 enum Line {
     /// The node's process id.

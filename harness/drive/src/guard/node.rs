@@ -1,4 +1,4 @@
-//! The node's side: passes its messages to the guardian and the record, and starts another guardian if that ends.
+//! The node's side: passes its messages to the supervisor and the record, and starts another supervisor if that ends.
 
 use super::notices::Peers;
 use super::{Feeding, Line, Record, Sbd, json_line};
@@ -18,15 +18,15 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use totem_core::config::Config;
 
-/// The least time between two starts of a guardian.
-const AGAIN: Duration = Duration::from_millis(500);
-/// How long to wait for the guardian to read the last message.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// The least time between two starts of a supervisor.
+const RESTART_INTERVAL: Duration = Duration::from_millis(500);
+/// How long to wait for the supervisor to read the last message.
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Starts a guardian process, and returns the node's end of the connection to it.
+/// Starts a supervisor process, and returns the node's end of the connection to it.
 pub(super) type Launch = Arc<dyn Fn() -> io::Result<StdStream> + Send + Sync>;
 
-/// What makes a node's end safe. The default only receives the notices of other nodes' guardians.
+/// What makes a node's end safe. The default only receives the notices of other nodes' supervisors.
 #[derive(Default)]
 pub struct Guard {
     line: Option<(UnboundedSender<Line>, JoinHandle<()>)>,
@@ -42,12 +42,12 @@ pub struct Guard {
 }
 
 impl Guard {
-    /// Connects a starting node to the guardian that has started it, or else to a new one. The guardian keeps `ports`
-    /// open for as long as services may run here. Needs a tokio runtime.
+    /// Connects a starting node to the supervisor that has started it, or else to a new one. The supervisor keeps
+    /// `ports` open for as long as services may run here. Needs a tokio runtime.
     pub fn open(started_by: Option<StdStream>, ports: Vec<OwnedFd>, record: Record, launch: Launch) -> Guard {
         let (sender, lines) = unbounded_channel();
-        let talk = Talk { lines, state: NodeState::default(), peers: None };
-        let task = tokio::spawn(talk.run(started_by, ports, launch));
+        let writer = Writer { lines, state: NodeState::default(), peers: None };
+        let task = tokio::spawn(writer.run(started_by, ports, launch));
         Guard { line: Some((sender, task)), record: Some(record), ..Guard::default() }
     }
 
@@ -61,7 +61,7 @@ impl Guard {
     /// The ring has this configuration from here on.
     pub(crate) fn configure(&mut self, config: &Config) -> Result<(), RingError> {
         let peers = Peers::of(config)?;
-        self.say(Line::Peers(peers.clone()));
+        self.send(Line::Peers(peers.clone()));
         self.peers = Some(peers);
         Ok(())
     }
@@ -76,12 +76,13 @@ impl Guard {
         if let (Message::Ends(Farewell::StaysDown), Some(peers)) = (&message, &self.peers) {
             node.last_notice().iter().for_each(|notice| peers.send(notice));
         }
+        // Written synchronously, so that the next process knows of a resource even if the supervisor dies, too.
         let noted = self.record.as_mut().map_or(Ok(()), |record| record.note(&message));
-        self.say(Line::Message(message));
+        self.send(Line::Message(message));
         noted
     }
 
-    fn say(&self, line: Line) {
+    fn send(&self, line: Line) {
         if let Some((lines, _)) = &self.line {
             // The task that receives this ends only with the process.
             let _ = lines.send(line);
@@ -91,7 +92,7 @@ impl Guard {
     /// Another process of this node takes over, and finds the watchdog running.
     pub async fn make_room(&mut self) {
         self.watchdog.iter_mut().for_each(Feeding::abandon);
-        self.say(Line::Message(Message::Ends(Farewell::Replaced)));
+        self.send(Line::Message(Message::Ends(Farewell::Replaced)));
         self.close().await;
     }
 
@@ -110,35 +111,35 @@ impl Guard {
         }
         if let Some((lines, task)) = self.line.take() {
             drop(lines);
-            let _ = tokio::time::timeout(PATIENCE, task).await;
+            let _ = tokio::time::timeout(CLOSE_TIMEOUT, task).await;
         }
     }
 }
 
-/// Tells the guardian which started this process that another process of this node was faster. That one finds the
-/// services, and has a guardian of its own.
+/// Tells the supervisor which started this process that another process of this node was faster. That one finds the
+/// services, and has a supervisor of its own.
 ///
 /// # Errors
 /// It does not read.
-pub fn step_aside(mut guardian: &StdStream) -> io::Result<()> {
-    ports::give(guardian, &[] as &[OwnedFd])?;
-    guardian.write_all(&json_line(&Line::Message(Message::Ends(Farewell::Replaced)))?)
+pub fn step_aside(mut supervisor: &StdStream) -> io::Result<()> {
+    ports::give(supervisor, &[] as &[OwnedFd])?;
+    supervisor.write_all(&json_line(&Line::Message(Message::Ends(Farewell::Replaced)))?)
 }
 
-/// The task that writes to the guardian, with all that a new one has to be told.
-struct Talk {
+/// The task that writes to the supervisor, with all that a new one has to be told.
+struct Writer {
     lines: UnboundedReceiver<Line>,
     state: NodeState,
     peers: Option<Peers>,
 }
 
-impl Talk {
+impl Writer {
     async fn run(mut self, mut started_by: Option<StdStream>, ports: Vec<OwnedFd>, launch: Launch) {
         loop {
-            let (again, launch) = (Instant::now() + AGAIN, launch.clone());
+            let (again, launch) = (Instant::now() + RESTART_INTERVAL, launch.clone());
             let stream = match started_by.take() {
                 Some(stream) => Ok(stream),
-                None => threads::blocking("guardian start", move || launch()).await.and_then(|stream| stream),
+                None => threads::blocking("supervisor start", move || launch()).await.and_then(|stream| stream),
             };
             if let Ok(stream) = stream
                 && self.inform(stream, &ports).await.is_ok()
@@ -152,7 +153,7 @@ impl Talk {
         }
     }
 
-    /// Sends everything to one guardian, until the node ends. An error means that the guardian has gone.
+    /// Sends everything to one supervisor, until the node ends. An error means that the supervisor has gone.
     async fn inform(&mut self, stream: StdStream, ports: &[OwnedFd]) -> io::Result<()> {
         ports::give(&stream, ports)?;
         stream.set_nonblocking(true)?;
@@ -166,7 +167,7 @@ impl Talk {
         loop {
             let line = tokio::select! {
                 line = self.lines.recv() => line,
-                // A guardian never sends anything.
+                // A supervisor never sends anything.
                 _ = stream.read_u8() => return Err(io::ErrorKind::BrokenPipe.into()),
             };
             let Some(line) = line else { return Ok(()) };

@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 const FORMAT: u32 = 1;
-/// The file is written anew after so many changes.
+/// The file is rewritten after so many changes.
 const CHANGES: usize = 1024;
 
 #[derive(Default, Serialize, Deserialize)]
@@ -50,6 +50,7 @@ fn path_of(socket: &Path) -> PathBuf {
 fn open(path: &Path) -> io::Result<(Header, io::Lines<BufReader<File>>)> {
     let mut lines = BufReader::new(File::open(path)?).lines();
     let header: Header = serde_json::from_slice(lines.next().transpose()?.unwrap_or_default().as_bytes())?;
+    // A reboot has ended all resources and reset the watchdog, whatever the format of the file.
     if header.boot != boot_id() {
         return Err(ErrorKind::NotFound.into());
     }
@@ -67,6 +68,7 @@ impl Record {
         let (header, state) = Default::default();
         let mut record = Record { path: path_of(socket), header, state, file: None, changes: 0 };
         if let Err(error) = record.load() {
+            // Only a missing file at a first start proves that nothing is active.
             record.header.incomplete = restarted || error.kind() != ErrorKind::NotFound;
         }
         record
@@ -106,7 +108,7 @@ impl Record {
         self.rewrite()
     }
 
-    /// The node has left in order, and stopped its watchdog.
+    /// The node has left cleanly, and stopped its watchdog.
     pub(super) fn remove(self) {
         // A record that stays only makes the next process more careful.
         let _ = fs::remove_file(&self.path);

@@ -1,5 +1,5 @@
-//! Lets an administrator or the service manager start a node that its guardian has already started again. The
-//! guardian's process ends at once and leaves the services running, and the new one finds them.
+//! Lets an administrator or the service manager start a node that its supervisor has already started again. The
+//! supervisor's process ends at once and leaves the services running, and the new one finds them.
 
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::DirBuilderExt;
@@ -9,15 +9,15 @@ use std::time::Duration;
 use tokio::net::UnixListener;
 
 /// The socket is in the state directory, so that only users who may use that can ask.
-fn place(state: &Path) -> PathBuf {
+fn socket_path(state: &Path) -> PathBuf {
     state.join("guard/room.sock")
 }
 
-/// Asks the process that uses this state directory to make room. Returns false if there is none that does, because it
-/// was not started by a guardian.
+/// Asks the process that uses this state directory to exit. Returns false if there is none that does, because it
+/// was not started by a supervisor.
 pub fn ask(state: &Path) -> bool {
     let wait = || -> io::Result<()> {
-        let mut stream = StdStream::connect(place(state))?;
+        let mut stream = StdStream::connect(socket_path(state))?;
         stream.set_read_timeout(Some(Duration::from_secs(5)))?;
         // It sends nothing. The connection ends when the process does, perhaps before it has read this, or accepted the
         // connection.
@@ -29,21 +29,22 @@ pub fn ask(state: &Path) -> bool {
     wait().is_ok()
 }
 
-/// The socket at which a node that a guardian has started can be asked to make room. Needs a tokio runtime.
+/// The takeover socket of a node that a supervisor has started. Needs a tokio runtime.
+#[doc(alias = "takeover socket")]
 pub struct Room(Option<UnixListener>);
 
 impl Room {
-    /// For a node that was not started by a guardian: it cannot be asked.
+    /// For a node that was not started by a supervisor: it cannot be asked.
     pub fn none(state: &Path) -> Room {
         // A node that was killed may have left its socket.
-        let _ = std::fs::remove_file(place(state));
+        let _ = std::fs::remove_file(socket_path(state));
         Room(None)
     }
 
     /// Opens the socket. If that fails, for instance because the name of the state directory is too long for one, the
     /// node just cannot be asked.
     pub fn open(state: &Path) -> Room {
-        let path = place(state);
+        let path = socket_path(state);
         let folder = path.parent().expect("it lies in a folder");
         let _ = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder);
         let _ = std::fs::remove_file(&path);
@@ -70,7 +71,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn who_asks_for_room_has_it_when_the_other_one_is_gone() {
+    async fn a_takeover_completes_when_the_old_process_exits() {
         let folder = tempfile::tempdir().unwrap();
         let state = folder.path().to_owned();
         let ask_there = || {
@@ -78,12 +79,12 @@ mod tests {
             tokio::task::spawn_blocking(move || ask(&state))
         };
         assert!(!ask_there().await.unwrap(), "nobody is there");
-        let room = Room::open(&state);
+        let takeover = Room::open(&state);
         let asked = ask_there();
-        let asker = room.wanted().await;
+        let caller = takeover.wanted().await;
         tokio::time::sleep(Duration::from_millis(50)).await;
         assert!(!asked.is_finished());
-        drop((asker, room));
+        drop((caller, takeover));
         assert!(asked.await.unwrap());
     }
 }

@@ -46,11 +46,11 @@ impl Sbd {
     ///
     /// sbd judges by the CIB, which says nothing while a ring is being formed. So a node that may not go on suspends
     /// sbd's main process. The watchdog then expires, whatever happens to the node's own process.
-    pub(crate) fn turn(&mut self, now: Duration, ring_turns: u64, may_go_on: bool) -> bool {
-        // Signal 0 needs no descriptor, so a node that has none left does not lose sight of sbd.
+    pub(crate) fn tick(&mut self, now: Duration, ring_iterations: u64, may_go_on: bool) -> bool {
+        // Signal 0 needs no descriptor, so a node that has none left does not lose track of sbd.
         let known = self.daemon.filter(|&pid| rustix::process::test_kill_process(pid).is_ok());
         self.daemon = known.or_else(|| (!Path::new(STARTING).exists()).then(daemon)?);
-        let action = self.feeder.handle_timeout(now, ring_turns, may_go_on || self.settings.watchdog.is_none());
+        let action = self.feeder.handle_timeout(now, ring_iterations, may_go_on || self.settings.watchdog.is_none());
         if let Some((pid, action)) = self.daemon.zip(action).filter(|&next| Some(next) != self.last) {
             let signal = if action == Action::Feed { Signal::CONT } else { Signal::STOP };
             self.last = kill_process(pid, signal).ok().map(|()| (pid, action));
@@ -58,7 +58,7 @@ impl Sbd {
         self.daemon.is_some()
     }
 
-    /// The node has left in order, and sbd has to outlive it.
+    /// The node has left cleanly, and sbd has to outlive it.
     pub(crate) fn resume(&self) {
         // It may have ended.
         let _ = self.daemon.map(|pid| kill_process(pid, Signal::CONT));

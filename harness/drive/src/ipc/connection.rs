@@ -26,7 +26,8 @@ const STREAM: u32 = 8;
 /// Then its next ones gather in its ring, so long for each of those. One that waits for its messages to come back would
 /// have waited about as long.
 const GATHER: Duration = Duration::from_micros(16);
-/// No more of them count, which makes a millisecond. A token that [waits for them](super::floor) has more patience.
+/// No more of them count, which makes a millisecond. A token that [waits for them](super::token_hold) is held for
+/// longer.
 const AHEAD: u32 = 64;
 
 /// The three rings of a client.
@@ -59,7 +60,7 @@ impl Rings {
         self.requests.take(count)
     }
 
-    /// Bytes that wait for room.
+    /// Bytes that wait for space.
     pub(crate) fn backlog(&self) -> usize {
         self.responses.backlog() + self.events.backlog()
     }
@@ -76,7 +77,7 @@ pub(super) struct Connection {
     /// Events in its ring for which its stream has no byte yet.
     unannounced: usize,
     /// Whether it has closed its stream. Its last requests may still be unread.
-    deaf: bool,
+    closed: bool,
     /// Its requests since its last response, halved whenever it has taken events between two of them.
     ahead: u32,
     /// Whether its requests are left to [gather](Self::gathering).
@@ -92,7 +93,7 @@ impl Connection {
             unserved: 0,
             held: false,
             unannounced: 0,
-            deaf: false,
+            closed: false,
             ahead: 0,
             gathers: false,
         }
@@ -109,12 +110,12 @@ impl Connection {
         (self.ahead >= STREAM).then(|| GATHER * self.ahead)
     }
 
-    /// Whether it waits for room in its stream.
+    /// Whether it waits for space in its stream.
     pub(super) fn writes(&self) -> bool {
         self.unannounced > 0
     }
 
-    /// Bytes that wait for room in its rings.
+    /// Bytes that wait for space in its rings.
     pub(super) fn backlog(&self) -> usize {
         self.rings.backlog()
     }
@@ -151,13 +152,13 @@ impl Connection {
     }
 
     pub(super) fn tell(&mut self, event: &Message) {
-        if !self.deaf {
+        if !self.closed {
             self.rings.events.push(event.pieces());
         }
     }
 
-    /// Passes on what waits, as far as the client has made room, and tells it whether it may multicast. Returns whether
-    /// a message has gone.
+    /// Passes on what waits, as far as the client has freed space, and tells it whether it may multicast. Returns
+    /// whether a message has gone.
     ///
     /// # Errors
     /// If it has damaged its files.
@@ -173,7 +174,7 @@ impl Connection {
             match self.stream.write(&[0; SIGNALS][..self.unannounced.min(SIGNALS)]) {
                 Ok(count) => self.unannounced -= count,
                 Err(error) if matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::Interrupted) => break,
-                Err(_) => (self.deaf, self.unannounced) = (true, 0),
+                Err(_) => (self.closed, self.unannounced) = (true, 0),
             }
         }
         Ok(events + self.rings.responses.flush()? > 0)

@@ -135,7 +135,7 @@ impl Files {
     }
 
     /// Moves a position `count` words on, and returns the new one. That may take several steps, each of which ends
-    /// between the two: a client that looks meanwhile sees less room than there is, and never more.
+    /// between the two: a client that looks meanwhile sees less space than there is, and never more.
     pub(super) fn advance(&self, word: Word, position: u32, count: u32) -> io::Result<u32> {
         let goal = (position + count) % self.words;
         let mut left = count;

@@ -5,25 +5,24 @@
 //! thread of its own: accepting it, its files, and copying its bytes. The two exchange batches, and bound what waits
 //! for each other.
 
+mod acceptor;
 mod connection;
-mod door;
 mod files;
-mod floor;
-mod hub;
+mod io_thread;
 mod rings;
 #[cfg(test)]
 mod tests;
+mod token_hold;
 
+pub(crate) use acceptor::{SHARED_MEMORY, listen};
 pub(crate) use connection::Rings;
-pub(crate) use door::{SHARED_MEMORY, listen};
 pub(crate) use files::Owner;
 
 use crate::priority;
 use crate::queues::{self, ENVELOPE, Ordered, Orders};
 use crate::threads;
-use door::{Door, Place};
-use floor::{Floor, Traffic};
-use hub::{Hub, News, Order};
+use acceptor::{Acceptor, Settings};
+use io_thread::{ClientEvent, Command, IoThread};
 use std::io;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::path::Path;
@@ -31,6 +30,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
+use token_hold::{TokenHold, Traffic};
 use totem_core::config::Config;
 use totem_core::ipc::{KeyStore, Output, Server, Service};
 use totem_core::member::{self, Member};
@@ -41,19 +41,19 @@ use totem_core::ring::State;
 /// disconnected.
 const BACKLOG: usize = 256 << 20;
 /// With this file, the libraries look for the sockets elsewhere [CI-2].
-const ELSEWHERE: &str = "/etc/libqb/force-filesystem-sockets";
+const FORCE_FILESYSTEM_SOCKETS: &str = "/etc/libqb/force-filesystem-sockets";
 
 /// The ring's end of the sockets.
 pub struct Sockets {
     server: Server,
-    orders: Orders<Order>,
-    news: Ordered<Vec<News>>,
+    orders: Orders<Command>,
+    client_events: Ordered<Vec<ClientEvent>>,
     /// Bytes of outputs that the thread has not taken yet.
     untaken: Arc<AtomicUsize>,
     thread: Option<JoinHandle<()>>,
     log: Vec<LogLine>,
     has_device: bool,
-    floor: Floor,
+    token_hold: TokenHold,
 }
 
 impl Sockets {
@@ -68,32 +68,32 @@ impl Sockets {
         }
         let counts_votes = config.quorum.provider.is_some();
         let services = Service::ALL.into_iter().filter(|service| counts_votes || *service != Service::Votequorum);
-        let mut sockets = Sockets::at(server, services, Place::usual())?;
-        if Path::new(ELSEWHERE).exists() {
-            sockets
-                .log
-                .push(warning(format!("programs do not find the local sockets while there is a file {ELSEWHERE}")));
+        let mut sockets = Sockets::at(server, services, Settings::usual())?;
+        if Path::new(FORCE_FILESYSTEM_SOCKETS).exists() {
+            sockets.log.push(warning(format!(
+                "programs do not find the local sockets while there is a file {FORCE_FILESYSTEM_SOCKETS}"
+            )));
         }
         Ok(sockets)
     }
 
-    fn at(server: Server, services: impl Iterator<Item = Service>, place: Place) -> io::Result<Sockets> {
-        let ((orders, ordered), (tell, news)) = (queues::orders()?, queues::orders()?);
+    fn at(server: Server, services: impl Iterator<Item = Service>, settings: Settings) -> io::Result<Sockets> {
+        let ((orders, commands), (event_sender, client_events)) = (queues::orders()?, queues::orders()?);
         let untaken = Arc::new(AtomicUsize::new(0));
-        let hub = Hub::new(Door::open(services, place)?, ordered, tell, untaken.clone())?;
+        let io_thread = IoThread::new(Acceptor::open(services, settings)?, commands, event_sender, untaken.clone())?;
         let thread = threads::spawn("local-sockets", move || {
             priority::below_ring();
-            hub.run();
+            io_thread.run();
         })?;
         Ok(Sockets {
             server,
             orders,
-            news,
+            client_events,
             untaken,
             thread: Some(thread),
             log: Vec::new(),
             has_device: false,
-            floor: Floor::default(),
+            token_hold: TokenHold::default(),
         })
     }
 
@@ -102,25 +102,26 @@ impl Sockets {
         self.server.poll_timeout()
     }
 
-    /// How long the turn that begins should leave datagrams in their sockets, so that the token takes a client's next
-    /// message along: 2 ms at most, and only where this member has lately always been the next to send.
+    /// How long the iteration that begins should leave datagrams in their sockets, so that the token takes a client's
+    /// next message along: 2 ms at most, and only where this member has lately always been the next to send.
     pub fn keeps_token(&mut self, now: Duration, member: &Member) -> Option<Duration> {
         let member::Status { ring, synchronising, outgoing, .. } = member.status();
         let changes = synchronising || ring.state != State::Operational;
         let needs_token = changes || outgoing + ring.queued > 0 || ring.high_delivered != ring.high_seq;
-        self.floor.wait(now, Traffic { sent: ring.counters.mcast_tx, heard: ring.counters.mcast_rx, needs_token })
+        self.token_hold
+            .wait(now, Traffic { sent: ring.counters.mcast_tx, received: ring.counters.mcast_rx, needs_token })
     }
 
     /// Takes what clients have done since the last call.
     pub fn receive(&mut self) {
-        self.news.silence();
-        while let Ok(all) = self.news.take() {
-            for news in all {
-                match news {
-                    News::Connected(id, peer) => self.server.handle_connect(id, peer),
-                    News::Request(id, request) => self.server.handle_request(id, request),
-                    News::HungUp(id) => self.server.handle_hang_up(id),
-                    News::Log(line) => self.log.push(line),
+        self.client_events.silence();
+        while let Ok(all) = self.client_events.take() {
+            for event in all {
+                match event {
+                    ClientEvent::Connected(id, peer) => self.server.handle_connect(id, peer),
+                    ClientEvent::Request(id, request) => self.server.handle_request(id, request),
+                    ClientEvent::HungUp(id) => self.server.handle_hang_up(id),
+                    ClientEvent::Log(line) => self.log.push(line),
                 }
             }
         }
@@ -156,7 +157,7 @@ impl Sockets {
                 Output::Device => self.has_device = true,
                 Output::Event(id, _) if is_stuck => {
                     self.server.handle_hang_up(id);
-                    self.orders.give(Order::Close(id));
+                    self.orders.give(Command::Close(id));
                 }
                 output => {
                     bytes += ENVELOPE + if let Output::Event(_, event) = &output { event.size() } else { 0 };
@@ -166,7 +167,7 @@ impl Sockets {
         }
         if !outputs.is_empty() {
             self.untaken.fetch_add(bytes, Ordering::Relaxed);
-            self.orders.give(Order::Carry(outputs, bytes));
+            self.orders.give(Command::Deliver(outputs, bytes));
         }
         std::mem::take(&mut self.log)
     }
@@ -175,7 +176,7 @@ impl Sockets {
 /// What to wait for. When it is readable, call [`Sockets::receive`].
 impl AsFd for Sockets {
     fn as_fd(&self) -> BorrowedFd<'_> {
-        self.news.as_fd()
+        self.client_events.as_fd()
     }
 }
 
@@ -183,7 +184,7 @@ impl AsFd for Sockets {
 impl Drop for Sockets {
     fn drop(&mut self) {
         self.send();
-        self.orders.give(Order::End);
+        self.orders.give(Command::End);
         // An error means that it has panicked, and has closed everything.
         let _ = self.thread.take().map(JoinHandle::join);
     }

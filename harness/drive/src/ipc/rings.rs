@@ -10,7 +10,7 @@ use totem_core::ipc::MAX_MESSAGE;
 /// The mark of a message that has been written.
 pub(super) const MARK: u32 = 0xa1a1_a1a1;
 /// Bytes before those of a message: its size and the mark.
-const LEAD: usize = 8;
+const PREFIX_LEN: usize = 8;
 /// Messages are written together up to so many bytes.
 const BATCH: usize = 64 * 1024;
 
@@ -35,14 +35,14 @@ impl Inbox {
     pub(super) fn take(&mut self, count: usize) -> io::Result<Vec<Bytes>> {
         let (mut copy, mut places, mut end) = (Vec::new(), Vec::with_capacity(count), 0);
         for left in (0..count).rev() {
-            self.fetch(&mut copy, end + LEAD, (left + 1) * self.usual)?;
+            self.fetch(&mut copy, end + PREFIX_LEN, (left + 1) * self.usual)?;
             let word = |at: usize| u32::from_ne_bytes(copy[at..at + 4].try_into().expect("four bytes"));
             let size = word(end) as usize;
             if word(end + 4) != MARK || size > MAX_MESSAGE {
                 return Err(broken("its ring has no request where one should be"));
             }
-            places.push(end + LEAD..end + LEAD + size);
-            self.usual = LEAD + size.next_multiple_of(4);
+            places.push(end + PREFIX_LEN..end + PREFIX_LEN + size);
+            self.usual = PREFIX_LEN + size.next_multiple_of(4);
             end += self.usual;
             self.fetch(&mut copy, end, left * self.usual)?;
         }
@@ -80,7 +80,7 @@ struct Batch {
 pub(crate) struct Outbox {
     files: Files,
     position: u32,
-    /// The client's position when it was last looked at.
+    /// The client's position when it was last checked.
     read: u32,
     waiting: VecDeque<Batch>,
     backlog: usize,
@@ -91,7 +91,7 @@ impl Outbox {
         Outbox { files, position: 0, read: 0, waiting: VecDeque::new(), backlog: 0 }
     }
 
-    /// Bytes that wait for room in the ring.
+    /// Bytes that wait for space in the ring.
     pub(super) fn backlog(&self) -> usize {
         self.backlog
     }
@@ -99,7 +99,7 @@ impl Outbox {
     /// Queues a message, which comes in two pieces.
     pub(crate) fn push(&mut self, [head, payload]: [&[u8]; 2]) {
         let length = head.len() + payload.len();
-        let size = LEAD + length.next_multiple_of(4);
+        let size = PREFIX_LEN + length.next_multiple_of(4);
         let open = self.waiting.pop_back();
         let fits = |batch: &Batch| batch.bytes.len() + size <= BATCH && batch.count < STEP;
         let mut batch = match open {
@@ -120,11 +120,11 @@ impl Outbox {
         self.waiting.push_back(batch);
     }
 
-    /// Writes as many messages as the ring has room for. Returns their number.
+    /// Writes as many messages as the ring has space for. Returns their number.
     pub(crate) fn flush(&mut self) -> io::Result<usize> {
         let mut written = 0;
         while let Some(words) = self.waiting.front().map(|batch| (batch.bytes.len() / 4) as u32)
-            && self.has_room(words)?
+            && self.has_space(words)?
             && let Some(Batch { bytes, count }) = self.waiting.pop_front()
         {
             self.backlog -= bytes.len();
@@ -137,7 +137,7 @@ impl Outbox {
         Ok(written)
     }
 
-    /// Looks at the client's position. Returns whether it has taken something since the last look.
+    /// Looks at the client's position. Returns whether it has taken something since the last check.
     pub(super) fn has_moved(&mut self) -> io::Result<bool> {
         match self.files.load(Word::Read)? {
             Some(read) if read >= self.files.words => Err(broken("its position is outside of its ring")),
@@ -146,7 +146,7 @@ impl Outbox {
         }
     }
 
-    fn has_room(&mut self, words: u32) -> io::Result<bool> {
+    fn has_space(&mut self, words: u32) -> io::Result<bool> {
         let (all, position) = (self.files.words, self.position);
         // Equal positions mean that the ring is empty.
         let fits = |read: u32| words < (read + all - position - 1) % all;

@@ -29,9 +29,9 @@ struct Node {
     memory: TempDir,
 }
 
-fn place(memory: &TempDir) -> Place {
+fn settings(memory: &TempDir) -> Settings {
     let prefix = format!("{}/", memory.path().file_name().unwrap().display());
-    Place { prefix, memory: memory.path().to_owned(), connections: CONNECTIONS, backlog: BACKLOG }
+    Settings { prefix, memory: memory.path().to_owned(), connections: CONNECTIONS, backlog: BACKLOG }
 }
 
 impl Node {
@@ -52,7 +52,7 @@ impl Node {
         let (now, memory) = (Duration::ZERO, tempfile::tempdir().unwrap());
         let member = Member::new(member::Config::of(&config, None), Identity::new(NodeId(1), 1), now).unwrap();
         let sockets =
-            Sockets::at(Server::new(), Service::ALL.into_iter(), Place { backlog, ..place(&memory) }).unwrap();
+            Sockets::at(Server::new(), Service::ALL.into_iter(), Settings { backlog, ..settings(&memory) }).unwrap();
         let (desk, log) = (Desk::new(config), String::new());
         let mut node = Node { member, desk, sockets, now, turning: true, datagrams: Vec::new(), log, memory };
         let mut first = None;
@@ -102,7 +102,7 @@ impl Node {
     }
 
     fn call(&self) -> UnixStream {
-        UnixStream::connect_addr(&place(&self.memory).address(Service::Cpg).unwrap()).unwrap()
+        UnixStream::connect_addr(&settings(&self.memory).address(Service::Cpg).unwrap()).unwrap()
     }
 
     /// A client, or the error in the answer.
@@ -176,7 +176,7 @@ struct Client {
 }
 
 impl Client {
-    /// Returns whether there was room.
+    /// Returns whether there was space.
     fn send(&mut self, request: &mut [u8]) -> bool {
         let (ring, size) = (&mut self.requests, (request.len() as u32).to_ne_bytes());
         let all = 4 * ring.word(8);
@@ -275,7 +275,7 @@ fn a_client_that_damages_its_files_loses_only_its_own_connection() {
 fn a_sender_is_held_back_while_the_ring_stands_and_loses_nothing_even_if_it_dies() {
     const SIZE: usize = 50_000;
     let mut node = Node::new();
-    let (mut sender, mut hearer) = (node.join(1), node.join(2));
+    let (mut sender, mut receiver) = (node.join(1), node.join(2));
     node.turning = false;
     // It goes on although it is told not to, until its ring stays full.
     let (mut sent, mut refused) = (0, 0);
@@ -286,13 +286,13 @@ fn a_sender_is_held_back_while_the_ring_stands_and_loses_nothing_even_if_it_dies
     });
     node.until(|_| sender.requests.word(8240) == 2);
     assert!(node.sockets.server.status().waiting * SIZE < LIMIT + (1 << 20) + SIZE);
-    assert_eq!(hearer.requests.word(8240), 0);
+    assert_eq!(receiver.requests.word(8240), 0);
     drop(sender);
     node.turning = true;
-    // The hearer is as late as it can be: some 8 MB wait for it.
+    // The receiver is as late as it can be: some 8 MB wait for it.
     node.until(|node| node.sockets.server.status().clients == 1);
     for n in 0..sent {
-        node.until(|_| hearer.message().inspect(|message| assert_eq!(*message, vec![n; SIZE])).is_some());
+        node.until(|_| receiver.message().inspect(|message| assert_eq!(*message, vec![n; SIZE])).is_some());
     }
 }
 
@@ -308,13 +308,13 @@ fn requests_that_gather_are_all_taken_in_order_although_no_more_follow() {
         node.turn();
     }
     for client in &mut clients {
-        let mut heard = Vec::new();
+        let mut received = Vec::new();
         node.until(|_| {
-            heard.extend(client.message());
-            heard.len() == 200
+            received.extend(client.message());
+            received.len() == 200
         });
         for size in [1, 2] {
-            assert!(heard.iter().filter(|message| message.len() == size).map(|message| message[0]).eq(0..100));
+            assert!(received.iter().filter(|message| message.len() == size).map(|message| message[0]).eq(0..100));
         }
     }
 }
@@ -331,6 +331,6 @@ fn connections_are_limited_and_silent_callers_keep_out_nobody() {
     clients.pop();
     node.until(|node| node.connect().is_ok());
     assert!(node.log.contains("there is room for 4 connections"), "{}", node.log);
-    let taken = Sockets::at(Server::new(), Service::ALL.into_iter(), place(&node.memory)).err().unwrap();
+    let taken = Sockets::at(Server::new(), Service::ALL.into_iter(), settings(&node.memory)).err().unwrap();
     assert!(not_opened(&taken).ends_with("another ring member on this machine has them"));
 }

@@ -1,15 +1,16 @@
 //! Answers tools, at once or when a later output of the node has the result.
 
+use super::records::RecordError;
 use super::ring_loop::Ring;
 use super::workers::Workers;
-use super::{Ask as Asked, Shelf};
+use super::{Shelf, ToolRequest};
 use crate::cluster::{Answer, AttributeRow, FencingRow, NodeReport, Request};
 use crate::control::{self, About, Question, TRY_AGAIN};
 use cib_core::cib::Request as CibRequest;
 use cib_core::xml::{Document, Limits};
 use harness_node::{
-    Asker, Event, FencingQuestion, REMOTE_FORMAT, RecordPart, RecordQuestion, Reply, Request as Ask, RequestError,
-    Services,
+    Asker, Event, FencingQuestion, REMOTE_FORMAT, RecordPart, RecordQuestion, Reply, Request as NodeRequest,
+    RequestError, Services,
 };
 use policy_core::coordinator::attributes::{Request as Change, Update};
 use policy_core::coordinator::controller::State;
@@ -18,7 +19,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 
 /// The most answers that may be outstanding. Further tools are told to try again.
-const OUTSTANDING: usize = 1024;
+const MAX_OUTSTANDING: usize = 1024;
 /// Marks the numbers of changes of attributes, because a program that embeds the node gets acknowledgements with
 /// numbers of its own.
 const OF_ATTRIBUTES: u64 = 1 << 63;
@@ -27,7 +28,7 @@ const OF_ATTRIBUTES: u64 = 1 << 63;
 pub(super) struct Parts<'d> {
     pub(super) ring: &'d Ring,
     pub(super) workers: &'d mut Workers,
-    pub(super) shelf: &'d Shelf,
+    pub(super) paths: &'d Shelf,
 }
 
 /// Answers tools, and keeps those that wait for a result.
@@ -44,76 +45,87 @@ impl Answers {
 
     /// Answers a tool at once, or when [`end`](Answers::end) gets the result. Questions about the ring are answered by
     /// its own loop, and those that take long by a worker. A simulated node has no such `parts`.
-    pub(super) fn ask(&mut self, node: &mut Services, parts: Option<Parts<'_>>, now: Duration, asked: Asked) {
-        let request = match asked.question {
+    pub(super) fn ask(&mut self, node: &mut Services, parts: Option<Parts<'_>>, now: Duration, incoming: ToolRequest) {
+        let request = match incoming.question {
             Question::Request(control::Request::Cluster(request)) => request,
             // The tool may have gone.
-            Question::About => return drop(asked.reply.send(control::Reply::About(about(node)))),
-            Question::Upgrade => return drop(asked.reply.send(control::Reply::Upgrade(node.upgrade()))),
-            Question::ConfirmUpgrade { .. } if !asked.asker.is_privileged() => {
+            Question::About => return drop(incoming.reply.send(control::Reply::About(about(node)))),
+            Question::Upgrade => return drop(incoming.reply.send(control::Reply::Upgrade(node.upgrade()))),
+            Question::ConfirmUpgrade { .. } if !incoming.caller.is_privileged() => {
                 let reason = "Permission denied".to_owned();
-                return drop(asked.reply.send(control::Reply::Refused { reason }));
+                return drop(incoming.reply.send(control::Reply::Refused { reason }));
             }
             Question::ConfirmUpgrade { without } => {
-                let said = match node.confirm_upgrade(now, &without) {
+                let response = match node.confirm_upgrade(now, &without) {
                     Ok(_) => control::Reply::Upgrade(node.upgrade()),
                     Err(why) => control::Reply::Refused { reason: why.to_string() },
                 };
-                return drop(asked.reply.send(said));
+                return drop(incoming.reply.send(response));
             }
             Question::CleanUp { .. } if parts.as_ref().is_some_and(|parts| parts.ring.is_busy()) => {
                 let reason = "the node is busy: try again".to_owned();
-                return drop(asked.reply.send(control::Reply::Refused { reason }));
+                return drop(incoming.reply.send(control::Reply::Refused { reason }));
             }
             Question::CleanUp { histories } => {
-                return drop(asked.reply.send(clean_up(node, now, &asked.asker, histories)));
+                return drop(incoming.reply.send(clean_up(node, now, &incoming.caller, histories)));
             }
             Question::SetPrivateAttribute { node: of, name, value } => {
                 let update = Update::new(&name, value.as_deref(), of.as_deref().unwrap_or(node.name()));
-                let said = match node.set_private_attribute(now, asked.asker, update) {
+                let response = match node.set_private_attribute(now, incoming.caller, update) {
                     Ok(()) => control::Reply::Accepted,
                     Err(error) => control::Reply::Refused { reason: error.to_string() },
                 };
-                return drop(asked.reply.send(said));
+                return drop(incoming.reply.send(response));
             }
-            Question::ChangeAttributes { request: Change::PeerRemove { .. }, .. } if !asked.asker.is_privileged() => {
-                return drop(asked.reply.send(control::Reply::Refused { reason: "Permission denied".to_owned() }));
+            Question::ChangeAttributes { request: Change::PeerRemove { .. }, .. }
+                if !incoming.caller.is_privileged() =>
+            {
+                return drop(incoming.reply.send(control::Reply::Refused { reason: "Permission denied".to_owned() }));
             }
             Question::ChangeAttributes { request, until } => {
                 self.last += 1;
                 let number = self.last | OF_ATTRIBUTES;
-                return match node.change_attributes_by(now, asked.asker, request, until.map(|until| (until, number))) {
-                    Ok(()) if until.is_some() => drop(self.waiting.insert(number, asked.reply)),
-                    Ok(()) => drop(asked.reply.send(control::Reply::Accepted)),
-                    Err(error) => drop(asked.reply.send(control::Reply::Refused { reason: error.to_string() })),
+                return match node.change_attributes_by(
+                    now,
+                    incoming.caller,
+                    request,
+                    until.map(|until| (until, number)),
+                ) {
+                    Ok(()) if until.is_some() => drop(self.waiting.insert(number, incoming.reply)),
+                    Ok(()) => drop(incoming.reply.send(control::Reply::Accepted)),
+                    Err(error) => drop(incoming.reply.send(control::Reply::Refused { reason: error.to_string() })),
                 };
             }
-            Question::Fencing(question) => return self.ask_fencing(node, now, question, asked.asker, asked.reply),
-            Question::Record { .. } if !node.sight(&asked.asker).shows_all() => {
+            Question::Fencing(question) => {
+                return self.ask_fencing(node, now, question, incoming.caller, incoming.reply);
+            }
+            Question::Record { .. } if !node.sight(&incoming.caller).shows_all() => {
                 let reason = "Permission denied: only users who may read the whole configuration can see the history";
-                return drop(asked.reply.send(control::Reply::Refused { reason: reason.to_owned() }));
+                return drop(incoming.reply.send(control::Reply::Refused { reason: reason.to_owned() }));
             }
             question => {
                 return match (question, parts) {
-                    (_, None) => drop(asked.reply.send(control::line::refusal("a simulated node cannot answer this"))),
-                    (Question::Record { node: of, question }, Some(Parts { workers, shelf, .. })) => {
-                        let other = of.filter(|name| !name.eq_ignore_ascii_case(node.name()));
-                        self.ask_record(node, workers, shelf, now, other, question, asked.reply);
+                    (_, None) => {
+                        drop(incoming.reply.send(control::line::refusal("a simulated node cannot answer this")))
                     }
-                    (question, Some(parts)) => parts.ring.ask(Asked { question, ..asked }),
+                    (Question::Record { node: of, question }, Some(Parts { workers, paths, .. })) => {
+                        let other = of.filter(|name| !name.eq_ignore_ascii_case(node.name()));
+                        self.ask_record(node, workers, paths, now, other, question, incoming.reply);
+                    }
+                    (question, Some(parts)) => parts.ring.ask(ToolRequest { question, ..incoming }),
                 };
             }
         };
-        let Asked { asker, reply, .. } = asked;
+        let ToolRequest { caller, reply, .. } = incoming;
         self.waiting.retain(|_, reply| !reply.is_closed());
-        let cluster = |said| control::Reply::Answer(control::Answer::Cluster(said));
-        if self.waiting.len() >= OUTSTANDING || parts.as_ref().is_some_and(|parts| parts.ring.is_busy()) {
+        let cluster = |response| control::Reply::Answer(control::Answer::Cluster(response));
+        if self.waiting.len() >= MAX_OUTSTANDING || parts.as_ref().is_some_and(|parts| parts.ring.is_busy()) {
             let _ = reply.send(control::Reply::Answer(TRY_AGAIN));
             return;
         }
         self.last += 1;
-        match answer(node, now, self.last, asker, request) {
-            When::Now(said) => drop(reply.send(cluster(said))),
+        match answer(node, now, self.last, caller, request) {
+            When::Now(response) => drop(reply.send(cluster(response))),
             When::Computed(compute) => match parts {
                 Some(parts) => parts.workers.act(move || drop(reply.send(cluster(compute())))),
                 None => drop(reply.send(cluster(compute()))),
@@ -127,17 +139,17 @@ impl Answers {
         node: &mut Services,
         now: Duration,
         question: FencingQuestion,
-        asker: Asker,
+        caller: Asker,
         reply: oneshot::Sender<control::Reply>,
     ) {
         self.last += 1;
-        let said = match node.ask_fencing(now, self.last, asker, question) {
-            Ok(Some(said)) => control::Reply::Fencing(said),
+        let response = match node.ask_fencing(now, self.last, caller, question) {
+            Ok(Some(response)) => control::Reply::Fencing(response),
             Ok(None) => return drop(self.waiting.insert(self.last, reply)),
             Err(error) => control::Reply::Refused { reason: error.to_string() },
         };
         // The tool may have gone.
-        let _ = reply.send(said);
+        let _ = reply.send(response);
     }
 
     #[expect(clippy::too_many_arguments, reason = "the parts of a node that it takes")]
@@ -145,16 +157,16 @@ impl Answers {
         &mut self,
         node: &mut Services,
         workers: &mut Workers,
-        shelf: &Shelf,
+        paths: &Shelf,
         now: Duration,
         other: Option<String>,
         question: RecordQuestion,
         reply: oneshot::Sender<control::Reply>,
     ) {
         let Some(other) = other else {
-            let shelf = shelf.clone();
+            let paths = paths.clone();
             // The tool may have gone.
-            return workers.act(move || drop(reply.send(record(shelf.read(&question)))));
+            return workers.act(move || drop(reply.send(record(paths.read(&question)))));
         };
         self.waiting.retain(|_, reply| !reply.is_closed());
         self.last += 1;
@@ -195,23 +207,23 @@ impl Answers {
 fn clean_up(
     services: &mut Services,
     now: Duration,
-    asker: &Asker,
+    caller: &Asker,
     histories: Vec<(Option<String>, Option<String>)>,
 ) -> control::Reply {
     if histories.len() > Question::HISTORIES {
         return control::Reply::Refused { reason: format!("more than {} histories", Question::HISTORIES) };
     }
-    let forget = |(resource, node)| services.request_by(now, asker.clone(), Ask::CleanUp { resource, node });
+    let forget = |(resource, node)| services.request_by(now, caller.clone(), NodeRequest::CleanUp { resource, node });
     match histories.into_iter().try_for_each(forget) {
         Ok(()) => control::Reply::Accepted,
         Err(error) => control::Reply::Refused { reason: error.to_string() },
     }
 }
 
-pub(super) fn record(found: Result<RecordPart, String>) -> control::Reply {
+fn record(found: Result<RecordPart, RecordError>) -> control::Reply {
     match found {
         Ok(part) => control::Reply::Record(part),
-        Err(reason) => control::Reply::Refused { reason },
+        Err(error) => control::Reply::Refused { reason: error.to_string() },
     }
 }
 
@@ -233,49 +245,54 @@ fn refused(reason: impl ToString) -> When {
     When::Now(Answer::Refused { reason: reason.to_string() })
 }
 
-/// Passes a request to the node, with the rights of `asker`. A later [`Reply`] has the same `number`.
-fn answer(node: &mut Services, now: Duration, number: u64, asker: Asker, request: Request) -> When {
+/// Passes a request to the node, with the permissions of `caller`. A later [`Reply`] has the same `number`.
+fn answer(node: &mut Services, now: Duration, number: u64, caller: Asker, request: Request) -> When {
     let ask = match request {
         Request::Status => return status(node, now),
         Request::FencingHistory { target } => {
-            return When::Now(Answer::Fencing(history(node, &asker, target.as_deref())));
+            return When::Now(Answer::Fencing(history(node, &caller, target.as_deref())));
         }
         Request::Attributes { name, node: of } => {
-            return When::Now(Answer::Attributes(attributes(node, &asker, name.as_deref(), of.as_deref())));
+            return When::Now(Answer::Attributes(attributes(node, &caller, name.as_deref(), of.as_deref())));
         }
-        Request::Leave if !asker.is_privileged() => return refused("Permission denied"),
+        Request::Leave if !caller.is_privileged() => return refused("Permission denied"),
         Request::Leave => {
             node.shutdown(now);
             return When::Now(Answer::Accepted);
         }
-        Request::Cib { command } => match command_of(&command) {
-            Ok(request) => Ask::Cib { number, request: Box::new(request) },
-            Err(reason) => return refused(reason),
+        Request::Cib { command } => match Document::parse_with(&command, &Limits::file())
+            .map(|doc| CibRequest::from_message(&doc, doc.root()))
+        {
+            Ok(Ok(request)) => NodeRequest::Cib { number, request: Box::new(request) },
+            Ok(Err(code)) => return refused(code.text()),
+            Err(error) => return refused(error),
         },
         Request::Fence { target, action } => {
             if !matches!(action.as_str(), "off" | "reboot" | "on") {
                 return refused(format!("'{action}' is not a fencing action. Use off, reboot or on"));
             }
-            Ask::Fence { number, target, action }
+            NodeRequest::Fence { number, target, action }
         }
-        Request::ConfirmDown { target } => Ask::ConfirmDown { number, target },
-        Request::CleanUp { resource, node } => Ask::CleanUp { resource, node },
-        Request::ClearFailures { resource, operation, node } => Ask::ClearFailures { resource, operation, node },
-        Request::Fail { resource, node: on } => return accepted(node.fail_by(now, asker, &resource, &on)),
-        Request::ClearState { node: of } => return accepted(node.clear_state_by(now, asker, &of)),
-        Request::Standby { node, on } => Ask::Standby { node, standby: on },
+        Request::ConfirmDown { target } => NodeRequest::ConfirmDown { number, target },
+        Request::CleanUp { resource, node } => NodeRequest::CleanUp { resource, node },
+        Request::ClearFailures { resource, operation, node } => {
+            NodeRequest::ClearFailures { resource, operation, node }
+        }
+        Request::Fail { resource, node: on } => return accepted(node.fail_by(now, caller, &resource, &on)),
+        Request::ClearState { node: of } => return accepted(node.clear_state_by(now, caller, &of)),
+        Request::Standby { node, on } => NodeRequest::Standby { node, standby: on },
         Request::Maintenance { node, on } => {
             let value = Some(if on { "true" } else { "false" }.to_owned());
-            Ask::Attribute { node, name: "maintenance".to_owned(), value, delay_ms: None, permanent: true }
+            NodeRequest::Attribute { node, name: "maintenance".to_owned(), value, delay_ms: None, permanent: true }
         }
-        Request::ForgetFencing { target } => Ask::ForgetFencing(target),
+        Request::ForgetFencing { target } => NodeRequest::ForgetFencing(target),
         Request::SetAttribute { node: of, name, value, delay_ms, permanent } => {
             let of = of.unwrap_or_else(|| node.name().to_owned());
-            Ask::Attribute { node: of, name, value, delay_ms, permanent }
+            NodeRequest::Attribute { node: of, name, value, delay_ms, permanent }
         }
     };
-    let waits = matches!(ask, Ask::Cib { .. } | Ask::Fence { .. } | Ask::ConfirmDown { .. });
-    match node.request_by(now, asker, ask) {
+    let waits = matches!(ask, NodeRequest::Cib { .. } | NodeRequest::Fence { .. } | NodeRequest::ConfirmDown { .. });
+    match node.request_by(now, caller, ask) {
         Err(error) => refused(error),
         Ok(()) if waits => When::Later,
         Ok(()) => When::Now(Answer::Accepted),
@@ -302,11 +319,6 @@ fn later(reply: Reply) -> Answer {
         }
         Reply::Fenced { ok, reason } => Answer::Fenced { ok, reason },
     }
-}
-
-fn command_of(text: &str) -> Result<CibRequest, String> {
-    let doc = Document::parse_with(text, &Limits::file()).map_err(|error| error.to_string())?;
-    CibRequest::from_message(&doc, doc.root()).map_err(|code| code.text().to_owned())
 }
 
 /// The node's report. Its digest reads the whole CIB, and it takes a run of the scheduler to know whether the cluster
@@ -343,10 +355,10 @@ pub(super) fn report(node: &Services) -> NodeReport {
     }
 }
 
-fn history(node: &Services, asker: &Asker, target: Option<&str>) -> Vec<FencingRow> {
+fn history(node: &Services, caller: &Asker, target: Option<&str>) -> Vec<FencingRow> {
     let mut records = node.fencing().operations;
-    let sight = node.sight(asker);
-    records.retain(|record| sight.shows_fencing(&record.target));
+    let view = node.sight(caller);
+    records.retain(|record| view.shows_fencing(&record.target));
     records.retain(|record| target.is_none_or(|target| record.target.eq_ignore_ascii_case(target)));
     records.reverse();
     let row = |record: agents::fencer::Record| FencingRow {
@@ -363,14 +375,14 @@ fn history(node: &Services, asker: &Asker, target: Option<&str>) -> Vec<FencingR
     records.into_iter().map(row).collect()
 }
 
-fn attributes(node: &Services, asker: &Asker, name: Option<&str>, of: Option<&str>) -> Vec<AttributeRow> {
-    let sight = node.sight(asker);
+fn attributes(node: &Services, caller: &Asker, name: Option<&str>, of: Option<&str>) -> Vec<AttributeRow> {
+    let view = node.sight(caller);
     let mut rows = Vec::new();
     for (own, attribute) in node.attributes().iter().filter(|(own, _)| name.is_none_or(|name| name == own.as_str())) {
         for value in attribute.values.values().filter(|v| of.is_none_or(|of| of.eq_ignore_ascii_case(&v.node))) {
             rows.push(AttributeRow { name: own.clone(), node: value.node.clone(), value: value.value.clone() });
         }
     }
-    rows.retain(|row| sight.shows_attribute(&row.name, &row.node));
+    rows.retain(|row| view.shows_attribute(&row.name, &row.node));
     rows
 }

@@ -14,7 +14,7 @@ const CLOSING: Duration = Duration::from_millis(200);
 
 impl Driver<'_> {
     pub(super) fn open_pacemaker_sockets(&mut self) {
-        match Sockets::open(&self.counter.asks()) {
+        match Sockets::open(&self.control_server.requests()) {
             Ok(sockets) => self.clients = sockets,
             Err(error) => {
                 let text = "Pacemaker's local sockets are not opened, so sbd and dlm_stonith do not find this node";
@@ -48,7 +48,7 @@ impl Driver<'_> {
     pub(super) fn watch_sbd(&mut self) {
         let now = self.clock.now();
         let Some(sbd) = self.guard.sbd.as_mut().filter(|sbd| sbd.due() <= now) else { return };
-        let is_ready = sbd.turn(now, self.ring.turns(), self.node.may_go_on());
+        let is_ready = sbd.tick(now, self.ring.iterations(), self.node.may_go_on());
         if self.handshake.phase() == Phase::Waiting {
             if is_ready {
                 self.handshake.handle_ready();
@@ -62,7 +62,7 @@ impl Driver<'_> {
         }
     }
 
-    /// Answers sbd until it knows that the node has left in order.
+    /// Answers sbd until it knows that the node has left cleanly.
     pub(super) async fn sign_off_from_sbd(&mut self) {
         if !self.guard.may_disarm {
             return;
@@ -73,7 +73,7 @@ impl Driver<'_> {
             return;
         }
         // As with Pacemaker, the CIB goes first. In the other order, the sbd of Debian 13 crashes.
-        self.counter.close();
+        self.control_server.close();
         tokio::time::sleep(CLOSING).await;
         let serve = async {
             while self.handshake.must_linger()

@@ -18,12 +18,11 @@ fn basis(config: &Config) -> Basis {
 }
 
 /// A node's device, if its configuration names one.
-#[doc(hidden)]
 pub struct DeviceSlot {
     basis: Basis,
     driver: Option<DeviceDriver>,
     /// Whether it has got an output of the ring since it last worked.
-    has_news: bool,
+    has_events: bool,
     /// Whether another program is the device.
     aside: bool,
 }
@@ -34,13 +33,13 @@ impl DeviceSlot {
     /// # Errors
     /// If its keys are wrong, or the system refuses something that it needs.
     pub fn open(config: &Config) -> io::Result<DeviceSlot> {
-        Ok(DeviceSlot { basis: basis(config), driver: DeviceDriver::start(config)?, has_news: false, aside: false })
+        Ok(DeviceSlot { basis: basis(config), driver: DeviceDriver::start(config)?, has_events: false, aside: false })
     }
 
     /// Ends the device for good, because another program has registered as the device, such as `corosync-qdevice`.
     /// Returns a line for the log, once.
     pub fn stand_aside(&mut self) -> Option<String> {
-        (self.aside, self.has_news) = (true, false);
+        (self.aside, self.has_events) = (true, false);
         self.driver.take().map(|_| "another program has registered, and votes from now on".to_owned())
     }
 
@@ -67,7 +66,7 @@ impl DeviceSlot {
 
     /// When to call [`work`](DeviceSlot::work) at the latest.
     pub fn poll_timeout(&self) -> Option<Duration> {
-        if self.has_news { Some(Duration::ZERO) } else { self.driver.as_ref()?.poll_timeout() }
+        if self.has_events { Some(Duration::ZERO) } else { self.driver.as_ref()?.poll_timeout() }
     }
 
     /// The descriptors to wait for.
@@ -79,13 +78,13 @@ impl DeviceSlot {
     pub fn note(&mut self, now: Duration, output: &Output) {
         if let Some(driver) = &mut self.driver {
             driver.note(now, output);
-            self.has_news = true;
+            self.has_events = true;
         }
     }
 
     /// Does what is due. Returns lines for the log.
     pub fn work(&mut self, now: Duration, member: &mut Member) -> Vec<String> {
-        self.has_news = false;
+        self.has_events = false;
         let Some(driver) = &mut self.driver else { return Vec::new() };
         driver.work(now, member);
         driver.take_log()

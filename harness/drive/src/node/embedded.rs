@@ -37,28 +37,28 @@ pub enum StartError {
     Io(#[from] io::Error),
 }
 
-/// Reads or changes something of a node between two turns of its loop. It must not block.
-pub(super) type Look = Box<dyn FnOnce(&mut Services, Duration) + Send>;
+/// Reads or changes something of a node between two iterations of its loop. It must not block.
+pub(super) type Callback = Box<dyn FnOnce(&mut Services, Duration) + Send>;
 
 /// Gives access to a node that runs in [`Embedded::run`].
 #[derive(Clone, Debug)]
 pub struct NodeHandle {
-    looks: mpsc::UnboundedSender<Look>,
+    looks: mpsc::UnboundedSender<Callback>,
 }
 
 impl NodeHandle {
-    /// Calls `look` with the node and its present time, and returns the result; `None` if the node has ended. `look`
-    /// runs between two turns of the node's loop and must not block.
+    /// Calls `callback` with the node and its present time, and returns the result; `None` if the node has ended.
+    /// `callback` runs between two iterations of the node's loop and must not block.
     pub async fn with<T: Send + 'static>(
         &self,
-        look: impl FnOnce(&mut Services, Duration) -> T + Send + 'static,
+        callback: impl FnOnce(&mut Services, Duration) -> T + Send + 'static,
     ) -> Option<T> {
         let (tell, told) = oneshot::channel();
-        let look = move |services: &mut Services, now: Duration| {
+        let callback = move |services: &mut Services, now: Duration| {
             // The caller may have gone.
-            let _ = tell.send(look(services, now));
+            let _ = tell.send(callback(services, now));
         };
-        self.looks.send(Box::new(look)).ok()?;
+        self.looks.send(Box::new(callback)).ok()?;
         told.await.ok()
     }
 }
@@ -103,12 +103,12 @@ pub struct Embedded {
     places: Places,
     control: Option<Listener>,
     log: Box<dyn FnMut(&Line) + Send>,
-    looks: (mpsc::UnboundedSender<Look>, mpsc::UnboundedReceiver<Look>),
+    looks: (mpsc::UnboundedSender<Callback>, mpsc::UnboundedReceiver<Callback>),
 }
 
 impl Embedded {
     /// Opens the sockets for this configuration, and the state directory with its files. Fills in time, links, random
-    /// seed and number of starts of the configuration. A new cluster begins with [`NodeConfig::initial_cib`], or else
+    /// seed and incarnation number of the configuration. A new cluster begins with [`NodeConfig::initial_cib`], or else
     /// with an empty configuration.
     ///
     /// # Errors

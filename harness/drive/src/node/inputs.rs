@@ -1,9 +1,9 @@
-//! The scheduler's inputs on disk, as the released coordinator keeps them [HC-1.1]: files such as `pe-input-12.bz2`,
+//! The scheduler's inputs on disk, as Pacemaker's DC keeps them [HC-1.1]: files such as `pe-input-12.bz2`,
 //! and `pe-input.last` with the next number.
 //!
 //! Services matter more than their history: if the disk is too slow for an input, it is left out, and the log says so.
 
-use super::disk::{is_of_disk, words};
+use super::disk::{describe, is_disk_failure};
 use crate::priority;
 use crate::threads;
 use bzip2::Compression;
@@ -16,10 +16,9 @@ use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 
 /// The most inputs that wait for the disk.
-const WAITING: usize = 16;
+const QUEUE_CAPACITY: usize = 16;
 
 /// The folder, and a thread that writes to it.
-#[doc(hidden)]
 pub struct Inputs {
     folder: PathBuf,
     next: Vec<(Series, u32)>,
@@ -31,11 +30,10 @@ impl Inputs {
     ///
     /// # Errors
     /// The folder cannot be made for another reason, or the thread cannot be made.
-    #[doc(hidden)]
     pub fn open(folder: &Path) -> io::Result<Inputs> {
-        fs::create_dir_all(folder).or_else(|error| if is_of_disk(&error) { Ok(()) } else { Err(error) })?;
+        fs::create_dir_all(folder).or_else(|error| if is_disk_failure(&error) { Ok(()) } else { Err(error) })?;
         let next = Series::ALL.into_iter().map(|series| (series, next_number(folder, series))).collect();
-        let (waiting, inputs) = mpsc::sync_channel::<SavedInput>(WAITING);
+        let (waiting, inputs) = mpsc::sync_channel::<SavedInput>(QUEUE_CAPACITY);
         let place = folder.to_owned();
         let write = move || {
             priority::low();
@@ -46,7 +44,7 @@ impl Inputs {
                     && !failing
                 {
                     // Only the node's loop can write to its log, and it does not wait for this thread.
-                    eprintln!("node: inputs of decisions are not saved: {}", words(&place, error));
+                    eprintln!("node: inputs of decisions are not saved: {}", describe(&place, error));
                 }
                 failing = saved.is_err();
             }
@@ -65,7 +63,7 @@ impl Inputs {
         format!("{}/", self.folder.display())
     }
 
-    /// Orders the thread to write an input. Returns false if too many wait already.
+    /// Tells the thread to write an input. Returns false if too many wait already.
     pub(super) fn save(&self, input: SavedInput) -> bool {
         self.waiting.try_send(input).is_ok()
     }

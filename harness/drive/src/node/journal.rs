@@ -8,7 +8,6 @@ use std::path::Path;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// The journal that a node writes.
-#[doc(hidden)]
 pub struct Journal {
     recorder: Recorder,
     writer: Writer,
@@ -19,10 +18,9 @@ impl Journal {
     ///
     /// # Errors
     /// It cannot be opened.
-    #[doc(hidden)]
-    pub fn open(folder: &Path, node: &str, life: u32) -> io::Result<Journal> {
+    pub fn open(folder: &Path, node: &str, incarnation: u32) -> io::Result<Journal> {
         let writer = Writer::open(folder, Limits::default())?;
-        Ok(Journal { recorder: Recorder::new(node, life), writer })
+        Ok(Journal { recorder: Recorder::new(node, incarnation), writer })
     }
 }
 

@@ -18,7 +18,7 @@ mod inputs;
 mod journal;
 mod pauses;
 mod records;
-mod rereading;
+mod reloads;
 mod responder;
 mod ring_loop;
 mod runs;
@@ -27,32 +27,25 @@ mod services;
 mod supervision;
 mod workers;
 
-#[doc(hidden)]
-pub use admin::{ConfFile, Rollback};
-#[doc(hidden)]
-pub use device::DeviceSlot;
 pub use disk::{Disk, DiskError, backup, restore};
 pub use embedded::{Embedded, NodeHandle, StartError};
-#[doc(hidden)]
-pub use inputs::Inputs;
-#[doc(hidden)]
-pub use journal::Journal;
-#[doc(hidden)]
-pub use records::InputRow;
-#[doc(hidden)]
-pub use records::Shelf;
-#[doc(hidden)]
-pub use rereading::Reader;
-#[doc(hidden)]
-pub use rereading::Reread as Rereading;
-#[doc(hidden)]
-pub use responder::Responder;
 pub use server::Listener;
-pub(crate) use server::{Ask, Counter};
+pub(crate) use server::{ControlServer, ToolRequest};
+// Only for the program `metronome`.
 #[doc(hidden)]
-pub use services::{kind_of, line_of};
+pub use {
+    admin::{ConfFile, Rollback},
+    device::DeviceSlot,
+    inputs::Inputs,
+    journal::Journal,
+    records::{InputRow, Shelf},
+    reloads::{Reader, Reread as Rereading},
+    responder::Responder,
+    services::{kind_of, line_of},
+};
 
 use super::calendar::Calendar;
+use super::control::Reply;
 use super::desk::Desk;
 use super::guard::{Feeding, Guard, Sbd, notices};
 use super::notify::Manager;
@@ -65,13 +58,13 @@ use agents::standard::{Exit, RunId};
 use agents::transcript::{RateLimit, Transcript};
 use answers::{Answers, Parts};
 use bytes::Bytes;
-use embedded::Look;
+use embedded::Callback;
 use harness_node::sbd::Handshake;
 use harness_node::timeline::{Kind, Line, headline};
 use harness_node::{Event, Node, Output, SavedInput, Series, Services, ServicesOutput};
 use policy_core::coordinator::controller::Load;
 use records::Reading;
-use ring_loop::{Ring, Said};
+use ring_loop::{Ring, RingEvent};
 use runs::Running;
 use std::collections::BTreeMap;
 use std::future::Future;
@@ -118,8 +111,8 @@ impl Clock {
 
 /// How long a node that ends waits for its last writes.
 const LAST_WRITES: Duration = Duration::from_secs(5);
-/// Turns of the services' loop that take longer than this are logged.
-const LONG_TURN: Duration = Duration::from_secs(1);
+/// Iterations of the services' loop that take longer than this are logged.
+const LONG_ITERATION: Duration = Duration::from_secs(1);
 
 /// How often the load of the machine is measured.
 const LOAD_EVERY: Duration = Duration::from_secs(30);
@@ -172,48 +165,36 @@ pub struct Adapters {
     pub on_reset: OnReset,
 }
 
-/// Takes news of a node. Must not block.
-pub(crate) type Listens<T> = Box<dyn FnMut(&T)>;
+/// Takes events of a node. Must not block.
+pub(crate) type Observer<T> = Box<dyn FnMut(&T)>;
 
 /// What a node of the command line has in addition to its [`Adapters`].
 #[derive(Default)]
 #[doc(hidden)]
 pub struct Beside {
     /// Reads its configuration again, in a thread that may wait; used instead of [`Adapters::reread`].
-    #[doc(hidden)]
     pub reader: Option<Reader>,
     /// The file that the reader reads. With it, the node serves admin RPC.
-    #[doc(hidden)]
     pub conf: Option<ConfFile>,
     /// Takes the log lines of the ring with their priorities. Without it they are details in the node's log.
-    #[doc(hidden)]
-    pub ring_log: Option<Listens<LogLine>>,
+    pub ring_log: Option<Observer<LogLine>>,
     /// Takes each configuration that comes into use.
-    #[doc(hidden)]
-    pub reconfigured: Option<Listens<Config>>,
+    pub reconfigured: Option<Observer<Config>>,
     /// Keeps the scheduler's inputs.
-    #[doc(hidden)]
     pub inputs: Option<Inputs>,
     /// Writes the journal.
-    #[doc(hidden)]
     pub journal: Option<Journal>,
     /// Files that other nodes and tools may read.
-    #[doc(hidden)]
     pub shelf: Shelf,
     /// The service manager that has started the node.
-    #[doc(hidden)]
     pub manager: Option<Manager>,
     /// Tells of each SIGHUP, which asks for the same as `corosync-cfgtool -R`.
-    #[doc(hidden)]
     pub hangup: Option<Signal>,
     /// Agents written in Rust.
-    #[doc(hidden)]
     pub native: Registry,
     /// Calls from the program that embeds the node.
-    #[doc(hidden)]
-    pub looks: Option<UnboundedReceiver<Look>>,
+    pub looks: Option<UnboundedReceiver<Callback>>,
     /// Whether to open Corosync's [local sockets](crate::ipc).
-    #[doc(hidden)]
     pub local_sockets: bool,
     /// Whether to open [those of Pacemaker](crate::pacemaker).
     pub pacemaker_sockets: bool,
@@ -257,7 +238,7 @@ impl DriveError {
 /// Runs a node until it ends. Needs a tokio runtime with I/O and time.
 ///
 /// # Errors
-/// The node ended other than by leaving in order.
+/// The node ended other than by leaving cleanly.
 pub async fn drive(node: Node, io: Adapters) -> Result<(), DriveError> {
     drive_guarded(node, io, &mut Guard::default(), Beside::default()).await
 }
@@ -283,7 +264,7 @@ struct Driver<'g> {
     workers: Workers,
     log: Sink,
     reread: Reread,
-    rereading: rereading::Rereading,
+    reloads: reloads::Reloads,
     admin: Option<admin::AdminHandle>,
     beside: Beside,
     stop: Option<Pin<Box<dyn Future<Output = ()>>>>,
@@ -294,7 +275,7 @@ struct Driver<'g> {
     transcripts: Receiver<Transcript>,
     /// Limits the transcripts of each remote host.
     remote_limits: BTreeMap<String, RateLimit>,
-    counter: Counter,
+    control_server: ControlServer,
     clients: crate::pacemaker::Sockets,
     handshake: Handshake,
     remotes: Connections,
@@ -304,7 +285,7 @@ struct Driver<'g> {
     next_load: Duration,
     /// The process id of each agent.
     processes: UnboundedReceiver<(RunId, u32)>,
-    /// Datagrams of guardians.
+    /// Datagrams of supervisors.
     notices: Receiver<Bytes>,
     calendar: Calendar,
     end: Option<Result<(), DriveError>>,
@@ -328,7 +309,7 @@ impl<'g> Driver<'g> {
                 Output::Persist(step) => {
                     if let Err(error) = io.disk.carry_out(&step) {
                         // A full disk keeps nobody from starting. Everything else is a mistake in the configuration.
-                        failure = Some(error.of_disk(io.disk.path())?);
+                        failure = Some(error.disk_failure(io.disk.path())?);
                         unwritten.push(step);
                     }
                 }
@@ -343,9 +324,10 @@ impl<'g> Driver<'g> {
         io.transport.flush();
         let directory = io.disk.path().display().to_string();
         let (member, services) = node.into_parts();
-        let counter = Counter::open(io.control).map_err(DriveError::Sockets)?;
+        let control_server = ControlServer::open(io.control).map_err(DriveError::Sockets)?;
         let (notices, config) = (io.transport.divert(notices::PREFIX), io.desk.config().clone());
-        let ring = Ring::start(member, io.clock, io.transport, io.desk, counter.events(), beside.local_sockets).await;
+        let ring =
+            Ring::start(member, io.clock, io.transport, io.desk, control_server.events(), beside.local_sockets).await;
         let (mut runner, ends) = Runner::new(io.places);
         let processes = runner.report_processes();
         let mut driver = Driver {
@@ -357,7 +339,7 @@ impl<'g> Driver<'g> {
             workers: Workers::start().map_err(DriveError::Sockets)?,
             log: io.log,
             reread: io.reread,
-            rereading: rereading::Rereading::new(beside.reader.take()),
+            reloads: reloads::Reloads::new(beside.reader.take()),
             admin: None,
             beside,
             stop: Some(io.stop),
@@ -367,8 +349,8 @@ impl<'g> Driver<'g> {
             runner,
             ends,
             running: BTreeMap::new(),
-            remotes: Connections::new(io.remote_key, counter.asks()),
-            counter,
+            remotes: Connections::new(io.remote_key, control_server.requests()),
+            control_server,
             clients: Default::default(),
             handshake: Handshake::default(),
             answers: Answers::default(),
@@ -404,28 +386,28 @@ impl<'g> Driver<'g> {
     async fn run(mut self) -> Result<(), DriveError> {
         self.drain();
         while self.end.is_none() {
-            let hungry = self.guard.watchdog.as_ref().map(Feeding::due);
-            let unheard = self.beside.manager.as_ref().and_then(Manager::due);
+            let watchdog = self.guard.watchdog.as_ref().map(Feeding::due);
+            let manager = self.beside.manager.as_ref().and_then(Manager::due);
             let native = self.beside.native.poll_timeout();
             let sbd = self.guard.sbd.as_ref().map(Sbd::due);
-            let due = [self.node.poll_timeout(), hungry, sbd, unheard, native].into_iter().flatten();
+            let due = [self.node.poll_timeout(), watchdog, sbd, manager, native].into_iter().flatten();
             let due = due.fold(self.next_load, Duration::min);
             let due = self.clock.instant(due);
             tokio::select! {
-                said = self.ring.next() => self.ring_said(said),
+                said = self.ring.next() => self.handle_ring_event(said),
                 Some((run, exit)) = self.ends.recv() => self.agent_ended(run, exit),
                 Some((run, process)) = self.processes.recv() => self.agent_started(run, process),
                 Some(transcript) = self.transcripts.recv() => self.log_transcript(None, transcript),
-                Some(datagram) = self.notices.recv() => self.hear_notice(&datagram),
-                Some(ask) = self.counter.next() => self.answer(ask),
+                Some(datagram) = self.notices.recv() => self.handle_notice(&datagram),
+                Some(ask) = self.control_server.next() => self.answer(ask),
                 Some(message) = self.clients.next() => self.serve_client(message),
-                (remote, event) = self.remotes.next() => self.remote_said(&remote, event),
+                (remote, event) = self.remotes.next() => self.handle_remote_event(&remote, event),
                 Some(written) = self.disk.next() => self.written(written),
-                Some(look) = next_look(&mut self.beside.looks) => self.feed(look),
-                Some(news) = self.rereading.next() => self.was_read(news),
+                Some(callback) = next_callback(&mut self.beside.looks) => self.feed(callback),
+                Some(news) = self.reloads.next() => self.handle_reload_event(news),
                 Some(()) = next_hangup(&mut self.beside.hangup) => self.reload_all(),
                 Some((wanted, found)) = self.reading.next() => {
-                    self.feed(|node, now| node.give_record(now, &wanted, found));
+                    self.feed(|node, now| node.give_record(now, &wanted, found.map_err(|error| error.to_string())));
                 }
                 done = self.workers.next() => if let Some(done) = done {
                     self.feed(|node, now| node.handle_done(now, done));
@@ -449,11 +431,11 @@ impl<'g> Driver<'g> {
             self.feed_watchdog();
             self.watch_sbd();
             if let Some(manager) = &mut self.beside.manager {
-                manager.turn(self.clock.now(), self.ring.turns());
+                manager.turn(self.clock.now(), self.ring.iterations());
             }
         }
         self.sign_off_from_sbd().await;
-        // The last orders to the ring, such as leaving it, are carried out before the end.
+        // The last commands to the ring, such as leaving it, are carried out before the end.
         self.ring.end();
         self.write_last().await;
         let end = self.end.take().expect("the loop ended");
@@ -473,7 +455,7 @@ impl<'g> Driver<'g> {
                 if steps.is_none() && !self.node.is_writing() {
                     // What is left has just failed.
                     if self.end.as_ref().is_some_and(was_decided) {
-                        self.disk.write(vec![Disk::farewell()]);
+                        self.disk.write(vec![Disk::clean_exit_marker()]);
                     }
                     return self.disk.finish().await;
                 }
@@ -494,8 +476,8 @@ impl<'g> Driver<'g> {
         let result = input(&mut self.node, begin);
         self.drain();
         let took = self.clock.now().saturating_sub(begin);
-        self.ring.note_turn(took);
-        if took >= LONG_TURN {
+        self.ring.note_iteration(took);
+        if took >= LONG_ITERATION {
             self.note(Kind::Detail, format!("the services were busy for {:.1} s without a pause", took.as_secs_f64()));
         }
         result
@@ -516,7 +498,7 @@ impl<'g> Driver<'g> {
     }
 
     fn tell_calendar(&mut self) {
-        if let Some((epoch, utc_offset)) = self.calendar.news(&self.clock) {
+        if let Some((epoch, utc_offset)) = self.calendar.poll_change(&self.clock) {
             self.feed(|node, now| node.handle_calendar(now, epoch + now, utc_offset));
         }
     }
@@ -526,14 +508,12 @@ impl<'g> Driver<'g> {
             && let Some(output) = self.node.poll()
         {
             match output {
-                ServicesOutput::Guardian(message) => self.tell_guardian(message),
-                ServicesOutput::Ring(wish) => self.ring.wish(wish),
+                ServicesOutput::Guardian(message) => self.notify_supervisor(message),
+                ServicesOutput::Ring(command) => self.ring.command(command),
                 ServicesOutput::SaveInput(input) => self.keep(input),
-                ServicesOutput::Fencing(number, reply) => {
-                    self.answers.send(number, crate::control::Reply::Fencing(reply))
-                }
-                ServicesOutput::Record(number, part) => self.answers.send(number, answers::record(Ok(part))),
-                ServicesOutput::RecordRefused(number, why) => self.answers.send(number, answers::record(Err(why))),
+                ServicesOutput::Fencing(number, reply) => self.answers.send(number, Reply::Fencing(reply)),
+                ServicesOutput::Record(number, part) => self.answers.send(number, Reply::Record(part)),
+                ServicesOutput::RecordRefused(number, reason) => self.answers.send(number, Reply::Refused { reason }),
                 ServicesOutput::Node(output) => self.carry_out(output),
                 ServicesOutput::Work(work) => self.workers.work(work),
                 ServicesOutput::News(news) => self.record(|recorder, moment| recorder.news(moment, &news)),
@@ -556,7 +536,7 @@ impl<'g> Driver<'g> {
                 self.answers.end_attributes(&event);
                 self.note_event(&event);
             }
-            Output::Member(output) => self.member_said(output),
+            Output::Member(output) => self.handle_member_output(output),
             Output::Reply { number, reply } => self.answers.end(number, reply),
             Output::Exit { code } => {
                 self.guard.may_disarm = self.node.may_disarm_watchdog(code);
@@ -596,28 +576,26 @@ impl<'g> Driver<'g> {
         }
     }
 
-    // --- the ring and the disk ---------------------------------------------------------------------------------------
-
-    fn ring_said(&mut self, said: Option<Said>) {
+    fn handle_ring_event(&mut self, said: Option<RingEvent>) {
         match said {
-            Some(Said::Output(output)) => {
+            Some(RingEvent::Output(output)) => {
                 if matches!(output, member::Output::Synchronized(_)) {
                     let text = "Completed service synchronization, ready to provide service.";
                     self.log_ring(LogLine { level: Level::Notice, subsystem: "MAIN", text: text.to_owned() });
                 }
                 self.feed(|node, now| node.handle_ring(now, output));
             }
-            Some(Said::Store(sequence)) => {
+            Some(RingEvent::Store(sequence)) => {
                 self.node.store_ring(sequence);
                 self.drain();
             }
-            Some(Said::Event(event)) => self.note_event(&event),
-            Some(Said::Device(line)) => self.note(crate::device::kind_of(&line), format!("quorum device: {line}")),
-            Some(Said::Reloaded(Ok(config))) => self.reloaded(&config),
-            Some(Said::Reloaded(Err(error))) => self.not_reloaded(&error.into()),
-            Some(Said::Admin(from, message)) => self.handle_admin_message(from, message),
-            Some(Said::Late(pause)) => self.note(Kind::Fault, pause.to_string()),
-            Some(Said::Failed(error)) => self.end = Some(Err(DriveError::Sockets(error))),
+            Some(RingEvent::Event(event)) => self.note_event(&event),
+            Some(RingEvent::Device(line)) => self.note(crate::device::kind_of(&line), format!("quorum device: {line}")),
+            Some(RingEvent::Reloaded(Ok(config))) => self.reloaded(&config),
+            Some(RingEvent::Reloaded(Err(error))) => self.not_reloaded(&error.into()),
+            Some(RingEvent::Admin(from, message)) => self.handle_admin_message(from, message),
+            Some(RingEvent::Late(pause)) => self.note(Kind::Fault, pause.to_string()),
+            Some(RingEvent::Failed(error)) => self.end = Some(Err(DriveError::Sockets(error))),
             None => self.end = Some(Err(DriveError::Sockets(io::Error::other("the ring's loop has ended")))),
         }
     }
@@ -643,17 +621,13 @@ impl<'g> Driver<'g> {
         self.end = Some(Err(DriveError::Reset));
     }
 
-    // --- tools -------------------------------------------------------------------------------------------------------
-
-    fn answer(&mut self, ask: Ask) {
-        let Some(ask) = self.asked_to_reread(ask).and_then(|ask| self.intercept_admin(ask)) else { return };
+    fn answer(&mut self, ask: ToolRequest) {
+        let Some(ask) = self.intercept_reload(ask).and_then(|ask| self.intercept_admin(ask)) else { return };
         let now = self.clock.now();
-        let parts = Parts { ring: &self.ring, workers: &mut self.workers, shelf: &self.beside.shelf };
+        let parts = Parts { ring: &self.ring, workers: &mut self.workers, paths: &self.beside.shelf };
         self.answers.ask(&mut self.node, Some(parts), now, ask);
         self.drain();
     }
-
-    // --- the log -----------------------------------------------------------------------------------------------------
 
     fn note_leaving(&mut self) {
         self.handshake.handle_shutdown();
@@ -684,15 +658,15 @@ impl<'g> Driver<'g> {
     }
 }
 
-/// The next call of the embedding program; waits for ever if there is none.
-async fn next_look(looks: &mut Option<UnboundedReceiver<Look>>) -> Option<Look> {
+/// The next call of the embedding program; waits forever if there is none.
+async fn next_callback(looks: &mut Option<UnboundedReceiver<Callback>>) -> Option<Callback> {
     match looks {
         Some(looks) => looks.recv().await,
         None => None,
     }
 }
 
-/// The next SIGHUP; waits for ever if nobody listens for it.
+/// The next SIGHUP; waits forever if nobody listens for it.
 async fn next_hangup(hangup: &mut Option<Signal>) -> Option<()> {
     match hangup {
         Some(hangup) => hangup.recv().await,

@@ -1,5 +1,5 @@
-//! Measures how punctual a loop is: its longest turn, and pauses after which the other members would nearly have given
-//! up the node.
+//! Measures the latency of a loop: its longest iteration, and pauses after which the other members would nearly have
+//! given up the node.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ impl std::fmt::Display for Pause {
         write!(
             f,
             "the ring was not served for {span:.1} ms (threshold is {threshold:.1} ms): this machine is overloaded, or \
-             stood still. A longer totem.token bears it"
+             was paused. A longer totem.token tolerates it"
         )
     }
 }
@@ -29,7 +29,7 @@ impl std::fmt::Display for Pause {
 #[derive(Debug)]
 pub(super) struct Pauses {
     threshold: Duration,
-    /// When this turn should have begun.
+    /// When this iteration should have begun.
     since: Duration,
     longest: Duration,
 }
@@ -46,13 +46,13 @@ impl Pauses {
         self.threshold = token * 4 / 5;
     }
 
-    /// A turn begins, and should have begun at `due` at the latest.
+    /// An iteration begins, and should have begun at `due` at the latest.
     pub(super) fn begin(&mut self, now: Duration, due: Option<Duration>) {
-        // A timer that was due during the last turn could not be served before its end.
+        // A timer that was due during the last iteration could not be served before its end.
         self.since = due.map_or(now, |due| due.max(self.since).min(now));
     }
 
-    /// A turn ends. Returns a pause if it took too long.
+    /// An iteration ends. Returns a pause if it took too long.
     pub(super) fn end(&mut self, now: Duration) -> Option<Pause> {
         let span = now.saturating_sub(self.since);
         self.since = now;
@@ -70,19 +70,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn late_timers_and_long_turns_count_and_idle_time_does_not() {
+    fn late_timers_and_long_iterations_count_and_idle_time_does_not() {
         let ms = Duration::from_millis;
         let mut pauses = Pauses::new(ms(1000));
         // It slept until a datagram came, long before its next timer.
         pauses.begin(ms(5000), Some(ms(9000)));
         assert_eq!(pauses.end(ms(5001)), None);
-        // Its timer was due at 6 s, and the machine stood still until 6.7 s.
+        // Its timer was due at 6 s, and the machine was paused until 6.7 s.
         pauses.begin(ms(6700), Some(ms(6000)));
         assert_eq!(pauses.end(ms(6790)), None);
         assert_eq!(pauses.longest(), ms(790));
         pauses.begin(ms(7000), None);
         assert_eq!(pauses.end(ms(7801)), Some(Pause { at: ms(7801), span: ms(801), threshold: ms(800) }));
-        // A timer that was due during that turn is not late by itself.
+        // A timer that was due during that iteration is not late by itself.
         pauses.begin(ms(7802), Some(ms(7100)));
         assert_eq!(pauses.end(ms(7803)), None);
     }

@@ -16,38 +16,40 @@ use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 /// The most text in one part before compression, which makes a journal ten times smaller.
 const TEXT: usize = 6 * LARGEST_PART;
 
-/// The places of what can be read.
+/// The paths of the records that can be read.
 #[derive(Clone, Debug, Default)]
-#[doc(hidden)]
+#[doc(alias = "record paths")]
 pub struct Shelf {
     /// The journal.
-    #[doc(hidden)]
     pub journal: Option<PathBuf>,
     /// Inputs of decisions.
-    #[doc(hidden)]
     pub inputs: Option<PathBuf>,
     /// `corosync.conf`.
-    #[doc(hidden)]
     pub conf: Option<PathBuf>,
 }
 
 /// A saved input, as `inputs` lists it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-#[doc(hidden)]
 pub struct InputRow {
     /// Its name, such as `pe-input-31`.
-    #[doc(hidden)]
     pub name: String,
     /// When it was written: milliseconds since 1970.
-    #[doc(hidden)]
     pub time: i64,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RecordError {
+    #[error("this node keeps no {0}")]
+    NotKept(String),
+    #[error("{name}: {error}")]
+    Read { name: String, error: io::Error },
 }
 
 impl Shelf {
     /// Reads the part that a question asks for.
-    pub(crate) fn read(&self, question: &RecordQuestion) -> Result<RecordPart, String> {
-        let none = |what: &str| Err(format!("this node keeps no {what}"));
+    pub(crate) fn read(&self, question: &RecordQuestion) -> Result<RecordPart, RecordError> {
+        let none = |what: &str| Err(RecordError::NotKept(what.to_owned()));
         let found = match (question.name.as_str(), self) {
             ("events", Shelf { journal: Some(folder), .. }) => events(folder, question),
             ("events", _) => return none("journal"),
@@ -60,7 +62,7 @@ impl Shelf {
             ("inputs", _) => return none("inputs of decisions"),
             (name, _) => return none(&format!("'{name}'")),
         };
-        found.map_err(|error| format!("{}: {error}", question.name))
+        found.map_err(|error| RecordError::Read { name: question.name.clone(), error })
     }
 }
 
@@ -163,7 +165,7 @@ fn system() -> String {
 }
 
 /// A question of another node, with its answer.
-pub(super) type Given = (Wanted, Result<RecordPart, String>);
+pub(super) type Given = (Wanted, Result<RecordPart, RecordError>);
 
 /// Answers questions of other nodes.
 pub(super) struct Reading {
@@ -179,11 +181,11 @@ impl Default for Reading {
 }
 
 impl Reading {
-    /// Orders a worker to read it. [`next`](Reading::next) has the answer.
-    pub(super) fn read(&self, shelf: &Shelf, workers: &mut Workers, wanted: Wanted) {
-        let (shelf, give) = (shelf.clone(), self.give.clone());
+    /// Tells a worker to read it. [`next`](Reading::next) has the answer.
+    pub(super) fn read(&self, paths: &Shelf, workers: &mut Workers, wanted: Wanted) {
+        let (paths, give) = (paths.clone(), self.give.clone());
         workers.act(move || {
-            let found = shelf.read(&wanted.question);
+            let found = paths.read(&wanted.question);
             let _ = give.send((wanted, found));
         });
     }
@@ -200,10 +202,10 @@ mod tests {
     use harness_node::journal::{Entry, Kind, Limits, Writer};
 
     /// The content of all parts, and their number.
-    fn all(shelf: &Shelf, name: &str) -> (String, usize) {
+    fn all(paths: &Shelf, name: &str) -> (String, usize) {
         let (mut text, mut after, mut parts) = (String::new(), Some(0), 0);
         while let Some(place) = after {
-            let part = shelf.read(&RecordQuestion::new(name).after(place)).unwrap();
+            let part = paths.read(&RecordQuestion::new(name).after(place)).unwrap();
             assert!(part.content.len() <= LARGEST_PART);
             BzDecoder::new(&part.content[..]).read_to_string(&mut text).unwrap();
             after = part.next;
@@ -231,13 +233,13 @@ mod tests {
         fs::write(folder.path().join("secret"), "x").unwrap();
         fs::write(folder.path().join("conf"), "totem {\n  key: abc\n  version: 2\n}\n").unwrap();
         let place = |name: &str| Some(folder.path().join(name));
-        let shelf = Shelf { inputs: place(""), conf: place("conf"), journal: None };
-        let read = |name: &str| shelf.read(&RecordQuestion::new(name));
+        let paths = Shelf { inputs: place(""), conf: place("conf"), journal: None };
+        let read = |name: &str| paths.read(&RecordQuestion::new(name));
         assert_eq!(read("pe-warn-3").unwrap().content, b"x");
         for name in ["secret", "../secret", "pe-input-../secret", "pe-warn-", "events"] {
             assert!(read(name).is_err(), "{name}");
         }
-        assert_eq!(all(&shelf, "corosync.conf").0, "totem {\n  version: 2\n}\n");
-        assert!(all(&shelf, "inputs").0.starts_with(r#"{"name":"pe-warn-3","time":"#));
+        assert_eq!(all(&paths, "corosync.conf").0, "totem {\n  version: 2\n}\n");
+        assert!(all(&paths, "inputs").0.starts_with(r#"{"name":"pe-warn-3","time":"#));
     }
 }

@@ -1,6 +1,6 @@
 //! The control socket's answers for a node that has no machine, as in a simulation. No I/O.
 
-use super::Ask;
+use super::ToolRequest;
 use super::answers::Answers;
 use crate::control::{Reply, line};
 use harness_node::{Asker, Output, Services, ServicesOutput};
@@ -23,9 +23,9 @@ impl Responder {
     pub fn handle_line(&mut self, node: &mut Services, now: Duration, line: &[u8]) {
         let (reply, replied) = oneshot::channel();
         self.reply = Some(replied);
-        let asker = Asker { user: Some("root".to_owned()), groups: Vec::new() };
+        let caller = Asker { user: Some("root".to_owned()), groups: Vec::new() };
         match line::question(line) {
-            Ok(question) => self.answers.ask(node, None, now, Ask { question, asker, reply }),
+            Ok(question) => self.answers.ask(node, None, now, ToolRequest { question, caller, reply }),
             Err(refusal) => drop(reply.send(refusal)),
         }
     }

@@ -1,7 +1,7 @@
-//! The ring's own thread, with the ring member and its sockets. Between their [turns](crate::turn) it answers tools
-//! about the ring and the clients of Corosync's libraries, and runs the quorum device.
+//! The ring's own thread, with the ring member and its sockets. Between their [iterations](crate::turn) it answers
+//! tools about the ring and the clients of Corosync's libraries, and runs the quorum device.
 //!
-//! If the token is late, the others take this member for lost and start its services, which then run twice. So nothing
+//! If the token is late, the others declare this member lost and start its services, which then run twice. So nothing
 //! here waits for a disk, a log, a name service, a starting program or a long computation. All of that is done by the
 //! loop of the [services](harness_node::Services).
 //!
@@ -10,9 +10,9 @@
 
 use super::device::DeviceSlot;
 use super::pauses::{Pause, Pauses};
-use super::rereading::ReloadError;
-use super::{Ask, Clock};
-use crate::control::{Event as Told, Question, Reply};
+use super::reloads::ReloadError;
+use super::{Clock, ToolRequest};
+use crate::control::{Event as ToolEvent, Question, Reply};
 use crate::desk::Desk;
 use crate::ipc::{self, Sockets};
 use crate::queues::{self, Backlog, Ordered, Orders};
@@ -42,12 +42,12 @@ use totem_core::quorum::{Level, LogLine};
 use totem_core::ring::Guarantee;
 
 /// How many messages may wait for the ring before tools are told to try again.
-const UNSENT: usize = 4096;
+const MAX_UNSENT: usize = 4096;
 
-/// An order to the ring's loop.
-enum Order {
-    Wish(Wish),
-    Ask(Ask),
+/// A command to the ring's loop.
+enum Command {
+    Ring(Wish),
+    Ask(ToolRequest),
     /// A ring sequence is on disk.
     Stored(u64),
     /// The configuration was read again, with the keys that it names.
@@ -64,8 +64,8 @@ enum Order {
     End,
 }
 
-/// News from the ring's loop.
-pub(super) enum Said {
+/// An event from the ring's loop.
+pub(super) enum RingEvent {
     /// Something for the services.
     Output(Output),
     /// This ring sequence is to be written to disk.
@@ -90,46 +90,46 @@ struct Shared {
     behind: Backlog,
     /// Messages that wait for the ring.
     unsent: AtomicUsize,
-    /// The longest turn of the services' loop, in microseconds.
+    /// The longest iteration of the services' loop, in microseconds.
     longest: AtomicU64,
-    /// Number of turns of the ring's loop.
-    turns: AtomicU64,
+    /// Number of iterations of the ring's loop.
+    iterations: AtomicU64,
     /// [`RingMember::is_settled`] after the last of them.
     settled: AtomicBool,
 }
 
-/// The end of threads that may wait for the loop's answer.
+/// A handle for threads that may block until the loop answers.
 #[derive(Clone)]
-pub(super) struct Remote(Orders<Order>);
+pub(super) struct RingClient(Orders<Command>);
 
-impl Remote {
-    fn ask<T>(&self, order: impl FnOnce(oneshot::Sender<T>) -> Order) -> Result<T, ReloadError> {
+impl RingClient {
+    fn ask<T>(&self, command: impl FnOnce(oneshot::Sender<T>) -> Command) -> Result<T, ReloadError> {
         let (reply, replied) = oneshot::channel();
-        self.0.give(order(reply));
+        self.0.give(command(reply));
         replied.blocking_recv().map_err(|_| ReloadError::Ended)
     }
 
     pub(super) fn prepare(&self, config: Config, protection: Option<Guard>) -> Result<(), ReloadError> {
-        Ok(self.ask(|reply| Order::Prepare(Box::new(config), protection, reply))??)
+        Ok(self.ask(|reply| Command::Prepare(Box::new(config), protection, reply))??)
     }
 
     pub(super) fn status(&self) -> Result<RingStatus, ReloadError> {
-        self.ask(Order::Status)
+        self.ask(Command::Status)
     }
 
     pub(super) fn join(&self) {
-        self.0.give(Order::Join);
+        self.0.give(Command::Join);
     }
 
     pub(super) fn post(&self, message: Bytes) {
-        self.0.give(Order::Post(message));
+        self.0.give(Command::Post(message));
     }
 }
 
 /// The services' end.
 pub(super) struct Ring {
-    orders: Orders<Order>,
-    said: to_runtime::UnboundedReceiver<Said>,
+    orders: Orders<Command>,
+    said: to_runtime::UnboundedReceiver<RingEvent>,
     shared: Arc<Shared>,
     thread: Option<thread::JoinHandle<()>>,
 }
@@ -144,11 +144,11 @@ impl Ring {
         clock: Clock,
         mut transport: Transport,
         desk: Desk,
-        events: broadcast::Sender<Told>,
+        events: broadcast::Sender<ToolEvent>,
         local_sockets: bool,
     ) -> Result<Ring, io::Error> {
-        let (orders, ordered) = queues::orders()?;
-        let (say, said) = to_runtime::unbounded_channel();
+        let (orders, commands) = queues::orders()?;
+        let (to_services, said) = to_runtime::unbounded_channel();
         let shared = Arc::new(Shared::default());
         let common = shared.clone();
         let (opened, ready) = oneshot::channel();
@@ -168,8 +168,8 @@ impl Ring {
                 device,
                 sockets: None,
                 events,
-                ordered,
-                say,
+                commands,
+                to_services,
                 shared: common,
                 pauses,
                 posted: VecDeque::new(),
@@ -179,8 +179,8 @@ impl Ring {
             }
             match turn::run(&mut ring, &mut transport) {
                 Ok(()) => {}
-                Err(RingError::Poll(error)) => ring.tell(Said::Failed(error)),
-                Err(error) => ring.tell(Said::Failed(io::Error::other(error))),
+                Err(RingError::Poll(error)) => ring.emit(RingEvent::Failed(error)),
+                Err(error) => ring.emit(RingEvent::Failed(io::Error::other(error))),
             }
         };
         let thread = threads::spawn("ring", run)?;
@@ -188,63 +188,63 @@ impl Ring {
         Ok(Ring { orders, said, shared, thread: Some(thread) })
     }
 
-    pub(super) fn remote(&self) -> Remote {
-        Remote(self.orders.clone())
+    pub(super) fn remote(&self) -> RingClient {
+        RingClient(self.orders.clone())
     }
 
-    pub(super) fn wish(&self, wish: Wish) {
-        self.orders.give(Order::Wish(wish));
+    pub(super) fn command(&self, command: Wish) {
+        self.orders.give(Command::Ring(command));
     }
 
     /// Passes on a tool's question about the ring. The loop answers the tool itself.
-    pub(super) fn ask(&self, ask: Ask) {
-        self.orders.give(Order::Ask(ask));
+    pub(super) fn ask(&self, ask: ToolRequest) {
+        self.orders.give(Command::Ask(ask));
     }
 
     pub(super) fn stored(&self, sequence: u64) {
-        self.orders.give(Order::Stored(sequence));
+        self.orders.give(Command::Stored(sequence));
     }
 
     pub(super) fn reload(&self, config: Config, protection: Option<Guard>) {
-        self.orders.give(Order::Reload(Box::new(config), protection));
+        self.orders.give(Command::Reload(Box::new(config), protection));
     }
 
     pub(super) fn not_reloaded(&self) {
-        self.orders.give(Order::NotReloaded);
+        self.orders.give(Command::NotReloaded);
     }
 
     /// Whether so much waits for the ring that no more requests should be taken.
     pub(super) fn is_busy(&self) -> bool {
-        self.shared.unsent.load(Ordering::Relaxed) > UNSENT
+        self.shared.unsent.load(Ordering::Relaxed) > MAX_UNSENT
     }
 
-    /// Number of turns of the ring's loop. The token alone causes several in a second.
-    pub(super) fn turns(&self) -> u64 {
-        self.shared.turns.load(Ordering::Relaxed)
+    /// Number of iterations of the ring's loop. The token alone causes several in a second.
+    pub(super) fn iterations(&self) -> u64 {
+        self.shared.iterations.load(Ordering::Relaxed)
     }
 
     pub(super) fn is_settled(&self) -> bool {
         self.shared.settled.load(Ordering::Relaxed)
     }
 
-    /// Notes the length of a turn of the services' loop.
-    pub(super) fn note_turn(&self, took: Duration) {
+    /// Notes the length of an iteration of the services' loop.
+    pub(super) fn note_iteration(&self, took: Duration) {
         let took = u64::try_from(took.as_micros()).unwrap_or(u64::MAX);
         self.shared.longest.fetch_max(took, Ordering::Relaxed);
     }
 
-    /// The next news of the ring; `None` if its loop has ended.
-    pub(super) async fn next(&mut self) -> Option<Said> {
+    /// The next event of the ring; `None` if its loop has ended.
+    pub(super) async fn next(&mut self) -> Option<RingEvent> {
         let said = self.said.recv().await;
-        if let Some(Said::Output(output)) = &said {
+        if let Some(RingEvent::Output(output)) = &said {
             self.shared.behind.take(output);
         }
         said
     }
 
-    /// Ends the loop. All earlier orders are carried out first, and their datagrams sent.
+    /// Ends the loop. All earlier commands are carried out first, and their datagrams sent.
     pub(super) fn end(&mut self) {
-        self.orders.give(Order::End);
+        self.orders.give(Command::End);
         if let Some(thread) = self.thread.take() {
             // An error means that it has panicked. Nothing is left to wait for.
             let _ = thread.join();
@@ -265,9 +265,9 @@ struct RingLoop {
     device: DeviceSlot,
     sockets: Option<Sockets>,
     /// Tools that watch.
-    events: broadcast::Sender<Told>,
-    ordered: Ordered<Order>,
-    say: to_runtime::UnboundedSender<Said>,
+    events: broadcast::Sender<ToolEvent>,
+    commands: Ordered<Command>,
+    to_services: to_runtime::UnboundedSender<RingEvent>,
     shared: Arc<Shared>,
     pauses: Pauses,
     /// Messages of admin RPC that the ring has not taken yet.
@@ -294,16 +294,16 @@ impl Driver for RingLoop {
 
     fn fds(&self) -> Vec<BorrowedFd<'_>> {
         let sockets = self.sockets.as_ref().map(AsFd::as_fd);
-        std::iter::once(self.ordered.as_fd()).chain(sockets).chain(self.device.fds()).collect()
+        std::iter::once(self.commands.as_fd()).chain(sockets).chain(self.device.fds()).collect()
     }
 
     fn woken(&mut self, transport: &mut Transport, due: Option<Duration>, ready: &[bool]) -> ControlFlow<()> {
-        self.shared.turns.fetch_add(1, Ordering::Relaxed);
+        self.shared.iterations.fetch_add(1, Ordering::Relaxed);
         self.pauses.begin(self.clock.now(), due);
         if let Some(sockets) = self.sockets.as_mut().filter(|_| ready[1]) {
             sockets.receive();
         }
-        if ready[0] { self.obey(transport) } else { ControlFlow::Continue(()) }
+        if ready[0] { self.handle_commands(transport) } else { ControlFlow::Continue(()) }
     }
 
     fn offer(&mut self) -> bool {
@@ -323,14 +323,14 @@ impl Driver for RingLoop {
                 RingOutput::Transmit { link, to, datagram } => return Some(Output::Transmit { link, to, datagram }),
                 RingOutput::Store(sequence) => return Some(Output::PersistRingSequence(sequence)),
                 RingOutput::Tell(output) => return Some(output),
-                RingOutput::Event(event) => self.tell(Said::Event(event)),
+                RingOutput::Event(event) => self.emit(RingEvent::Event(event)),
                 _ => {}
             }
         }
     }
 
     fn store(&mut self, sequence: u64) -> Result<(), RingError> {
-        self.tell(Said::Store(sequence));
+        self.emit(RingEvent::Store(sequence));
         Ok(())
     }
 
@@ -340,7 +340,7 @@ impl Driver for RingLoop {
         }
         match output {
             Output::Message { group, from, payload, .. } if group.as_bytes() == admin::GROUP => {
-                self.tell(Said::Admin(from.0, payload));
+                self.emit(RingEvent::Admin(from.0, payload));
             }
             Output::Group(change) if change.group.as_bytes() == admin::GROUP => {}
             output => {
@@ -352,7 +352,7 @@ impl Driver for RingLoop {
                     return keys::phase(self.member.member(), now, by, said);
                 }
                 self.shared.behind.add(&output);
-                self.tell(Said::Output(output));
+                self.emit(RingEvent::Output(output));
             }
         }
     }
@@ -363,7 +363,7 @@ impl Driver for RingLoop {
         let (log, has_device) = (sockets.send(), sockets.has_device());
         log.into_iter().for_each(|line| self.take(Output::Log(line)));
         if let Some(line) = has_device.then(|| self.device.stand_aside()).flatten() {
-            self.tell(Said::Device(line));
+            self.emit(RingEvent::Device(line));
         }
     }
 
@@ -378,7 +378,7 @@ impl Driver for RingLoop {
         let due = of_device.contains(&true) || self.device.poll_timeout().is_some_and(|at| at <= now);
         if due {
             for line in self.device.work(now, self.member.member()) {
-                self.tell(Said::Device(line));
+                self.emit(RingEvent::Device(line));
             }
         }
         due || self.sockets.is_some()
@@ -388,7 +388,7 @@ impl Driver for RingLoop {
         self.shared.settled.store(self.member.is_settled(), Ordering::Relaxed);
         if let Some(pause) = self.pauses.end(self.clock.now()) {
             self.desk.note_pause(self.clock.epoch() + pause.at, pause.span);
-            self.tell(Said::Late(pause));
+            self.emit(RingEvent::Late(pause));
         }
     }
 }
@@ -408,34 +408,36 @@ impl RingLoop {
         }
     }
 
-    /// Carries out the orders that wait.
-    fn obey(&mut self, transport: &mut Transport) -> ControlFlow<()> {
-        self.ordered.silence();
+    /// Carries out the commands that wait.
+    fn handle_commands(&mut self, transport: &mut Transport) -> ControlFlow<()> {
+        self.commands.silence();
         loop {
             let now = self.clock.now();
-            match self.ordered.take() {
+            match self.commands.take() {
                 Err(TryRecvError::Empty) => return ControlFlow::Continue(()),
-                Err(TryRecvError::Disconnected) | Ok(Order::End) => return ControlFlow::Break(()),
-                Ok(Order::Wish(wish)) => self.member.handle_wish(now, wish),
-                Ok(Order::Stored(sequence)) => self.member.handle_stored(sequence),
-                Ok(Order::Ask(Ask { question, reply, .. })) => {
+                Err(TryRecvError::Disconnected) | Ok(Command::End) => return ControlFlow::Break(()),
+                Ok(Command::Ring(command)) => self.member.handle_wish(now, command),
+                Ok(Command::Stored(sequence)) => self.member.handle_stored(sequence),
+                Ok(Command::Ask(ToolRequest { question, reply, .. })) => {
                     let said = self.answer(now, question);
                     // The tool may have gone.
                     let _ = reply.send(said);
                 }
-                Ok(Order::Reload(config, protection)) => {
+                Ok(Command::Reload(config, protection)) => {
                     let ended = self.reload(transport, now, &config, protection);
                     self.sockets.iter_mut().for_each(|sockets| sockets.reloaded(ended.is_ok()));
-                    self.tell(Said::Reloaded(ended.map(|()| config)));
+                    self.emit(RingEvent::Reloaded(ended.map(|()| config)));
                 }
-                Ok(Order::NotReloaded) => self.sockets.iter_mut().for_each(|sockets| sockets.reloaded(false)),
-                Ok(Order::Prepare(config, protection, reply)) => {
+                Ok(Command::NotReloaded) => self.sockets.iter_mut().for_each(|sockets| sockets.reloaded(false)),
+                Ok(Command::Prepare(config, protection, reply)) => {
                     drop(reply.send(self.prepare(transport, now, &config, protection)))
                 }
-                Ok(Order::Status(reply)) => drop(reply.send(RingStatus::of(self.member.member(), self.desk.config()))),
+                Ok(Command::Status(reply)) => {
+                    drop(reply.send(RingStatus::of(self.member.member(), self.desk.config())))
+                }
                 // This fails only for a member that has joined already.
-                Ok(Order::Join) => drop(self.member.member().join(admin::group())),
-                Ok(Order::Post(message)) => self.posted.push_back(message),
+                Ok(Command::Join) => drop(self.member.member().join(admin::group())),
+                Ok(Command::Post(message)) => self.posted.push_back(message),
             }
         }
     }
@@ -469,7 +471,7 @@ impl RingLoop {
         let events = self.desk.replace_config(config.clone(), self.member.member());
         self.publish(events);
         if let Err(error) = self.device.reconfigure(now, config, self.member.member()) {
-            self.tell(Said::Event(Event::Warning(format!("the quorum device stays as it was: {error}"))));
+            self.emit(RingEvent::Event(Event::Warning(format!("the quorum device stays as it was: {error}"))));
         }
         Ok(())
     }
@@ -483,15 +485,15 @@ impl RingLoop {
         answer
     }
 
-    fn publish(&self, events: Vec<Told>) {
+    fn publish(&self, events: Vec<ToolEvent>) {
         for event in events {
             // An error means that no tool watches.
             let _ = self.events.send(event);
         }
     }
 
-    fn tell(&self, said: Said) {
+    fn emit(&self, said: RingEvent) {
         // An error means that the services are gone, and this loop ends soon.
-        let _ = self.say.send(said);
+        let _ = self.to_services.send(said);
     }
 }

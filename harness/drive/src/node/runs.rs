@@ -1,4 +1,4 @@
-//! Starts agents, and passes their ends and their output to the node, its guardian, its log and its journal.
+//! Starts agents, and passes their ends and their output to the node, its supervisor, its log and its journal.
 
 use super::{About, Driver};
 use agents::standard::{Call, Exit, RunId};
@@ -7,7 +7,7 @@ use harness_node::guardian::{Message, changes_resource};
 use harness_node::timeline::Kind;
 use harness_node::{RemoteEvent, transcript_in};
 
-/// An agent that runs, for the log and the guardian.
+/// An agent that runs, for the log and the supervisor.
 pub(super) struct Running {
     resource: String,
     action: String,
@@ -31,7 +31,7 @@ impl Driver<'_> {
 
     pub(super) fn agent_started(&mut self, run: RunId, process: u32) {
         if let Some(running) = self.running.get(&run).filter(|running| running.changes_resource) {
-            self.tell_guardian(Message::AgentStarted { run, process, timeout_ms: running.timeout_ms });
+            self.notify_supervisor(Message::AgentStarted { run, process, timeout_ms: running.timeout_ms });
         }
     }
 
@@ -41,7 +41,7 @@ impl Driver<'_> {
             self.log_transcript(None, transcript);
         }
         if self.running.get(&run).is_some_and(|running| running.changes_resource) {
-            self.tell_guardian(Message::AgentEnded(run));
+            self.notify_supervisor(Message::AgentEnded(run));
         }
         if let Some(Running { resource, action, .. }) = self.running.remove(&run)
             && succeeded(&exit)
@@ -61,7 +61,7 @@ impl Driver<'_> {
         self.feed(|node, now| node.handle_exit(now, run, exit));
     }
 
-    pub(super) fn remote_said(&mut self, remote: &str, event: RemoteEvent) {
+    pub(super) fn handle_remote_event(&mut self, remote: &str, event: RemoteEvent) {
         self.remotes.take_notes().into_iter().for_each(|note| self.note(Kind::Fault, note));
         if let RemoteEvent::Message(message) = &event
             && let Some(transcript) = transcript_in(message)

@@ -3,7 +3,7 @@
 
 use crate::control::line::{self, Lines};
 use crate::control::{self, Answer, Event, Question, Reply, Request};
-use crate::users::{self, Guest, RingUsers};
+use crate::users::{self, Permissions, RingUsers};
 use harness_node::Asker;
 use std::io;
 use std::os::unix::net::UnixListener as StdListener;
@@ -17,16 +17,16 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, broadcast, mpsc, oneshot};
 use totem_core::config::Config;
 
 /// The most tools that can be connected at once, not counting those that watch.
-const TOOLS: usize = 256;
-/// How many of these can belong to users other than root, so that agents on this machine always find a place.
-const GUESTS: usize = 32;
+const MAX_TOOLS: usize = 256;
+/// How many of these can belong to users other than root, so that agents on this machine can always connect.
+const MAX_UNPRIVILEGED: usize = 32;
 /// The most tools that can watch.
-const WATCHERS: usize = 128;
-/// How many tools at a time are told that there is no room, and how long each has to read it.
-const TURNED_AWAY: usize = 64;
-const FAREWELL: Duration = Duration::from_secs(2);
+const MAX_WATCHERS: usize = 128;
+/// How many tools at a time are told that the connection limit is reached, and how long each has to read it.
+const MAX_REJECTING: usize = 64;
+const REJECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// The most requests that wait for the node.
-const WAITING: usize = 64;
+const QUEUE_CAPACITY: usize = 64;
 /// How many events a tool that watches may be behind before it is disconnected.
 const LAG: usize = 1024;
 /// Bytes that are read at a time.
@@ -76,37 +76,37 @@ impl Drop for Listener {
 }
 
 /// A question of a tool, and where its reply goes.
-pub(crate) struct Ask {
+pub(crate) struct ToolRequest {
     pub(crate) question: Question,
     /// The user who asks.
-    pub(crate) asker: Asker,
+    pub(crate) caller: Asker,
     pub(crate) reply: oneshot::Sender<Reply>,
 }
 
-/// The node's end of all tools.
-pub(crate) struct Counter {
-    asks: mpsc::Receiver<Ask>,
-    sender: mpsc::Sender<Ask>,
+/// The node's side of the control socket.
+pub(crate) struct ControlServer {
+    requests: mpsc::Receiver<ToolRequest>,
+    sender: mpsc::Sender<ToolRequest>,
     events: broadcast::Sender<Event>,
     ring_users: Arc<RwLock<RingUsers>>,
     listener: Option<Listener>,
 }
 
-impl Counter {
+impl ControlServer {
     /// Begins to accept tools; without a listener there are none. Needs a tokio runtime.
     ///
     /// # Errors
     /// If the runtime does not take the socket.
-    pub(crate) fn open(listener: Option<Listener>) -> io::Result<Counter> {
-        let (asks, received) = mpsc::channel(WAITING);
+    pub(crate) fn open(listener: Option<Listener>) -> io::Result<ControlServer> {
+        let (requests, received) = mpsc::channel(QUEUE_CAPACITY);
         let (events, _) = broadcast::channel(LAG);
         let ring_users = Arc::new(RwLock::new(RingUsers::default()));
         if let Some(listener) = &listener {
             *ring_users.write().unwrap_or_else(PoisonError::into_inner) = listener.ring_users.clone();
             let socket = UnixListener::from_std(listener.listener.try_clone()?)?;
-            tokio::spawn(accept(socket, ring_users.clone(), asks.clone(), events.clone()));
+            tokio::spawn(accept(socket, ring_users.clone(), requests.clone(), events.clone()));
         }
-        Ok(Counter { asks: received, sender: asks, events, ring_users, listener })
+        Ok(ControlServer { requests: received, sender: requests, events, ring_users, listener })
     }
 
     /// Takes over `uidgid` sections that were read again. They count for tools that connect from now on.
@@ -127,18 +127,18 @@ impl Counter {
     }
 
     /// Lets other parts of the driver pass on questions, too.
-    pub(crate) fn asks(&self) -> mpsc::Sender<Ask> {
+    pub(crate) fn requests(&self) -> mpsc::Sender<ToolRequest> {
         self.sender.clone()
     }
 
     /// Takes no more questions.
     pub(super) fn close(&mut self) {
-        self.asks.close();
+        self.requests.close();
     }
 
     /// The next question.
-    pub(crate) async fn next(&mut self) -> Option<Ask> {
-        self.asks.recv().await
+    pub(crate) async fn next(&mut self) -> Option<ToolRequest> {
+        self.requests.recv().await
     }
 
     /// Sends events to all tools that watch.
@@ -147,58 +147,58 @@ impl Counter {
     }
 }
 
-/// Limits the number of tools. One that finds no place is told at once, because if it just waited, the node would seem
+/// Limits the number of tools. One over the limit is told at once, because if it just waited, the node would seem
 /// to hang.
-struct Room {
+struct Limits {
     tools: Arc<Semaphore>,
-    guests: Arc<Semaphore>,
+    unprivileged: Arc<Semaphore>,
     watchers: Arc<Semaphore>,
-    turned_away: Arc<Semaphore>,
+    rejecting: Arc<Semaphore>,
 }
 
-/// The places that a connected tool takes.
-struct Place {
+/// The permits that a connected tool holds.
+struct Permits {
     _tool: OwnedSemaphorePermit,
-    _guest: Option<OwnedSemaphorePermit>,
+    _unprivileged: Option<OwnedSemaphorePermit>,
 }
 
-impl Room {
-    fn place(&self, stream: &UnixStream) -> Option<Place> {
-        let guest = match users::is_owner(stream) {
+impl Limits {
+    fn permit(&self, stream: &UnixStream) -> Option<Permits> {
+        let unprivileged = match users::is_owner(stream) {
             true => None,
-            false => Some(self.guests.clone().try_acquire_owned().ok()?),
+            false => Some(self.unprivileged.clone().try_acquire_owned().ok()?),
         };
-        Some(Place { _tool: self.tools.clone().try_acquire_owned().ok()?, _guest: guest })
+        Some(Permits { _tool: self.tools.clone().try_acquire_owned().ok()?, _unprivileged: unprivileged })
     }
 }
 
 async fn accept(
     socket: UnixListener,
     ring_users: Arc<RwLock<RingUsers>>,
-    asks: mpsc::Sender<Ask>,
+    requests: mpsc::Sender<ToolRequest>,
     events: broadcast::Sender<Event>,
 ) {
-    let places = |count| Arc::new(Semaphore::new(count));
-    let room = Room {
-        tools: places(TOOLS),
-        guests: places(GUESTS),
-        watchers: places(WATCHERS),
-        turned_away: places(TURNED_AWAY),
+    let semaphore = |count| Arc::new(Semaphore::new(count));
+    let limits = Limits {
+        tools: semaphore(MAX_TOOLS),
+        unprivileged: semaphore(MAX_UNPRIVILEGED),
+        watchers: semaphore(MAX_WATCHERS),
+        rejecting: semaphore(MAX_REJECTING),
     };
     loop {
         match socket.accept().await {
-            Ok((stream, _)) => match room.place(&stream) {
-                Some(place) => {
-                    let (asks, events, watchers) = (asks.clone(), events.clone(), room.watchers.clone());
+            Ok((stream, _)) => match limits.permit(&stream) {
+                Some(permit) => {
+                    let (requests, events, watchers) = (requests.clone(), events.clone(), limits.watchers.clone());
                     let ring_users = ring_users.read().unwrap_or_else(PoisonError::into_inner).clone();
                     tokio::spawn(async move {
                         // An error means that the tool has gone, which concerns only its own connection.
-                        if let Ok(guest) = users::guest(&stream, &ring_users).await {
-                            let _ = Tool::new(stream, guest, place, asks, events, watchers).serve().await;
+                        if let Ok(permissions) = users::permissions(&stream, &ring_users).await {
+                            let _ = Tool::new(stream, permissions, permit, requests, events, watchers).serve().await;
                         }
                     });
                 }
-                None => turn_away(stream, &room.turned_away),
+                None => reject(stream, &limits.rejecting),
             },
             // Perhaps there are no descriptors left. Some are going to be closed.
             Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
@@ -206,29 +206,29 @@ async fn accept(
     }
 }
 
-/// Tells a tool that there is no room, and waits a little until it has read that, since it may still be writing its
-/// request.
-fn turn_away(mut stream: UnixStream, places: &Arc<Semaphore>) {
-    let Ok(place) = places.clone().try_acquire_owned() else { return };
+/// Tells a tool that the connection limit is reached, and waits a little until it has read that, since it may still be
+/// writing its request.
+fn reject(mut stream: UnixStream, semaphore: &Arc<Semaphore>) {
+    let Ok(permit) = semaphore.clone().try_acquire_owned() else { return };
     tokio::spawn(async move {
-        let farewell = async {
+        let rejection = async {
             stream.write_all(&line::of_reply(line::refusal(line::TOO_MANY))).await?;
             while stream.read(&mut [0; 4096]).await? > 0 {}
             io::Result::Ok(())
         };
-        let _ = tokio::time::timeout(FAREWELL, farewell).await;
-        drop(place);
+        let _ = tokio::time::timeout(REJECT_TIMEOUT, rejection).await;
+        drop(permit);
     });
 }
 
 struct Tool {
     input: OwnedReadHalf,
     output: OwnedWriteHalf,
-    guest: Guest,
-    asks: mpsc::Sender<Ask>,
+    permissions: Permissions,
+    requests: mpsc::Sender<ToolRequest>,
     events: broadcast::Sender<Event>,
-    /// Its place among the tools, until it watches.
-    place: Option<Place>,
+    /// Its connection permits, until it watches.
+    permit: Option<Permits>,
     watchers: Arc<Semaphore>,
     watch: Option<(broadcast::Receiver<Event>, OwnedSemaphorePermit)>,
 }
@@ -242,14 +242,14 @@ enum Wake {
 impl Tool {
     fn new(
         stream: UnixStream,
-        guest: Guest,
-        place: Place,
-        asks: mpsc::Sender<Ask>,
+        permissions: Permissions,
+        permit: Permits,
+        requests: mpsc::Sender<ToolRequest>,
         events: broadcast::Sender<Event>,
         watchers: Arc<Semaphore>,
     ) -> Tool {
         let (input, output) = stream.into_split();
-        Tool { input, output, guest, asks, events, place: Some(place), watchers, watch: None }
+        Tool { input, output, permissions, requests, events, permit: Some(permit), watchers, watch: None }
     }
 
     async fn serve(mut self) -> io::Result<()> {
@@ -291,9 +291,9 @@ impl Tool {
         const NO_ACCESS: Reply = Reply::Answer(Answer::Error(11));
         match &question {
             Question::About => {}
-            Question::Request(request) if !matches!(request, Request::Cluster(_)) && self.guest.ring => {}
+            Question::Request(request) if !matches!(request, Request::Cluster(_)) && self.permissions.ring => {}
             Question::Request(request) if !matches!(request, Request::Cluster(_)) => return NO_ACCESS,
-            _ if !self.guest.cluster => return line::refusal("Permission denied"),
+            _ if !self.permissions.cluster => return line::refusal("Permission denied"),
             _ => {}
         }
         if question == Question::Request(Request::Watch) {
@@ -302,18 +302,18 @@ impl Tool {
         let (reply, replied) = oneshot::channel();
         // The node has ended. This is Corosync's error for "the library is not connected".
         const GONE: Reply = Reply::Answer(Answer::Error(2));
-        match self.asks.send(Ask { question, asker: self.guest.asker.clone(), reply }).await {
+        match self.requests.send(ToolRequest { question, caller: self.permissions.caller.clone(), reply }).await {
             Ok(()) => replied.await.unwrap_or(GONE),
             Err(_) => GONE,
         }
     }
 
-    /// A tool may watch for months, so it gives up its place among the others.
+    /// A tool may watch for months, so it releases its connection permits.
     fn begin_to_watch(&mut self) -> Reply {
         if self.watch.is_none() {
-            let Ok(place) = self.watchers.clone().try_acquire_owned() else { return line::refusal(line::TOO_MANY) };
-            self.watch = Some((self.events.subscribe(), place));
-            self.place = None;
+            let Ok(permit) = self.watchers.clone().try_acquire_owned() else { return line::refusal(line::TOO_MANY) };
+            self.watch = Some((self.events.subscribe(), permit));
+            self.permit = None;
         }
         Reply::Answer(Answer::Ok)
     }

@@ -10,16 +10,16 @@ use totem_core::quorum::{Level, LogLine};
 use totem_core::ring::Notice;
 
 impl Driver<'_> {
-    pub(super) fn member_said(&mut self, output: member::Output) {
+    pub(super) fn handle_member_output(&mut self, output: member::Output) {
         match output {
             member::Output::Log(line) => self.log_ring(line),
             member::Output::Notice(notice) => self.log_ring(line_of(&notice)),
-            member::Output::Control(control) => self.control_said(control),
+            member::Output::Control(control) => self.handle_control_output(control),
             _ => {}
         }
     }
 
-    fn control_said(&mut self, output: ControlOutput) {
+    fn handle_control_output(&mut self, output: ControlOutput) {
         match output {
             ControlOutput::Killed { by, reason } => {
                 self.note(Kind::Fault, format!("killed by node {by}: {reason}"));
@@ -50,7 +50,6 @@ impl Driver<'_> {
 }
 
 /// The kind of a line of the ring in the node's own log. Errors and warnings are shown in every log.
-#[doc(hidden)]
 pub fn kind_of(level: Level) -> Kind {
     match level {
         Level::Critical | Level::Error => Kind::Fault,
@@ -60,7 +59,6 @@ pub fn kind_of(level: Level) -> Kind {
 }
 
 /// The log line for a notice of the ring.
-#[doc(hidden)]
 pub fn line_of(notice: &Notice) -> LogLine {
     let level = match notice {
         Notice::Gather(_) | Notice::Recovery | Notice::Leave(_) => Level::Debug,

@@ -1,4 +1,4 @@
-//! Connects the node's loop to its guardian and its watchdog.
+//! Connects the node's loop to its supervisor and its watchdog.
 
 use super::Driver;
 use harness_node::guardian::Message;
@@ -15,11 +15,11 @@ impl Driver<'_> {
 
     pub(super) fn configure_guard(&mut self, config: &Config) {
         if let Err(error) = self.guard.configure(config) {
-            self.note(Kind::Fault, format!("notices of guardians cannot be sent or checked: {error}"));
+            self.note(Kind::Fault, format!("notices of supervisors cannot be sent or checked: {error}"));
         }
     }
 
-    pub(super) fn tell_guardian(&mut self, message: Message) {
+    pub(super) fn notify_supervisor(&mut self, message: Message) {
         let recorded = self.guard.tell(&self.node, message);
         self.note_unrecorded(recorded);
     }
@@ -30,7 +30,7 @@ impl Driver<'_> {
         }
     }
 
-    pub(super) fn hear_notice(&mut self, datagram: &[u8]) {
+    pub(super) fn handle_notice(&mut self, datagram: &[u8]) {
         if let Some(notice) = self.guard.notice_in(datagram) {
             self.feed(|node, now| node.handle_notice(now, notice));
         }
@@ -39,7 +39,7 @@ impl Driver<'_> {
     pub(super) fn feed_watchdog(&mut self) {
         let now = self.clock.now();
         let Some(watchdog) = self.guard.watchdog.as_mut().filter(|watchdog| watchdog.due() <= now) else { return };
-        if let Some(error) = watchdog.turn(now, self.ring.turns(), self.node.may_go_on()) {
+        if let Some(error) = watchdog.tick(now, self.ring.iterations(), self.node.may_go_on()) {
             self.note(Kind::Fault, format!("the watchdog cannot be updated and will reset this machine: {error}"));
         }
     }

@@ -11,13 +11,13 @@ use std::sync::mpsc;
 use tokio::sync::mpsc as to_runtime;
 
 /// The most computations that run at the same time.
-const AT_ONCE: usize = 4;
+const MAX_CONCURRENT: usize = 4;
 
 /// The result of a write.
 pub(super) enum Written {
     /// It is on the disk.
     Stored,
-    /// It has failed, for this reason in words for an administrator.
+    /// It has failed, with this message for the administrator.
     Failed(String),
 }
 
@@ -37,7 +37,8 @@ impl Writer {
             priority::ordinary();
             for steps in waiting {
                 let done = steps.iter().try_for_each(|step| disk.carry_out(step));
-                let written = done.map_or_else(|error| Written::Failed(error.words(disk.path())), |()| Written::Stored);
+                let written =
+                    done.map_or_else(|error| Written::Failed(error.describe(disk.path())), |()| Written::Stored);
                 // An error means that the node has ended.
                 let _ = tell.send(written);
             }
@@ -46,7 +47,7 @@ impl Writer {
         Ok(Writer { writes: Some(writes), results })
     }
 
-    /// Orders the thread to carry out these steps. [`next`](Writer::next) has the result.
+    /// Tells the thread to carry out these steps. [`next`](Writer::next) has the result.
     pub(super) fn write(&self, steps: Vec<Persist>) {
         if let Some(writes) = &self.writes {
             // The thread ends only when nobody needs its results.
@@ -68,9 +69,9 @@ impl Writer {
 /// Computations, each in a thread of its own, a few at a time.
 pub(super) struct Workers {
     waiting: VecDeque<Job>,
-    /// A thread that takes those for which the system gives no new one.
+    /// A thread that takes those for which no new one can be created.
     reserve: mpsc::Sender<Job>,
-    going: usize,
+    running: usize,
     ended: to_runtime::UnboundedSender<Option<Done>>,
     ends: to_runtime::UnboundedReceiver<Option<Done>>,
 }
@@ -85,7 +86,7 @@ impl Workers {
             jobs.into_iter().for_each(|job| job());
         })?;
         let (ended, ends) = to_runtime::unbounded_channel();
-        Ok(Workers { waiting: VecDeque::new(), reserve, going: 0, ended, ends })
+        Ok(Workers { waiting: VecDeque::new(), reserve, running: 0, ended, ends })
     }
 
     /// Starts a computation. [`next`](Workers::next) has the result.
@@ -110,14 +111,14 @@ impl Workers {
 
     fn begin(&mut self, act: Job) {
         self.waiting.push_back(act);
-        self.go_on();
+        self.start_waiting();
     }
 
-    fn go_on(&mut self) {
-        while self.going < AT_ONCE
+    fn start_waiting(&mut self) {
+        while self.running < MAX_CONCURRENT
             && let Some(act) = self.waiting.pop_front()
         {
-            self.going += 1;
+            self.running += 1;
             let job = Box::new(|| {
                 priority::ordinary();
                 act();
@@ -132,8 +133,8 @@ impl Workers {
     /// The next result of a computation.
     pub(super) async fn next(&mut self) -> Option<Done> {
         let done = self.ends.recv().await.flatten();
-        self.going -= 1;
-        self.go_on();
+        self.running -= 1;
+        self.start_waiting();
         done
     }
 }

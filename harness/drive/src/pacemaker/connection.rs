@@ -4,7 +4,7 @@ use super::ToNode;
 use super::codec::{Output, Service, Session, View};
 use crate::control::{self, Question, Reply};
 use crate::ipc::{Owner, Rings, SHARED_MEMORY};
-use crate::node::Ask;
+use crate::node::ToolRequest;
 use harness_node::Asker;
 use std::io::{self, ErrorKind};
 use std::os::unix::net::UnixStream as StdStream;
@@ -17,15 +17,15 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 /// The shortest time between two notifications.
 const REFRESH: Duration = Duration::from_millis(200);
-/// How often to look whether a client has made room or has gone, or the node is no longer busy.
+/// How often to check whether a client has freed space or has gone, or the node is no longer busy.
 const RETRY: Duration = Duration::from_millis(50);
 
 /// Who has connected, and the way to the node.
 pub(super) struct Client {
     pub(super) service: Service,
     pub(super) peer: UCred,
-    pub(super) asker: Asker,
-    pub(super) asks: mpsc::Sender<Ask>,
+    pub(super) caller: Asker,
+    pub(super) requests: mpsc::Sender<ToolRequest>,
     pub(super) node: mpsc::Sender<ToNode>,
 }
 
@@ -40,7 +40,7 @@ pub(super) fn serve(client: &Client, stream: StdStream) {
         tokio::select! {
             end = Connection { client, stream, rings, session: Session::new(client.service, pid) }.run() => end,
             () = client.node.closed() => Ok(()),
-            () = client.asks.closed(), if client.service != Service::Supervisor => Ok(()),
+            () = client.requests.closed(), if client.service != Service::Supervisor => Ok(()),
         }
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
@@ -100,8 +100,8 @@ impl Connection<'_> {
         let Some(question) = question else { return Ok(()) };
         loop {
             let (reply, replied) = oneshot::channel();
-            let ask = Ask { question: question.clone(), asker: self.client.asker.clone(), reply };
-            self.client.asks.send(ask).await.map_err(ended)?;
+            let ask = ToolRequest { question: question.clone(), caller: self.client.caller.clone(), reply };
+            self.client.requests.send(ask).await.map_err(ended)?;
             let reply = tokio::select! {
                 reply = replied => reply.map_err(ended)?,
                 () = self.gone() => return Err(ended(())),
@@ -125,7 +125,7 @@ impl Connection<'_> {
         rustix::net::send(&self.stream, &[], rustix::net::SendFlags::NOSIGNAL).is_err()
     }
 
-    /// Waits until the client has room for all outputs, so nothing piles up for one that does not read.
+    /// Waits until the client has space for all outputs, so nothing piles up for one that does not read.
     async fn send(&mut self) -> io::Result<()> {
         while let Some(output) = self.session.poll_output() {
             match output {

@@ -2,7 +2,7 @@
 
 use super::codec::{Service, View};
 use super::connection::{self, Client};
-use crate::node::Ask;
+use crate::node::ToolRequest;
 use crate::users::{self, RingUsers};
 use crate::{ipc, priority, threads};
 use harness_node::sbd::Phase;
@@ -38,7 +38,7 @@ pub(crate) struct Sockets(Option<(mpsc::Receiver<ToNode>, JoinSet<()>)>);
 #[derive(Clone)]
 struct Listener {
     service: Service,
-    asks: mpsc::Sender<Ask>,
+    requests: mpsc::Sender<ToolRequest>,
     node: mpsc::Sender<ToNode>,
     /// Root has connections of its own, so that no other user can keep out sbd or the DLM.
     of_root: Arc<Semaphore>,
@@ -47,12 +47,12 @@ struct Listener {
 
 impl Sockets {
     /// Opens all sockets or none. Needs a tokio runtime.
-    pub(crate) fn open(asks: &mpsc::Sender<Ask>) -> io::Result<Sockets> {
+    pub(crate) fn open(requests: &mpsc::Sender<ToolRequest>) -> io::Result<Sockets> {
         let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
         let connections = CONNECTIONS.min(files / 3 / DESCRIPTORS) as usize;
         let [of_root, of_others] = [connections, connections / 4].map(|count| Arc::new(Semaphore::new(count)));
         let ((node, messages), mut tasks) = (mpsc::channel(64), JoinSet::new());
-        let common = Listener { service: Service::Cib, asks: asks.clone(), node, of_root, of_others };
+        let common = Listener { service: Service::Cib, requests: requests.clone(), node, of_root, of_others };
         for service in Service::ALL {
             let socket = UnixListener::from_std(ipc::listen(service.name())?)?;
             tasks.spawn(Listener { service, ..common.clone() }.accept(socket));
@@ -79,8 +79,8 @@ impl Listener {
     }
 
     async fn admit(self, mut stream: UnixStream) -> io::Result<()> {
-        let Listener { service, asks, node, of_root, of_others } = self;
-        if asks.is_closed() {
+        let Listener { service, requests, node, of_root, of_others } = self;
+        if requests.is_closed() {
             return Ok(());
         }
         let permits = if users::is_owner(&stream) { of_root } else { of_others };
@@ -88,11 +88,11 @@ impl Listener {
         let mut hello = [0; HELLO];
         tokio::time::timeout(HELLO_TIMEOUT, stream.read_exact(&mut hello)).await??;
         // An abstract socket has no permissions (unix(7)), so the group is checked here.
-        let guest = users::guest(&stream, &RingUsers::without_permissions()).await?;
-        if !guest.cluster || !is_hello(&hello) {
+        let permissions = users::permissions(&stream, &RingUsers::without_permissions()).await?;
+        if !permissions.cluster || !is_hello(&hello) {
             return stream.write_all(&welcome(Err(Refusal::Access))).await;
         }
-        let client = Client { service, peer: stream.peer_cred()?, asker: guest.asker, asks, node };
+        let client = Client { service, peer: stream.peer_cred()?, caller: permissions.caller, requests, node };
         let stream = stream.into_std()?;
         let serve = move || {
             priority::ordinary();

@@ -9,7 +9,7 @@
 //! back to a snapshot while it has a connection sends other contents with these numbers before the connection breaks.
 //! So they are sealed inside in a way that allows it (AES-256-GCM-SIV, RFC 8452). The side that connects names the
 //! newest format that it speaks in its part of the handshake. If that is 2 or more, the other one answers with a key. A
-//! program that speaks only format 1 leaves both parts empty, and passes over what is in them.
+//! program that speaks only format 1 leaves both parts empty, and ignores what is in them.
 
 use crate::transport::random;
 use sha2::{Digest, Sha256};
@@ -147,15 +147,15 @@ pub(crate) enum HandshakeError {
 
 /// Seals the content of packets, in format 2.
 #[derive(Clone)]
-struct Inside {
+struct InnerCipher {
     cipher: Siv,
     /// Whether this side has connected.
     connected: bool,
 }
 
-impl Inside {
-    fn new(key: &[u8; 32], connected: bool) -> Inside {
-        Inside { cipher: Siv::new(key), connected }
+impl InnerCipher {
+    fn new(key: &[u8; 32], connected: bool) -> InnerCipher {
+        InnerCipher { cipher: Siv::new(key), connected }
     }
 
     fn nonce(by_connected: bool, number: u64) -> [u8; 12] {
@@ -180,7 +180,7 @@ impl Inside {
 pub(crate) struct Receiver {
     stream: OwnedReadHalf,
     state: Arc<StatelessTransportState>,
-    inside: Option<Inside>,
+    inner: Option<InnerCipher>,
     nonce: u64,
 }
 
@@ -188,7 +188,7 @@ pub(crate) struct Receiver {
 pub(crate) struct Sender {
     stream: OwnedWriteHalf,
     state: Arc<StatelessTransportState>,
-    inside: Option<Inside>,
+    inner: Option<InnerCipher>,
     nonce: u64,
 }
 
@@ -216,8 +216,8 @@ pub(super) async fn connect_offering(
         answer => answer?,
     };
     let length = noise.read_message(&answer, &mut buffer).map_err(|_| HandshakeError::OtherKey)?;
-    let inside = buffer[..length].first_chunk().map(|key| Inside::new(key, true));
-    halves(stream, noise, inside)
+    let inner = buffer[..length].first_chunk().map(|key| InnerCipher::new(key, true));
+    halves(stream, noise, inner)
 }
 
 /// Makes the accepting side's handshake. A side with another key gets no answer.
@@ -235,7 +235,7 @@ pub(crate) async fn accept(mut stream: TcpStream, key: &Key) -> Result<(Sender, 
     let answer = secret.as_ref().map_or(&[][..], |secret| secret);
     let length = noise.write_message(answer, &mut buffer).map_err(|_| HandshakeError::OtherKey)?;
     write_packet(&mut stream, &buffer[..length]).await?;
-    halves(stream, noise, secret.map(|secret| Inside::new(&secret, false)))
+    halves(stream, noise, secret.map(|secret| InnerCipher::new(&secret, false)))
 }
 
 fn is_end(error: &io::Error) -> bool {
@@ -250,14 +250,14 @@ fn builder(secret: &[u8; 32]) -> Builder<'_> {
 fn halves(
     stream: TcpStream,
     noise: snow::HandshakeState,
-    inside: Option<Inside>,
+    inner: Option<InnerCipher>,
 ) -> Result<(Sender, Receiver), HandshakeError> {
     stream.set_nodelay(true)?;
     let state = noise.into_stateless_transport_mode().map_err(|_| HandshakeError::OtherKey)?;
     let state = Arc::new(state);
     let (read, write) = stream.into_split();
-    let sender = Sender { stream: write, state: state.clone(), inside: inside.clone(), nonce: 0 };
-    Ok((sender, Receiver { stream: read, state, inside, nonce: 0 }))
+    let sender = Sender { stream: write, state: state.clone(), inner: inner.clone(), nonce: 0 };
+    Ok((sender, Receiver { stream: read, state, inner, nonce: 0 }))
 }
 
 async fn read_packet<S: AsyncReadExt + Unpin>(stream: &mut S) -> io::Result<Vec<u8>> {
@@ -285,8 +285,8 @@ impl Receiver {
             let length =
                 self.state.read_message(self.nonce, &packet, &mut clear).map_err(|_| invalid("an altered packet"))?;
             clear.truncate(length);
-            if let Some(inside) = &self.inside {
-                clear = inside.open(self.nonce, &clear)?;
+            if let Some(inner) = &self.inner {
+                clear = inner.open(self.nonce, &clear)?;
             }
             self.nonce += 1;
             let (&more, piece) = clear.split_first().ok_or_else(|| invalid("an empty packet"))?;
@@ -305,7 +305,7 @@ impl Sender {
     /// Whether this connection has format 2.
     #[cfg(test)]
     pub(super) fn seals_inside(&self) -> bool {
-        self.inside.is_some()
+        self.inner.is_some()
     }
 
     /// Sends a message.
@@ -316,14 +316,14 @@ impl Sender {
         if message.len() > MESSAGE_LIMIT {
             return Err(invalid("a message too long"));
         }
-        let most = if self.inside.is_some() { PIECE - TAG } else { PIECE };
+        let most = if self.inner.is_some() { PIECE - TAG } else { PIECE };
         let mut packet = vec![0; message.len().min(PIECE) + 1 + 2 * TAG];
         let mut rest = message;
         loop {
             let (piece, left) = rest.split_at(rest.len().min(most));
             let mut clear = [&[u8::from(!left.is_empty())], piece].concat();
-            if let Some(inside) = &self.inside {
-                clear = inside.seal(self.nonce, &clear)?;
+            if let Some(inner) = &self.inner {
+                clear = inner.seal(self.nonce, &clear)?;
             }
             let length = self
                 .state

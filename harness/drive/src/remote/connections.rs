@@ -5,7 +5,7 @@ use super::channel::{self, HandshakeError, Key, Receiver};
 use super::{Frame, NOT_UNDERSTOOD, send_all};
 use crate::cluster::{Answer, Request};
 use crate::control::{self, Question, Reply, line};
-use crate::node::Ask;
+use crate::node::ToolRequest;
 use bytes::Bytes;
 use harness_node::{Asker, RemoteEvent, RemoteOutput};
 use std::collections::{BTreeMap, VecDeque};
@@ -15,16 +15,16 @@ use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::AbortHandle;
 
 /// The most messages that wait for a host, and the most events that wait for the node.
-const WAITING: usize = 256;
+const QUEUE_CAPACITY: usize = 256;
 /// How long an attempt to connect may take. The controller gives up after the same time [CT-7.8].
-const ATTEMPT: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How many questions of one host's tools are answered at the same time.
 const QUESTIONS: usize = 16;
 
 /// All connections of a node.
 pub(crate) struct Connections {
     key: Option<Key>,
-    asks: mpsc::Sender<Ask>,
+    requests: mpsc::Sender<ToolRequest>,
     open: BTreeMap<String, Open>,
     events: mpsc::Receiver<Report>,
     tell: mpsc::Sender<Report>,
@@ -50,12 +50,12 @@ struct Report {
 }
 
 impl Connections {
-    /// Begins without connections. Without a key none can be made. Questions of tools on the hosts go to `asks`.
-    pub(crate) fn new(key: Option<Key>, asks: mpsc::Sender<Ask>) -> Connections {
-        let (tell, events) = mpsc::channel(WAITING);
+    /// Begins without connections. Without a key none can be made. Questions of tools on the hosts go to `requests`.
+    pub(crate) fn new(key: Option<Key>, requests: mpsc::Sender<ToolRequest>) -> Connections {
+        let (tell, events) = mpsc::channel(QUEUE_CAPACITY);
         Connections {
             key,
-            asks,
+            requests,
             open: BTreeMap::new(),
             events,
             tell,
@@ -86,14 +86,14 @@ impl Connections {
     fn connect(&mut self, remote: &str, address: String, port: u16) {
         let number = self.next;
         self.next += 1;
-        let (messages, to_send) = mpsc::channel(WAITING);
-        let line = Line { remote: remote.to_owned(), number, tell: self.tell.clone() };
-        let task = tokio::spawn(life(
+        let (messages, to_send) = mpsc::channel(QUEUE_CAPACITY);
+        let line = Reporter { remote: remote.to_owned(), number, tell: self.tell.clone() };
+        let task = tokio::spawn(run_connection(
             line,
             address,
             port,
             self.key.clone(),
-            self.asks.clone(),
+            self.requests.clone(),
             messages.clone().downgrade(),
             to_send,
         ));
@@ -108,6 +108,7 @@ impl Connections {
         loop {
             let report = self.events.recv().await.expect("a sender is kept");
             self.notes.extend(report.note);
+            // A late event of an earlier connection to the same host must not be attributed to this one.
             let current = self.open.get(&report.remote).is_some_and(|open| open.number == report.number);
             if current {
                 if matches!(report.event, RemoteEvent::Closed | RemoteEvent::Refused { .. }) {
@@ -125,13 +126,13 @@ impl Connections {
 }
 
 /// Takes the events of one connection's task.
-struct Line {
+struct Reporter {
     remote: String,
     number: u64,
     tell: mpsc::Sender<Report>,
 }
 
-impl Line {
+impl Reporter {
     async fn tell(&self, event: RemoteEvent) {
         self.tell_why(event, None).await;
     }
@@ -144,12 +145,12 @@ impl Line {
 }
 
 /// Runs a connection, from the attempt to its end.
-async fn life(
-    line: Line,
+async fn run_connection(
+    line: Reporter,
     address: String,
     port: u16,
     key: Option<Key>,
-    asks: mpsc::Sender<Ask>,
+    requests: mpsc::Sender<ToolRequest>,
     answers: mpsc::WeakSender<Frame>,
     to_send: mpsc::Receiver<Frame>,
 ) {
@@ -159,7 +160,7 @@ async fn life(
     };
     let Some(key) = key else { return refused("this node has no key for remote hosts").await };
     let attempt = async { channel::connect(crate::threads::connect(address, port).await?, &key).await };
-    let (sender, receiver) = match tokio::time::timeout(ATTEMPT, attempt).await {
+    let (sender, receiver) = match tokio::time::timeout(CONNECT_TIMEOUT, attempt).await {
         Ok(Ok(halves)) => halves,
         Ok(Err(HandshakeError::OtherKey)) => return refused("it has a different key than this node").await,
         Ok(Err(HandshakeError::NoKey(error))) => {
@@ -171,25 +172,30 @@ async fn life(
     line.tell(RemoteEvent::Connected).await;
     tokio::select! {
         () = send_all(sender, to_send) => {}
-        () = receive_all(&line, receiver, asks, answers) => {}
+        () = receive_all(&line, receiver, requests, answers) => {}
     }
     line.tell(RemoteEvent::Closed).await;
 }
 
-async fn receive_all(line: &Line, mut receiver: Receiver, asks: mpsc::Sender<Ask>, answers: mpsc::WeakSender<Frame>) {
+async fn receive_all(
+    line: &Reporter,
+    mut receiver: Receiver,
+    requests: mpsc::Sender<ToolRequest>,
+    answers: mpsc::WeakSender<Frame>,
+) {
     let places = Arc::new(Semaphore::new(QUESTIONS));
     while let Ok(bytes) = receiver.receive().await {
         match Frame::decode(&bytes) {
             Some(Frame::Message(message)) => line.tell(RemoteEvent::Message(Bytes::from(message))).await,
-            Some(Frame::Ask(number, asker, question)) => {
-                let Ok(place) = places.clone().acquire_owned().await else { return };
-                let (remote, asks, answers) = (line.remote.clone(), asks.clone(), answers.clone());
+            Some(Frame::Ask(number, caller, question)) => {
+                let Ok(permit) = places.clone().acquire_owned().await else { return };
+                let (remote, requests, answers) = (line.remote.clone(), requests.clone(), answers.clone());
                 tokio::spawn(async move {
-                    let text = answer(&remote, asker, &question, &asks).await;
+                    let text = answer(&remote, caller, &question, &requests).await;
                     if let Some(answers) = answers.upgrade() {
                         let _ = answers.send(Frame::Answer(number, text)).await;
                     }
-                    drop(place);
+                    drop(permit);
                 });
             }
             // Passed on as an empty message, so that the node reports one that it cannot read.
@@ -200,8 +206,8 @@ async fn receive_all(line: &Line, mut receiver: Receiver, asks: mpsc::Sender<Ask
 
 /// Answers a tool on a remote host, as if it ran on a node of that name. Requests and answers of format 1 are sent
 /// without the frame of their line.
-async fn answer(remote: &str, asker: Asker, text: &str, asks: &mpsc::Sender<Ask>) -> String {
-    let question = match serde_json::from_slice(text.as_bytes()) {
+async fn answer(remote: &str, caller: Asker, text: &str, requests: &mpsc::Sender<ToolRequest>) -> String {
+    let question = match serde_json::from_str(text) {
         Ok(Request::Leave) => return refused("a remote host does not leave by itself"),
         Ok(request) => Question::Request(control::Request::Cluster(of_host(remote, request))),
         Err(_) => match line::question(text.as_bytes()) {
@@ -213,7 +219,7 @@ async fn answer(remote: &str, asker: Asker, text: &str, asks: &mpsc::Sender<Ask>
         },
     };
     let (reply, replied) = oneshot::channel();
-    if asks.send(Ask { question, asker, reply }).await.is_err() {
+    if requests.send(ToolRequest { question, caller, reply }).await.is_err() {
         return refused("the node has ended");
     }
     match replied.await {

@@ -4,7 +4,7 @@ use super::channel::{self, Key, Receiver};
 use super::{Frame, NOT_UNDERSTOOD, send_all};
 use crate::cluster::{Answer, Request};
 use crate::control::{self, About, Question, Reply, line};
-use crate::node::{Ask, Clock, Counter, Listener, Sink};
+use crate::node::{Clock, ControlServer, Listener, Sink, ToolRequest};
 use crate::traced;
 use agents::process::{Places, Runner};
 use agents::standard::{Exit, RunId};
@@ -26,11 +26,11 @@ use tokio::task::AbortHandle;
 /// The most connections at a time. One is served, and others may be about to take over.
 const CONNECTIONS: usize = 32;
 /// How long a new connection may take for its handshake.
-const PATIENCE: Duration = Duration::from_secs(10);
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// The most messages that wait, in either direction.
-const WAITING: usize = 256;
+const QUEUE_CAPACITY: usize = 256;
 /// The most answers that tools wait for.
-const OUTSTANDING: usize = 1024;
+const MAX_OUTSTANDING: usize = 1024;
 
 /// Everything that a remote host needs from its machine.
 pub struct HostAdapters {
@@ -74,8 +74,8 @@ pub async fn serve(io: HostAdapters) -> io::Result<()> {
     Ok(())
 }
 
-/// News from the task of a connection.
-enum Heard {
+/// An event from the task of a connection.
+enum ConnectionEvent {
     Open(SocketAddr, mpsc::Sender<Frame>),
     OtherKey(SocketAddr),
     Message(Vec<u8>),
@@ -89,12 +89,12 @@ struct Host {
     runner: Runner,
     ends: UnboundedReceiver<(RunId, Exit)>,
     transcripts: mpsc::Receiver<Transcript>,
-    counter: Counter,
+    control_server: ControlServer,
     log: Sink,
     stop: Option<Pin<Box<dyn Future<Output = ()>>>>,
     abandon: Pin<Box<dyn Future<Output = ()>>>,
     accepting: AbortHandle,
-    heard: mpsc::Receiver<(ConnectionId, Heard)>,
+    heard: mpsc::Receiver<(ConnectionId, ConnectionEvent)>,
     connections: BTreeMap<ConnectionId, mpsc::Sender<Frame>>,
     asked: BTreeMap<u64, oneshot::Sender<Reply>>,
     next: u64,
@@ -105,7 +105,7 @@ struct Host {
 impl Host {
     fn new(io: HostAdapters) -> io::Result<Host> {
         let (mut runner, ends) = Runner::new(io.places);
-        let (tell, heard) = mpsc::channel(WAITING);
+        let (tell, heard) = mpsc::channel(QUEUE_CAPACITY);
         let accepting = tokio::spawn(accept(TcpListener::from_std(io.listener)?, io.key, tell)).abort_handle();
         Ok(Host {
             executor: RemoteExecutor::new(io.clock.epoch(), io.clock.now()).with_start_state(io.start_state),
@@ -113,7 +113,7 @@ impl Host {
             transcripts: runner.report_transcripts(),
             runner,
             ends,
-            counter: Counter::open(io.control)?,
+            control_server: ControlServer::open(io.control)?,
             log: io.log,
             stop: Some(io.stop),
             abandon: io.abandon,
@@ -134,7 +134,7 @@ impl Host {
                 Some((connection, heard)) = self.heard.recv() => self.heard(connection, heard),
                 Some((run, exit)) = self.ends.recv() => self.executor.handle_exit(self.clock.now(), run, exit),
                 Some(transcript) = self.transcripts.recv() => self.log_transcript(transcript),
-                Some(ask) = self.counter.next() => self.ask(ask),
+                Some(ask) = self.control_server.next() => self.ask(ask),
                 () = async { tokio::time::sleep_until(due.expect("checked")).await }, if due.is_some() => {}
                 () = async { self.stop.as_mut().expect("checked").await }, if self.stop.is_some() => {
                     self.stop = None;
@@ -170,22 +170,22 @@ impl Host {
         self.forward(Question::Request(control::Request::Cluster(request)), Asker::default(), None);
     }
 
-    fn heard(&mut self, connection: ConnectionId, heard: Heard) {
+    fn heard(&mut self, connection: ConnectionId, heard: ConnectionEvent) {
         let now = self.clock.now();
         match heard {
-            Heard::Open(from, messages) => {
+            ConnectionEvent::Open(from, messages) => {
                 self.note(format!("a node is connected from {}", from.ip()));
                 self.connections.insert(connection, messages);
             }
-            Heard::OtherKey(from) => self.note(format!("refused {}: it has a different key", from.ip())),
-            Heard::Message(message) => self.executor.handle_message(now, connection, &message),
-            Heard::Answer(number, text) => {
+            ConnectionEvent::OtherKey(from) => self.note(format!("refused {}: it has a different key", from.ip())),
+            ConnectionEvent::Message(message) => self.executor.handle_message(now, connection, &message),
+            ConnectionEvent::Answer(number, text) => {
                 if let (Some(tool), Some(reply)) = (self.asked.remove(&number), reply(&text)) {
                     // The tool may have gone.
                     let _ = tool.send(reply);
                 }
             }
-            Heard::Closed => {
+            ConnectionEvent::Closed => {
                 if self.connections.remove(&connection).is_some() {
                     self.note("the connection has ended");
                 }
@@ -198,21 +198,21 @@ impl Host {
     }
 
     /// Passes a question of a tool on this host to the node that is served.
-    fn ask(&mut self, ask: Ask) {
+    fn ask(&mut self, ask: ToolRequest) {
         self.asked.retain(|_, reply| !reply.is_closed());
         let reply = match ask.question {
             Question::About => Reply::About(About::here(None)),
             Question::Request(request) if !matches!(request, control::Request::Cluster(_)) => {
                 line::refusal("a remote host is not a member of the ring")
             }
-            _ if self.asked.len() >= OUTSTANDING => line::refusal("too many questions at once"),
-            question => return self.forward(question, ask.asker, Some(ask.reply)),
+            _ if self.asked.len() >= MAX_OUTSTANDING => line::refusal("too many questions at once"),
+            question => return self.forward(question, ask.caller, Some(ask.reply)),
         };
         // The tool may have gone.
         let _ = ask.reply.send(reply);
     }
 
-    fn forward(&mut self, question: Question, asker: Asker, tool: Option<oneshot::Sender<Reply>>) {
+    fn forward(&mut self, question: Question, caller: Asker, tool: Option<oneshot::Sender<Reply>>) {
         let number = self.next;
         self.next += 1;
         let text = match question {
@@ -222,7 +222,7 @@ impl Host {
             question => line::text(line::of_question(question)),
         };
         let serving = self.executor.serving().and_then(|connection| self.connections.get(&connection));
-        let sent = serving.is_some_and(|to| to.try_send(Frame::Ask(number, asker, text)).is_ok());
+        let sent = serving.is_some_and(|to| to.try_send(Frame::Ask(number, caller, text)).is_ok());
         if let Some(tool) = tool {
             if sent {
                 self.asked.insert(number, tool);
@@ -237,7 +237,7 @@ impl Host {
         transcript.log_lines().for_each(|line| self.tell(Kind::of_transcript(&transcript), line));
         let serving = self.executor.serving().and_then(|connection| self.connections.get(&connection));
         // Most of the queue is kept for results: if one of those does not fit, the connection ends.
-        if let Some(to) = serving.filter(|to| to.capacity() > WAITING * 3 / 4) {
+        if let Some(to) = serving.filter(|to| to.capacity() > QUEUE_CAPACITY * 3 / 4) {
             let _ = to.try_send(Frame::Message(transcript_message(transcript).to_vec()));
         }
     }
@@ -279,7 +279,7 @@ impl Host {
 
 /// Reads the node's answer to a tool.
 fn reply(text: &str) -> Option<Reply> {
-    match serde_json::from_slice(text.as_bytes()) {
+    match serde_json::from_str(text) {
         Ok(Answer::Refused { reason }) if reason == NOT_UNDERSTOOD => Some(line::refusal(
             "the node that is connected to this host has an older release, which cannot do this. Upgrade that node \
              first",
@@ -289,17 +289,17 @@ fn reply(text: &str) -> Option<Reply> {
     }
 }
 
-async fn accept(listener: TcpListener, key: Key, tell: mpsc::Sender<(ConnectionId, Heard)>) {
+async fn accept(listener: TcpListener, key: Key, tell: mpsc::Sender<(ConnectionId, ConnectionEvent)>) {
     let places = Arc::new(Semaphore::new(CONNECTIONS));
     let mut next: ConnectionId = 1;
-    while let Ok(place) = places.clone().acquire_owned().await {
+    while let Ok(permit) = places.clone().acquire_owned().await {
         match listener.accept().await {
             Ok((stream, from)) => {
                 let (connection, key, tell) = (next, key.clone(), tell.clone());
                 next += 1;
                 tokio::spawn(async move {
-                    life(stream, from, connection, &key, &tell).await;
-                    drop(place);
+                    run_connection(stream, from, connection, &key, &tell).await;
+                    drop(permit);
                 });
             }
             // Perhaps there are no descriptors left. Some are going to be closed.
@@ -309,37 +309,41 @@ async fn accept(listener: TcpListener, key: Key, tell: mpsc::Sender<(ConnectionI
 }
 
 /// Runs a connection, from the handshake to its end.
-async fn life(
+async fn run_connection(
     stream: TcpStream,
     from: SocketAddr,
     connection: ConnectionId,
     key: &Key,
-    tell: &mpsc::Sender<(ConnectionId, Heard)>,
+    tell: &mpsc::Sender<(ConnectionId, ConnectionEvent)>,
 ) {
-    let (sender, receiver) = match tokio::time::timeout(PATIENCE, channel::accept(stream, key)).await {
+    let (sender, receiver) = match tokio::time::timeout(HANDSHAKE_TIMEOUT, channel::accept(stream, key)).await {
         Ok(Ok(halves)) => halves,
         Ok(Err(channel::HandshakeError::OtherKey)) => {
-            let _ = tell.send((connection, Heard::OtherKey(from))).await;
+            let _ = tell.send((connection, ConnectionEvent::OtherKey(from))).await;
             return;
         }
         _ => return,
     };
-    let (messages, to_send) = mpsc::channel(WAITING);
-    let _ = tell.send((connection, Heard::Open(from, messages))).await;
+    let (messages, to_send) = mpsc::channel(QUEUE_CAPACITY);
+    let _ = tell.send((connection, ConnectionEvent::Open(from, messages))).await;
     tokio::select! {
         () = send_all(sender, to_send) => {}
         () = receive_all(connection, receiver, tell) => {}
     }
-    let _ = tell.send((connection, Heard::Closed)).await;
+    let _ = tell.send((connection, ConnectionEvent::Closed)).await;
 }
 
-async fn receive_all(connection: ConnectionId, mut receiver: Receiver, tell: &mpsc::Sender<(ConnectionId, Heard)>) {
+async fn receive_all(
+    connection: ConnectionId,
+    mut receiver: Receiver,
+    tell: &mpsc::Sender<(ConnectionId, ConnectionEvent)>,
+) {
     while let Ok(bytes) = receiver.receive().await {
         let heard = match Frame::decode(&bytes) {
-            Some(Frame::Message(message)) => Heard::Message(message),
-            Some(Frame::Answer(number, text)) => Heard::Answer(number, text),
+            Some(Frame::Message(message)) => ConnectionEvent::Message(message),
+            Some(Frame::Answer(number, text)) => ConnectionEvent::Answer(number, text),
             // Passed on as an empty message, so that the executor reports one that it cannot read.
-            Some(Frame::Ask(..)) | None => Heard::Message(Vec::new()),
+            Some(Frame::Ask(..)) | None => ConnectionEvent::Message(Vec::new()),
         };
         if tell.send((connection, heard)).await.is_err() {
             return;

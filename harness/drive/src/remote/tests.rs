@@ -4,7 +4,7 @@ use super::*;
 use crate::cluster::{Answer, Request};
 use crate::control::{self, Question, Reply};
 use crate::keys::exposure;
-use crate::node::{Ask, Clock};
+use crate::node::{Clock, ToolRequest};
 use agents::process::Places;
 use harness_node::{RemoteEvent, RemoteOutput};
 use std::net::SocketAddr;
@@ -50,7 +50,7 @@ fn messages_of_all_sizes_arrive_whole_and_in_order() {
     });
 }
 
-/// A program of release 0.2.0 offers nothing, and passes over what is offered.
+/// A program of release 0.2.0 offers nothing, and ignores what is offered.
 #[test]
 fn either_side_may_be_of_an_older_release() {
     runtime().block_on(async {
@@ -84,10 +84,10 @@ fn another_key_is_told_apart_from_silence() {
 /// The first release writes frames in this way, so they must never change.
 #[test]
 fn frames_are_as_they_were_released() {
-    let asker = Asker { user: Some("root".to_owned()), groups: vec!["g".to_owned()] };
+    let caller = Asker { user: Some("root".to_owned()), groups: vec!["g".to_owned()] };
     for (frame, bytes) in [
         (Frame::Message(vec![1, 2]), &b"\0\x02\x01\x02"[..]),
-        (Frame::Ask(300, asker, "\"leave\"".to_owned()), b"\x01\xac\x02\x01\x04root\x01\x01g\x07\"leave\""),
+        (Frame::Ask(300, caller, "\"leave\"".to_owned()), b"\x01\xac\x02\x01\x04root\x01\x01g\x07\"leave\""),
         (Frame::Answer(7, "{}".to_owned()), b"\x02\x07\x02{}"),
     ] {
         assert_eq!(frame.encode(), bytes);
@@ -147,15 +147,15 @@ fn a_node_connects_and_a_host_that_leaves_asks_to_shut_down() {
     let local = tokio::task::LocalSet::new();
     local.block_on(&runtime(), async {
         let key = Key::new(b"a secret of some length");
-        let (asks, mut asked) = tokio::sync::mpsc::channel(8);
-        let mut connections = Connections::new(Some(key.clone()), asks);
+        let (requests, mut asked) = tokio::sync::mpsc::channel(8);
+        let mut connections = Connections::new(Some(key.clone()), requests);
         let (address, end) = host(&key);
         connections.carry_out("r1", to(address));
         assert_eq!(event(&mut connections).await, RemoteEvent::Connected);
         connections.carry_out("r1", RemoteOutput::Send(harness_node::remote_hello()));
         assert!(matches!(event(&mut connections).await, RemoteEvent::Message(_)));
         end.send(()).unwrap();
-        let Ask { question, reply, .. } = asked.recv().await.unwrap();
+        let ToolRequest { question, reply, .. } = asked.recv().await.unwrap();
         let Question::Request(control::Request::Cluster(request)) = question else { panic!() };
         let Request::SetAttribute { node, name, value, .. } = request else { panic!() };
         assert_eq!((node.as_deref(), name.as_str()), (Some("r1"), "shutdown"));
@@ -180,20 +180,20 @@ fn a_node_connects_and_a_host_that_leaves_asks_to_shut_down() {
 fn a_node_without_the_key_is_refused() {
     let local = tokio::task::LocalSet::new();
     local.block_on(&runtime(), async {
-        let (asks, _asked) = tokio::sync::mpsc::channel(8);
+        let (requests, _asked) = tokio::sync::mpsc::channel(8);
         let (address, _end) = host(&Key::new(b"a secret of some length"));
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("authkey");
         let keys = [None, Some(Key::new(b"another of some length")), Some(Key::in_file(&path))];
         for (key, why) in keys.into_iter().zip(["no key", "a different key", "authkey: No such file"]) {
-            let mut connections = Connections::new(key, asks.clone());
+            let mut connections = Connections::new(key, requests.clone());
             connections.carry_out("r1", to(address));
             assert_eq!(event(&mut connections).await, RemoteEvent::Refused { bad_key: true });
             let notes = connections.take_notes();
             assert!(notes.len() == 1 && notes[0].contains(why), "{notes:?}");
         }
         // It is installed while the node runs.
-        let mut connections = Connections::new(Some(Key::in_file(&path)), asks);
+        let mut connections = Connections::new(Some(Key::in_file(&path)), requests);
         std::fs::write(&path, b"a secret of some length").unwrap();
         connections.carry_out("r1", to(address));
         assert_eq!(event(&mut connections).await, RemoteEvent::Connected);

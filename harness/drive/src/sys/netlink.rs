@@ -11,10 +11,10 @@ pub(crate) struct InterfaceEvents(OwnedFd);
 impl InterfaceEvents {
     pub(crate) fn open() -> io::Result<Self> {
         let flags = SockFlag::SOCK_NONBLOCK | SockFlag::SOCK_CLOEXEC;
-        let news = socket(AddressFamily::Netlink, SockType::Raw, flags, SockProtocol::NetlinkRoute)?;
+        let events = socket(AddressFamily::Netlink, SockType::Raw, flags, SockProtocol::NetlinkRoute)?;
         let groups = RTMGRP_LINK | RTMGRP_IPV4_IFADDR | RTMGRP_IPV6_IFADDR;
-        bind(news.as_raw_fd(), &NetlinkAddr::new(0, groups.unsigned_abs()))?;
-        Ok(Self(news))
+        bind(events.as_raw_fd(), &NetlinkAddr::new(0, groups.unsigned_abs()))?;
+        Ok(Self(events))
     }
 
     /// Readable when there are events.
@@ -31,7 +31,7 @@ impl InterfaceEvents {
                 Ok(length) => gone |= removed(&buffer[..length]).any(|index| index == interface),
                 Err(nix::Error::EINTR) => {}
                 Err(nix::Error::EAGAIN) => break,
-                // There was more news than fits into the socket (netlink(7), `ENOBUFS`).
+                // There were more events than fit into the socket (netlink(7), `ENOBUFS`).
                 Err(_) => {
                     gone = true;
                     break;
@@ -64,7 +64,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_has_gone_is_found_among_other_news() {
+    fn removals_are_found_among_other_events() {
         let message = |kind: u16, index: u32| {
             let mut bytes = vec![0; 34];
             bytes[..4].copy_from_slice(&34u32.to_ne_bytes());

@@ -74,7 +74,7 @@ impl Transport {
         open.into_iter().for_each(RingSockets::give_up);
         self.lost = self.sockets.iter().filter(|(_, open)| lost.contains(&open.own())).map(|(link, _)| *link).collect();
         self.zones = zones;
-        self.offer_lifelines();
+        self.listen_for_liveness();
         Ok(())
     }
 

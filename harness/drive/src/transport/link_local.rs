@@ -55,8 +55,8 @@ impl Zones {
         }
     }
 
-    /// The number of a link's interface, if its socket is bound to another: the interface has come late, or was made
-    /// anew.
+    /// The number of a link's interface, if its socket is bound to another: the interface has come late, or was
+    /// recreated.
     pub(super) fn moved(&self, link: u8, own: SocketAddr) -> Option<u32> {
         let SocketAddr::V6(own) = own else { return None };
         index(self.0.get(&link)?).filter(|index| *index != own.scope_id())

@@ -1,6 +1,7 @@
 //! Finds out whether the process of a member that answers no datagram is still there [LK-9.11].
 //!
-//! A lifeline stays open for a while after the other machine has lost its power, so only a new connection tells.
+//! A liveness connection stays open for a while after the other machine has lost its power, so only a new connection
+//! tells.
 
 use socket2::{Domain, Protocol, Socket, Type};
 use std::io;
@@ -11,7 +12,7 @@ use totem_core::member::{Member, Symptom};
 /// How often a connection is tried, and how long it may take.
 const INTERVAL: Duration = Duration::from_secs(1);
 
-/// Attempts to connect to the ports at which unreachable members take lifelines.
+/// Attempts to connect to the ports at which unreachable members take liveness connections.
 #[derive(Default)]
 pub(super) struct TcpProbes {
     /// With the UDP address of the member.
@@ -32,8 +33,8 @@ impl TcpProbes {
         }
         let Some(links) = member.status().links else { return };
         for link in links.links().filter(|link| member.is_diagnosing(link.remote)) {
-            let lifeline = links.lifelines().find(|(host, number, _)| (*host, *number) == (link.host, link.link));
-            let socket = lifeline.and_then(|(_, _, to)| connect(own(link.link)?, to).ok());
+            let liveness = links.lifelines().find(|(host, number, _)| (*host, *number) == (link.host, link.link));
+            let socket = liveness.and_then(|(_, _, to)| connect(own(link.link)?, to).ok());
             self.pending.extend(socket.map(|socket| (link.remote, socket)));
         }
     }

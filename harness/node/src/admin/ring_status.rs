@@ -66,8 +66,8 @@ impl RingStatus {
         down.collect()
     }
 
-    /// A warning if the members have quorum, and would lose it with this configuration. A quorum device is assumed to vote
-    /// for them.
+    /// A warning if the members have quorum, and would lose it with this configuration. A quorum device is assumed to
+    /// vote for them.
     pub(super) fn loss_of_quorum(&self, new: &Config) -> Option<String> {
         let options = Options::at_start(&new.quorum, Some(Roster::of(new)?), 0, &mut Vec::new()).ok()?;
         let votes = self.members.iter().filter_map(|id| new.node(*id)).map(|node| node.votes);

@@ -19,7 +19,9 @@ pub(super) enum Violation {
     Uncommitted,
     /// Long after the last fault, the tool still runs or an undo record is left.
     Unfinished,
-    /// A node ends with another `corosync.conf` in use than its own, or with a key that is on no disk. (With `crypto_model: metronome` the links change keys only together, so a node that has missed the commit of a key may restore its file and keep using the new key.)
+    /// A node ends with another `corosync.conf` in use than its own, or with a key that is on no disk. (With
+    /// `crypto_model: metronome` the links change keys only together, so a node that has missed the commit of a key may
+    /// restore its file and keep using the new key.)
     NotInUse,
     /// All nodes end with the same files, but not in one ring.
     SplitRing,

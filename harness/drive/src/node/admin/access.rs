@@ -27,7 +27,7 @@ impl Access {
         Ok(Access { mode, user: user_name(found.uid()), group: group_name(found.gid()), acl })
     }
 
-    /// Gives these rights to a file or folder that only its owner can use so far.
+    /// Gives these permissions to a file or folder that only its owner can use so far.
     pub(super) fn apply(&self, file: &fs::File) -> io::Result<()> {
         // It may have inherited the default ACL of its folder.
         match fremovexattr(file, ATTRIBUTE) {

@@ -1,4 +1,4 @@
-//! Reads and writes the files of admin RPC, with their rights.
+//! Reads and writes the files of admin RPC, with their permissions.
 
 use crate::control::errand::{Access, Content, File, LARGEST_FILE};
 use rustix::fs::{Mode, OFlags};
@@ -18,7 +18,7 @@ pub(super) fn with_path(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
-/// The rights of the folders around a file, the innermost first.
+/// The permissions of the folders around a file, the innermost first.
 fn folders_around(path: &Path) -> io::Result<Vec<Access>> {
     std::path::absolute(path)?.ancestors().skip(1).map(Access::of).collect()
 }
@@ -65,7 +65,8 @@ impl File {
         File { mode: self.mode & 0o700, acl: Vec::new(), ..self }
     }
 
-    /// Writes a file of another machine, and makes missing folders. Returns a remark if it had to get fewer rights.
+    /// Writes a file of another machine, and makes missing folders. Returns a remark if it had to get fewer
+    /// permissions.
     pub(super) fn install(self, path: &Path) -> io::Result<Option<String>> {
         let exposed = self.make_folders(path).and_then(|()| self.is_exposed_at(path));
         if !exposed.map_err(|error| with_path(path, &error))? {
@@ -76,7 +77,7 @@ impl File {
         self.for_owner().write(path).map(|()| Some(remark))
     }
 
-    /// Makes the missing folders around `path` with the rights that they have around the original.
+    /// Makes the missing folders around `path` with the permissions that they have around the original.
     fn make_folders(&self, path: &Path) -> io::Result<()> {
         let folder = folder_of(path)?;
         let missing: Vec<_> = folder.ancestors().zip(&self.folders).take_while(|(path, _)| !path.exists()).collect();
@@ -116,6 +117,7 @@ impl File {
             file.write_all(&self.content.0)?;
             let (user, group, acl) = (self.user.clone(), self.group.clone(), self.acl.clone());
             Access { mode: self.mode & 0o777, user, group, acl }.apply(&file)?;
+            // Before the rename: otherwise a crash could leave an empty file under the real name.
             file.sync_all()?;
             fs::rename(&new, path)?;
             fs::File::open(folder)?.sync_all()

@@ -2,8 +2,8 @@
 
 use super::storage::FileStorage;
 use crate::keys;
-use crate::node::rereading::{Reloader, Reread};
-use crate::node::ring_loop::Remote;
+use crate::node::reloads::{Reloader, Reread};
+use crate::node::ring_loop::RingClient;
 use harness_node::admin::{Content, Host, LastReload, RingStatus, Storage, Validated};
 use std::io;
 use std::path::PathBuf;
@@ -24,12 +24,12 @@ pub struct ConfFile {
 pub(super) struct NodeHost {
     storage: FileStorage,
     conf: ConfFile,
-    pub(super) ring: Remote,
+    pub(super) ring: RingClient,
     node: Reloader,
 }
 
 impl NodeHost {
-    pub(super) fn new(conf: ConfFile, ring: Remote, node: Reloader) -> NodeHost {
+    pub(super) fn new(conf: ConfFile, ring: RingClient, node: Reloader) -> NodeHost {
         NodeHost { storage: FileStorage::new(&conf.path), conf, ring, node }
     }
 }

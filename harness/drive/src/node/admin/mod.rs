@@ -8,7 +8,7 @@ mod storage;
 pub use host::ConfFile;
 pub use storage::Rollback;
 
-use super::{Ask, Clock, Driver};
+use super::{Clock, Driver, ToolRequest};
 use crate::control::errand::Errand;
 use crate::control::{Question, Reply};
 use crate::{priority, threads};
@@ -36,7 +36,7 @@ impl Driver<'_> {
     pub(super) fn start_admin(&mut self) -> io::Result<()> {
         let Some(conf) = self.beside.conf.take() else { return Ok(()) };
         let seed = crate::transport::random()?.first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
-        let host = NodeHost::new(conf, self.ring.remote(), self.rereading.reloader());
+        let host = NodeHost::new(conf, self.ring.remote(), self.reloads.reloader());
         host.ring.join();
         let (server, clock) = (Server::new(self.node.id(), seed), self.clock);
         let (sender, inputs) = sync_channel(QUEUE_CAPACITY);
@@ -52,11 +52,11 @@ impl Driver<'_> {
     }
 
     /// Handles a tool's admin RPC. Returns any other request.
-    pub(super) fn intercept_admin(&self, ask: Ask) -> Option<Ask> {
+    pub(super) fn intercept_admin(&self, ask: ToolRequest) -> Option<ToolRequest> {
         let Question::Errand { nodes, errand: request } = ask.question else { return Some(ask) };
         let reason = match &self.admin {
             // It can write any file, so the permissions of the cluster's own user are not enough.
-            _ if ask.asker.user.is_some_and(|user| user != "root") => "Permission denied: only root may do this",
+            _ if ask.caller.user.is_some_and(|user| user != "root") => "Permission denied: only root may do this",
             None => "this node is part of another program, and has no corosync.conf of its own",
             Some(admin) => {
                 let _ = admin.0.try_send(Input::Call(nodes, request, ask.reply));

@@ -33,8 +33,8 @@ pub(super) const SUMS: &str = "SHA256SUMS";
 /// Files up to this size are read at once: the node may write them in place.
 const SMALL: u64 = 4096;
 /// How long to wait for a moment at which the node writes nothing.
-const PATIENCE: Duration = Duration::from_secs(10);
-/// After this time, what looks like a write under way is taken for the rest of an interrupted one.
+const SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(10);
+/// After this time, what looks like a write in progress is taken for the rest of an interrupted one.
 const UNDER_WAY: Duration = Duration::from_secs(1);
 
 /// The description in a backup.
@@ -70,10 +70,10 @@ pub enum BackupError {
     Read {
         /// The directory.
         path: PathBuf,
-        /// What the system said.
+        /// The system's error.
         error: io::Error,
     },
-    /// No moment was found at which all files stood still.
+    /// No moment was found at which no file was changing.
     #[error("{}: the node keeps writing, or a restore is running: try again", .0.display())]
     Busy(PathBuf),
     /// The backup cannot be written.
@@ -87,7 +87,7 @@ pub enum BackupError {
 /// # Errors
 /// The directory cannot be read, or `out` cannot be written. Then `out` is no valid backup.
 pub fn save(directory: &Path, node: &str, out: impl Write) -> Result<About, BackupError> {
-    let (format, mut files) = still(directory)?;
+    let (format, mut files) = snapshot(directory)?;
     if files.is_empty() {
         return Err(BackupError::Nothing(directory.to_owned()));
     }
@@ -121,51 +121,51 @@ pub(super) fn version(content: &[u8]) -> Option<String> {
 }
 
 /// A file of the state, opened.
-struct Found {
+struct OpenFile {
     name: String,
     size: u64,
     content: Box<dyn Read>,
 }
 
 /// Tells whether files have changed: a node replaces them by renaming new ones.
-type Look = BTreeMap<String, (u64, u64, i64, i64)>;
+type Fingerprint = BTreeMap<String, (u64, u64, i64, i64)>;
 
-fn look(directory: &Path) -> io::Result<Look> {
-    let mut look = Look::new();
+fn fingerprint(directory: &Path) -> io::Result<Fingerprint> {
+    let mut fingerprint = Fingerprint::new();
     for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let Ok(name) = entry.file_name().into_string() else { continue };
         match entry.metadata() {
             Ok(m) if m.is_file() && !name.starts_with(LOCK) && name != LEFT => {
-                look.insert(name, (m.ino(), m.size(), m.ctime(), m.ctime_nsec()));
+                fingerprint.insert(name, (m.ino(), m.size(), m.ctime(), m.ctime_nsec()));
             }
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             _ => {}
         }
     }
-    Ok(look)
+    Ok(fingerprint)
 }
 
 /// Opens all files as they are at one moment: the directory must look the same before and after. An open file keeps its
 /// content when the node replaces it.
-fn still(directory: &Path) -> Result<(Format, Vec<Found>), BackupError> {
+fn snapshot(directory: &Path) -> Result<(Format, Vec<OpenFile>), BackupError> {
     let read = |error: io::Error| match error.kind() {
         io::ErrorKind::NotFound => BackupError::Nothing(directory.to_owned()),
         _ => BackupError::Read { path: directory.to_owned(), error },
     };
     let begin = Instant::now();
-    while begin.elapsed() < PATIENCE {
+    while begin.elapsed() < SNAPSHOT_TIMEOUT {
         let format = Format::of(directory);
         format.check(directory)?;
-        let before = look(directory).map_err(read)?;
+        let before = fingerprint(directory).map_err(read)?;
         let is_new = |name: &String| name.ends_with(".new");
         let under_way = before.keys().any(is_new) && begin.elapsed() < UNDER_WAY;
         if !under_way && !restore::is_under_way(directory) {
             let open = |(name, seen): (&String, &(u64, u64, i64, i64))| open(&directory.join(name), name, seen.1);
-            let files: io::Result<Vec<Found>> = before.iter().filter(|(name, _)| !is_new(name)).map(open).collect();
+            let files: io::Result<Vec<OpenFile>> = before.iter().filter(|(name, _)| !is_new(name)).map(open).collect();
             match files {
                 Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(read(error)),
-                Ok(files) if look(directory).map_err(read)? == before && Format::of(directory) == format => {
+                Ok(files) if fingerprint(directory).map_err(read)? == before && Format::of(directory) == format => {
                     return Ok((format, files));
                 }
                 _ => {}
@@ -176,7 +176,7 @@ fn still(directory: &Path) -> Result<(Format, Vec<Found>), BackupError> {
     Err(BackupError::Busy(directory.to_owned()))
 }
 
-fn open(path: &Path, name: &str, size: u64) -> io::Result<Found> {
+fn open(path: &Path, name: &str, size: u64) -> io::Result<OpenFile> {
     let mut file = File::open(path)?;
     let content: Box<dyn Read> = if size > SMALL {
         Box::new(file)
@@ -185,10 +185,10 @@ fn open(path: &Path, name: &str, size: u64) -> io::Result<Found> {
         file.read_to_end(&mut bytes)?;
         Box::new(Cursor::new(bytes))
     };
-    Ok(Found { name: name.to_owned(), size, content })
+    Ok(OpenFile { name: name.to_owned(), size, content })
 }
 
-fn write(about: &About, files: Vec<Found>, out: impl Write) -> io::Result<()> {
+fn write(about: &About, files: Vec<OpenFile>, out: impl Write) -> io::Result<()> {
     let mut archive = tar::Builder::new(out);
     let mut sums = String::new();
     let mut add = |name: &str, size: u64, content: &mut dyn Read| -> io::Result<String> {

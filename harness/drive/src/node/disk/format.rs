@@ -1,9 +1,8 @@
 //! The format of a state directory, and how to change it.
 //!
-//! | format | written by | content |
-//! | --- | --- | --- |
-//! | 1 | commit 4bdb6c3 and later | files side by side; `lock` is one of them |
-//! | 2 | a node whose cluster has confirmed its upgrade | the same files; `lock` is a folder with the `lock`, the number of the `format`, and the `release` that chose it |
+//! - Format 1 (commit 4bdb6c3 and later): files side by side; `lock` is one of them.
+//! - Format 2 (after the cluster has confirmed its upgrade): the same files, but `lock` is a folder with the `lock`,
+//!   the number of the `format`, and the `release` that chose it.
 //!
 //! A node that knows only format 1 takes every unknown file for one of the CIB, and ignores folders. So a directory of
 //! format 1 may get new folders, but no new files. Such a node opens `lock` as a file, so it refuses a directory of
@@ -84,7 +83,7 @@ impl Format {
         if self.0 > 1 {
             return Ok(());
         }
-        forgiving(fs::DirBuilder::new().mode(0o750).create(directory.join(NEXT)), ErrorKind::AlreadyExists)
+        ignoring(fs::DirBuilder::new().mode(0o750).create(directory.join(NEXT)), ErrorKind::AlreadyExists)
     }
 
     /// Puts the next number into use. The directory must be locked.
@@ -116,7 +115,7 @@ fn complete(from: Format, directory: &Path) -> io::Result<()> {
     let folder = number.parent().expect("it lies in a folder");
     write(&folder.join(RELEASE), concat!("metronome ", env!("CARGO_PKG_VERSION"), "\n"))?;
     if from.0 == 1 {
-        forgiving(fs::hard_link(directory.join(LOCK), folder.join(LOCK)), ErrorKind::AlreadyExists)?;
+        ignoring(fs::hard_link(directory.join(LOCK), folder.join(LOCK)), ErrorKind::AlreadyExists)?;
     }
     File::open(folder)?.sync_all()?;
     sync(from, directory)
@@ -191,10 +190,10 @@ pub(super) fn remove(path: &Path) -> io::Result<()> {
         Ok(found) if found.is_dir() => fs::remove_dir_all(path),
         _ => fs::remove_file(path),
     };
-    forgiving(removed, ErrorKind::NotFound)
+    ignoring(removed, ErrorKind::NotFound)
 }
 
-fn forgiving(result: io::Result<()>, kind: ErrorKind) -> io::Result<()> {
+fn ignoring(result: io::Result<()>, kind: ErrorKind) -> io::Result<()> {
     result.or_else(|error| if error.kind() == kind { Ok(()) } else { Err(error) })
 }
 
@@ -206,7 +205,7 @@ mod tests {
     use tempfile::TempDir;
 
     /// Opens a directory as commit 4bdb6c3 does.
-    fn opens_for_released_nodes(directory: &Path) -> bool {
+    fn opens_for_first_release(directory: &Path) -> bool {
         fs::OpenOptions::new().write(true).create(true).truncate(false).open(directory.join("lock")).is_ok()
     }
 
@@ -246,7 +245,7 @@ mod tests {
         assert_eq!(disk.format(), 2);
         assert!(matches!(Disk::open(folder.path()), Err(DiskError::InUse(_))), "the lock is held all the time");
         drop(disk);
-        assert!(!opens_for_released_nodes(folder.path()));
+        assert!(!opens_for_first_release(folder.path()));
         let disk = Disk::open(folder.path()).unwrap();
         assert_eq!((disk.format(), disk.stored().unwrap().ring_sequence()), (2, 72));
         assert_eq!(names(folder.path()), before, "no other file than before");
@@ -265,7 +264,7 @@ mod tests {
                 assert!(matches!(Disk::open(folder.path()), Err(DiskError::InUse(_))), "{confirmed} {done}");
                 drop(disk);
                 let lives: u32 = fs::read_to_string(folder.path().join("lives")).unwrap().trim().parse().unwrap();
-                let expected = if opens_for_released_nodes(folder.path()) { 1 } else { 2 };
+                let expected = if opens_for_first_release(folder.path()) { 1 } else { 2 };
                 let files = names(folder.path()).into_iter().filter(|name| folder.path().join(name).is_file());
                 if expected == 1 {
                     assert_eq!(files.collect::<Vec<_>>(), ["lives", "lock", "ringid"], "{confirmed} {done}");
@@ -287,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_format_is_refused_in_words() {
+    fn a_newer_format_is_refused_with_advice() {
         let (folder, disk) = directory();
         disk.format.change(folder.path(), 3).unwrap();
         drop(disk);
@@ -317,7 +316,7 @@ mod tests {
             Format(2).change(folder.path(), 1).unwrap();
             assert_eq!((Format::of(folder.path()), names(folder.path())), (Format(1), before));
             assert!(matches!(Disk::open(folder.path()), Err(DiskError::InUse(_))), "the lock is held all the time");
-            assert!(opens_for_released_nodes(folder.path()));
+            assert!(opens_for_first_release(folder.path()));
         }
     }
 }

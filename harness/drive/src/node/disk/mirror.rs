@@ -24,10 +24,10 @@ const NOTES: &str = "mirror";
 const NOTE: &str = "sha256";
 /// The configuration that the node had before it took one from the folder.
 const REPLACED: &str = "replaced.xml";
-/// The least time between two copies, so that a row of changes has the disk to itself.
+/// The least time between two copies, so that a burst of changes has the disk to itself.
 const PAUSE: Duration = Duration::from_millis(100);
 /// The time after which a copy that has failed is tried again.
-const AGAIN: Duration = Duration::from_secs(5);
+const RETRY_INTERVAL: Duration = Duration::from_secs(5);
 /// How long a node that ends waits for the last copy.
 const LAST: Duration = Duration::from_secs(2);
 
@@ -40,22 +40,22 @@ pub(super) struct Mirror {
 }
 
 impl Mirror {
-    /// Takes a configuration that was put into `folder`, and starts to copy. `tell` gets what an administrator should
+    /// Takes a configuration that was put into `folder`, and starts to copy. `log` gets what an administrator should
     /// know.
-    pub(super) fn start(state: &Path, folder: &Path, tell: impl Fn(&str) + Send + 'static) -> io::Result<Mirror> {
-        let places = Places { state: state.to_owned(), folder: folder.to_owned() };
+    pub(super) fn start(state: &Path, folder: &Path, log: impl Fn(&str) + Send + 'static) -> io::Result<Mirror> {
+        let paths = Paths { state: state.to_owned(), folder: folder.to_owned() };
         let file = folder.join(FILE).display().to_string();
-        let tell = move |text: &str| tell(&format!("{file}: {text}"));
-        match places.take() {
-            Ok(true) => tell("this file was restored or edited, so the node starts with it"),
+        let log = move |text: &str| log(&format!("{file}: {text}"));
+        match paths.take() {
+            Ok(true) => log("this file was restored or edited, so the node starts with it"),
             Ok(false) => {}
-            Err(error) => tell(&format!("{error}: the node starts with its own configuration")),
+            Err(error) => log(&format!("{error}: the node starts with its own configuration")),
         }
         let (wake, woken) = mpsc::sync_channel(1);
         let (running, ended) = mpsc::channel();
         threads::spawn("mirror", move || {
             crate::priority::ordinary();
-            places.follow(&woken, &tell);
+            paths.follow(&woken, &log);
             drop(running);
         })?;
         Ok(Mirror { wake: Some(wake), ended: Mutex::new(ended) })
@@ -76,22 +76,22 @@ impl Drop for Mirror {
 }
 
 /// The state directory, and the folder of the copy.
-struct Places {
+struct Paths {
     state: PathBuf,
     folder: PathBuf,
 }
 
-impl Places {
-    fn follow(&self, woken: &mpsc::Receiver<()>, tell: &dyn Fn(&str)) {
+impl Paths {
+    fn follow(&self, woken: &mpsc::Receiver<()>, log: &dyn Fn(&str)) {
         let mut failed = false;
         loop {
-            let copied = self.copy(tell);
+            let copied = self.copy(log);
             if let (Err(error), false) = (&copied, failed) {
-                tell(&format!("{error}: this copy of the configuration is not current"));
+                log(&format!("{error}: this copy of the configuration is not current"));
             }
             failed = copied.is_err();
             thread::sleep(PAUSE);
-            if woken.recv_timeout(if failed { AGAIN } else { Duration::MAX })
+            if woken.recv_timeout(if failed { RETRY_INTERVAL } else { Duration::MAX })
                 == Err(mpsc::RecvTimeoutError::Disconnected)
             {
                 return;
@@ -137,18 +137,19 @@ impl Places {
     }
 
     /// Copies the document and its signature. A file of somebody else is kept under another name.
-    fn copy(&self, tell: &dyn Fn(&str)) -> io::Result<()> {
+    fn copy(&self, log: &dyn Fn(&str)) -> io::Result<()> {
         let Some(new) = content(&self.state.join(FILE))? else { return Ok(()) };
         let Some(signature) = content(&self.state.join(SIGNATURE))? else { return Ok(()) };
         let old = content(&self.folder.join(FILE))?.unwrap_or_default();
         if !old.is_empty() && old != new && self.has_written(&old)? != Some(true) {
             let kept = format!("kept-{}.xml", &digest(&old)[..8]);
             put(&self.folder, &kept, &old)?;
-            tell(&format!("this node did not write the file; it is kept beside it as {kept}"));
+            log(&format!("this node did not write the file; it is kept beside it as {kept}"));
         } else if !old.is_empty() && old != new {
             // The current copy matters more, and reports what is wrong with the folder.
             let _ = self.archive();
         }
+        // Both digests first: after a crash, neither file may be mistaken for a restore and replace a newer CIB.
         self.note(&[&old, &new])?;
         put(&self.folder, SIGNATURE, &signature)?;
         put(&self.folder, FILE, &new)?;
@@ -169,7 +170,7 @@ impl Places {
 }
 
 fn digest(content: &[u8]) -> String {
-    Sha256::digest(content).iter().map(|byte| format!("{byte:02x}")).collect()
+    crate::control::to_hex(&Sha256::digest(content))
 }
 
 /// The content of a file, if there is one.
@@ -199,8 +200,8 @@ mod tests {
     use super::*;
     use cib_core::cib::empty;
 
-    fn places(root: &Path) -> Places {
-        Places { state: root.join("state"), folder: root.join("pacemaker/cib") }
+    fn paths(root: &Path) -> Paths {
+        Paths { state: root.join("state"), folder: root.join("pacemaker/cib") }
     }
 
     /// Writes a document and its signature, as a cluster does.
@@ -215,66 +216,66 @@ mod tests {
     #[test]
     fn a_restored_file_gets_the_label_of_the_state_directory() {
         let root = tempfile::tempdir().unwrap();
-        let places = places(root.path());
+        let paths = paths(root.path());
         let file = |epoch, name| format!("{}{}", empty(None, epoch).write(), Label::named(name));
-        store(&places.state, &file(1, "ours"));
-        places.copy(&|text| panic!("{text}")).unwrap();
-        fs::write(places.folder.join(FILE), file(2, "theirs")).unwrap();
-        assert!(places.take().unwrap());
-        assert_eq!(document(&places.state), file(2, "ours"));
+        store(&paths.state, &file(1, "ours"));
+        paths.copy(&|text| panic!("{text}")).unwrap();
+        fs::write(paths.folder.join(FILE), file(2, "theirs")).unwrap();
+        assert!(paths.take().unwrap());
+        assert_eq!(document(&paths.state), file(2, "ours"));
     }
 
     #[test]
     fn a_restored_file_is_taken_once_and_a_late_copy_never() {
         let root = tempfile::tempdir().unwrap();
-        let (places, [first, second]) = (places(root.path()), [1, 2].map(|epoch| empty(None, epoch).write()));
-        store(&places.state, &first);
-        places.copy(&|text| panic!("{text}")).unwrap();
-        store(&places.state, &second);
-        assert!(!places.take().unwrap());
-        places.copy(&|text| panic!("{text}")).unwrap();
-        assert_eq!(document(&places.folder), second);
+        let (paths, [first, second]) = (paths(root.path()), [1, 2].map(|epoch| empty(None, epoch).write()));
+        store(&paths.state, &first);
+        paths.copy(&|text| panic!("{text}")).unwrap();
+        store(&paths.state, &second);
+        assert!(!paths.take().unwrap());
+        paths.copy(&|text| panic!("{text}")).unwrap();
+        assert_eq!(document(&paths.folder), second);
 
-        fs::write(places.folder.join(FILE), "<cib").unwrap();
-        assert!(places.take().is_err());
-        fs::write(places.folder.join(FILE), &first).unwrap();
-        assert!(places.take().unwrap() && !places.take().unwrap());
-        assert_eq!(document(&places.state), first);
-        assert_eq!(fs::read_to_string(places.state.join(NOTES).join(REPLACED)).unwrap(), second);
+        fs::write(paths.folder.join(FILE), "<cib").unwrap();
+        assert!(paths.take().is_err());
+        fs::write(paths.folder.join(FILE), &first).unwrap();
+        assert!(paths.take().unwrap() && !paths.take().unwrap());
+        assert_eq!(document(&paths.state), first);
+        assert_eq!(fs::read_to_string(paths.state.join(NOTES).join(REPLACED)).unwrap(), second);
     }
 
     #[test]
     fn what_an_earlier_cluster_has_left_is_kept_but_not_taken() {
         let root = tempfile::tempdir().unwrap();
-        let (places, [own, left]) = (places(root.path()), [1, 900].map(|epoch| empty(None, epoch).write()));
-        store(&places.folder, &left);
-        assert!(!places.take().unwrap());
-        store(&places.state, &own);
-        assert!(!places.take().unwrap());
-        places.copy(&|_| ()).unwrap();
-        let kept = places.folder.join(format!("kept-{}.xml", &digest(left.as_bytes())[..8]));
-        assert_eq!((document(&places.folder), fs::read_to_string(kept).unwrap()), (own, left));
+        let (paths, [own, left]) = (paths(root.path()), [1, 900].map(|epoch| empty(None, epoch).write()));
+        store(&paths.folder, &left);
+        assert!(!paths.take().unwrap());
+        store(&paths.state, &own);
+        assert!(!paths.take().unwrap());
+        paths.copy(&|_| ()).unwrap();
+        let kept = paths.folder.join(format!("kept-{}.xml", &digest(left.as_bytes())[..8]));
+        assert_eq!((document(&paths.folder), fs::read_to_string(kept).unwrap()), (own, left));
     }
 
     #[test]
     fn a_new_machine_starts_with_a_restored_file() {
         let root = tempfile::tempdir().unwrap();
-        let (places, saved) = (places(root.path()), empty(None, 7).write());
-        put(&places.folder, FILE, saved.as_bytes()).unwrap();
-        assert!(places.take().unwrap());
-        assert_eq!(document(&places.state), saved);
+        let (paths, saved) = (paths(root.path()), empty(None, 7).write());
+        put(&paths.folder, FILE, saved.as_bytes()).unwrap();
+        assert!(paths.take().unwrap());
+        assert_eq!(document(&paths.state), saved);
     }
 
     #[test]
     fn earlier_copies_are_archived_in_rotation() {
         let root = tempfile::tempdir().unwrap();
-        let places = places(root.path());
-        put(&places.folder, store::LAST, b"99").unwrap();
+        let paths = paths(root.path());
+        put(&paths.folder, store::LAST, b"99").unwrap();
         for epoch in [1, 2, 2, 3] {
-            store(&places.state, &empty(None, epoch).write());
-            places.copy(&|text| panic!("{text}")).unwrap();
+            store(&paths.state, &empty(None, epoch).write());
+            paths.copy(&|text| panic!("{text}")).unwrap();
         }
-        let archived = [99, 0, 1].map(|n| fs::read_to_string(places.folder.join(format!("cib-{n}.raw"))).ok());
+        let archived = [99, 0, 1].map(|n| fs::read_to_string(paths.folder.join(format!("cib-{n}.raw"))).ok());
         assert_eq!(archived, [Some(empty(None, 1).write()), Some(empty(None, 2).write()), None]);
     }
 }

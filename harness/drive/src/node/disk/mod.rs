@@ -2,13 +2,13 @@
 //! says, and a number grows with each start.
 
 pub mod backup;
+mod failure;
 mod format;
 mod mirror;
 mod numbers;
 pub mod restore;
-mod trouble;
 
-pub(crate) use trouble::{is_of_disk, words};
+pub(crate) use failure::{describe, is_disk_failure};
 
 use crate::locked::Locked;
 use cib_core::replica::store::SIGNATURE;
@@ -26,9 +26,9 @@ use thiserror::Error;
 
 /// Locked as long as a node uses the directory.
 const LOCK: &str = "lock";
-/// Holds the number of starts.
-const LIVES: &str = "lives";
-/// An empty file that is there from a node's end in order until the next start.
+/// Holds the incarnation number.
+const INCARNATION_FILE: &str = "lives";
+/// An empty file that is there from a node's clean exit until the next start.
 const LEFT: &str = "lives.left";
 
 /// Why the state of a node cannot be read or made durable.
@@ -43,7 +43,7 @@ pub enum DiskError {
     Io {
         /// The file.
         path: PathBuf,
-        /// What the system said.
+        /// The system's error.
         error: io::Error,
     },
     /// A newer program wrote the directory.
@@ -78,9 +78,9 @@ pub enum DiskError {
 
 impl DiskError {
     /// What is wrong with a state directory, and what to do about it.
-    pub(super) fn words(&self, directory: &Path) -> String {
+    pub(super) fn describe(&self, directory: &Path) -> String {
         match self {
-            DiskError::Io { path, error } => words(if is_of_disk(error) { directory } else { path }, error),
+            DiskError::Io { path, error } => describe(if is_disk_failure(error) { directory } else { path }, error),
             other => other.to_string(),
         }
     }
@@ -89,9 +89,9 @@ impl DiskError {
     ///
     /// # Errors
     /// Something else is wrong.
-    pub(super) fn of_disk(self, directory: &Path) -> Result<String, DiskError> {
+    pub(super) fn disk_failure(self, directory: &Path) -> Result<String, DiskError> {
         match &self {
-            DiskError::Io { error, .. } if is_of_disk(error) => Ok(self.words(directory)),
+            DiskError::Io { error, .. } if is_disk_failure(error) => Ok(self.describe(directory)),
             _ => Err(self),
         }
     }
@@ -108,8 +108,8 @@ pub struct Disk {
     mirror: Option<Mirror>,
     /// The directory and its lock file, as far as they could be locked.
     locks: [Option<Locked>; 2],
-    /// The number of this start, if it could not be stored yet.
-    unstored_life: Option<u32>,
+    /// The incarnation number, if it could not be stored yet.
+    unstored_incarnation: Option<u32>,
 }
 
 impl Disk {
@@ -120,17 +120,23 @@ impl Disk {
     pub fn open(path: impl Into<PathBuf>) -> Result<Disk, DiskError> {
         let disk = Disk::claim(path.into(), Format::check)?;
         match format::tidy(&disk.path).and_then(|()| restore::tidy(&disk.path)) {
-            Err(error) if !is_of_disk(&error) => Err(DiskError::Io { path: disk.path, error }),
+            Err(error) if !is_disk_failure(&error) => Err(DiskError::Io { path: disk.path, error }),
             _ => Ok(disk),
         }
     }
 
     /// Locks a directory of any format that `accepts` lets pass.
     fn claim(path: PathBuf, accepts: fn(Format, &Path) -> Result<(), DiskError>) -> Result<Disk, DiskError> {
-        let mut disk =
-            Disk { path, format: Format(1), directory: None, mirror: None, locks: [None, None], unstored_life: None };
+        let mut disk = Disk {
+            path,
+            format: Format(1),
+            directory: None,
+            mirror: None,
+            locks: [None, None],
+            unstored_incarnation: None,
+        };
         match disk.lock(accepts) {
-            Err(DiskError::Io { error, .. }) if is_of_disk(&error) => Ok(disk),
+            Err(DiskError::Io { error, .. }) if is_disk_failure(&error) => Ok(disk),
             locked => locked.map(|()| disk),
         }
     }
@@ -141,7 +147,7 @@ impl Disk {
         let fail = |error| DiskError::Io { path: path.clone(), error };
         fs::DirBuilder::new().recursive(true).mode(0o750).create(path).map_err(fail)?;
         if self.directory.is_none() {
-            // This lock is there although a full disk may have no room for the lock file. Some network file systems
+            // This lock is there although a full disk may have no space for the lock file. Some network file systems
             // have none for directories.
             match Locked::new(File::open(path).map_err(fail)?) {
                 Ok(lock) => self.locks[0] = Some(lock),
@@ -197,45 +203,47 @@ impl Disk {
         self.format.0
     }
 
-    /// Counts a start, durably, and returns its number. An empty directory begins with the seconds since 1970: the
-    /// other nodes remember earlier starts of a machine that was installed anew, and would ignore messages with a lower
-    /// number. So does a node that cannot store the number, because its disk is full or fails.
+    /// Increments the incarnation number durably, and returns it. An empty directory begins with the seconds since
+    /// 1970: the other nodes remember earlier starts of a machine that was reinstalled, and would ignore messages with
+    /// a lower number. So does a node that cannot store the number, because its disk is full or fails.
     ///
     /// # Errors
     /// The number cannot be made durable for another reason.
+    #[doc(alias = "incarnation")]
     pub fn begin_life(&mut self) -> Result<u32, DiskError> {
-        let text = fs::read_to_string(self.path.join(LIVES)).unwrap_or_default();
-        let life = text.trim().parse::<u32>().map_or_else(|_| first_life(), |last| last.saturating_add(1));
-        match self.store_life(life) {
-            Err(DiskError::Io { error, .. }) if is_of_disk(&error) => {
-                let life = first_life().max(life);
-                self.unstored_life = Some(life);
-                Ok(life)
+        let text = fs::read_to_string(self.path.join(INCARNATION_FILE)).unwrap_or_default();
+        let incarnation =
+            text.trim().parse::<u32>().map_or_else(|_| first_incarnation(), |last| last.saturating_add(1));
+        match self.store_incarnation(incarnation) {
+            Err(DiskError::Io { error, .. }) if is_disk_failure(&error) => {
+                // The next start reads the same stale counter, so only the clock keeps the numbers distinct.
+                let incarnation = first_incarnation().max(incarnation);
+                self.unstored_incarnation = Some(incarnation);
+                Ok(incarnation)
             }
-            stored => stored.map(|()| life),
+            stored => stored.map(|()| incarnation),
         }
     }
 
-    fn store_life(&mut self, life: u32) -> Result<(), DiskError> {
+    fn store_incarnation(&mut self, incarnation: u32) -> Result<(), DiskError> {
         self.lock(Format::check)?;
-        let new = format!("{LIVES}.new");
+        let new = format!("{INCARNATION_FILE}.new");
         let steps = [
             Persist::Remove(LEFT.to_owned()),
-            Persist::Write { name: new.clone(), content: format!("{life}\n") },
+            Persist::Write { name: new.clone(), content: format!("{incarnation}\n") },
             Persist::Sync(new.clone()),
-            Persist::Rename { from: new, to: LIVES.to_owned() },
+            Persist::Rename { from: new, to: INCARNATION_FILE.to_owned() },
             Persist::SyncDirectory,
         ];
         steps.iter().try_for_each(|step| self.act(step))
     }
 
     /// The step that notes that the node ends because it was told to.
-    pub(super) fn farewell() -> Persist {
+    pub(super) fn clean_exit_marker() -> Persist {
         Persist::Write { name: LEFT.to_owned(), content: String::new() }
     }
 
     /// Whether the last node that used this directory has ended because it was told to.
-    #[doc(hidden)]
     pub fn was_left(&self) -> bool {
         // On a disk that cannot be written to, it may be of an earlier start.
         self.path.join(LEFT).exists() && access(&self.path, Access::WRITE_OK) != Err(Errno::ROFS)
@@ -248,8 +256,8 @@ impl Disk {
     pub fn stored(&self) -> Result<Stored, DiskError> {
         match self.read() {
             // Numbers of rings must be higher than before. Without a disk, the clock sees to that.
-            Ok(stored) if self.unstored_life.is_some() => Ok(stored.counted_by_clock(since_1970())),
-            Err(DiskError::Io { error, .. }) if self.unstored_life.is_some() && self.directory.is_none() => {
+            Ok(stored) if self.unstored_incarnation.is_some() => Ok(stored.counted_by_clock(since_1970())),
+            Err(DiskError::Io { error, .. }) if self.unstored_incarnation.is_some() && self.directory.is_none() => {
                 drop(error);
                 Ok(Stored::default().counted_by_clock(since_1970()))
             }
@@ -263,7 +271,7 @@ impl Disk {
         for entry in fs::read_dir(&self.path).map_err(fail)? {
             let entry = entry.map_err(fail)?;
             let (Ok(name), Ok(metadata)) = (entry.file_name().into_string(), entry.metadata()) else { continue };
-            if metadata.is_file() && name != LOCK && !name.starts_with(LIVES) {
+            if metadata.is_file() && name != LOCK && !name.starts_with(INCARNATION_FILE) {
                 let changed = metadata.ctime().saturating_mul(1_000_000_000).saturating_add(metadata.ctime_nsec());
                 names.push((name, u64::try_from(changed).unwrap_or(0)));
             }
@@ -281,10 +289,10 @@ impl Disk {
     /// # Errors
     /// The system refused. Then nothing that relies on this step may leave the node.
     pub fn carry_out(&mut self, step: &Persist) -> Result<(), DiskError> {
-        if let Some(life) = self.unstored_life {
+        if let Some(incarnation) = self.unstored_incarnation {
             // The disk was full or failed when the node started.
-            self.store_life(life)?;
-            self.unstored_life = None;
+            self.store_incarnation(incarnation)?;
+            self.unstored_incarnation = None;
         }
         self.act(step)?;
         if let (Some(mirror), Persist::Rename { to, .. }) = (&self.mirror, step)
@@ -320,9 +328,9 @@ impl Disk {
             }
             Persist::Link { from, to } => {
                 let to = self.place(to)?;
-                self.with(from, |from| forgiving(fs::hard_link(from, &to)))
+                self.with(from, |from| ignoring(fs::hard_link(from, &to)))
             }
-            Persist::Remove(name) => self.with(name, |path| forgiving(fs::remove_file(path))),
+            Persist::Remove(name) => self.with(name, |path| ignoring(fs::remove_file(path))),
             Persist::SyncDirectory => {
                 let synced = self.directory.as_ref().map_or(Ok(()), File::sync_all);
                 synced.map_err(|error| DiskError::Io { path: self.path.clone(), error })
@@ -347,7 +355,7 @@ impl Disk {
 }
 
 /// Ignores that a file to remove or link is not there.
-fn forgiving(result: io::Result<()>) -> io::Result<()> {
+fn ignoring(result: io::Result<()>) -> io::Result<()> {
     match result {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
         other => other,
@@ -369,7 +377,7 @@ fn since_1970() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 
-fn first_life() -> u32 {
+fn first_incarnation() -> u32 {
     u32::try_from(since_1970().as_secs()).unwrap_or(u32::MAX / 2).max(1)
 }
 
@@ -388,7 +396,7 @@ mod tests {
     }
 
     #[test]
-    fn lives_are_counted_and_are_no_part_of_the_state() {
+    fn incarnations_are_counted_apart_from_the_state() {
         let folder = tempfile::tempdir().unwrap();
         let mut disk = Disk::open(folder.path()).unwrap();
         let first = disk.begin_life().unwrap();
@@ -401,12 +409,12 @@ mod tests {
     }
 
     #[test]
-    fn a_farewell_holds_until_the_next_start() {
+    fn the_clean_exit_marker_lasts_until_the_next_start() {
         let folder = tempfile::tempdir().unwrap();
         let mut disk = Disk::open(folder.path()).unwrap();
         disk.begin_life().unwrap();
         assert!(!disk.was_left());
-        disk.carry_out(&Disk::farewell()).unwrap();
+        disk.carry_out(&Disk::clean_exit_marker()).unwrap();
         drop(disk);
         let mut disk = Disk::open(folder.path()).unwrap();
         assert!(disk.was_left());

@@ -5,7 +5,7 @@
 //! of that one, in the block that it has already, and then the two change their names at once. After a crash at any
 //! moment the file has the old number or the new one.
 
-use super::{LIVES, format, write_over};
+use super::{INCARNATION_FILE, format, write_over};
 use std::fs::{self, File};
 use std::io::{self, ErrorKind};
 use std::os::unix::fs::DirBuilderExt;
@@ -14,7 +14,7 @@ use std::path::{Path, PathBuf};
 /// The folder of the second files. Nodes of all releases ignore folders.
 const SPARE: &str = "spare";
 /// The names of the files.
-const NUMBERS: [&str; 3] = ["ringid", "ev_tracking", LIVES];
+const NUMBERS: [&str; 3] = ["ringid", "ev_tracking", INCARNATION_FILE];
 
 /// Where a new number is written, if `name` is that of such a file.
 pub(super) fn place(directory: &Path, name: &str) -> Option<PathBuf> {
@@ -40,7 +40,7 @@ pub(super) fn replace(spare: &Path, file: &Path) -> io::Result<()> {
         Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
         _ => fs::rename(spare, file)?,
     }
-    // The next number gets its room while there is some. If there is none, it may come later.
+    // The next number gets its disk block while there is some. If there is none, it may come later.
     let _ = fs::read_to_string(file).and_then(|text| write(spare, &text)).and_then(|()| File::open(spare)?.sync_all());
     Ok(())
 }

@@ -7,7 +7,7 @@
 
 use super::backup::{ABOUT, About, Digested, LAYOUT, STATE, SUMS, version};
 use super::format::{FORMAT, Format, NEWEST, remove};
-use super::{Disk, DiskError, LIVES, LOCK, first_life};
+use super::{Disk, DiskError, INCARNATION_FILE, LOCK, first_incarnation};
 use harness_node::Persist;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -59,7 +59,7 @@ pub enum RestoreError {
     Write {
         /// The directory.
         path: PathBuf,
-        /// What the system said.
+        /// The system's error.
         error: io::Error,
     },
     /// The files cannot be put in place, and the previous ones cannot be put back.
@@ -67,7 +67,7 @@ pub enum RestoreError {
     Stuck {
         /// The directory.
         path: PathBuf,
-        /// What the system said.
+        /// The system's error.
         error: io::Error,
         /// Where the previous files are.
         previous: PathBuf,
@@ -98,7 +98,8 @@ pub struct Restored {
     pub format: Option<u32>,
     /// The sequence number of the last ring.
     pub ring_sequence: Number,
-    /// The starts of the node.
+    /// The incarnation number.
+    #[doc(alias = "incarnation")]
     pub lives: Number,
     /// The highest number of expected votes.
     pub expected_votes: Number,
@@ -140,9 +141,6 @@ pub(super) fn tidy(directory: &Path) -> io::Result<()> {
     remove(&directory.join(UNPACKED))?;
     remove(&directory.join(PREVIOUS))
 }
-
-// --- reading the
-// archive ---------------------------------------------------------------------------------------------------
 
 fn unsound<T>(text: impl Into<String>) -> Result<T, RestoreError> {
     Err(RestoreError::Unsound(text.into()))
@@ -213,7 +211,7 @@ fn text(content: &mut impl Read) -> Result<String, RestoreError> {
 }
 
 fn read_about(text: &str) -> Result<About, RestoreError> {
-    let about: About = match serde_json::from_slice(text.as_bytes()) {
+    let about: About = match serde_json::from_str(text) {
         Ok(about) => about,
         Err(error) => return unsound(format!("{ABOUT}: {error}")),
     };
@@ -251,9 +249,6 @@ fn copy(from: &mut impl Read, to: &Path) -> Result<(), Copying> {
     }
 }
 
-// --- putting the files in
-// place --------------------------------------------------------------------------------------------
-
 const RING: &str = "ringid";
 const VOTES: &str = "ev_tracking";
 const CIB: &str = "cib.xml";
@@ -279,11 +274,13 @@ fn put(disk: &Disk, about: About) -> Result<Restored, RestoreError> {
         configuration: fs::read(directory.join(CIB)).ok().and_then(|content| version(&content)),
         format: (!present.is_empty()).then_some(disk.format.0),
         ring_sequence: onward(RING, rings, u64::MAX >> 1),
-        lives: onward(LIVES, first_life().into(), u64::from(u32::MAX - 1)),
+        lives: onward(INCARNATION_FILE, first_incarnation().into(), u64::from(u32::MAX - 1)),
         expected_votes: Number { saved: votes.0, found: votes.1, kept: votes.0.max(votes.1.unwrap_or(0)) },
         about,
     };
-    for (name, number) in [(RING, restored.ring_sequence), (LIVES, restored.lives), (VOTES, restored.expected_votes)] {
+    for (name, number) in
+        [(RING, restored.ring_sequence), (INCARNATION_FILE, restored.lives), (VOTES, restored.expected_votes)]
+    {
         if number.kept > 0 {
             write(&unpacked.join(name), number.kept).map_err(failed)?;
         }
@@ -301,7 +298,7 @@ fn put(disk: &Disk, about: About) -> Result<Restored, RestoreError> {
     })();
     match done {
         Ok(()) => Ok(restored),
-        Err(error) => match take_back(disk, &present) {
+        Err(error) => match roll_back(disk, &present) {
             Ok(()) => Err(failed(error)),
             Err(_) => {
                 let (path, previous) = (directory.to_owned(), directory.join(PREVIOUS));
@@ -346,13 +343,13 @@ fn keep(directory: &Path, present: &BTreeSet<String>) -> io::Result<()> {
 /// document without a signature is accepted, so the new one counts even before its signature is in place.
 fn steps(present: &BTreeSet<String>, new: &BTreeSet<String>) -> Vec<Persist> {
     let place = |name: &&String| match name.as_str() {
-        RING | VOTES | LIVES => 0,
+        RING | VOTES | INCARNATION_FILE => 0,
         CIB => 1,
         SIGNATURE => 2,
         _ => 3,
     };
     let mut ordered: Vec<&String> = new.iter().collect();
-    ordered.sort_by_cached_key(place);
+    ordered.sort_by_key(place);
     let into_place = |name: &String| Persist::Rename { from: format!("{UNPACKED}/{name}"), to: name.clone() };
     let mut steps: Vec<Persist> = Vec::new();
     for name in ordered {
@@ -376,7 +373,7 @@ fn carry_out(directory: &Path, step: &Persist) -> io::Result<()> {
 }
 
 /// Puts the previous files back.
-fn take_back(disk: &Disk, previous: &BTreeSet<String>) -> io::Result<()> {
+fn roll_back(disk: &Disk, previous: &BTreeSet<String>) -> io::Result<()> {
     let directory = disk.path.as_path();
     for name in files(directory)?.difference(previous) {
         remove(&directory.join(name))?;
@@ -431,7 +428,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_there_returns_when_something_fails() {
+    fn a_failed_restore_is_rolled_back() {
         let folder = tempfile::tempdir().unwrap();
         let disk = Disk::open(folder.path()).unwrap();
         for (name, text) in [(CIB, "old"), (RING, "7\n")] {
@@ -443,7 +440,7 @@ mod tests {
         fs::remove_file(folder.path().join(CIB)).unwrap();
         fs::write(folder.path().join(CIB), "new").unwrap();
         fs::write(folder.path().join("cib-1.raw"), "new").unwrap();
-        take_back(&disk, &present).unwrap();
+        roll_back(&disk, &present).unwrap();
         tidy(folder.path()).unwrap();
         assert_eq!(files(folder.path()).unwrap(), present);
         assert_eq!(fs::read_to_string(folder.path().join(CIB)).unwrap(), "old");

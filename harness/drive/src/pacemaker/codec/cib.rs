@@ -85,7 +85,7 @@ impl Client {
         changed.then(|| self.question(Request::new(Operation::Query)))
     }
 
-    /// The difference between two queries with the client's rights, so it shows nothing that an ACL hides.
+    /// The difference between two queries with the client's permissions, so it shows nothing that an ACL hides.
     pub(super) fn notification(&mut self, answer: Answer) -> Option<Draft> {
         let new = self.output(&answer).filter(|_| code_of(&answer) == 0)?;
         let patch = self.copy.as_ref().and_then(|old| patch::diff(old, &new, Ordered::Yes));

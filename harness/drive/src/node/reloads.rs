@@ -1,7 +1,7 @@
 //! Reads the configuration again while the node runs. That may have to wait for a name service, and for keys on disk,
 //! so it has a thread of its own.
 
-use super::{Ask, Driver};
+use super::{Driver, ToolRequest};
 use crate::control::{Answer, Question, Reply, Request};
 use crate::keys;
 use crate::ring::RingError;
@@ -14,23 +14,18 @@ use totem_core::config::{Config, CsError};
 use totem_core::link::Guard;
 
 /// A configuration that was read again.
-#[doc(hidden)]
 pub struct Reread {
-    #[doc(hidden)]
+    /// The configuration.
     pub config: Config,
     /// Remarks about it for the log.
-    #[doc(hidden)]
     pub remarks: Vec<String>,
     /// Those of them that say why it is not safe.
-    #[doc(hidden)]
     pub risks: Vec<String>,
     /// The bytes of the file.
-    #[doc(hidden)]
     pub text: Vec<u8>,
 }
 
 /// Reads the configuration, in any thread.
-#[doc(hidden)]
 pub type Reader = Arc<dyn Fn() -> Result<Reread, String> + Send + Sync>;
 
 /// Why a configuration was not reloaded.
@@ -48,9 +43,9 @@ pub(super) enum ReloadError {
 type Read = Result<(Reread, Option<Guard>), ReloadError>;
 
 /// A configuration that was read, and why.
-pub(super) enum News {
+pub(super) enum ReloadEvent {
     /// A tool wants the whole cluster to reload. The other nodes are told only if this node can use its file.
-    Checked(Result<(), ReloadError>, Box<Ask>),
+    Checked(Result<(), ReloadError>, Box<ToolRequest>),
     /// The whole cluster reloads.
     Read(Box<Read>),
     /// The admin server wants this node to reload.
@@ -70,30 +65,30 @@ pub(super) struct Last {
     pub(super) refused: Option<String>,
 }
 
-/// The end of a thread that may wait for the node. If that has ended, nothing is sent and no answer comes.
-pub(super) struct Reloader(mpsc::UnboundedSender<News>);
+/// A handle for a thread that may block on the node. If that has ended, nothing is sent and no answer comes.
+pub(super) struct Reloader(mpsc::UnboundedSender<ReloadEvent>);
 
 impl Reloader {
     pub(super) fn last(&self) -> Result<Last, ReloadError> {
         let (reply, replied) = oneshot::channel();
-        let _ = self.0.send(News::Asked(reply));
+        let _ = self.0.send(ReloadEvent::Asked(reply));
         replied.blocking_recv().map_err(|_| ReloadError::Ended)
     }
 
     pub(super) fn reload(&self) -> Result<(), ReloadError> {
-        let _ = self.0.send(News::Wanted);
+        let _ = self.0.send(ReloadEvent::Wanted);
         self.last()?.refused.map(ReloadError::Refused).map_or(Ok(()), Err)
     }
 
     pub(super) fn note(&self, text: String) {
-        let _ = self.0.send(News::Note(text));
+        let _ = self.0.send(ReloadEvent::Note(text));
     }
 }
 
-pub(super) struct Rereading {
+pub(super) struct Reloads {
     reader: Option<Reader>,
-    tell: mpsc::UnboundedSender<News>,
-    news: mpsc::UnboundedReceiver<News>,
+    sender: mpsc::UnboundedSender<ReloadEvent>,
+    events: mpsc::UnboundedReceiver<ReloadEvent>,
     /// Tools that wait until the configuration is in use.
     tools: Vec<oneshot::Sender<Reply>>,
     waiters: Vec<oneshot::Sender<Last>>,
@@ -110,13 +105,13 @@ fn with_keys(read: Result<Reread, String>) -> Read {
     Ok((read, protection))
 }
 
-impl Rereading {
-    pub(super) fn new(reader: Option<Reader>) -> Rereading {
-        let (tell, news) = mpsc::unbounded_channel();
-        Rereading {
+impl Reloads {
+    pub(super) fn new(reader: Option<Reader>) -> Reloads {
+        let (sender, events) = mpsc::unbounded_channel();
+        Reloads {
             reader,
-            tell,
-            news,
+            sender,
+            events,
             tools: Vec::new(),
             waiters: Vec::new(),
             under_way: 0,
@@ -126,11 +121,11 @@ impl Rereading {
     }
 
     pub(super) fn reloader(&self) -> Reloader {
-        Reloader(self.tell.clone())
+        Reloader(self.sender.clone())
     }
 
-    pub(super) async fn next(&mut self) -> Option<News> {
-        self.news.recv().await
+    pub(super) async fn next(&mut self) -> Option<ReloadEvent> {
+        self.events.recv().await
     }
 
     /// A reload has ended: answers the tools that wait.
@@ -154,10 +149,10 @@ impl Rereading {
 const REFUSED: Answer = Answer::Error(CsError::InvalidParam as u8);
 
 impl Driver<'_> {
-    /// Reads the configuration and reports the result as `news`, which runs in a thread that may wait. Without a
+    /// Reads the configuration and reports the result by `to_event`, which runs in a thread that may wait. Without a
     /// reader, the node's `reread` reads at once.
-    fn read_again(&mut self, news: impl FnOnce(Read) -> News + Send + 'static) {
-        let read: Box<dyn FnOnce() -> _ + Send> = match self.rereading.reader.clone() {
+    fn read_again(&mut self, to_event: impl FnOnce(Read) -> ReloadEvent + Send + 'static) {
+        let read: Box<dyn FnOnce() -> _ + Send> = match self.reloads.reader.clone() {
             Some(reader) => Box::new(move || reader()),
             None => {
                 let read = (self.reread)();
@@ -166,19 +161,22 @@ impl Driver<'_> {
                 })
             }
         };
-        let tell = self.rereading.tell.clone();
+        let sender = self.reloads.sender.clone();
         // The node listens as long as it runs.
-        self.workers.act(move || drop(tell.send(news(with_keys(read())))));
+        self.workers.act(move || drop(sender.send(to_event(with_keys(read())))));
     }
 
     /// Handles a tool's request to reload. Returns any other question.
-    pub(super) fn asked_to_reread(&mut self, ask: Ask) -> Option<Ask> {
+    pub(super) fn intercept_reload(&mut self, ask: ToolRequest) -> Option<ToolRequest> {
         if !matches!(ask.question, Question::Request(Request::Reload)) {
             return Some(ask);
         }
         let ring = self.ring.remote();
         self.read_again(move |read| {
-            News::Checked(read.and_then(|(read, protection)| ring.prepare(read.config, protection)), Box::new(ask))
+            ReloadEvent::Checked(
+                read.and_then(|(read, protection)| ring.prepare(read.config, protection)),
+                Box::new(ask),
+            )
         });
         None
     }
@@ -186,45 +184,45 @@ impl Driver<'_> {
     /// Asks for a reload as a tool does. The answer is in the log.
     pub(super) fn reload_all(&mut self) {
         let (reply, _) = oneshot::channel();
-        self.answer(Ask { question: Question::Request(Request::Reload), asker: Asker::default(), reply });
+        self.answer(ToolRequest { question: Question::Request(Request::Reload), caller: Asker::default(), reply });
     }
 
     /// The whole cluster reloads: this node reads its configuration, too.
     pub(super) fn reload(&mut self) {
-        self.rereading.under_way += 1;
-        self.read_again(|read| News::Read(Box::new(read)));
+        self.reloads.under_way += 1;
+        self.read_again(|read| ReloadEvent::Read(Box::new(read)));
     }
 
-    pub(super) fn was_read(&mut self, news: News) {
-        match news {
-            News::Checked(Ok(()), ask) => {
-                let Ask { question, asker, reply } = *ask;
-                self.rereading.tools.push(reply);
+    pub(super) fn handle_reload_event(&mut self, event: ReloadEvent) {
+        match event {
+            ReloadEvent::Checked(Ok(()), ask) => {
+                let ToolRequest { question, caller, reply } = *ask;
+                self.reloads.tools.push(reply);
                 let (reply, _) = oneshot::channel();
-                self.ring.ask(Ask { question, asker, reply });
+                self.ring.ask(ToolRequest { question, caller, reply });
             }
-            News::Checked(Err(error), ask) => {
+            ReloadEvent::Checked(Err(error), ask) => {
                 self.refuse(&error);
                 let _ = ask.reply.send(Reply::Answer(REFUSED));
             }
-            News::Read(read) => match *read {
+            ReloadEvent::Read(read) => match *read {
                 Ok((Reread { config, remarks, text, .. }, protection)) => {
                     remarks.iter().for_each(|text| self.note(Kind::Fault, text.clone()));
-                    self.rereading.given.push_back(Last { text: Some(text), remarks, refused: None });
+                    self.reloads.given.push_back(Last { text: Some(text), remarks, refused: None });
                     self.ring.reload(config, protection);
                 }
                 Err(error) => {
                     self.refuse(&error);
                     self.ring.not_reloaded();
-                    self.rereading.end(&REFUSED);
+                    self.reloads.end(&REFUSED);
                 }
             },
-            News::Wanted => self.reload(),
-            News::Asked(waiter) => {
-                self.rereading.waiters.push(waiter);
-                self.rereading.answer_waiters();
+            ReloadEvent::Wanted => self.reload(),
+            ReloadEvent::Asked(waiter) => {
+                self.reloads.waiters.push(waiter);
+                self.reloads.answer_waiters();
             }
-            News::Note(text) => self.note(Kind::Fault, text),
+            ReloadEvent::Note(text) => self.note(Kind::Fault, text),
         }
     }
 
@@ -232,24 +230,24 @@ impl Driver<'_> {
         self.note(Kind::Fault, "has read the configuration again".to_owned());
         self.node.reconfigure(config);
         self.configure_guard(config);
-        if let Err(error) = self.counter.admit(config) {
+        if let Err(error) = self.control_server.admit(config) {
             self.note(Kind::Fault, format!("users of uidgid {{}} cannot get access: {error}"));
         }
         if let Some(heard) = &mut self.beside.reconfigured {
             heard(config);
         }
-        self.rereading.last = self.rereading.given.pop_front().unwrap_or_default();
-        self.rereading.end(&Answer::Ok);
+        self.reloads.last = self.reloads.given.pop_front().unwrap_or_default();
+        self.reloads.end(&Answer::Ok);
     }
 
     pub(super) fn not_reloaded(&mut self, error: &ReloadError) {
-        self.rereading.given.pop_front();
+        self.reloads.given.pop_front();
         self.refuse(error);
-        self.rereading.end(&REFUSED);
+        self.reloads.end(&REFUSED);
     }
 
     fn refuse(&mut self, error: &ReloadError) {
         self.note(Kind::Fault, format!("cannot read the configuration again, so nothing changes: {error}"));
-        (self.rereading.last.remarks, self.rereading.last.refused) = (Vec::new(), Some(error.to_string()));
+        (self.reloads.last.remarks, self.reloads.last.refused) = (Vec::new(), Some(error.to_string()));
     }
 }

@@ -1,7 +1,7 @@
 //! The thread that waits for all clients, and carries bytes between them and the ring's loop.
 
+use super::acceptor::Acceptor;
 use super::connection::Connection;
-use super::door::Door;
 use super::warning;
 use crate::queues::{Ordered, Orders};
 use rustix::buffer::spare_capacity;
@@ -19,52 +19,52 @@ use std::time::{Duration, Instant};
 use totem_core::ipc::{ClientId, Output, Peer, Request};
 use totem_core::quorum::LogLine;
 
-/// What stands for the timer and the orders among the descriptors. Listeners have the numbers below them, clients those
-/// above.
+/// What stands for the timer and the commands among the descriptors. Listeners have the numbers below them, clients
+/// those above.
 const TIMER: u64 = 7;
-const ORDERS: u64 = 8;
-/// Nothing tells when a client has made room in a ring. So it is looked at soon while clients take something, and
+const COMMANDS: u64 = 8;
+/// Nothing tells when a client has freed space in a ring. So it is checked soon while clients take something, and
 /// seldom when they have not for a while.
-const SOON: Duration = Duration::from_millis(1);
-const SELDOM: Duration = Duration::from_millis(50);
+const FAST_POLL: Duration = Duration::from_millis(1);
+const SLOW_POLL: Duration = Duration::from_millis(50);
 /// The time between two lines about refused callers, who may be anybody.
-const QUIET: Duration = Duration::from_secs(1);
+const LOG_INTERVAL: Duration = Duration::from_secs(1);
 
 /// From the ring's loop.
-pub(super) enum Order {
+pub(super) enum Command {
     /// Outputs of the server, and the bytes that they count for.
-    Carry(Vec<Output>, usize),
+    Deliver(Vec<Output>, usize),
     /// A client has missed an event.
     Close(ClientId),
     End,
 }
 
 /// For the ring's loop.
-pub(super) enum News {
+pub(super) enum ClientEvent {
     Connected(ClientId, Peer),
     Request(ClientId, Request),
     HungUp(ClientId),
     Log(LogLine),
 }
 
-pub(super) struct Hub {
+pub(super) struct IoThread {
     epoll: OwnedFd,
-    door: Door,
-    ordered: Ordered<Order>,
-    tell: Orders<Vec<News>>,
+    acceptor: Acceptor,
+    commands: Ordered<Command>,
+    event_sender: Orders<Vec<ClientEvent>>,
     untaken: Arc<AtomicUsize>,
-    news: Vec<News>,
+    client_events: Vec<ClientEvent>,
     /// Each with the events that it is watched for.
     connections: BTreeMap<ClientId, (Connection, EventFlags)>,
     last_id: u64,
-    /// Connections for which something has changed in this turn, or still waits.
+    /// Connections for which something has changed in this iteration, or still waits.
     unflushed: BTreeSet<ClientId>,
     /// Connections whose requests gather until the timer runs out. The time limit of `epoll_wait` counts whole
     /// milliseconds.
     gathering: Vec<ClientId>,
     timer: OwnedFd,
     /// Listeners that may have more callers, and whether the system has refused to accept one.
-    knocking: BTreeSet<usize>,
+    ready_listeners: BTreeSet<usize>,
     exhausted: bool,
     ring_changes: bool,
     /// When a client has last taken something, and when a refusal was last logged.
@@ -72,35 +72,35 @@ pub(super) struct Hub {
     denied: Option<Instant>,
 }
 
-impl Hub {
+impl IoThread {
     pub(super) fn new(
-        door: Door,
-        ordered: Ordered<Order>,
-        tell: Orders<Vec<News>>,
+        acceptor: Acceptor,
+        commands: Ordered<Command>,
+        event_sender: Orders<Vec<ClientEvent>>,
         untaken: Arc<AtomicUsize>,
-    ) -> io::Result<Hub> {
+    ) -> io::Result<IoThread> {
         let epoll = epoll::create(CreateFlags::CLOEXEC)?;
-        epoll::add(&epoll, &ordered, EventData::new_u64(ORDERS), EventFlags::IN)?;
+        epoll::add(&epoll, &commands, EventData::new_u64(COMMANDS), EventFlags::IN)?;
         let timer = timerfd_create(TimerfdClockId::Monotonic, TimerfdFlags::CLOEXEC)?;
         // Once each time that it runs out, so that it need not be read.
         epoll::add(&epoll, &timer, EventData::new_u64(TIMER), EventFlags::IN | EventFlags::ET)?;
-        for (number, (_, listener)) in (0..).zip(&door.listeners) {
+        for (number, (_, listener)) in (0..).zip(&acceptor.listeners) {
             // Only once for each caller, because one that cannot be accepted stays.
             epoll::add(&epoll, listener, EventData::new_u64(number), EventFlags::IN | EventFlags::ET)?;
         }
-        Ok(Hub {
+        Ok(IoThread {
             epoll,
-            door,
-            ordered,
-            tell,
+            acceptor,
+            commands,
+            event_sender,
             untaken,
-            news: Vec::new(),
+            client_events: Vec::new(),
             connections: BTreeMap::new(),
-            last_id: ORDERS,
+            last_id: COMMANDS,
             unflushed: BTreeSet::new(),
             gathering: Vec::new(),
             timer,
-            knocking: BTreeSet::new(),
+            ready_listeners: BTreeSet::new(),
             exhausted: false,
             ring_changes: false,
             moved: Instant::now(),
@@ -112,48 +112,51 @@ impl Hub {
         let mut ready = Vec::with_capacity(64);
         let mut goes_on = true;
         while goes_on {
-            let patience = self.patience().and_then(|time| Timespec::try_from(time).ok());
-            match epoll::wait(&self.epoll, spare_capacity(&mut ready), patience.as_ref()) {
+            let timeout = self.timeout().and_then(|time| Timespec::try_from(time).ok());
+            match epoll::wait(&self.epoll, spare_capacity(&mut ready), timeout.as_ref()) {
                 Ok(_) | Err(Errno::INTR) => {}
                 Err(error) => {
-                    self.news.push(News::Log(warning(format!("the local sockets are closed: {error}"))));
-                    self.news.extend(self.connections.keys().copied().map(News::HungUp));
+                    self.client_events
+                        .push(ClientEvent::Log(warning(format!("the local sockets are closed: {error}"))));
+                    self.client_events.extend(self.connections.keys().copied().map(ClientEvent::HungUp));
                     goes_on = false;
                 }
             }
             for event in ready.drain(..) {
                 match event.data.u64() {
-                    ORDERS => goes_on &= self.obey(),
+                    COMMANDS => goes_on &= self.handle_commands(),
                     TIMER => self.end_gathering(),
-                    listener @ ..TIMER => drop(self.knocking.insert(listener as usize)),
+                    listener @ ..TIMER => drop(self.ready_listeners.insert(listener as usize)),
                     id if self.connections.contains_key(&ClientId(id)) => self.receive(ClientId(id)),
-                    id => self.greet(ClientId(id)),
+                    id => self.handshake(ClientId(id)),
                 }
             }
             self.flush();
             self.accept();
-            if !self.news.is_empty() {
-                self.tell.give(std::mem::take(&mut self.news));
+            if !self.client_events.is_empty() {
+                self.event_sender.give(std::mem::take(&mut self.client_events));
             }
         }
     }
 
-    fn patience(&self) -> Option<Duration> {
-        let callers = (!self.knocking.is_empty()).then_some(if self.exhausted { SELDOM } else { Duration::ZERO });
-        let rings = (!self.unflushed.is_empty()).then(|| if self.moved.elapsed() < SELDOM { SOON } else { SELDOM });
+    fn timeout(&self) -> Option<Duration> {
+        let callers =
+            (!self.ready_listeners.is_empty()).then_some(if self.exhausted { SLOW_POLL } else { Duration::ZERO });
+        let rings =
+            (!self.unflushed.is_empty()).then(|| if self.moved.elapsed() < SLOW_POLL { FAST_POLL } else { SLOW_POLL });
         callers.into_iter().chain(rings).min()
     }
 
     /// Returns whether to go on.
-    fn obey(&mut self) -> bool {
-        self.ordered.silence();
+    fn handle_commands(&mut self) -> bool {
+        self.commands.silence();
         loop {
-            match self.ordered.take() {
+            match self.commands.take() {
                 Err(TryRecvError::Empty) => return true,
-                Err(TryRecvError::Disconnected) | Ok(Order::End) => return false,
-                Ok(Order::Close(id)) => self.close(id, Some("its events came faster than they could be passed on")),
-                Ok(Order::Carry(outputs, bytes)) => {
-                    outputs.into_iter().for_each(|output| self.carry(output));
+                Err(TryRecvError::Disconnected) | Ok(Command::End) => return false,
+                Ok(Command::Close(id)) => self.close(id, Some("its events came faster than they could be passed on")),
+                Ok(Command::Deliver(outputs, bytes)) => {
+                    outputs.into_iter().for_each(|output| self.deliver(output));
                     self.untaken.fetch_sub(bytes, Ordering::Relaxed);
                     self.flush();
                 }
@@ -161,13 +164,13 @@ impl Hub {
         }
     }
 
-    fn carry(&mut self, output: Output) {
+    fn deliver(&mut self, output: Output) {
         match output {
             Output::Event(id, event) => self.change(id, |connection| connection.tell(&event)),
             Output::Response(id, response) => self.change(id, |connection| connection.respond(&response)),
             Output::Receipt(id, weight) => self.change(id, |connection| connection.take_receipt(weight)),
-            Output::Forgotten(id) => self.door.vacate(id),
-            Output::Guests(guests) => self.door.guests = guests,
+            Output::Forgotten(id) => self.acceptor.forget(id),
+            Output::Guests(guests) => self.acceptor.guests = guests,
             Output::Hold(on) => {
                 self.ring_changes = on;
                 self.unflushed.extend(self.connections.keys());
@@ -186,26 +189,26 @@ impl Hub {
     /// Takes one caller of each listener, so that callers do not hold up clients.
     fn accept(&mut self) {
         self.exhausted = false;
-        self.knocking.retain(|listener| {
+        self.ready_listeners.retain(|listener| {
             self.last_id += 1;
             let (id, data) = (ClientId(self.last_id), EventData::new_u64(self.last_id));
             let watch = |stream| Ok(epoll::add(&self.epoll, stream, data, EventFlags::IN)?);
-            let error = self.door.accept(*listener, id).and_then(watch).err().map(|error| error.kind());
+            let error = self.acceptor.accept(*listener, id).and_then(watch).err().map(|error| error.kind());
             self.exhausted |= error.is_some_and(|kind| kind != ErrorKind::WouldBlock);
             error != Some(ErrorKind::WouldBlock)
         });
     }
 
-    fn greet(&mut self, id: ClientId) {
-        match self.door.hear(id) {
+    fn handshake(&mut self, id: ClientId) {
+        match self.acceptor.handshake(id) {
             Ok(Some(connection)) => {
-                self.news.push(News::Connected(id, connection.peer.clone()));
+                self.client_events.push(ClientEvent::Connected(id, connection.peer.clone()));
                 self.connections.insert(id, (connection, EventFlags::IN));
                 self.unflushed.insert(id);
             }
-            Err(line) if self.denied.is_none_or(|at| at.elapsed() >= QUIET) => {
+            Err(denied) if self.denied.is_none_or(|at| at.elapsed() >= LOG_INTERVAL) => {
                 self.denied = Some(Instant::now());
-                self.news.push(News::Log(warning(line)));
+                self.client_events.push(ClientEvent::Log(warning(denied.to_string())));
             }
             Ok(None) | Err(_) => {}
         }
@@ -218,7 +221,7 @@ impl Hub {
         };
         match connection.receive() {
             Ok(Some(requests)) => {
-                self.news.extend(requests.into_iter().map(|request| News::Request(id, request)));
+                self.client_events.extend(requests.into_iter().map(|request| ClientEvent::Request(id, request)));
                 if let Some(time) = connection.gathering()
                     && (!self.gathering.is_empty() || start(&self.timer, time).is_ok())
                 {
@@ -247,7 +250,7 @@ impl Hub {
             }
         }
         self.unflushed.extend(backlogs.iter().map(|(_, id)| id));
-        let limit = self.door.place.backlog;
+        let limit = self.acceptor.settings.backlog;
         if backlogs.iter().map(|(bytes, _)| bytes).sum::<usize>() > limit
             && let Some((_, id)) = backlogs.into_iter().max()
         {
@@ -285,8 +288,8 @@ impl Hub {
             return;
         };
         let line = why.map(|why| format!("{program}[{pid}] is disconnected from {}: {why}", service.name()));
-        self.news.extend(line.map(warning).map(News::Log));
-        self.news.push(News::HungUp(id));
+        self.client_events.extend(line.map(warning).map(ClientEvent::Log));
+        self.client_events.push(ClientEvent::HungUp(id));
     }
 }
 

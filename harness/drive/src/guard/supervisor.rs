@@ -1,4 +1,4 @@
-//! The guardian's process.
+//! The supervisor's process.
 
 use super::notices::Peers;
 use super::{Line, record};
@@ -21,10 +21,10 @@ const HANDOVER: Duration = Duration::from_secs(2);
 /// How often to look at processes that are no children of this one.
 const POLL: Duration = Duration::from_millis(100);
 
-/// Starts the node again, with a connection to this guardian as its standard input.
+/// Starts the node again, with a connection to this supervisor as its standard input.
 pub(super) type Relaunch<'a> = &'a dyn Fn(StdStream) -> io::Result<Child>;
 
-/// The guardian's end of a connection to a node.
+/// The supervisor's end of a connection to a node.
 enum Connection {
     /// The node has yet to send its ports.
     New(UnixStream),
@@ -56,11 +56,12 @@ impl Connection {
     }
 }
 
-/// Guards the node at the other end of `node` until there is nothing left to guard. `socket` is that node's control
-/// socket; `log` takes lines for the administrator.
+/// Runs the supervisor of the node at the other end of `node`, until nothing is left to supervise. `socket` is that
+/// node's control socket; `log` takes lines for the administrator.
 ///
 /// # Errors
 /// The connection cannot be used.
+#[doc(alias = "supervisor")]
 pub async fn guardian(
     node: StdStream,
     socket: &Path,
@@ -73,31 +74,31 @@ pub async fn guardian(
     let id = u64::from_le_bytes(transport::random()?[..8].try_into().expect("eight bytes"));
     let machine = Guardian::new(id, clock.epoch(), clock.now());
     let (connection, ports) = (Some(Connection::new(node)?), Vec::new());
-    let mut it =
+    let mut driver =
         Driver { machine, clock, runner, relaunch, log, connection, ports, process: None, child: None, peers: None };
     loop {
         // Before the outputs, which may end this process.
         while let Ok(transcript) = transcripts.try_recv() {
-            transcript.log_lines().for_each(&mut *it.log);
+            transcript.log_lines().for_each(&mut *driver.log);
         }
-        while let Some(output) = it.machine.poll_output() {
+        while let Some(output) = driver.machine.poll_output() {
             if output == Output::End {
                 return Ok(());
             }
-            it.carry_out(output).await;
+            driver.carry_out(output).await;
         }
-        let poll = (it.connection.is_none() || !it.machine.orphans().is_empty()).then(|| clock.now() + POLL);
-        let due = it.machine.poll_timeout().into_iter().chain(poll).min();
+        let poll = (driver.connection.is_none() || !driver.machine.orphans().is_empty()).then(|| clock.now() + POLL);
+        let due = driver.machine.poll_timeout().into_iter().chain(poll).min();
         tokio::select! {
-            line = next(&mut it.connection, &mut it.ports) => match line {
-                Some(line) => it.read(&line),
-                None => it.node_ended().await,
+            line = next(&mut driver.connection, &mut driver.ports) => match line {
+                Some(line) => driver.read(&line),
+                None => driver.node_ended().await,
             },
-            Some(transcript) = transcripts.recv() => transcript.log_lines().for_each(&mut *it.log),
-            Some((run, exit)) = exits.recv() => it.machine.handle_exit(clock.now(), run, exit),
+            Some(transcript) = transcripts.recv() => transcript.log_lines().for_each(&mut *driver.log),
+            Some((run, exit)) = exits.recv() => driver.machine.handle_exit(clock.now(), run, exit),
             () = tokio::time::sleep_until(clock.instant(due.unwrap_or_default())), if due.is_some() => {
-                it.look_at_processes(socket);
-                it.machine.handle_timeout(clock.now());
+                driver.poll_processes(socket);
+                driver.machine.handle_timeout(clock.now());
             }
         }
     }
@@ -120,7 +121,7 @@ struct Driver<'a> {
     ports: Vec<OwnedFd>,
     /// The process id of the last node.
     process: Option<u32>,
-    /// The node, if this guardian has started it.
+    /// The node, if this supervisor has started it.
     child: Option<Child>,
     peers: Option<Peers>,
 }
@@ -159,7 +160,7 @@ impl Driver<'_> {
     }
 
     fn read(&mut self, line: &str) {
-        match serde_json::from_slice(line.as_bytes()) {
+        match serde_json::from_str(line) {
             Ok(Line::Process(process)) => self.process = Some(process),
             Ok(Line::Peers(peers)) => self.peers = Some(peers),
             Ok(Line::Message(message)) => self.machine.handle_message(self.clock.now(), message),
@@ -180,7 +181,7 @@ impl Driver<'_> {
         self.machine.handle_node_end(self.clock.now());
     }
 
-    fn look_at_processes(&mut self, socket: &Path) {
+    fn poll_processes(&mut self, socket: &Path) {
         let is_another = |owner| Some(owner) != self.process && is_alive(owner);
         if self.connection.is_none() && record::owner(socket).is_some_and(is_another) {
             self.machine.handle_replacement(self.clock.now());

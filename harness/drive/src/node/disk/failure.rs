@@ -1,4 +1,4 @@
-//! Disks that take no writes: which errors mean that, and what an administrator can do about each.
+//! Disk failures: which errors mean that, and what an administrator can do about each.
 
 use rustix::fs::statvfs;
 use rustix::io::Errno;
@@ -7,13 +7,13 @@ use std::path::Path;
 
 /// Whether an error means that the disk is full or fails. Others, such as missing permissions, are mistakes in the
 /// configuration.
-pub(crate) fn is_of_disk(error: &io::Error) -> bool {
-    let of_disk = [Errno::NOSPC, Errno::DQUOT, Errno::ROFS, Errno::IO, Errno::NXIO, Errno::STALE];
-    Errno::from_io_error(error).is_some_and(|errno| of_disk.contains(&errno))
+pub(crate) fn is_disk_failure(error: &io::Error) -> bool {
+    let disk_failure = [Errno::NOSPC, Errno::DQUOT, Errno::ROFS, Errno::IO, Errno::NXIO, Errno::STALE];
+    Errno::from_io_error(error).is_some_and(|errno| disk_failure.contains(&errno))
 }
 
 /// Why nothing can be written to a directory, and what to do.
-pub(crate) fn words(directory: &Path, error: &io::Error) -> String {
+pub(crate) fn describe(directory: &Path, error: &io::Error) -> String {
     let said = error.to_string();
     let said = said.split(" (os error").next().unwrap_or_default();
     // The directory itself may not have been made.
@@ -26,7 +26,7 @@ pub(crate) fn words(directory: &Path, error: &io::Error) -> String {
         Some(Errno::ROFS) => "the kernel may have found errors (dmesg), so check the disk, then mount it writable",
         Some(Errno::IO | Errno::NXIO) => "the disk fails (dmesg), so replace it",
         Some(Errno::STALE) => "mount it again",
-        _ => "mend this, and the node tries again by itself",
+        _ => "fix this, and the node tries again by itself",
     };
     format!("{}: {said}: {advice}", directory.display())
 }
@@ -38,11 +38,11 @@ mod tests {
     #[test]
     fn errors_of_the_disk_come_with_advice() {
         let error = |errno: Errno| io::Error::from(errno);
-        let told = words(Path::new("/nowhere"), &error(Errno::NOSPC));
+        let told = describe(Path::new("/nowhere"), &error(Errno::NOSPC));
         assert_eq!(
             told,
             "/nowhere: No space left on device: delete files that are not needed, or enlarge the file system"
         );
-        assert!(is_of_disk(&error(Errno::ROFS)) && !is_of_disk(&error(Errno::ACCESS)));
+        assert!(is_disk_failure(&error(Errno::ROFS)) && !is_disk_failure(&error(Errno::ACCESS)));
     }
 }

@@ -1,12 +1,13 @@
 //! Tells the members of a ring at once when one of them has ended.
 //!
 //! What the network says about a port may come from a router or a firewall, and anybody can forge it. So members with
-//! redundant links have *lifelines*: each keeps a TCP connection to every other one, on which nothing is ever sent.
-//! When the last process is gone that holds the other end, the kernel of its machine closes the connection in order
-//! (`FIN`). Then the member is [asked](Member::handle_hang_up) whether it is there, and has ended if it does not
-//! answer. A connection that is reset says nothing. Where a firewall lets no connection through, only silence tells.
+//! redundant links have *liveness connections*: each keeps a TCP connection to every other one, on which nothing is
+//! ever sent. When the last process is gone that holds the other end, the kernel of its machine closes the connection
+//! gracefully (`FIN`). Then the member is [asked](Member::handle_hang_up) whether it is there, and has ended if it does
+//! not answer. A connection that is reset says nothing. Where a firewall lets no connection through, only silence
+//! tells.
 //!
-//! The guardian of a node [holds](Kept) the same ends, because services may run as long as it lives.
+//! The supervisor of a node [holds](SharedConnections) the same ends, because services may run as long as it lives.
 
 use super::queues::{self, Ordered, Orders};
 use crate::{sys, threads};
@@ -27,34 +28,34 @@ use totem_core::link::Knet;
 use totem_core::member::Member;
 use totem_core::wire::NodeId;
 
-/// The most connections of others that are held, and what fits into one message to the guardian (unix(7),
+/// The most connections of others that are held, and what fits into one message to the supervisor (unix(7),
 /// `SCM_MAX_FD`).
-const MOST: usize = 250;
+const MAX_CONNECTIONS: usize = 250;
 /// How far the port of a link's connections is above that of its datagrams: `metronome setup` hands out its files at
 /// that one, and a node has up to eight links.
-const ABOVE: u16 = 10;
+const PORT_OFFSET: u16 = 10;
 /// How long an attempt to connect may take.
-const PATIENCE: Duration = Duration::from_secs(5);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// How soon a connection that has ended or failed is made again. Each further attempt waits twice as long, up to
-/// `SELDOM`.
-const SOON: Duration = Duration::from_millis(200);
-const SELDOM: Duration = Duration::from_secs(10);
+/// `MAX_BACKOFF`.
+const MIN_BACKOFF: Duration = Duration::from_millis(200);
+const MAX_BACKOFF: Duration = Duration::from_secs(10);
 
 /// The other members, as far as they matter here.
 #[derive(Clone, Default, PartialEq, Eq)]
-struct Others {
+struct Peers {
     /// Who may hold a connection to this member.
     from: BTreeSet<IpAddr>,
     /// Where the others take connections, by host and link.
-    to: BTreeMap<(NodeId, u8), Call>,
+    to: BTreeMap<(NodeId, u8), Endpoints>,
 }
 
 /// This member's end of a connection, and the other one.
-type Call = (SocketAddr, SocketAddr);
+type Endpoints = (SocketAddr, SocketAddr);
 
-/// What the thread is told.
-enum News {
-    Others(Others),
+/// A command to the thread.
+enum Command {
+    Peers(Peers),
     /// Take connections for the link with this address.
     Listen(SocketAddr, std::net::TcpListener),
     /// Take no more for it. Those that were made stay, because their end would say that this member has ended.
@@ -66,71 +67,72 @@ fn with_port(mut address: SocketAddr, port: u16) -> SocketAddr {
     address
 }
 
-/// The lifelines of one member. A thread of their own looks after them. Its descriptor is readable when one has ended.
-pub(super) struct Lifelines {
+/// The liveness connections of one member. A thread of their own maintains them. Its descriptor is readable when one
+/// has ended.
+pub(super) struct Liveness {
     links: BTreeMap<u8, SocketAddr>,
     /// The port for connections, by the address of its link.
     ports: BTreeMap<SocketAddr, u16>,
-    others: Others,
-    tell: Option<UnboundedSender<News>>,
+    peers: Peers,
+    send: Option<UnboundedSender<Command>>,
     ended: Ordered<NodeId>,
     kept: Option<OwnedFd>,
     thread: Option<JoinHandle<()>>,
 }
 
-impl Lifelines {
-    /// Takes connections at the addresses of the links. If they are `guarded`, others hold them, too, who have
+impl Liveness {
+    /// Takes connections at the addresses of the links. If they are `supervised`, others hold them, too, who have
     /// [`kept`](Self::kept). Then the ports follow those of the links, if they are free, so that firewalls can let them
     /// through.
     ///
     /// # Errors
-    /// Whatever the system refuses.
-    pub(super) fn open(links: &BTreeMap<u8, SocketAddr>, guarded: bool) -> io::Result<Lifelines> {
-        let kept = if guarded { Some(Kept::new()?) } else { None };
+    /// A system call fails.
+    pub(super) fn open(links: &BTreeMap<u8, SocketAddr>, supervised: bool) -> io::Result<Liveness> {
+        let kept = if supervised { Some(SharedConnections::new()?) } else { None };
         let copy = kept.as_ref().map(|kept| kept.held.as_fd().try_clone_to_owned()).transpose()?;
-        let (tell, inbox) = mpsc::unbounded_channel();
-        let (say, ended) = queues::orders()?;
+        let (send, inbox) = mpsc::unbounded_channel();
+        let (hang_ups, ended) = queues::orders()?;
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let run = move || {
-            // Only nodes raise theirs.
+            // Only nodes raise their priority.
             #[cfg(feature = "node")]
             super::priority::ordinary();
-            runtime.block_on(look_after(inbox, say, kept));
+            runtime.block_on(maintain(inbox, hang_ups, kept));
         };
-        let thread = Some(threads::spawn("lifelines", run)?);
-        let (ports, others) = Default::default();
-        let mut lifelines =
-            Lifelines { links: BTreeMap::new(), ports, others, tell: Some(tell), ended, kept: copy, thread };
-        lifelines.listen_at(links)?;
-        Ok(lifelines)
+        let thread = Some(threads::spawn("liveness", run)?);
+        let (ports, peers) = Default::default();
+        let mut liveness =
+            Liveness { links: BTreeMap::new(), ports, peers, send: Some(send), ended, kept: copy, thread };
+        liveness.listen_at(links)?;
+        Ok(liveness)
     }
 
     /// The links have these addresses from here on.
     ///
     /// # Errors
-    /// Whatever the system refuses.
+    /// A system call fails.
     pub(super) fn listen_at(&mut self, links: &BTreeMap<u8, SocketAddr>) -> io::Result<()> {
         for old in std::mem::replace(&mut self.links, links.clone()).into_values() {
             if !links.values().any(|own| *own == old) {
                 self.ports.remove(&old);
-                self.tell(News::Close(old));
+                self.send(Command::Close(old));
             }
         }
         for &own in links.values() {
             if self.ports.contains_key(&own) {
                 continue;
             }
-            let beside = own.port().checked_add(ABOVE).filter(|_| self.kept.is_some());
+            let beside = own.port().checked_add(PORT_OFFSET).filter(|_| self.kept.is_some());
             let listener = listen(with_port(own, beside.unwrap_or(0))).or_else(|_| listen(with_port(own, 0)))?;
             self.ports.insert(own, listener.local_addr()?.port());
-            self.tell(News::Listen(own, listener));
+            self.send(Command::Listen(own, listener));
         }
         Ok(())
     }
 
-    fn tell(&self, news: News) {
+    fn send(&self, update: Command) {
         // The thread ends only with this value.
-        let _ = self.tell.as_ref().map(|tell| tell.send(news));
+        let _ = self.send.as_ref().map(|send| send.send(update));
     }
 
     /// What keeps the connections of others open after this process has ended.
@@ -143,16 +145,16 @@ impl Lifelines {
         let look = |links: &mut Knet| {
             let ports = self.links.iter().filter_map(|(link, own)| Some((*link, *self.ports.get(own)?)));
             links.offer_lifelines(ports.collect());
-            let call = |(host, link, to)| Some(((host, link), (*self.links.get(&link)?, to)));
-            Others {
+            let endpoints = |(host, link, to)| Some(((host, link), (*self.links.get(&link)?, to)));
+            Peers {
                 from: links.links().map(|link| link.remote.ip()).collect(),
-                to: links.lifelines().filter_map(call).collect(),
+                to: links.lifelines().filter_map(endpoints).collect(),
             }
         };
-        let others = member.with_links(now, look).unwrap_or_default();
-        if self.others != others {
-            self.others = others.clone();
-            self.tell(News::Others(others));
+        let peers = member.with_links(now, look).unwrap_or_default();
+        if self.peers != peers {
+            self.peers = peers.clone();
+            self.send(Command::Peers(peers));
         }
     }
 
@@ -163,15 +165,15 @@ impl Lifelines {
     }
 }
 
-impl AsFd for Lifelines {
+impl AsFd for Liveness {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.ended.as_fd()
     }
 }
 
-impl Drop for Lifelines {
+impl Drop for Liveness {
     fn drop(&mut self) {
-        self.tell = None;
+        self.send = None;
         if let Some(thread) = self.thread.take() {
             // An error means that it has panicked. Nothing is left to wait for.
             let _ = thread.join();
@@ -186,7 +188,7 @@ fn listen(address: SocketAddr) -> io::Result<std::net::TcpListener> {
     if address.is_ipv6() {
         socket.set_only_v6(true)?;
     }
-    // The ends that a guardian holds do not keep the port from a node that returns.
+    // The ends that a supervisor holds do not keep the port from a node that returns.
     socket.set_reuse_address(true)?;
     // Connections inherit this: they are reset, which says nothing, until it is certain that everybody holds them who
     // has to.
@@ -197,50 +199,56 @@ fn listen(address: SocketAddr) -> io::Result<std::net::TcpListener> {
     Ok(socket.into())
 }
 
-/// Notices when the machine at the other end is gone without a word, and keeps firewalls on the way from forgetting the
+/// Notices when the machine at the other end disappears silently, and keeps firewalls on the way from forgetting the
 /// connection.
-fn keep_alive(line: &TcpStream) -> io::Result<()> {
+fn keep_alive(connection: &TcpStream) -> io::Result<()> {
     let often =
         TcpKeepalive::new().with_time(Duration::from_secs(10)).with_interval(Duration::from_secs(3)).with_retries(3);
-    SockRef::from(line).set_tcp_keepalive(&often)
+    SockRef::from(connection).set_tcp_keepalive(&often)
 }
 
-/// Keeps all connections until nobody is left to tell of the others.
-async fn look_after(mut inbox: UnboundedReceiver<News>, say: Orders<NodeId>, mut kept: Option<Kept>) {
+/// Keeps all connections until the command channel closes.
+async fn maintain(
+    mut inbox: UnboundedReceiver<Command>,
+    hang_ups: Orders<NodeId>,
+    mut kept: Option<SharedConnections>,
+) {
     let (arrive, mut arrived) = mpsc::channel(1);
     // Both end with this function.
     let mut tasks = JoinSet::new();
     let mut ends = JoinSet::new();
     let mut listeners: BTreeMap<SocketAddr, AbortHandle> = BTreeMap::new();
-    let mut others = Others::default();
-    let mut calls: BTreeMap<(NodeId, u8), AbortHandle> = BTreeMap::new();
+    let mut peers = Peers::default();
+    let mut outgoing: BTreeMap<(NodeId, u8), AbortHandle> = BTreeMap::new();
     let mut held: BTreeMap<u64, Arc<TcpStream>> = BTreeMap::new();
     let mut next = 0;
     loop {
         tokio::select! {
-            news = inbox.recv() => match news {
+            update = inbox.recv() => match update {
                 None => return,
-                Some(News::Listen(own, listener)) => drop(listeners.insert(own, tasks.spawn(accept(listener, arrive.clone())))),
-                Some(News::Close(own)) => listeners.remove(&own).iter().for_each(AbortHandle::abort),
-                Some(News::Others(news)) => {
-                    for (key, _) in others.to.iter().filter(|(key, call)| news.to.get(key) != Some(call)) {
-                        calls.remove(key).iter().for_each(AbortHandle::abort);
+                Some(Command::Listen(own, listener)) => {
+                    listeners.insert(own, tasks.spawn(accept(listener, arrive.clone())));
+                }
+                Some(Command::Close(own)) => listeners.remove(&own).iter().for_each(AbortHandle::abort),
+                Some(Command::Peers(update)) => {
+                    for (key, _) in peers.to.iter().filter(|(key, endpoints)| update.to.get(key) != Some(endpoints)) {
+                        outgoing.remove(key).iter().for_each(AbortHandle::abort);
                     }
-                    for (key @ (host, _), (own, to)) in &news.to {
-                        calls.entry(*key).or_insert_with(|| tasks.spawn(watch(*host, *own, *to, say.clone())));
+                    for (key @ (host, _), (own, to)) in &update.to {
+                        outgoing.entry(*key).or_insert_with(|| tasks.spawn(watch(*host, *own, *to, hang_ups.clone())));
                     }
-                    others = news;
+                    peers = update;
                 }
             },
-            Some((line, from)) = arrived.recv() => {
-                if held.len() < MOST && others.from.contains(&from) && keep_alive(&line).is_ok() {
-                    let line = Arc::new(line);
-                    held.insert(next, line.clone());
+            Some((connection, from)) = arrived.recv() => {
+                if held.len() < MAX_CONNECTIONS && peers.from.contains(&from) && keep_alive(&connection).is_ok() {
+                    let connection = Arc::new(connection);
+                    held.insert(next, connection.clone());
                     let is_kept = kept.as_mut().is_none_or(|kept| kept.replace(&held).is_ok());
-                    if is_kept && SockRef::from(&*line).set_linger(None).is_ok() {
+                    if is_kept && SockRef::from(&*connection).set_linger(None).is_ok() {
                         let number = next;
                         // The other side never sends anything, so this means that it is gone.
-                        ends.spawn(async move { let _ = line.peek(&mut [0]).await; number });
+                        ends.spawn(async move { let _ = connection.peek(&mut [0]).await; number });
                     } else {
                         held.remove(&next);
                     }
@@ -260,25 +268,25 @@ async fn accept(listener: std::net::TcpListener, arrive: mpsc::Sender<(TcpStream
     let Ok(listener) = TcpListener::from_std(listener) else { return };
     loop {
         match listener.accept().await {
-            Ok((line, from)) => drop(arrive.send((line, from.ip().to_canonical())).await),
+            Ok((connection, from)) => drop(arrive.send((connection, from.ip().to_canonical())).await),
             // Perhaps there are no descriptors left.
-            Err(_) => tokio::time::sleep(SOON).await,
+            Err(_) => tokio::time::sleep(MIN_BACKOFF).await,
         }
     }
 }
 
 /// Keeps a connection to a member, and says when its machine has closed one.
-async fn watch(host: NodeId, own: SocketAddr, to: SocketAddr, say: Orders<NodeId>) {
-    let mut pause = SOON;
+async fn watch(host: NodeId, own: SocketAddr, to: SocketAddr, hang_ups: Orders<NodeId>) {
+    let mut pause = MIN_BACKOFF;
     loop {
-        if let Ok(line) = connect(own, to).await {
-            pause = SOON;
-            if matches!(line.peek(&mut [0]).await, Ok(0)) {
-                say.give(host);
+        if let Ok(connection) = connect(own, to).await {
+            pause = MIN_BACKOFF;
+            if matches!(connection.peek(&mut [0]).await, Ok(0)) {
+                hang_ups.give(host);
             }
         }
         tokio::time::sleep(pause).await;
-        pause = (pause * 2).min(SELDOM);
+        pause = (pause * 2).min(MAX_BACKOFF);
     }
 }
 
@@ -286,32 +294,32 @@ async fn connect(own: SocketAddr, to: SocketAddr) -> io::Result<TcpStream> {
     let socket = if to.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
     sys::defer_port_choice(&socket);
     socket.bind(with_port(own, 0))?;
-    let line = tokio::time::timeout(PATIENCE, socket.connect(to)).await??;
-    keep_alive(&line)?;
-    Ok(line)
+    let connection = tokio::time::timeout(CONNECT_TIMEOUT, socket.connect(to)).await??;
+    keep_alive(&connection)?;
+    Ok(connection)
 }
 
 /// Connections that stay open as long as anybody has a copy of `held`. A socket holds the descriptors that were sent to
 /// it, even if nobody ever reads them (unix(7), `SCM_RIGHTS`).
-struct Kept {
+struct SharedConnections {
     send: UnixStream,
     held: UnixStream,
     filled: bool,
 }
 
-impl Kept {
-    fn new() -> io::Result<Kept> {
+impl SharedConnections {
+    fn new() -> io::Result<SharedConnections> {
         let (send, held) = UnixStream::pair()?;
         held.set_nonblocking(true)?;
         send.set_nonblocking(true)?;
-        Ok(Kept { send, held, filled: false })
+        Ok(SharedConnections { send, held, filled: false })
     }
 
     /// Keeps these connections instead of those before.
-    fn replace(&mut self, lines: &BTreeMap<u64, Arc<TcpStream>>) -> io::Result<()> {
-        let lines: Vec<_> = lines.values().map(|line| line.as_fd()).collect();
-        hand_over(&self.send, &lines)?;
-        // Whoever reads the byte without room for descriptors closes them.
+    fn replace(&mut self, connections: &BTreeMap<u64, Arc<TcpStream>>) -> io::Result<()> {
+        let connections: Vec<_> = connections.values().map(|connection| connection.as_fd()).collect();
+        hand_over(&self.send, &connections)?;
+        // Whoever reads the byte without a buffer for descriptors closes them.
         if std::mem::replace(&mut self.filled, true) {
             self.held.read_exact(&mut [0])?;
         }
@@ -336,44 +344,44 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn an_end_in_order_is_told_and_a_reset_is_not() {
+    async fn a_fin_is_reported_and_a_reset_is_not() {
         let listener = TcpListener::bind((here(), 0)).await.unwrap();
-        let (say, mut ended) = queues::orders().unwrap();
-        let watching = tokio::spawn(watch(NodeId(2), (here(), 0).into(), listener.local_addr().unwrap(), say));
-        let (line, _) = listener.accept().await.unwrap();
-        SockRef::from(&line).set_linger(Some(Duration::ZERO)).unwrap();
-        drop(line);
+        let (hang_ups, mut ended) = queues::orders().unwrap();
+        let watching = tokio::spawn(watch(NodeId(2), (here(), 0).into(), listener.local_addr().unwrap(), hang_ups));
+        let (connection, _) = listener.accept().await.unwrap();
+        SockRef::from(&connection).set_linger(Some(Duration::ZERO)).unwrap();
+        drop(connection);
         // It is connected again by itself.
-        let (line, _) = listener.accept().await.unwrap();
+        let (connection, _) = listener.accept().await.unwrap();
         assert!(ended.take().is_err());
-        drop(line);
+        drop(connection);
         let _again = listener.accept().await.unwrap();
         assert_eq!(ended.take().ok(), Some(NodeId(2)));
         watching.abort();
     }
 
     #[tokio::test]
-    async fn what_is_kept_ends_with_the_last_who_keeps_it() {
+    async fn a_shared_connection_closes_with_its_last_holder() {
         let listener = TcpListener::bind((here(), 0)).await.unwrap();
         let pair = async || {
             let other = connect((here(), 0).into(), listener.local_addr().unwrap()).await.unwrap();
             (other, BTreeMap::from([(0, Arc::new(listener.accept().await.unwrap().0))]))
         };
-        let (soon, patience) = (Duration::from_millis(50), Duration::from_secs(20));
+        let (soon, timeout) = (Duration::from_millis(50), Duration::from_secs(20));
         let ends = async |other: &TcpStream, within| tokio::time::timeout(within, other.peek(&mut [0])).await.is_ok();
-        let mut kept = Kept::new().unwrap();
-        let guardian = kept.held.try_clone().unwrap();
-        let (first, line) = pair().await;
-        kept.replace(&line).unwrap();
-        drop(line);
+        let mut kept = SharedConnections::new().unwrap();
+        let supervisor = kept.held.try_clone().unwrap();
+        let (first, connection) = pair().await;
+        kept.replace(&connection).unwrap();
+        drop(connection);
         assert!(!ends(&first, soon).await);
-        let (second, line) = pair().await;
-        kept.replace(&line).unwrap();
-        drop(line);
-        assert!(ends(&first, patience).await, "it was replaced");
+        let (second, connection) = pair().await;
+        kept.replace(&connection).unwrap();
+        drop(connection);
+        assert!(ends(&first, timeout).await, "it was replaced");
         drop(kept);
         assert!(!ends(&second, soon).await);
-        drop(guardian);
-        assert!(ends(&second, patience).await);
+        drop(supervisor);
+        assert!(ends(&second, timeout).await);
     }
 }

@@ -31,7 +31,7 @@ impl Default for ArbiterTls {
 }
 
 /// The certificates that new connections get.
-pub(super) struct Offer {
+pub(super) struct TlsAcceptor {
     options: ArbiterTls,
     files: Watched,
     config: Arc<ServerConfig>,
@@ -53,20 +53,20 @@ fn load(folder: &Path, client_certificates: bool) -> io::Result<(Arc<ServerConfi
     let config = ServerConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
     let config = config.and_then(|config| config.with_client_cert_verifier(clients).with_single_cert(chain, key));
     let mut config = config.map_err(|error| wrong(&error))?;
-    // Every connection shows its certificates anew.
+    // Every connection presents its certificates again.
     config.session_storage = Arc::new(NoServerSessionStorage {});
     Ok((config.into(), summaries))
 }
 
-impl Offer {
-    pub(super) fn read(options: &ArbiterTls) -> io::Result<Offer> {
+impl TlsAcceptor {
+    pub(super) fn read(options: &ArbiterTls) -> io::Result<TlsAcceptor> {
         let files = Watched::new([AUTHORITY, SERVER, "nssdb/cert9.db"].map(|name| options.folder.join(name)));
         let (config, summaries) = load(&options.folder, options.client_certificates)?;
-        Ok(Offer { options: options.clone(), files, config, summaries, warn_at: Duration::ZERO })
+        Ok(TlsAcceptor { options: options.clone(), files, config, summaries, warn_at: Duration::ZERO })
     }
 
-    /// Takes renewed certificates, and warns daily of those that end.
-    pub(super) fn look(&mut self, now: Duration, log: &mut dyn FnMut(&str)) {
+    /// Takes renewed certificates, and warns daily of those that expire.
+    pub(super) fn refresh(&mut self, now: Duration, log: &mut dyn FnMut(&str)) {
         if self.files.changed() {
             match load(&self.options.folder, self.options.client_certificates) {
                 Ok(loaded) => {
@@ -83,21 +83,21 @@ impl Offer {
         }
     }
 
-    pub(super) fn gate(&self) -> Gate {
-        Gate {
+    pub(super) fn tls_session(&self) -> TlsSession {
+        TlsSession {
             options: self.options.clone(),
             config: self.config.clone(),
             tls: None,
             records: Vec::new(),
             cluster: None,
             framing: Framing::default(),
-            begun: Vec::new(),
+            partial: Vec::new(),
         }
     }
 }
 
 /// One connection. Its methods append what is to be sent to `unsent`; after an error the connection is to be closed.
-pub(super) struct Gate {
+pub(super) struct TlsSession {
     options: ArbiterTls,
     config: Arc<ServerConfig>,
     tls: Option<ServerConnection>,
@@ -107,10 +107,10 @@ pub(super) struct Gate {
     cluster: Option<String>,
     framing: Framing,
     /// The message that is coming in.
-    begun: Vec<u8>,
+    partial: Vec<u8>,
 }
 
-impl Gate {
+impl TlsSession {
     /// Takes bytes from the socket, and returns those for the arbiter.
     pub(super) fn receive(&mut self, mut bytes: &[u8], unsent: &mut Vec<u8>) -> io::Result<Vec<u8>> {
         let mut admitted = Vec::new();
@@ -127,11 +127,11 @@ impl Gate {
                 }
             }
             for byte in clear {
-                self.begun.push(byte);
+                self.partial.push(byte);
                 self.framing.push(&[byte]);
                 let message = self.framing.next_message().map_err(|error| self.refuse(None, error, unsent))?;
                 let Some(message) = message else { continue };
-                let whole = std::mem::take(&mut self.begun);
+                let whole = std::mem::take(&mut self.partial);
                 if self.admits(message, unsent)? {
                     admitted.extend(whole);
                 }

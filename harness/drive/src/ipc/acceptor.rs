@@ -1,4 +1,4 @@
-//! Listens, and lets in those who may connect [CI-2, CI-3].
+//! Accepts connections of authorised clients [CI-2, CI-3].
 
 use super::connection::{Connection, FOLDER, Rings};
 use super::files::Owner;
@@ -17,7 +17,7 @@ use totem_core::ipc::{ClientId, Guests, HELLO, Peer, Refusal, Service, is_hello,
 const CONNECTIONS: usize = 1024;
 /// The descriptors of a connection: its stream, and six files.
 const DESCRIPTORS: u64 = 7;
-/// The most callers that have not said their first word.
+/// The most callers that have not completed the handshake.
 const CALLERS: usize = 64;
 /// A folder of this age is not that of a connection which is being made.
 const ABANDONED: Duration = Duration::from_secs(60);
@@ -43,7 +43,7 @@ pub(crate) fn listen(name: &str) -> io::Result<UnixListener> {
 }
 
 /// Where the sockets and files are, and how many there may be.
-pub(super) struct Place {
+pub(super) struct Settings {
     /// What the names of the sockets begin with. The libraries know only the empty text.
     pub(super) prefix: String,
     pub(super) memory: PathBuf,
@@ -51,12 +51,12 @@ pub(super) struct Place {
     pub(super) backlog: usize,
 }
 
-impl Place {
+impl Settings {
     /// Clients get half of the descriptors that this process may have.
-    pub(super) fn usual() -> Place {
-        let room = getrlimit(Resource::Nofile).current.map_or(usize::MAX, |files| (files / 2 / DESCRIPTORS) as usize);
-        let connections = room.min(CONNECTIONS);
-        Place { prefix: String::new(), memory: SHARED_MEMORY.into(), connections, backlog: super::BACKLOG }
+    pub(super) fn usual() -> Settings {
+        let limit = getrlimit(Resource::Nofile).current.map_or(usize::MAX, |files| (files / 2 / DESCRIPTORS) as usize);
+        let connections = limit.min(CONNECTIONS);
+        Settings { prefix: String::new(), memory: SHARED_MEMORY.into(), connections, backlog: super::BACKLOG }
     }
 
     pub(super) fn address(&self, service: Service) -> io::Result<SocketAddr> {
@@ -87,21 +87,44 @@ struct Caller {
     hello: Vec<u8>,
 }
 
-pub(super) struct Door {
-    pub(super) place: Place,
+#[derive(Debug, thiserror::Error)]
+#[error("Denied connection attempt from {}:{}{reason}", owner.uid, owner.gid)]
+pub(super) struct Denied {
+    owner: Owner,
+    reason: Reason,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Reason {
+    #[error("")]
+    Access(Refusal),
+    #[error(": there is room for {0} connections, half of them for one user other than root")]
+    Limit(usize),
+    #[error(": {}: {}", .0.display(), .1)]
+    Memory(PathBuf, io::Error),
+}
+
+pub(super) struct Acceptor {
+    pub(super) settings: Settings,
     pub(super) listeners: Vec<(Service, UnixListener)>,
     pub(super) guests: Guests,
     callers: BTreeMap<ClientId, Caller>,
     /// The user of each connection, until the server has forgotten it.
-    seats: BTreeMap<ClientId, u32>,
+    users: BTreeMap<ClientId, u32>,
 }
 
-impl Door {
-    pub(super) fn open(services: impl Iterator<Item = Service>, place: Place) -> io::Result<Door> {
-        let open = |service| Ok((service, bind(&place.address(service)?)?));
+impl Acceptor {
+    pub(super) fn open(services: impl Iterator<Item = Service>, settings: Settings) -> io::Result<Acceptor> {
+        let open = |service| Ok((service, bind(&settings.address(service)?)?));
         let listeners = services.map(open).collect::<io::Result<_>>()?;
-        place.sweep();
-        Ok(Door { place, listeners, guests: Guests::default(), callers: BTreeMap::new(), seats: BTreeMap::new() })
+        settings.sweep();
+        Ok(Acceptor {
+            settings,
+            listeners,
+            guests: Guests::default(),
+            callers: BTreeMap::new(),
+            users: BTreeMap::new(),
+        })
     }
 
     /// Takes the next caller of a listener, under the name `id`. Returns its stream, to wait for.
@@ -112,7 +135,7 @@ impl Door {
         // The process id is 0 for a process in another PID namespace.
         let peer = nix::sys::socket::getsockopt(&stream, nix::sys::socket::sockopt::PeerCredentials)?;
         if self.callers.len() >= CALLERS {
-            // Strangers that keep silent cannot keep out others.
+            // Unauthorised callers are evicted first, so that they cannot lock others out.
             let rank = |(id, caller): (&ClientId, &Caller)| {
                 (self.guests.admit(caller.owner.uid, caller.owner.gid).is_ok(), *id)
             };
@@ -123,11 +146,11 @@ impl Door {
         Ok(&self.callers.entry(id).or_insert(caller).stream)
     }
 
-    /// Reads from a caller, and answers it when it has said all. Returns its connection then.
+    /// Reads from a caller, and answers it when its handshake is complete. Returns its connection then.
     ///
     /// # Errors
-    /// A line for the log, about a caller that was refused.
-    pub(super) fn hear(&mut self, id: ClientId) -> Result<Option<Connection>, String> {
+    /// The caller was refused.
+    pub(super) fn handshake(&mut self, id: ClientId) -> Result<Option<Connection>, Denied> {
         let Some(mut caller) = self.callers.remove(&id) else { return Ok(None) };
         let missing = (HELLO - caller.hello.len()) as u64;
         let read = (&caller.stream).take(missing).read_to_end(&mut caller.hello);
@@ -139,35 +162,34 @@ impl Door {
         if !hello.as_slice().try_into().is_ok_and(is_hello) {
             return Ok(None);
         }
-        // An empty stream has room for the answer. If it cannot be written, the caller is gone.
+        // An empty stream has space for the answer. If it cannot be written, the caller is gone.
         match self.admit(service, owner) {
             Ok((rings, answer)) if stream.write_all(&answer).is_ok() => {
-                self.seats.insert(id, owner.uid);
+                self.users.insert(id, owner.uid);
                 let program = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
                 Ok(Some(Connection::new(Peer::new(service, pid, owner.uid, program.trim_end()), stream, rings)))
             }
             Ok(_) => Ok(None),
-            Err((refusal, why)) => {
+            Err(reason) => {
+                let refusal = if let Reason::Access(refusal) = reason { refusal } else { Refusal::Full };
                 let _ = stream.write_all(&welcome(Err(refusal)));
-                let line = format!("Denied connection attempt from {}:{}{why}", owner.uid, owner.gid);
-                if refusal == Refusal::TryAgain { Ok(None) } else { Err(line) }
+                if refusal == Refusal::TryAgain { Ok(None) } else { Err(Denied { owner, reason }) }
             }
         }
     }
 
-    fn admit(&self, service: Service, owner: Owner) -> Result<(Rings, Vec<u8>), (Refusal, String)> {
-        self.guests.admit(owner.uid, owner.gid).map_err(|refusal| (refusal, String::new()))?;
-        let (all, own) = (self.place.connections, self.seats.values().filter(|uid| **uid == owner.uid).count());
-        if self.seats.len() >= all || (owner.uid != 0 && own >= all / 2) {
-            let limit = format!(": there is room for {all} connections, half of them for one user other than root");
-            return Err((Refusal::Full, limit));
+    fn admit(&self, service: Service, owner: Owner) -> Result<(Rings, Vec<u8>), Reason> {
+        self.guests.admit(owner.uid, owner.gid).map_err(Reason::Access)?;
+        let (all, own) = (self.settings.connections, self.users.values().filter(|uid| **uid == owner.uid).count());
+        if self.users.len() >= all || (owner.uid != 0 && own >= all / 2) {
+            return Err(Reason::Limit(all));
         }
-        Rings::create(&self.place.memory, service.name(), owner)
-            .map_err(|error| (Refusal::Full, format!(": {}: {error}", self.place.memory.display())))
+        Rings::create(&self.settings.memory, service.name(), owner)
+            .map_err(|error| Reason::Memory(self.settings.memory.clone(), error))
     }
 
     /// Nothing of a connection is left.
-    pub(super) fn vacate(&mut self, id: ClientId) {
-        self.seats.remove(&id);
+    pub(super) fn forget(&mut self, id: ClientId) {
+        self.users.remove(&id);
     }
 }
