@@ -394,8 +394,11 @@ fn a_change_is_acknowledged_when_all_present_members_have_it_on_disk() {
 /// A member of an earlier release does not say that its disk is full.
 #[test]
 fn a_majority_suffices_after_the_confirmation_timeout() {
-    for (voters, acknowledged) in [(Some(3), true), (Some(4), false), (None, false)] {
+    for (voters, failed_disk, acknowledged) in
+        [(Some(3), None, true), (Some(3), Some(MemberId(1)), false), (Some(4), None, false), (None, None, false)]
+    {
         let PartialDelivery { mut cluster, change } = PartialDelivery::new();
+        cluster.replicas.get_mut(&MemberId(1)).unwrap().handle_unable(NOW, failed_disk.as_slice());
         cluster.replicas.get_mut(&MemberId(1)).unwrap().set_voters(voters);
         for m in [2, 3] {
             cluster.replicas.get_mut(&MemberId(m)).unwrap().handle_message(NOW, MemberId(1), &change).unwrap();

@@ -93,10 +93,11 @@ impl Replica {
         self.unconfirmed.values().filter(|u| self.is_majority(u)).map(|u| u.deadline).min()
     }
 
-    /// Whether more than half of all nodes, this one included, have a change on disk.
+    /// Whether more than half of all nodes have a change on disk.
     fn is_majority(&self, unconfirmed: &Unconfirmed) -> bool {
+        let here = usize::from(!self.storage_failed.contains(&self.config.member));
         // A strict majority of all nodes, not only of the present ones, intersects every later quorum.
-        self.voters.is_some_and(|nodes| (unconfirmed.stored + 1) * 2 > nodes)
+        self.voters.is_some_and(|nodes| (unconfirmed.stored + here) * 2 > nodes)
     }
 
     pub(super) fn answer_confirmed(&mut self, now: Duration) {
