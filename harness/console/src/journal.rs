@@ -7,7 +7,7 @@ use super::source::Source;
 use harness_client::NodeClient;
 use harness_client::history::{DUPLICATE_WINDOW_MS, HistoryError, Period, first_occurrences, read_entries};
 use harness_node::RecordQuestion;
-use harness_node::journal::story::is_catching_up;
+use harness_node::journal::incident::is_catching_up;
 use harness_node::journal::{Entry, Kind, Severity, Step};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};

@@ -130,8 +130,8 @@ impl Map {
 }
 
 impl Fleet {
-    /// Returns the map called `name`. Each name is a separate key space, shared by all members. See also
-    /// [`Map::typed`].
+    /// Returns the map called `name`. Each name is a separate key space, shared by all members. The empty name is
+    /// reserved for the fleet's own entries. See also [`Map::typed`].
     pub fn map(&self, name: impl AsRef<str>) -> Map {
         // NUL terminates the name, so it must not occur inside it.
         let name = name.as_ref().replace('\0', "\u{1}");

@@ -185,7 +185,7 @@ impl Core {
         self.shared.seen().waits.retain(|why| !waiting.names.iter().any(|name| why.is_about(name)));
         let Some(election) = waiting.names.pop().filter(|_| waiting.is_election) else { return };
         self.config
-            .emit(Level::Info, &format!("{} has the turn of '{election}', under token {token}", self.config.name));
+            .emit(Level::Info, &format!("{} has the lease of '{election}', under token {token}", self.config.name));
         self.config.measure("fleet_handovers_total", Some(("turn", &election)), Sample::Count(1));
         self.measure_leadership(&election, true);
         self.monitor.elections.insert(claim, election);
@@ -195,7 +195,7 @@ impl Core {
     pub(super) fn note_end(&mut self, claim: RequestId, level: Level, how: &str) {
         self.monitor.waiting.remove(&claim);
         if let Some(election) = self.monitor.elections.remove(&claim) {
-            self.config.emit(level, &format!("{} {how} the turn of '{election}'", self.config.name));
+            self.config.emit(level, &format!("{} {how} the lease of '{election}'", self.config.name));
             self.measure_leadership(&election, false);
         }
     }

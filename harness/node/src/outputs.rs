@@ -1,6 +1,6 @@
 //! All outputs of the services as one stream.
 
-use crate::{CibNews, FencingReply, Output, Persist, RecordPart, SavedInput, Services, Wanted, Wish, Work, guardian};
+use crate::{CibNews, FencingReply, Output, Persist, RecordPart, SavedInput, Services, Wanted, Wish, Work, supervisor};
 
 /// What the driver has to do for [`Services`] that are driven apart from their ring member, in order.
 #[derive(Debug)]
@@ -8,7 +8,7 @@ use crate::{CibNews, FencingReply, Output, Persist, RecordPart, SavedInput, Serv
 #[allow(clippy::large_enum_variant, reason = "taken apart at once, never queued")]
 pub enum ServicesOutput {
     /// Pass this to the node's supervisor. Only a node that has one gives it.
-    Guardian(guardian::Message),
+    Supervisor(supervisor::Message),
     /// Pass this to [`RingMember::handle_wish`](crate::RingMember::handle_wish).
     Ring(Wish),
     /// Keep this input of the scheduler. Only after [`Services::keep_inputs`].
@@ -41,7 +41,7 @@ impl Services {
         // The supervisor learns of a resource before its agent runs, and an input is kept before its plan is executed.
         // Ring commands and answers come before `Output::Exit`, at which drivers stop polling.
         self.poll_supervisor()
-            .map(ServicesOutput::Guardian)
+            .map(ServicesOutput::Supervisor)
             .or_else(|| self.next_ring_command().map(ServicesOutput::Ring))
             .or_else(|| self.saved.pop_front().map(ServicesOutput::SaveInput))
             .or_else(|| self.next_fencing().map(|(number, reply)| ServicesOutput::Fencing(number, reply)))

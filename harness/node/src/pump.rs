@@ -1,7 +1,7 @@
 //! Routes outputs between the components of a node until all are drained.
 
 use super::event::Order;
-use super::peers::tongue::Group;
+use super::peers::codec::Group;
 use super::remote::ToRemote;
 use super::ring::Parcel;
 use super::services::Writer;

@@ -1,7 +1,7 @@
 //! The ring member of a node, and the requests of its services to it.
 
 use super::event::Order;
-use super::peers::tongue::Group;
+use super::peers::codec::Group;
 use super::timeline::ATTENTION;
 use super::wire::Stamp;
 use super::{Event, Output};

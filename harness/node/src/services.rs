@@ -1,13 +1,13 @@
 //! The components of a node above its ring, and their state.
 
 use super::durable::Durable;
-use super::guardian::{Notices, Tracking};
 use super::inputs::{Inputs, SavedInput};
 use super::metadata_runs::MetadataRuns;
 use super::mismatches::Mismatches;
 use super::peers::{Neighbours, Peers};
 use super::records::Records;
 use super::schedule::Planning;
+use super::supervisor::{Notices, Tracking};
 use super::timeline::ATTENTION;
 use super::{
     Asker, CibNews, Event, FencingReply, NodeConfig, Output, Status, Wish, Work, connections, fence, stored, upgrade,

@@ -5,8 +5,8 @@
 //! node promises it, by the attribute [`PROMISE`] in the configuration, and only nodes that have promised are assumed
 //! to be reset. The attribute is permanent, so that it still counts for a node that stays off after a power cut.
 
-use super::guardian::Farewell;
 use super::services::Writer;
+use super::supervisor::ExitReason;
 use super::timeline::ATTENTION;
 use super::upgrade::STAY_DOWN;
 use super::{Event, Output, Services};
@@ -223,7 +223,8 @@ impl Services {
     /// Whether a node that ends with this exit code may stop its watchdog.
     pub fn may_disarm_watchdog(&self, code: u8) -> bool {
         // A clean exit is not enough: inherited resources that were never probed may still be active.
-        code == 0 && (!self.tracking.watchdog_fencing || (self.may_go_on() && self.exit_reason(code) == Farewell::Left))
+        code == 0
+            && (!self.tracking.watchdog_fencing || (self.may_go_on() && self.exit_reason(code) == ExitReason::Left))
     }
 
     /// If the driver only ends the node, its supervisor stops the resources, and its watchdog resets the machine.

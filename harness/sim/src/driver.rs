@@ -218,7 +218,7 @@ impl Simulation {
         while let Some(output) = self.hosts[at].node.as_mut().and_then(|node| node.parts().1.poll()) {
             self.tools.handle_output(at, &output);
             match output {
-                ServicesOutput::Guardian(message) => self.send_to_supervisor(at, message),
+                ServicesOutput::Supervisor(message) => self.send_to_supervisor(at, message),
                 ServicesOutput::Ring(command) => {
                     let arrives = self.now + latency(&mut self.rng);
                     self.hosts[at].waiting.to_ring.add(arrives, ToRing::Command(command));

@@ -577,7 +577,7 @@ mod tests {
         let Err(TestError::Failure(failure)) = test.without_state_dir().run() else { panic!("nothing was lost") };
         assert!(failure.story.iter().all(|event| matches!(event.what, Event::Crash(_))), "{failure}");
         let text = failure.to_string();
-        assert!(text.contains("has the turn of 'billing'") && !text.contains("heal"), "{text}");
+        assert!(text.contains("has the lease of 'billing'") && !text.contains("heal"), "{text}");
     }
 
     #[test]

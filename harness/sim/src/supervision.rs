@@ -7,7 +7,7 @@ use super::{Builder, Kind, NodeIx, SimEvent, Simulation};
 use agents::executor::KillScope;
 use agents::standard::{Call, Exit, RunId};
 use harness_node::feeder::Action;
-use harness_node::guardian::{Farewell, Guardian, Message, NodeState, Notice, Output, changes_resource};
+use harness_node::supervisor::{ExitReason, Message, NodeState, Notice, Output, Supervisor, changes_resource};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use totem_core::wire::NodeId;
@@ -45,7 +45,7 @@ pub(super) struct Processes {
     /// The state that the current or last node has reported since the machine booted.
     node_state: NodeState,
     /// Each with the time for which its timer is scheduled. One that was replaced stays until its agents have ended.
-    supervisors: BTreeMap<Pid, (Guardian, Option<Duration>)>,
+    supervisors: BTreeMap<Pid, (Supervisor, Option<Duration>)>,
     /// The supervisor of the node that runs.
     connected: Option<Pid>,
     /// Agents of the node that change a resource.
@@ -107,7 +107,7 @@ impl Simulation {
             }
             ProcessEvent::Notice(notice) => self.with_services(at, |services, now| services.handle_notice(now, notice)),
             ProcessEvent::WatchdogDue => self.watchdog_due(at),
-            ProcessEvent::SupervisorDue(supervisor) => self.with_supervisor(at, supervisor, Guardian::handle_timeout),
+            ProcessEvent::SupervisorDue(supervisor) => self.with_supervisor(at, supervisor, Supervisor::handle_timeout),
             ProcessEvent::SupervisorLaunched => self.launch_supervisor(at),
             ProcessEvent::NodeLaunched(supervisor) => self.launch_node(at, supervisor),
             ProcessEvent::AgentEnds(process) => {
@@ -149,7 +149,7 @@ impl Simulation {
         let others =
             processes.supervisors.keys().copied().filter(|supervisor| Some(*supervisor) != processes.connected);
         for supervisor in others.collect::<Vec<_>>() {
-            self.with_supervisor(at, supervisor, Guardian::handle_replacement);
+            self.with_supervisor(at, supervisor, Supervisor::handle_replacement);
         }
         self.open_watchdog(at);
         self.launch_supervisor(at);
@@ -159,8 +159,8 @@ impl Simulation {
         let host = &mut self.hosts[at];
         host.processes.node_state.apply(message.clone());
         match message {
-            Message::Ends(Farewell::Left) => host.processes.node_state = NodeState::default(),
-            Message::Ends(Farewell::StaysDown) if host.processes.guarded => {
+            Message::Ends(ExitReason::Left) => host.processes.node_state = NodeState::default(),
+            Message::Ends(ExitReason::StaysDown) if host.processes.guarded => {
                 let notice = host.node.as_mut().and_then(|node| node.parts().1.last_notice());
                 notice.iter().for_each(|notice| self.send_notice(at, notice));
             }
@@ -205,7 +205,7 @@ impl Simulation {
             self.world.release(&self.hosts[at].name, call.run);
             self.start_process(at, process, call);
         }
-        self.with_supervisor(at, supervisor, Guardian::handle_node_end);
+        self.with_supervisor(at, supervisor, Supervisor::handle_node_end);
     }
 
     fn launch_node(&mut self, at: NodeIx, supervisor: Pid) {
@@ -228,7 +228,7 @@ impl Simulation {
             return;
         }
         let process = host.processes.next_pid();
-        let supervisor = Guardian::new(process.into(), host.epoch(), host.clock.local(self.now));
+        let supervisor = Supervisor::new(process.into(), host.epoch(), host.clock.local(self.now));
         host.processes.supervisors.insert(process, (supervisor, None));
         host.processes.connected = Some(process);
         for message in host.processes.node_state.replay() {
@@ -236,7 +236,7 @@ impl Simulation {
         }
     }
 
-    fn with_supervisor(&mut self, at: NodeIx, process: Pid, input: impl FnOnce(&mut Guardian, Duration)) {
+    fn with_supervisor(&mut self, at: NodeIx, process: Pid, input: impl FnOnce(&mut Supervisor, Duration)) {
         let host = &mut self.hosts[at];
         let Some((supervisor, scheduled)) = host.processes.supervisors.get_mut(&process) else { return };
         input(supervisor, host.clock.local(self.now));

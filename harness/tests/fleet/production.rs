@@ -76,7 +76,7 @@ pub(super) fn a_waiting_member_names_the_holder() {
         log.says("n3 cannot be reached").await;
         let text = log.text();
         assert!(
-            text.contains("n1 has the turn of 'billing'") && !text.contains('[') && !text.contains("host"),
+            text.contains("n1 has the lease of 'billing'") && !text.contains('[') && !text.contains("host"),
             "{text}"
         );
     });

@@ -1,8 +1,8 @@
 //! The output of agents in journals as they are stored.
 
 use harness::journal::Entry;
+use harness::journal::incident::find_incidents;
 use harness::journal::sentence::utc;
-use harness::journal::story::stories;
 
 const FAILURE: &str = r#"{"time":60000,"node":"n1","severity":"error","kind":"resource","resource":"db",
     "operation":"monitor","target":"n2","result":{"code":1,"status":2,"took_ms":20003}}"#;
@@ -14,7 +14,10 @@ const TRANSCRIPT: &str = r#"{"time":62000,"node":"n2","severity":"warning","kind
 
 fn summaries(lines: &[&str]) -> Vec<(String, bool)> {
     let entries: Vec<Entry> = lines.iter().map(|line| Entry::read(line).unwrap()).collect();
-    stories(&entries).iter().map(|incident| (incident.sentence.english(&utc), incident.transcript.is_some())).collect()
+    find_incidents(&entries)
+        .iter()
+        .map(|incident| (incident.sentence.english(&utc), incident.transcript.is_some()))
+        .collect()
 }
 
 #[test]

@@ -5,7 +5,7 @@ use crate::NodeClient;
 use cib_core::xml::Document;
 use harness_node::RecordQuestion;
 use harness_node::journal::Entry;
-use harness_node::journal::story::{Story, stories};
+use harness_node::journal::incident::{Incident, find_incidents};
 use policy_core::display::report::printable;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -43,7 +43,7 @@ pub fn of_resource(live: &NodeClient, cib: &Document, id: &str) -> String {
 }
 
 /// The coordinator's journal has the operations of all nodes; that of this node may go further back.
-fn section(live: &NodeClient, with_output: bool, wanted: impl Fn(&Story<'_>) -> bool) -> String {
+fn section(live: &NodeClient, with_output: bool, wanted: impl Fn(&Incident<'_>) -> bool) -> String {
     let Ok(report) = live.status() else { return String::new() };
     let question = RecordQuestion::new("events").between(Some(jiff::Timestamp::now().as_millisecond() - DAY), None);
     // `why` is often asked while a machine is overloaded.
@@ -56,7 +56,7 @@ fn section(live: &NodeClient, with_output: bool, wanted: impl Fn(&Story<'_>) -> 
     let mut history = History { parts: asked.into_iter().map(part).collect(), ..History::default() };
     let more = transcripts(live, &report.online, &history, &last_incidents(&history, &wanted), timeout);
     history.parts.push(Part { entries: more, ..Part::default() });
-    let line = |incident: &Story<'_>| {
+    let line = |incident: &Incident<'_>| {
         let output = quoted(incident.transcript.filter(|_| with_output).into_iter().flat_map(|it| it.details()));
         let sentence = incident.sentence.english(&time_of_day);
         format!("  * {}: {}\n{output}", day_and_time(incident.entry.time), printable(&sentence))
@@ -65,8 +65,8 @@ fn section(live: &NodeClient, with_output: bool, wanted: impl Fn(&Story<'_>) -> 
     if lines.is_empty() { lines } else { format!("\nLately:\n{lines}") }
 }
 
-fn last_incidents<'h>(history: &'h History, wanted: impl Fn(&Story<'_>) -> bool) -> Vec<Story<'h>> {
-    let mut told = stories(history.entries(Period::default()));
+fn last_incidents<'h>(history: &'h History, wanted: impl Fn(&Incident<'_>) -> bool) -> Vec<Incident<'h>> {
+    let mut told = find_incidents(history.entries(Period::default()));
     told.retain(wanted);
     told.split_off(told.len().saturating_sub(MOST))
 }
@@ -76,7 +76,7 @@ fn transcripts(
     live: &NodeClient,
     members: &[String],
     known: &History,
-    told: &[Story<'_>],
+    told: &[Incident<'_>],
     timeout: Duration,
 ) -> Vec<Entry> {
     let lacking = || told.iter().filter(|incident| incident.entry.is_fault() && incident.transcript.is_none());

@@ -7,7 +7,7 @@ use crate::forecast::moved;
 use crate::snapshot::Snapshot;
 use crate::texts::{self, t};
 use crate::undo::{Description, UndoRecord};
-use harness_node::journal::story::stories;
+use harness_node::journal::incident::find_incidents;
 use harness_node::journal::{Entry, Kind};
 use maud::{Markup, html};
 use std::time::{Duration, SystemTime};
@@ -82,7 +82,7 @@ pub(super) fn page(visit: &Context<'_>, snapshot: &Snapshot) -> Option<Page> {
 pub(super) fn list(visit: &Context<'_>) -> Page {
     let (records, journal) = (visit.site.records.all(), visit.journal(visit.now() - MONTH));
     let entries = journal.between(0, i64::MAX).iter().map(AsRef::as_ref);
-    let told = stories(entries.filter(|entry: &&Entry| entry.change.is_some()));
+    let told = find_incidents(entries.filter(|entry: &&Entry| entry.change.is_some()));
     let content = html! {
         h1 { (t!("changes")) }
         section #command { (entry(visit, "")) }

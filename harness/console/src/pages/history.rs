@@ -7,7 +7,7 @@ use crate::journal::Excerpt;
 use crate::snapshot::{Snapshot, State};
 use crate::texts::{self, t};
 use harness_client::history::{InvalidTime, Period, parse_time};
-use harness_node::journal::story::Story;
+use harness_node::journal::incident::Incident;
 use harness_node::journal::{Entry, Kind, Step};
 use maud::{Markup, html};
 use std::sync::Arc;
@@ -155,7 +155,7 @@ fn earlier(selection: &Selection, time: Option<i64>) -> Markup {
     html! { @if let Some(time) = time { p { a href=(selection.at(selection.from, time)) { (t!("earlier-events")) } } } }
 }
 
-fn events(selection: &Selection, incidents: &[Story<'_>]) -> Markup {
+fn events(selection: &Selection, incidents: &[Incident<'_>]) -> Markup {
     html! {
         @if incidents.is_empty() { p { (t!("nothing")) } }
         (parts::incident_list(incidents.iter().rev().take(EVENTS)))
@@ -191,7 +191,7 @@ pub(super) fn decision(node: &str, time: i64) -> String {
 
 /// The last decisions that did something, each with the first thing that came of it. `narrow`: only those that are
 /// about these incidents.
-fn decisions(entries: &[Arc<Entry>], incidents: &[Story<'_>], narrow: bool) -> Markup {
+fn decisions(entries: &[Arc<Entry>], incidents: &[Incident<'_>], narrow: bool) -> Markup {
     let step = |entry: &Entry| entry.transition.as_ref().map(|it| (it.step, it.number));
     let ends = entries.iter().enumerate().rev().filter(|(_, entry)| {
         entry.transition.as_ref().is_some_and(|it| it.step == Step::End && it.tally.is_some_and(|[done, ..]| done > 0))
@@ -201,7 +201,7 @@ fn decisions(entries: &[Arc<Entry>], incidents: &[Story<'_>], narrow: bool) -> M
         let own = Some((Step::Plan, step(end)?.1));
         let plan = entries[..at].iter().rev().find(|entry| entry.node == end.node && step(entry) == own)?;
         // A failure is told with its recovery, and comes just before the decision.
-        let is_its = |incident: &&Story<'_>| {
+        let is_its = |incident: &&Incident<'_>| {
             let begin = if incident.entry.is_fault() { plan.time - SECOND } else { plan.time };
             matches!(incident.entry.kind, Kind::Resource | Kind::Fencing)
                 && (begin..=end.time).contains(&incident.entry.time)

@@ -8,7 +8,7 @@ use crate::watch::View;
 use agents::transcript::Transcript;
 use cib_core::crmsh::Configuration;
 use harness_client::history::without_secrets;
-use harness_node::journal::story::{Story, stories};
+use harness_node::journal::incident::{Incident, find_incidents};
 use harness_node::journal::{Entry, Kind, Severity};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
@@ -269,9 +269,9 @@ pub(super) fn entries<'e>(entries: impl Iterator<Item = &'e Entry>) -> Markup {
 }
 
 /// Incidents, in the order in which they come.
-pub(super) fn incident_list<'s, 'e: 's>(incidents: impl IntoIterator<Item = &'s Story<'e>>) -> Markup {
+pub(super) fn incident_list<'s, 'e: 's>(incidents: impl IntoIterator<Item = &'s Incident<'e>>) -> Markup {
     let text =
-        |incident: &Story<'_>| html! { (texts::with_links(&incident.sentence)) "." (output(incident.transcript)) };
+        |incident: &Incident<'_>| html! { (texts::with_links(&incident.sentence)) "." (output(incident.transcript)) };
     html! {
         ol.events { @for incident in incidents { (event(incident.entry.time, incident.severity, text(incident))) } }
     }
@@ -281,7 +281,7 @@ pub(super) fn incident_list<'s, 'e: 's>(incidents: impl IntoIterator<Item = &'s 
 const READ: usize = 5000;
 
 /// The last incidents in these entries that name one of these resources or nodes; with no names, about anything.
-pub(super) fn incidents_of<'e>(entries: &'e [Arc<Entry>], names: &[&str]) -> Vec<Story<'e>> {
+pub(super) fn incidents_of<'e>(entries: &'e [Arc<Entry>], names: &[&str]) -> Vec<Incident<'e>> {
     let is = |name: &Option<String>| {
         name.as_deref().and_then(|name| name.split(':').next()).is_some_and(|name| names.contains(&name))
     };
@@ -293,7 +293,7 @@ pub(super) fn incidents_of<'e>(entries: &'e [Arc<Entry>], names: &[&str]) -> Vec
         _ => true,
     };
     let last: Vec<&Entry> = entries.iter().map(Arc::as_ref).rev().filter(counts).take(READ).collect();
-    let mut found = stories(last.into_iter().rev());
+    let mut found = find_incidents(last.into_iter().rev());
     found.retain(|incident| {
         names.is_empty() || is(&incident.entry.resource) || names.iter().any(|name| incident.sentence.names(name))
     });

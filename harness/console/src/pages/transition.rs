@@ -10,7 +10,7 @@ use crate::snapshot::Snapshot;
 use crate::texts::t;
 use cib_core::xml::{Document, Limits};
 use harness_client::history::{History, Period, Transition, during, reasons, transitions, triggers};
-use harness_node::journal::story::stories;
+use harness_node::journal::incident::find_incidents;
 use maud::{Markup, html};
 
 /// How far around a moment its decision is looked for.
@@ -58,7 +58,7 @@ fn content(history: &History, period: Period, all: &[Transition], at: usize) -> 
     let previous = all[..at].iter().rev().find(|other| !other.is_empty());
     let snapshot = state(history, one);
     let entries = during(history, period, all, at);
-    let (causes, effects) = (stories(triggers(history, all, at)), stories(entries.iter().copied()));
+    let (causes, effects) = (find_incidents(triggers(history, all, at)), find_incidents(entries.iter().copied()));
     html! {
         h1 { (t!("decision-of", time = parts::time(one.start))) }
         p.note { (t!("decided-by", node = parts::node(&one.node), name = one.name())) }

@@ -1,6 +1,6 @@
-//! Carries out the decisions of [`harness_node::guardian`] and [`harness_node::feeder`] on a machine.
+//! Carries out the decisions of [`harness_node::supervisor`] and [`harness_node::feeder`] on a machine.
 //!
-//! [`Guard`] is the node's side, and [`guardian()`] the second process. Each starts the other again when it ends. If
+//! [`Guard`] is the node's side, and [`supervise()`] the second process. Each starts the other again when it ends. If
 //! both end at once, only fencing can make sure that the resources are gone.
 
 mod feeding;
@@ -15,9 +15,9 @@ pub use feeding::Feeding;
 pub use node::{Guard, step_aside};
 pub use record::Record;
 pub use sbd::Sbd;
-pub use supervisor::guardian;
+pub use supervisor::supervise;
 
-use harness_node::guardian::Message;
+use harness_node::supervisor::Message;
 use serde::{Deserialize, Serialize};
 
 /// What a node sends its supervisor, as a line of JSON. Both run the same release.

@@ -5,7 +5,7 @@ use super::{Feeding, Line, Record, Sbd, json_line};
 use crate::ring::RingError;
 use crate::{ports, threads};
 use harness_node::Services;
-use harness_node::guardian::{Farewell, Message, NodeState, Notice};
+use harness_node::supervisor::{ExitReason, Message, NodeState, Notice};
 use std::io::{self, Write};
 use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixStream as StdStream;
@@ -72,8 +72,8 @@ impl Guard {
 
     /// Passes a message on. An error is about the record.
     pub(crate) fn tell(&mut self, node: &Services, message: Message) -> io::Result<()> {
-        self.left |= message == Message::Ends(Farewell::Left);
-        if let (Message::Ends(Farewell::StaysDown), Some(peers)) = (&message, &self.peers) {
+        self.left |= message == Message::Ends(ExitReason::Left);
+        if let (Message::Ends(ExitReason::StaysDown), Some(peers)) = (&message, &self.peers) {
             node.last_notice().iter().for_each(|notice| peers.send(notice));
         }
         // Written synchronously, so that the next process knows of a resource even if the supervisor dies, too.
@@ -92,7 +92,7 @@ impl Guard {
     /// Another process of this node takes over, and finds the watchdog running.
     pub async fn make_room(&mut self) {
         self.watchdog.iter_mut().for_each(Feeding::abandon);
-        self.send(Line::Message(Message::Ends(Farewell::Replaced)));
+        self.send(Line::Message(Message::Ends(ExitReason::Replaced)));
         self.close().await;
     }
 
@@ -123,7 +123,7 @@ impl Guard {
 /// It does not read.
 pub fn step_aside(mut supervisor: &StdStream) -> io::Result<()> {
     ports::give(supervisor, &[] as &[OwnedFd])?;
-    supervisor.write_all(&json_line(&Line::Message(Message::Ends(Farewell::Replaced)))?)
+    supervisor.write_all(&json_line(&Line::Message(Message::Ends(ExitReason::Replaced)))?)
 }
 
 /// The task that writes to the supervisor, with all that a new one has to be told.

@@ -5,7 +5,7 @@
 
 use crate::ring::RingError;
 use crate::{keys, transport};
-use harness_node::guardian::Notice;
+use harness_node::supervisor::Notice;
 use hmac::{Hmac, KeyInit, Mac};
 use serde::{Deserialize, Serialize};
 use sha2::Sha256;

@@ -6,7 +6,7 @@
 //! means that anything may be active.
 
 use super::json_line;
-use harness_node::guardian::{Message, NodeState};
+use harness_node::supervisor::{Message, NodeState};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader, ErrorKind, Write};

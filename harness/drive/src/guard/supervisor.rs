@@ -5,7 +5,7 @@ use super::{Line, record};
 use crate::node::Clock;
 use crate::{ports, transport};
 use agents::process::{Places, Runner};
-use harness_node::guardian::{Guardian, Output};
+use harness_node::supervisor::{Output, Supervisor};
 use rustix::process::{Pid, Signal, kill_process_group};
 use std::io;
 use std::os::fd::OwnedFd;
@@ -62,7 +62,7 @@ impl Connection {
 /// # Errors
 /// The connection cannot be used.
 #[doc(alias = "supervisor")]
-pub async fn guardian(
+pub async fn supervise(
     node: StdStream,
     socket: &Path,
     places: Places,
@@ -72,7 +72,7 @@ pub async fn guardian(
     let (clock, (mut runner, mut exits)) = (Clock::default(), Runner::new(places));
     let mut transcripts = runner.report_transcripts();
     let id = u64::from_le_bytes(transport::random()?[..8].try_into().expect("eight bytes"));
-    let machine = Guardian::new(id, clock.epoch(), clock.now());
+    let machine = Supervisor::new(id, clock.epoch(), clock.now());
     let (connection, ports) = (Some(Connection::new(node)?), Vec::new());
     let mut driver =
         Driver { machine, clock, runner, relaunch, log, connection, ports, process: None, child: None, peers: None };
@@ -112,7 +112,7 @@ async fn next(connection: &mut Option<Connection>, ports: &mut Vec<OwnedFd>) -> 
 }
 
 struct Driver<'a> {
-    machine: Guardian,
+    machine: Supervisor,
     clock: Clock,
     runner: Runner,
     relaunch: Relaunch<'a>,
@@ -232,7 +232,7 @@ mod tests {
         let places = Places { ocf_path: vec![folder.path().to_owned()], ..Places::default() };
         let (socket, never, mut lines) = (folder.path().join("socket"), |_| panic!("started again"), Vec::new());
         let mut log = |line| lines.push(line);
-        let guarding = guardian(ours, &socket, places, &never, &mut log);
+        let guarding = supervise(ours, &socket, places, &never, &mut log);
         tokio::time::timeout(Duration::from_secs(50), guarding).await.unwrap().unwrap();
         assert!(lines.contains(&"vip | busy".to_owned()), "{lines:?}");
         assert!(orphan.wait().unwrap().success());

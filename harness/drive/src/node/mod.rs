@@ -508,7 +508,7 @@ impl<'g> Driver<'g> {
             && let Some(output) = self.node.poll()
         {
             match output {
-                ServicesOutput::Guardian(message) => self.notify_supervisor(message),
+                ServicesOutput::Supervisor(message) => self.notify_supervisor(message),
                 ServicesOutput::Ring(command) => self.ring.command(command),
                 ServicesOutput::SaveInput(input) => self.keep(input),
                 ServicesOutput::Fencing(number, reply) => self.answers.send(number, Reply::Fencing(reply)),

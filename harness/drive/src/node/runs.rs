@@ -3,7 +3,7 @@
 use super::{About, Driver};
 use agents::standard::{Call, Exit, RunId};
 use agents::transcript::Transcript;
-use harness_node::guardian::{Message, changes_resource};
+use harness_node::supervisor::{Message, changes_resource};
 use harness_node::timeline::Kind;
 use harness_node::{RemoteEvent, transcript_in};
 

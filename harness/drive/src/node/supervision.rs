@@ -1,7 +1,7 @@
 //! Connects the node's loop to its supervisor and its watchdog.
 
 use super::Driver;
-use harness_node::guardian::Message;
+use harness_node::supervisor::Message;
 use harness_node::timeline::Kind;
 use std::io;
 use totem_core::config::Config;

@@ -1,8 +1,8 @@
 //! The sentences that alert agents get: those of the journal, as far as one node knows them.
 
+use super::incident::Summarizer;
 use super::recorder::event_entry;
 use super::sentence::{Sentence, utc};
-use super::story::Summarizer;
 use super::{Entry, Severity};
 use policy_core::coordinator::controller::{Alert, Event};
 

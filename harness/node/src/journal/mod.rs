@@ -43,13 +43,13 @@
 mod alerts;
 mod entry;
 mod filter;
+#[doc(hidden)]
+pub mod incident;
 mod reader;
 mod recorder;
 mod recovery;
 #[doc(hidden)]
 pub mod sentence;
-#[doc(hidden)]
-pub mod story;
 #[doc(hidden)]
 pub mod texts;
 mod transcripts;

@@ -1,7 +1,7 @@
 //! Turns the events of a node into journal entries.
 
+use super::incident::Summarizer;
 use super::sentence::utc;
-use super::story::Summarizer;
 use super::{Change, Entry, Kind, Outcome, Severity, Step, Transition};
 use crate::timeline::{self, ATTENTION};
 use crate::{CibNews, ConfigurationChange, Event, InputPlace};

@@ -4,12 +4,12 @@
 //! coordinator's, with another clock. So they are matched by resource, node, action and approximate time.
 
 use super::Entry;
+use super::incident::{DUPLICATE_WINDOW_MS, Incident};
 use super::sentence::{Sentence, Word};
-use super::story::{DUPLICATE_WINDOW_MS, Story};
 use agents::transcript::{Program, Transcript};
 
 /// Adds the transcripts in these entries. Both lists are in the order of time.
-pub(super) fn attach<'e>(incidents: &mut Vec<Story<'e>>, failed_runs: &[&'e Entry]) {
+pub(super) fn attach<'e>(incidents: &mut Vec<Incident<'e>>, failed_runs: &[&'e Entry]) {
     for &entry in failed_runs {
         let Some(transcript) = entry.transcript.as_deref() else { continue };
         let after = |offset| incidents.partition_point(|incident| incident.entry.time < entry.time + offset);
@@ -27,8 +27,10 @@ pub(super) fn attach<'e>(incidents: &mut Vec<Story<'e>>, failed_runs: &[&'e Entr
             None if transcript.program != Program::Resource || !transcript.diagnosis.is_empty() => {
                 let host = entry.target.as_deref().unwrap_or(&entry.node);
                 let sentence = Sentence::new("remark").on(host).with("text", Word::Text(transcript.to_string()));
-                incidents
-                    .insert(place, Story { entry, severity: entry.severity, sentence, transcript: Some(transcript) });
+                incidents.insert(
+                    place,
+                    Incident { entry, severity: entry.severity, sentence, transcript: Some(transcript) },
+                );
             }
             None => {}
         }

@@ -1,14 +1,14 @@
 //! Membership in a Pacemaker cluster ([PP-1] to [PP-10]).
 //!
-//! The node's components are unchanged. The [codec](tongue) translates their messages for Pacemaker's process groups,
+//! The node's components are unchanged. The [codec] translates their messages for Pacemaker's process groups,
 //! and the CIB follows Pacemaker's replication protocol (`replication`). The node also stays in its own group, where
 //! Metronome nodes exchange introductions and journals. `negotiation` selects the protocol.
 
+pub mod codec;
 mod negotiation;
 mod replication;
 #[cfg(test)]
 mod tests;
-pub mod tongue;
 mod unsupported;
 
 pub(crate) use negotiation::Neighbours;
@@ -18,10 +18,10 @@ use super::services::Writer;
 use super::wire::{Envelope, Unread};
 use super::{Asker, Event, Services, Wish};
 use bytes::Bytes;
+use codec::{Asked, Codec, Group, Heard, Scene, Tool};
 use policy_core::coordinator::attributes;
 use policy_core::coordinator::controller::{self, CibWrite, FeatureSet, NodeId, Receiver};
 use std::time::Duration;
-use tongue::{Asked, Codec, Group, Heard, Scene, Tool};
 use totem_core::groups::Address;
 use totem_core::member::GroupChange;
 

@@ -11,7 +11,7 @@
 //! | that the upgrade was confirmed | switches to its own protocol permanently, at the same message as all others |
 
 use super::Peers;
-use super::tongue::Codec;
+use super::codec::Codec;
 use crate::services::Writer;
 use crate::timeline::ATTENTION;
 use crate::upgrade::STAY_DOWN;

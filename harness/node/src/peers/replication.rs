@@ -1,7 +1,7 @@
 //! This node's side of Pacemaker's CIB replication ([PP-6]): requests, full synchronisation during a join, and digest
 //! comparison.
 
-use super::tongue::{Client, Group, Manager};
+use super::codec::{Client, Group, Manager};
 use crate::{Event, Services};
 use cib_core::cib::{Code, Operation, Request, Version};
 use cib_core::replica::MemberId;

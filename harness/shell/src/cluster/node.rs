@@ -11,7 +11,7 @@ use clap::{Parser, ValueEnum};
 use harness_drive::control::{DEFAULT_SOCKET, socket_path};
 use harness_drive::desk::Desk;
 use harness_drive::guard::room::{self, Room};
-use harness_drive::guard::{Feeding, Guard, Record, Sbd, guardian, step_aside};
+use harness_drive::guard::{Feeding, Guard, Record, Sbd, step_aside};
 use harness_drive::keys;
 use harness_drive::node::{
     Adapters, Beside, Clock, Disk, DiskError, DriveError, Inputs, Journal, Listener, OnReset, Rollback, Shelf,
@@ -492,7 +492,7 @@ fn supervise(arguments: &Arguments) -> Result<(), Problem> {
     let name = arguments.name.clone().or_else(|| nix::unistd::gethostname().ok()?.into_string().ok());
     let mut say = |text| log(&Line { time: Duration::ZERO, node: name.clone(), kind: Kind::Fault, text });
     let relaunch = |connection| other_role("returned", connection).spawn();
-    Ok(runtime.block_on(guardian(other_process()?, &socket, places, &relaunch, &mut say))?)
+    Ok(runtime.block_on(harness_drive::guard::supervise(other_process()?, &socket, places, &relaunch, &mut say))?)
 }
 
 pub(super) fn listener(path: PathBuf) -> Result<Listener, Problem> {

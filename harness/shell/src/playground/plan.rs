@@ -107,6 +107,35 @@ fn quoted(path: &Path) -> String {
     format!("'{}'", path.display().to_string().replace('\'', r"'\''"))
 }
 
+/// Writes everything that the machines need to start.
+///
+/// # Errors
+/// A write fails, or the path of the folder is too long for a socket.
+pub(super) fn populate(place: &Folder) -> io::Result<()> {
+    let longest = place.socket(MACHINES[0]);
+    if longest.as_os_str().len() > LONGEST_SOCKET {
+        let text = format!("{}: too long a path for a socket: set TMPDIR to a shorter one", longest.display());
+        return Err(io::Error::new(ErrorKind::InvalidInput, text));
+    }
+    let plan = Plan::find()?;
+    fs::write(place.path().join("plan"), serde_json::to_vec(&plan)?)?;
+    fs::create_dir(place.path().join("disk"))?;
+    let program = harness_tool::program::path()?;
+    let script = |path: PathBuf, text: &str| {
+        let text = text.replace("@PROGRAM@", &quoted(&program)).replace("@PLACE@", &quoted(place.path()));
+        fs::write(&path, text)?;
+        fs::set_permissions(&path, Permissions::from_mode(0o755))
+    };
+    script(place.path().join("fence_playground"), FENCE)?;
+    for (machine, name) in MACHINES.iter().enumerate() {
+        let agents = place.machine(name).join("ocf/resource.d/playground");
+        fs::create_dir_all(&agents)?;
+        script(agents.join("service"), &SERVICE.replace("@MACHINE@", name))?;
+        fs::write(place.machine(name).join("corosync.conf"), plan.corosync_conf(machine))?;
+    }
+    Ok(())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -141,33 +170,4 @@ mod tests {
     fn a_path_is_one_word_for_a_shell() {
         assert_eq!(quoted(Path::new("/it's here/x")), r"'/it'\''s here/x'");
     }
-}
-
-/// Writes everything that the machines need to start.
-///
-/// # Errors
-/// A write fails, or the path of the folder is too long for a socket.
-pub(super) fn populate(place: &Folder) -> io::Result<()> {
-    let longest = place.socket(MACHINES[0]);
-    if longest.as_os_str().len() > LONGEST_SOCKET {
-        let text = format!("{}: too long a path for a socket: set TMPDIR to a shorter one", longest.display());
-        return Err(io::Error::new(ErrorKind::InvalidInput, text));
-    }
-    let plan = Plan::find()?;
-    fs::write(place.path().join("plan"), serde_json::to_vec(&plan)?)?;
-    fs::create_dir(place.path().join("disk"))?;
-    let program = harness_tool::program::path()?;
-    let script = |path: PathBuf, text: &str| {
-        let text = text.replace("@PROGRAM@", &quoted(&program)).replace("@PLACE@", &quoted(place.path()));
-        fs::write(&path, text)?;
-        fs::set_permissions(&path, Permissions::from_mode(0o755))
-    };
-    script(place.path().join("fence_playground"), FENCE)?;
-    for (machine, name) in MACHINES.iter().enumerate() {
-        let agents = place.machine(name).join("ocf/resource.d/playground");
-        fs::create_dir_all(&agents)?;
-        script(agents.join("service"), &SERVICE.replace("@MACHINE@", name))?;
-        fs::write(place.machine(name).join("corosync.conf"), plan.corosync_conf(machine))?;
-    }
-    Ok(())
 }

@@ -23,7 +23,7 @@ pub enum SetupError {
     #[error(transparent)]
     Syntax(#[from] totem_core::config::ParseError),
     #[error(transparent)]
-    Invalid(#[from] totem_core::config::Invalid),
+    Invalid(#[from] Box<totem_core::config::Invalid>),
     #[error("a name has letters, digits, '.', '_' and '-', and begins with a letter or digit")]
     InvalidName,
     #[error("'{wrong}' is neither an address nor a host name")]

@@ -103,7 +103,7 @@ pub(super) fn check(text: &str, host: &Host) -> Result<Config, SetupError> {
             let own: Vec<String> = host.addresses.iter().map(|own| own.address.to_string()).collect();
             SetupError::NotListed { name: host.name.clone(), addresses: own.join(", ") }
         } else {
-            error.into()
+            Box::new(error).into()
         }
     })
 }

@@ -212,7 +212,7 @@ impl Cursor {
         let moments = self.run.moments();
         if let Ok(number) = place.parse::<usize>() {
             let there = number.checked_sub(1).filter(|at| *at < moments.len());
-            self.at = there.ok_or_else(|| TravelError::NoSuchMoment { number, last: moments.len() })?;
+            self.at = there.ok_or(TravelError::NoSuchMoment { number, last: moments.len() })?;
             return Ok(());
         }
         let (from, to) = self.run.time(place)?;

@@ -4,8 +4,8 @@ use super::{ACCEPTED, Call, Error, Step};
 use crate::cluster::{self, Answer, AttributeRow};
 use crate::control::Question;
 use cib_core::rules::parse_interval;
-use harness_node::peers::tongue::Unreadable;
-use harness_node::peers::tongue::element::{Draft, Element};
+use harness_node::peers::codec::Unreadable;
+use harness_node::peers::codec::element::{Draft, Element};
 use policy_core::coordinator::attributes::{Request, SyncPoint, Update};
 
 pub(super) fn request(call: Call<'_>) -> Result<Step, Unreadable> {

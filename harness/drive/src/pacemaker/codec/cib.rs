@@ -7,7 +7,7 @@ use cib_core::cib::{CallOptions, Code, Operation, Request, peer, presence};
 use cib_core::patch::{self, Ordered};
 use cib_core::schema;
 use cib_core::xml::{Document, Limits};
-use harness_node::peers::tongue::element::Draft;
+use harness_node::peers::codec::element::Draft;
 
 /// The call options that mean the same to the libraries and to a node. The others direct Pacemaker's replication.
 const OPTIONS: CallOptions = CallOptions::XPATH

@@ -2,8 +2,8 @@
 
 use super::{ACCEPTED, Call, Error, Step, echo};
 use crate::cluster::{Answer, NodeReport, Request};
-use harness_node::peers::tongue::Unreadable;
-use harness_node::peers::tongue::element::Draft;
+use harness_node::peers::codec::Unreadable;
+use harness_node::peers::codec::element::Draft;
 use harness_node::sbd::Phase;
 
 fn task<'a>(call: Call<'a>) -> &'a str {

@@ -5,8 +5,8 @@ use crate::cluster::{Answer, FencingRow, Request};
 use crate::control::{Question, Reply};
 use agents::fencer::{FenceResult, OperationState};
 use agents::standard::ExecutionStatus;
-use harness_node::peers::tongue::element::{Draft, Element};
-use harness_node::peers::tongue::{Unreadable, with_result};
+use harness_node::peers::codec::element::{Draft, Element};
+use harness_node::peers::codec::{Unreadable, with_result};
 use harness_node::{FencingOrder, FencingQuestion, FencingReply};
 
 /// Call options: an administrator confirms that the target is down; the target is a node id; erase the history.

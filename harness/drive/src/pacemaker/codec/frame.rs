@@ -4,7 +4,7 @@ use bytes::{Buf, BufMut};
 use bzip2::Compression;
 use bzip2::read::{BzDecoder, BzEncoder};
 use cib_core::xml::{Document, Limits};
-use harness_node::peers::tongue::Unreadable;
+use harness_node::peers::codec::Unreadable;
 use std::io::Read;
 use totem_core::ipc::MAX_MESSAGE;
 

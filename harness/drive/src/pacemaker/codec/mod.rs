@@ -16,8 +16,8 @@ pub use frame::encode;
 use crate::cluster::{self, NodeReport};
 use crate::control::{self, Question, Reply};
 use frame::Frame;
-use harness_node::peers::tongue::Unreadable;
-use harness_node::peers::tongue::element::{Draft, Element};
+use harness_node::peers::codec::Unreadable;
+use harness_node::peers::codec::element::{Draft, Element};
 use harness_node::sbd::Phase;
 use std::collections::{BTreeMap, VecDeque};
 

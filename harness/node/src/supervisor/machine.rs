@@ -3,7 +3,7 @@
 use super::notice::INTERVAL;
 use super::stop::StopPlan;
 use super::tracking::shows_inactive;
-use super::{Farewell, Message, NodeState, Notice};
+use super::{ExitReason, Message, NodeState, Notice};
 use agents::executor::{self, Executor, KillScope, Operation, Report};
 use agents::standard::{Call, Exit, RunId};
 use std::collections::{BTreeMap, VecDeque};
@@ -27,13 +27,13 @@ const PROBE_INTERVAL: Duration = Duration::from_secs(10);
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Output {
-    /// Start the node. If that fails, call [`Guardian::handle_node_end`].
+    /// Start the node. If that fails, call [`Supervisor::handle_node_end`].
     StartNode,
-    /// Run an agent; its end goes to [`Guardian::handle_exit`].
+    /// Run an agent; its end goes to [`Supervisor::handle_exit`].
     Run(Call),
     /// Kill that agent.
     Kill(RunId, KillScope),
-    /// Kill the process group of an [orphan](Guardian::orphans).
+    /// Kill the process group of an [orphan](Supervisor::orphans).
     KillOrphan(u32),
     /// Send this to all nodes.
     Send(Notice),
@@ -64,7 +64,7 @@ enum Phase {
 
 /// The supervisor of one node.
 #[derive(Debug)]
-pub struct Guardian {
+pub struct Supervisor {
     id: u64,
     /// Calendar time at the origin of `now`.
     epoch: Duration,
@@ -86,10 +86,10 @@ pub struct Guardian {
     outputs: VecDeque<Output>,
 }
 
-impl Guardian {
+impl Supervisor {
     /// A supervisor whose node runs. `id` is random; `epoch` is the calendar time at the origin of `now`, since 1970.
-    pub fn new(id: u64, epoch: Duration, now: Duration) -> Guardian {
-        Guardian {
+    pub fn new(id: u64, epoch: Duration, now: Duration) -> Supervisor {
+        Supervisor {
             id,
             epoch,
             node: NodeState::default(),
@@ -112,7 +112,7 @@ impl Guardian {
     pub fn handle_message(&mut self, now: Duration, message: Message) {
         match message {
             Message::Serving => self.phase = Phase::Managed(now),
-            Message::Ends(Farewell::StaysDown) => (self.node.joined, self.notice_at) = (false, Some(now)),
+            Message::Ends(ExitReason::StaysDown) => (self.node.joined, self.notice_at) = (false, Some(now)),
             _ => {}
         }
         self.node.apply(message);
@@ -128,13 +128,13 @@ impl Guardian {
         }
         self.node.joined = false;
         match self.node.exit_reason {
-            Some(Farewell::Left) => {
+            Some(ExitReason::Left) => {
                 self.node.resources.clear();
                 self.orphans.clear();
                 self.phase = Phase::Draining;
             }
-            Some(Farewell::Replaced) => self.phase = Phase::Draining,
-            Some(Farewell::StaysDown) => (self.phase, self.given_up) = (Phase::Orphaned(now), true),
+            Some(ExitReason::Replaced) => self.phase = Phase::Draining,
+            Some(ExitReason::StaysDown) => (self.phase, self.given_up) = (Phase::Orphaned(now), true),
             None => self.restart_later(now),
         }
         self.handle_timeout(now);
@@ -142,7 +142,7 @@ impl Guardian {
 
     /// Another process has started the node while it was down. The new node has its own supervisor.
     pub fn handle_replacement(&mut self, now: Duration) {
-        (self.node.exit_reason, self.start_at) = (Some(Farewell::Replaced), None);
+        (self.node.exit_reason, self.start_at) = (Some(ExitReason::Replaced), None);
         self.handle_node_end(now);
     }
 
@@ -190,7 +190,7 @@ impl Guardian {
         self.outputs.pop_front()
     }
 
-    /// When to call [`Guardian::handle_timeout`] at the latest.
+    /// When to call [`Supervisor::handle_timeout`] at the latest.
     pub fn poll_timeout(&self) -> Option<Duration> {
         let timers = [self.start_due(), self.phase_due(), self.notice_at, self.executor.poll_timeout()];
         let first = timers.into_iter().flatten().chain(self.orphans.values().copied()).min();
@@ -357,7 +357,7 @@ impl Guardian {
             // Probes need not wait any more. The lease lasts until the next supervisor sends its own notices.
             self.send(true);
         }
-        if self.node.exit_reason == Some(Farewell::Replaced) {
+        if self.node.exit_reason == Some(ExitReason::Replaced) {
             self.outputs.push_back(Output::HandOverPorts);
         }
         self.phase = Phase::Ended;

@@ -4,8 +4,8 @@
 //! It starts the node again. If that is not back within two seconds, it stops the resources as a shutdown would.
 //! Meanwhile it sends [`Notice`]s to all nodes, and the coordinator starts nothing that may still be active here.
 //!
-//! [`Guardian`] makes these decisions without I/O, from the [`Message`]s of its node. A machine and the simulator both
-//! carry them out.
+//! [`Supervisor`] makes these decisions without I/O, from the [`Message`]s of its node. A machine and the simulator
+//! both carry them out.
 
 mod machine;
 mod message;
@@ -15,8 +15,8 @@ mod stop;
 mod tests;
 mod tracking;
 
-pub use machine::{Guardian, Output};
-pub use message::{Configuration, Farewell, Message, NodeState, Resource};
+pub use machine::{Output, Supervisor};
+pub use message::{Configuration, ExitReason, Message, NodeState, Resource};
 pub use notice::Notice;
 pub(crate) use notice::Notices;
 pub(crate) use tracking::Tracking;

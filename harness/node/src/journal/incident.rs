@@ -20,7 +20,7 @@ const CATCH_UP_MS: u64 = 10_000;
 /// An incident: one or more related journal entries.
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
-pub struct Story<'e> {
+pub struct Incident<'e> {
     /// The entry with which it began.
     pub entry: &'e Entry,
     /// Its severity.
@@ -32,8 +32,8 @@ pub struct Story<'e> {
 }
 
 /// The incidents in these entries, which are sorted by time and may come from several nodes.
-pub fn stories<'e>(entries: impl IntoIterator<Item = &'e Entry>) -> Vec<Story<'e>> {
-    let (mut summarizer, mut all) = (Summarizer::default(), Vec::<Story<'e>>::new());
+pub fn find_incidents<'e>(entries: impl IntoIterator<Item = &'e Entry>) -> Vec<Incident<'e>> {
+    let (mut summarizer, mut all) = (Summarizer::default(), Vec::<Incident<'e>>::new());
     let mut failed_runs = Vec::new();
     for entry in entries {
         if entry.is_failed_run() {
@@ -42,7 +42,7 @@ pub fn stories<'e>(entries: impl IntoIterator<Item = &'e Entry>) -> Vec<Story<'e
         let Some(IncidentUpdate { number, severity, sentence }) = summarizer.take(entry) else { continue };
         match all.get_mut(number) {
             Some(incident) => (incident.severity, incident.sentence) = (severity, sentence),
-            None => all.push(Story { entry, severity, sentence, transcript: None }),
+            None => all.push(Incident { entry, severity, sentence, transcript: None }),
         }
     }
     super::transcripts::attach(&mut all, &failed_runs);
@@ -336,7 +336,7 @@ mod tests {
     }
 
     fn sentences(entries: &[Entry]) -> Vec<String> {
-        stories(entries).iter().map(|incident| incident.sentence.english(&utc)).collect()
+        find_incidents(entries).iter().map(|incident| incident.sentence.english(&utc)).collect()
     }
 
     #[test]

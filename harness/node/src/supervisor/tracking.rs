@@ -3,7 +3,7 @@
 //! The executor does not know enough for that. It forgets a resource in a cleanup, and all of them when the node's
 //! process ends.
 
-use super::{Configuration, Farewell, Message, NodeState, Notice, Resource};
+use super::{Configuration, ExitReason, Message, NodeState, Notice, Resource};
 use crate::Services;
 use agents::executor::Report;
 use agents::standard::{Call, ExecutionStatus, ExitStatus, Standard};
@@ -108,7 +108,7 @@ impl Tracking {
 }
 
 impl Services {
-    /// From now on there are [messages](crate::ServicesOutput::Guardian) for a supervisor. Call this before any other
+    /// From now on there are [messages](crate::ServicesOutput::Supervisor) for a supervisor. Call this before any other
     /// input.
     ///
     /// `inherited` is what an earlier process of this node has left since the machine booted. Unless
@@ -138,7 +138,7 @@ impl Services {
         self.tracking.messages.as_mut()?.pop_front()
     }
 
-    /// What a node sends itself when it [stays down](Farewell::StaysDown), before it leaves the ring. The coordinator
+    /// What a node sends itself when it [stays down](ExitReason::StaysDown), before it leaves the ring. The coordinator
     /// would make its plan before the supervisor's first notice arrives.
     pub fn last_notice(&self) -> Option<Notice> {
         let resources = &self.tracking.resources;
@@ -147,8 +147,8 @@ impl Services {
     }
 
     /// The exit reason for this exit code. The cluster cannot have stopped resources that it has not probed yet.
-    pub(crate) fn exit_reason(&self, code: u8) -> Farewell {
-        if code == 0 && self.tracking.unprobed.is_empty() { Farewell::Left } else { Farewell::StaysDown }
+    pub(crate) fn exit_reason(&self, code: u8) -> ExitReason {
+        if code == 0 && self.tracking.unprobed.is_empty() { ExitReason::Left } else { ExitReason::StaysDown }
     }
 
     pub(crate) fn report_exit(&mut self, code: u8) {

@@ -7,7 +7,7 @@ const CRASH: Duration = Duration::from_secs(60);
 const WEB: &str = "primitive web ocf:t:A";
 
 /// The supervisor of a node with this configuration, on which these resources run. A `+` marks a promoted one.
-fn supervising(configuration: &str, active: &[&str]) -> Guardian {
+fn supervising(configuration: &str, active: &[&str]) -> Supervisor {
     let mut cib = crate::empty_cib();
     cib_core::crmsh::configure(&mut cib, &format!("node 2: n2\n{configuration}\n")).unwrap();
     cib.remove(cib.child(cib.root(), "status").unwrap());
@@ -19,13 +19,13 @@ fn supervising(configuration: &str, active: &[&str]) -> Guardian {
         let resource = Resource { agent: AgentName::ocf("t", "A"), parameters, promoted: name.ends_with('+') };
         messages.push(Message::Active(name.trim_end_matches('+').to_owned(), resource));
     }
-    let mut supervisor = Guardian::new(7, Duration::from_secs(1_700_000_000), Duration::ZERO);
+    let mut supervisor = Supervisor::new(7, Duration::from_secs(1_700_000_000), Duration::ZERO);
     messages.into_iter().for_each(|message| supervisor.handle_message(Duration::ZERO, message));
     supervisor
 }
 
 /// The outputs of the minute after a crash. Restarts fail, and so does the operation `failing`.
-fn crash(mut supervisor: Guardian, failing: &str) -> Vec<(Duration, Output)> {
+fn crash(mut supervisor: Supervisor, failing: &str) -> Vec<(Duration, Output)> {
     let (mut now, mut all) = (CRASH, Vec::new());
     supervisor.handle_node_end(now);
     while now < CRASH * 2 {
@@ -142,7 +142,7 @@ fn a_stop_waits_for_an_agent_of_the_node() {
 
 #[test]
 fn a_node_that_has_decided_to_end_is_not_restarted() {
-    for (exit_reason, stops) in [(Farewell::Left, 0), (Farewell::Replaced, 0), (Farewell::StaysDown, 1)] {
+    for (exit_reason, stops) in [(ExitReason::Left, 0), (ExitReason::Replaced, 0), (ExitReason::StaysDown, 1)] {
         let mut supervisor = supervising(WEB, &["web"]);
         supervisor.handle_message(CRASH, Message::Ends(exit_reason));
         let outputs = crash(supervisor, "");

@@ -30,7 +30,7 @@ pub struct Configuration {
 /// The reason for a deliberate exit of a node. It is not restarted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
-pub enum Farewell {
+pub enum ExitReason {
     /// It has left the cluster cleanly.
     Left,
     /// Another process of this node takes over, with a supervisor of its own.
@@ -67,7 +67,7 @@ pub enum Message {
     /// That agent has ended.
     AgentEnded(RunId),
     /// The node is about to end.
-    Ends(Farewell),
+    Ends(ExitReason),
 }
 
 impl Message {
@@ -87,7 +87,7 @@ pub struct NodeState {
     pub(super) resources: BTreeMap<String, Resource>,
     /// Process id and timeout of each agent.
     pub(super) agents: BTreeMap<RunId, (u32, u64)>,
-    pub(super) exit_reason: Option<Farewell>,
+    pub(super) exit_reason: Option<ExitReason>,
 }
 
 impl NodeState {
