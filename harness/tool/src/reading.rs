@@ -5,7 +5,9 @@ use std::ffi::{OsStr, OsString};
 use std::io::{self, ErrorKind, Read};
 #[cfg(unix)]
 use std::os::fd::IntoRawFd;
+#[cfg(unix)]
 use std::os::unix::ffi::OsStrExt;
+#[cfg(unix)]
 use std::os::unix::fs::MetadataExt;
 
 use cib_core::encoding;
