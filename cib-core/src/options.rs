@@ -147,6 +147,8 @@ pub struct ClusterOption {
     pub since: Option<&'static str>,
     /// One sentence about what it does.
     pub about: &'static str,
+    /// Whether only Metronome has it.
+    pub is_extension: bool,
 }
 
 impl ClusterOption {
@@ -167,6 +169,11 @@ impl ClusterOption {
         self
     }
 
+    const fn extension(mut self) -> ClusterOption {
+        self.is_extension = true;
+        self
+    }
+
     const fn once(mut self, older_name: &'static str) -> ClusterOption {
         self.older_name = Some(older_name);
         self.since("3.0")
@@ -182,7 +189,7 @@ const fn option(
     about: &'static str,
 ) -> ClusterOption {
     let default = if default.is_empty() { None } else { Some(default) };
-    ClusterOption { name, older_name: None, kind, default, reader, standing, since: None, about }
+    ClusterOption { name, older_name: None, kind, default, reader, standing, since: None, about, is_extension: false }
 }
 
 use Kind::{
@@ -213,6 +220,8 @@ pub const CLUSTER_OPTIONS: &[ClusterOption] = &[
         "How long it waits until those that joined have told what runs on them"),
     option("transition-delay", Duration, "0s", Controller, Advanced,
         "Wait so long after an event for further ones before acting on all of them"),
+    option("concurrent-transitions", Boolean, "true", Controller, Advanced,
+        "Whether the cluster reacts to new events while slow actions on unrelated resources are running").extension(),
     option("no-quorum-policy", OneOf(&["stop", "freeze", "ignore", "demote", "fence", "suicide"]), "stop", Scheduler,
         Plain,
         "What a part of the cluster does that has lost the majority"),

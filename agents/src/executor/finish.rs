@@ -48,6 +48,9 @@ impl Executor {
 
     /// Reports a result and forgets, or keeps, its operation.
     pub(super) fn finish(&mut self, now: Duration, key: OpKey, result: Outcome) {
+        if result.status == ExecutionStatus::Timeout && self.retry(now, key) {
+            return;
+        }
         let epoch = self.epoch(now);
         let Some(op) = self.ops.get_mut(&key) else { return };
         // Like Pacemaker, compare the unmapped status with the previous mapped one.
@@ -76,6 +79,7 @@ impl Executor {
             let until = now.saturating_add(Duration::from_millis(op.request.interval_ms));
             op.stage = Stage::Waiting { until };
             op.executions += 1;
+            op.retries = 0;
             op.first_run = None;
             op.remaining_ms = None;
             op.timed_out = false;

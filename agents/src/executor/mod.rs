@@ -36,6 +36,7 @@ mod operation;
 mod presence;
 mod queue;
 mod registry;
+mod retry;
 mod status;
 #[cfg(test)]
 mod tests;
@@ -47,6 +48,7 @@ pub use operation::{
     CallId, CancelError, DeviceAction, DeviceCall, KillScope, Operation, Output, Registration, Report, RequestError,
     Unregistered,
 };
+pub use retry::ToleratedTimeout;
 pub use status::{OperationStatus, ResourceStatus, Stage as StageStatus, Status};
 
 use crate::standard::{Exit, RunId};
@@ -108,6 +110,7 @@ pub struct Executor {
     alerts_closed: bool,
     timers: BTreeSet<(Duration, Timer)>,
     outputs: VecDeque<Output>,
+    tolerated: VecDeque<ToleratedTimeout>,
 }
 
 impl Executor {
@@ -128,6 +131,7 @@ impl Executor {
             alerts_closed: false,
             timers: BTreeSet::new(),
             outputs: VecDeque::new(),
+            tolerated: VecDeque::new(),
         }
     }
 

@@ -44,6 +44,8 @@ pub(super) struct Op {
     pub(super) notified: Option<(ExitStatus, ExecutionStatus)>,
     /// How often it has ended.
     pub(super) executions: u64,
+    /// How often it was repeated after a timeout since it last ended.
+    pub(super) retries: u64,
     /// The timers of the run in flight: its deadline, and the wait after a kill.
     pub(super) deadline: Option<Duration>,
     pub(super) reap: Option<Duration>,
@@ -151,6 +153,7 @@ impl Executor {
             rc_change: 0,
             notified: None,
             executions: 0,
+            retries: 0,
             deadline: None,
             reap: None,
             cancelled: false,

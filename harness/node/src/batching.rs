@@ -39,12 +39,6 @@ impl Services {
         self.in_group.len() > FEW_MEMBERS && !self.is_beside_pacemaker() && self.releases.read_bulk(&self.in_group)
     }
 
-    /// Call this when the members or their known releases change.
-    pub(super) fn update_bulk_mode(&mut self) {
-        let ahead = self.sends_bulk();
-        self.controller.send_probes_ahead(ahead);
-    }
-
     /// Flushes the batches: before any other message, to preserve the order, and when the controller's outputs are
     /// drained.
     pub(super) fn send_orders(&mut self) {

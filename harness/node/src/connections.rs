@@ -60,6 +60,7 @@ impl Services {
                         Ok(Later::Introduction(introduction)) => {
                             self.remote_hosts.introduced(remote, introduction);
                         }
+                        Ok(Later::ToleratedTimeout(timeout)) => self.emit(super::tolerated::event(&timeout, remote)),
                         // The driver logs it.
                         Ok(Later::Transcript(_)) => {}
                         Err(unread) => self.report_unreadable(remote, unread),

@@ -86,6 +86,7 @@ mod services;
 mod stored;
 pub mod supervisor;
 pub mod timeline;
+mod tolerated;
 mod translate;
 pub mod upgrade;
 mod watchdog;

@@ -131,6 +131,9 @@ impl Services {
             busy = true;
             self.on_attributes(now, output);
         }
+        while let Some(timeout) = self.executor.poll_tolerated_timeout() {
+            self.emit(super::tolerated::event(&timeout, &self.config.name));
+        }
         while let Some(output) = self.executor.poll_output() {
             busy = true;
             self.on_executor(now, output);
@@ -410,6 +413,12 @@ impl Services {
         self.join_times.note(now, joined, left);
     }
 
+    /// Call this when the members or their known releases change.
+    pub(super) fn update_controller_features(&mut self) {
+        self.controller.send_probes_ahead(self.sends_bulk());
+        self.controller.allow_concurrent_transitions(self.releases.support_concurrent_transitions(&self.in_group));
+    }
+
     /// Tells all components of a change of the group.
     pub(super) fn notify_group_change(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
         self.note_join_times(now, joined, left);
@@ -418,7 +427,7 @@ impl Services {
         self.attributes.handle_group(now, &named, left);
         self.update_disk_health(now);
         self.update_fencer_peers(now);
-        self.update_bulk_mode();
+        self.update_controller_features();
         self.controller.handle_group(now, joined, left);
     }
 

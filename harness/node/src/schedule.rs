@@ -8,7 +8,7 @@ use cib_core::rules::DateTime;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::ScheduleRequest;
 use policy_core::display::report::{Display, Report};
-use policy_core::scheduler::graph::{CompactGraph, ElementKind};
+use policy_core::scheduler::graph::{Action, CompactGraph, ElementKind};
 use policy_core::scheduler::model::{Level, Model};
 use policy_core::scheduler::{Safeguards, exclude_newcomers, reconnect_guests};
 use policy_core::{Options, prepare, prepare_for};
@@ -72,11 +72,13 @@ pub(super) enum PlanError {
     Panicked,
 }
 
-/// Makes a plan from the stored CIB, the coordinator's request, the nodes that joined without quorum, and the time.
+/// Makes a plan from the stored CIB, the coordinator's request, the nodes that joined without quorum, the unfinished
+/// actions of earlier plans, and the time.
 pub(super) fn plan(
     stored: Document,
     request: &ScheduleRequest,
     newcomers: &[u32],
+    unfinished: &[Action],
     options: &Options,
 ) -> Result<Plan, PlanError> {
     let mut input = prepare_for(stored, request, options.clock)?;
@@ -92,6 +94,7 @@ pub(super) fn plan(
         (graph, safeguards) = model.decide_for_execution();
         input = other;
     }
+    safeguards.withhold(&model, &graph, unfinished);
     graph.header.transition_id = request.transition;
     let expires = model.next_expiry();
     // Other warnings do not count: Pacemaker, too, keeps a plain `pe-input` when it warns that it may not fence unseen
@@ -121,7 +124,8 @@ impl Services {
         let (mut stored, options) = (self.replica.trusted().document().clone(), self.scheduling(now));
         self.add_unseen_nodes(&mut stored);
         let newcomers = self.controller.joined_without_quorum().collect();
-        self.offload(now, Task::Schedule { request: Box::new(request), stored, newcomers, options });
+        let unfinished = self.controller.unfinished_actions();
+        self.offload(now, Task::Schedule { request: Box::new(request), stored, newcomers, unfinished, options });
     }
 
     /// Where two partitions may act at once, a listed node that the CIB lacks may be in the other one. With an entry,
@@ -253,7 +257,8 @@ impl Snapshot {
     /// The actions that the scheduler would order, as operation keys with nodes; empty if the cluster is as configured.
     pub fn wanted(self) -> Vec<String> {
         let stored = Arc::unwrap_or_clone(self.stored).into_document();
-        let Ok(Plan { input, mut graph, safeguards, .. }) = plan(stored, &self.request, &self.newcomers, &self.options)
+        let Ok(Plan { input, mut graph, safeguards, .. }) =
+            plan(stored, &self.request, &self.newcomers, &[], &self.options)
         else {
             return vec!["another configuration".to_owned()];
         };

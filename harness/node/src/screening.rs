@@ -63,7 +63,7 @@ impl Services {
         let histories: BTreeSet<(&str, &str)> = histories.iter().map(|(n, r)| (n.as_str(), r.as_str())).collect();
         let request = self.controller.schedule_request();
         let cib = without(self.replica.trusted(), &histories);
-        let Ok(plan) = schedule::plan(cib, &request, &[], &self.scheduling(now)) else { return false };
+        let Ok(plan) = schedule::plan(cib, &request, &[], &[], &self.scheduling(now)) else { return false };
         let mut any = false;
         for action in
             plan.graph.steps.iter().map(|step| &step.action).filter(|action| action.element.key.ends_with("_monitor_0"))

@@ -84,6 +84,7 @@ pub fn headline(event: &Event, is_dc: bool) -> (Kind, String) {
             _ => (Kind::Detail, event.to_string()),
         },
         Event::Warning(text) if text.starts_with(ATTENTION) => (Kind::Fault, text.clone()),
+        Event::Warning(text) if crate::tolerated::subject(text).is_some() => (Kind::Resource, text.clone()),
         _ => (Kind::Detail, event.to_string()),
     }
 }

@@ -188,6 +188,9 @@ impl Message {
             Message::First(Envelope::Attributes(message)) => framed(stamp, "attributes", message),
             Message::First(Envelope::Fencer(to, message)) => framed(stamp, "fencer", &(to, message)),
             Message::First(Envelope::Cib(bytes)) => frame(stamp, "cib", bytes),
+            Message::Introduction(introduction) if introduction.concurrent_transitions => {
+                framed(stamp, "introduction", &(introduction, introduction.reads_bulk, true))
+            }
             Message::Introduction(introduction) if introduction.reads_bulk => {
                 framed(stamp, "introduction", &(introduction, true))
             }
@@ -259,7 +262,9 @@ impl Message {
             "fencer" => fields.first().map(|(to, m)| Message::First(Envelope::Fencer(to, m))),
             "cib" => Ok(Message::First(Envelope::Cib(body.to_vec()))),
             "introduction" => fields.first().and_then(|first| {
-                Ok(Message::Introduction(Introduction { reads_bulk: fields.next()?.unwrap_or(false), ..first }))
+                let reads_bulk = fields.next()?.unwrap_or(false);
+                let concurrent_transitions = fields.next()?.unwrap_or(false);
+                Ok(Message::Introduction(Introduction { reads_bulk, concurrent_transitions, ..first }))
             }),
             "confirmation" => fields.first().map(Message::Confirmation),
             "inquiry" => fields.first().map(Message::Inquiry),

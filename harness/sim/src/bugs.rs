@@ -18,12 +18,20 @@ pub enum Bug {
     IgnoreTimers,
     /// Nodes do not hear when a Pacemaker offers them to join.
     IgnoreOffers,
+    /// Plans ignore the unfinished actions of earlier transitions.
+    IgnoreUnfinished,
 }
 
 impl Bug {
     /// All of them.
-    pub const ALL: &[Bug] =
-        &[Bug::ExceedLimits, Bug::DropAction, Bug::InventFailures, Bug::IgnoreTimers, Bug::IgnoreOffers];
+    pub const ALL: &[Bug] = &[
+        Bug::ExceedLimits,
+        Bug::DropAction,
+        Bug::InventFailures,
+        Bug::IgnoreTimers,
+        Bug::IgnoreOffers,
+        Bug::IgnoreUnfinished,
+    ];
 
     /// Its name after `mutation` in a scenario, and after `--mutation`.
     pub fn name(self) -> &'static str {
@@ -33,6 +41,7 @@ impl Bug {
             Bug::InventFailures => "invent-failures",
             Bug::IgnoreTimers => "ignore-timers",
             Bug::IgnoreOffers => "ignore-offers",
+            Bug::IgnoreUnfinished => "ignore-unfinished",
         }
     }
 
@@ -49,6 +58,7 @@ impl Bug {
             Bug::InventFailures => 10,
             Bug::IgnoreTimers => 11,
             Bug::IgnoreOffers => 12,
+            Bug::IgnoreUnfinished => 13,
         }
     }
 
@@ -61,6 +71,9 @@ impl Bug {
                 let limit: u32 = cib.attr(pair, "value").and_then(|value| value.parse().ok()).unwrap_or(1);
                 cib.set_attr(pair, "value", &limit.saturating_add(1).to_string());
             }
+        }
+        if let (Some(Bug::IgnoreUnfinished), Some(actions)) = (bug, work.unfinished_actions()) {
+            actions.clear();
         }
         let mut done = work.perform();
         if let (Some(Bug::DropAction), Some(plan)) = (bug, done.plan()) {

@@ -6,6 +6,7 @@ use super::host::Host;
 use super::instances::{Active, Instances, activates};
 use super::joins::Joins;
 use super::marks::{self, Epoch, Marks};
+use super::overlaps::Overlaps;
 use super::pacemaker::ProtocolChecker;
 use super::pending_actions::PendingActions;
 use super::plans::Plans;
@@ -99,6 +100,7 @@ pub(super) struct Checker {
     copies: EqualCopies,
     pub(super) order: TotalOrder,
     pub(super) pending_actions: PendingActions,
+    overlaps: Overlaps,
     starts: Starts,
     joins: Joins,
     plans: Plans,
@@ -125,6 +127,7 @@ impl Checker {
             copies: EqualCopies::new(nodes.len(), history_size(cib, nodes.len())),
             order: TotalOrder::default(),
             pending_actions: PendingActions::default(),
+            overlaps: Overlaps::default(),
             starts: Starts::new(nodes.len()),
             joins: Joins::new(nodes.len()),
             plans: Plans::new(nodes.len()),
@@ -170,6 +173,7 @@ impl Checker {
 
     pub(super) fn down(&mut self, now: Duration, node: NodeIx, name: &str) {
         self.copies.down(node);
+        self.overlaps.forget(node);
         self.protocol_checker.down(node);
         self.pending_actions.down(now, node, name);
         self.starts.down(node, name);
@@ -182,6 +186,9 @@ impl Checker {
             && self.limits_from.replace((at, marks::epoch(node))) != self.limits_from
         {
             self.instances.configure(node.cib(), calendar(now));
+        }
+        if let Some(text) = host.node().and_then(|node| self.overlaps.on_event(at, node, event)) {
+            self.broken(now, 13, text);
         }
         let name = &host.name;
         if let Some(text) = self.starts.on_event(at, name, event) {

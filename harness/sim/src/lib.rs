@@ -161,6 +161,7 @@ mod marks;
 mod minimize;
 mod network;
 mod observe;
+mod overlaps;
 mod own;
 mod pacemaker;
 mod pending_actions;

@@ -121,7 +121,11 @@ fn broken_rules_are_found() {
 #[test]
 fn every_rule_has_a_bug_that_it_finds() {
     for &bug in Bug::ALL {
-        let mut script = read(if bug == Bug::IgnoreOffers { "pacemaker-three.scenario" } else { "limits.scenario" });
+        let mut script = read(match bug {
+            Bug::IgnoreOffers => "pacemaker-three.scenario",
+            Bug::IgnoreUnfinished => "slow-start.scenario",
+            _ => "limits.scenario",
+        });
         script.bug = Some(bug);
         let script = Script::read(&script.write()).expect("it was written");
         let broken = script.run(1, &RunOptions::default()).expect("a valid scenario").broken;
@@ -129,7 +133,7 @@ fn every_rule_has_a_bug_that_it_finds() {
     }
     let mut rules = Mutation::ALL.map(|(_, mutation)| mutation.breaks()).to_vec();
     rules.extend(Bug::ALL.iter().map(|bug| bug.breaks()));
-    assert!((1..=12).all(|rule| rules.contains(&rule)), "{rules:?}");
+    assert!((1..=13).all(|rule| rules.contains(&rule)), "{rules:?}");
 }
 
 #[test]

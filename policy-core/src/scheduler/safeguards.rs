@@ -6,7 +6,7 @@
 
 use super::actions::{first, is_discoverable, launcher};
 use super::graph::sequence::Sequence;
-use super::graph::{CompactGraph, ElementKind, Step};
+use super::graph::{Action, CompactGraph, ElementKind, Step};
 use super::model::{
     ActionFlags, ActionIx, ActionKey, Document, EntryIx, Model, Needs, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags,
     ResourceIx, Task, sym,
@@ -25,6 +25,8 @@ pub struct Safeguards {
     blocked: BTreeMap<u32, String>,
     /// Actions that count as done without being executed.
     skipped: BTreeSet<u32>,
+    /// Actions that depend on unfinished ones, with all that wait for them.
+    withheld: BTreeSet<u32>,
 }
 
 pub(super) fn action_of(step: &Step) -> ActionIx {
@@ -81,8 +83,19 @@ impl Safeguards {
         self.blocked.values().map(String::as_str)
     }
 
-    /// Adds the orderings to the graph, and removes the blocked actions and all that wait for them.
+    /// Also leaves out what depends on the unfinished actions of earlier transitions ([CT-5.16]). `model` has decided
+    /// `graph` and these safeguards.
+    pub fn withhold(&mut self, model: &Model, graph: &CompactGraph, unfinished: &[Action]) {
+        if !unfinished.is_empty() {
+            let found = super::withhold::dependent_actions(model, graph, &self.inputs, unfinished);
+            self.withheld = found.removed;
+            self.skipped.extend(found.skipped);
+        }
+    }
+
+    /// Adds the orderings to the graph, and removes the blocked and withheld actions and all that wait for them.
     pub fn apply(&self, graph: &mut CompactGraph) {
+        graph.steps.retain(|step| !self.withheld.contains(&step.action.element.id));
         for step in &mut graph.steps {
             if self.skipped.contains(&step.action.element.id) {
                 step.action.element.kind = ElementKind::Pseudo;

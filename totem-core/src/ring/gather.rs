@@ -101,7 +101,7 @@ impl Ring {
     }
 
     pub(super) fn consensus_reached(&self) -> bool {
-        self.proc.iter().all(|n| self.failed.contains(n) || self.consensus.contains(n))
+        nodes::subset(&self.candidates(), &self.consensus)
     }
 
     /// [TM-8.8]

@@ -27,7 +27,9 @@ pub(super) fn same(a: &[NodeId], b: &[NodeId]) -> bool {
 
 /// `a` without the nodes of `b`, in `a`'s order.
 pub(super) fn minus(a: &[NodeId], b: &[NodeId]) -> Vec<NodeId> {
-    a.iter().copied().filter(|n| !b.contains(n)).collect()
+    let mut rest = a.to_vec();
+    rest.retain(|n| !b.contains(n));
+    rest
 }
 
 /// Appends `node` unless it is there already.

@@ -111,7 +111,7 @@ impl Configuration<'_> {
                     self.check_names(object.node, &id, &[&RESOURCE_META, &CLONE_META], &mut findings)
                 }
                 Keyword::OpDefaults => {
-                    let known = [&crate::crmsh::dialect::OP_ATTRIBUTES[..], &["on-fail"]].concat();
+                    let known = [&crate::crmsh::dialect::OP_ATTRIBUTES[..], &["on-fail", "timeout-retries"]].concat();
                     self.check_names(object.node, &id, &[&known], &mut findings);
                 }
                 _ => {}

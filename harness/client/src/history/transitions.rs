@@ -2,6 +2,7 @@
 
 use super::{History, Input, Period};
 use harness_node::journal::{Entry, Kind, Severity, Step};
+use std::collections::BTreeSet;
 
 /// An input and an entry belong together if there are at most this many milliseconds between them.
 const NEAR: i64 = 5_000;
@@ -53,6 +54,7 @@ pub fn transitions(history: &History, period: Period) -> Vec<Transition> {
     let mut all = Vec::new();
     for part in &history.parts {
         let mut own: Vec<(u32, Transition)> = Vec::new();
+        let mut begun = BTreeSet::new();
         let near = |name: &str, time: i64| {
             let named = part.inputs.iter().filter(|input| input.name == name);
             named.min_by_key(|input| input.time.abs_diff(time)).filter(|input| input.time.abs_diff(time) < NEAR as u64)
@@ -78,6 +80,7 @@ pub fn transitions(history: &History, period: Period) -> Vec<Transition> {
                         tags: Vec::new(),
                     },
                 )),
+                Step::Action => _ = begun.insert((entry.life, Some(about.number))),
                 Step::End => {
                     if let Some((_, known)) = own.iter_mut().rev().find(same) {
                         (known.end, known.tally) = (Some(entry.time), about.tally);
@@ -89,7 +92,8 @@ pub fn transitions(history: &History, period: Period) -> Vec<Transition> {
         for at in 0..own.len() {
             let (incarnation, number) = (own[at].0, own[at].1.number);
             let later = |(other, known): &(u32, Transition)| *other == incarnation && known.number > number;
-            own[at].1.replaced = own[at].1.end.is_none() && own.iter().any(later);
+            own[at].1.replaced =
+                own[at].1.end.is_none() && !begun.contains(&(incarnation, number)) && own.iter().any(later);
         }
         // Of some decisions only the input still exists.
         for input in &part.inputs {
@@ -132,7 +136,12 @@ pub fn during<'h>(history: &'h History, period: Period, all: &[Transition], at: 
     let (start, end) = (all[at].start, all[at].end.unwrap_or(next));
     let end = if all[at].replaced { start } else { end };
     let mut entries = history.entries(period);
-    entries.retain(|entry| (start..=end).contains(&entry.time));
+    // Transitions may overlap.
+    let is_of_other = |entry: &Entry| {
+        let about = entry.transition.as_ref().filter(|about| about.step == Step::Action);
+        about.zip(all[at].number).is_some_and(|(about, number)| about.number != number)
+    };
+    entries.retain(|entry| (start..=end).contains(&entry.time) && !is_of_other(entry));
     entries
 }
 
@@ -143,7 +152,7 @@ pub(super) const BEFORE: i64 = 30_000;
 /// elected does not know them itself.
 pub fn triggers<'h>(history: &'h History, all: &[Transition], at: usize) -> Vec<&'h Entry> {
     let start = all[at].start;
-    let ended = all[..at].iter().rev().find(|one| !one.is_empty()).and_then(|one| one.end);
+    let ended = all[..at].iter().rev().find(|one| !one.is_empty()).and_then(|one| one.end).filter(|&end| end <= start);
     let from = ended.unwrap_or(i64::MIN).max(start - BEFORE);
     let mut before = history.entries(Period { from: Some(from), to: Some(start + 1) });
     before.retain(|entry| match entry.kind {

@@ -196,6 +196,11 @@ pub struct Change {
 }
 
 impl Entry {
+    /// Whether a monitor has timed out, and was repeated because of `timeout-retries`.
+    pub fn is_tolerated_timeout(&self) -> bool {
+        self.kind == Kind::Resource && crate::tolerated::subject(&self.text).is_some()
+    }
+
     /// An entry with this text, for the current time.
     pub fn new(node: &str, kind: Kind, text: &str) -> Entry {
         let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();

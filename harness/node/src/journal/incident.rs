@@ -142,7 +142,7 @@ impl Summarizer {
                 "no-quorum"
             }
             (Kind::Quorum, ..) if entry.severity == Severity::Notice && self.inquorate.remove(node) => "quorum",
-            _ if entry.severity == Severity::Error => {
+            _ if entry.severity == Severity::Error || entry.is_tolerated_timeout() => {
                 let text = entry.text.trim_start_matches(ATTENTION).trim_end_matches('.');
                 let remark = || Sentence::new("remark").on(&entry.node).with("text", Word::Text(text.to_owned()));
                 return Some(self.open_incident(entry.severity, Sentence::complaint(text).unwrap_or_else(remark)));

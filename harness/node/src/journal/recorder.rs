@@ -149,10 +149,15 @@ impl Recorder {
                 target: Some(node.clone()),
                 ..entry(Kind::Attribute, Severity::Detail, text)
             },
-            Event::Warning(text) => {
-                let severe = if text.starts_with(ATTENTION) { Severity::Error } else { Severity::Detail };
-                entry(Kind::Engine, severe, text.clone())
-            }
+            Event::Warning(text) => match crate::tolerated::subject(text) {
+                Some((resource, host)) => Entry {
+                    resource: Some(resource.to_owned()),
+                    target: Some(host.to_owned()),
+                    ..entry(Kind::Resource, Severity::Warning, text.clone())
+                },
+                None if text.starts_with(ATTENTION) => entry(Kind::Engine, Severity::Error, text.clone()),
+                None => entry(Kind::Engine, Severity::Detail, text.clone()),
+            },
             Event::CibLoaded(_) | Event::Synchronized { .. } => entry(Kind::Configuration, Severity::Detail, text),
             Event::Alert { .. } | Event::Acknowledged { .. } | Event::Group { .. } | Event::Order(_) => return None,
         };

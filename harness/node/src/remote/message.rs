@@ -22,6 +22,7 @@
 //! **To change a kind**, append a new field to its struct, and read it with [`field`], which gives `None` if an older
 //! sender leaves it out. **To retire a kind**, stop sending it; its name is never used again.
 
+use agents::executor::ToleratedTimeout;
 use agents::transcript::Transcript;
 use bytes::Bytes;
 use policy_core::coordinator::controller::{AgentKey, AgentMeta, Operation, Report};
@@ -69,6 +70,8 @@ pub(crate) enum Later {
     Introduction(Introduction),
     /// From a host: what an agent has printed, for the journal. The body is JSON, as there.
     Transcript(Box<Transcript>),
+    /// From a host: it repeats a monitor that has timed out. The body is JSON.
+    ToleratedTimeout(ToleratedTimeout),
 }
 
 /// Which program is at one end of the connection between a cluster node and a remote host.
@@ -118,6 +121,10 @@ impl Later {
             Later::Introduction(Introduction { format, release, node }) => {
                 Named { kind: "introduction".to_owned(), body: bytes_of(&(format, release, node)) }
             }
+            Later::ToleratedTimeout(timeout) => Named {
+                kind: "tolerated-timeout".to_owned(),
+                body: serde_json::to_vec(timeout).expect("texts and numbers"),
+            },
             Later::Transcript(transcript) => Named {
                 kind: "transcript".to_owned(),
                 body: serde_json::to_vec(transcript).expect("texts and numbers"),
@@ -138,6 +145,7 @@ impl Later {
                 Ok(Later::Introduction(introduction))
             }
             "transcript" => serde_json::from_slice(body).map(Later::Transcript).map_err(|_| Unread::Cut),
+            "tolerated-timeout" => serde_json::from_slice(body).map(Later::ToleratedTimeout).map_err(|_| Unread::Cut),
             kind => Err(Unread::Kind(kind.escape_debug().take(MAX_NAME_LEN).collect())),
         }
     }

@@ -211,7 +211,7 @@ impl RemoteExecutor {
                     self.notice(RemoteHostNotice::Served(node.clone()));
                     self.node = Some(node);
                 }
-                Ok(Later::Transcript(_)) => {}
+                Ok(Later::Transcript(_) | Later::ToleratedTimeout(_)) => {}
                 Err(unread) => self.report_unreadable(unread),
             },
             ToRemote::Describe(agent) => {
@@ -345,6 +345,9 @@ impl RemoteExecutor {
     }
 
     fn pump(&mut self) {
+        while let Some(timeout) = self.executor.poll_tolerated_timeout() {
+            self.send(&FromRemote::Later(Later::ToleratedTimeout(timeout).encode()));
+        }
         while let Some(output) = self.executor.poll_output() {
             match output {
                 executor::Output::Spawn(call) => self.outputs.push_back(RemoteHostOutput::Run(call)),

@@ -47,7 +47,7 @@ impl StopPlan {
         let now = Some(DateTime::from_epoch(clock, utc_offset));
         let options = Options { now, utc_offset, clock, ..Options::default() };
         // A bug in the scheduler must not end the supervisor, whose notices protect the resources then.
-        let plan = catch_unwind(AssertUnwindSafe(|| plan(cib, &request, &[], &options))).ok()?.ok()?;
+        let plan = catch_unwind(AssertUnwindSafe(|| plan(cib, &request, &[], &[], &options))).ok()?.ok()?;
         Some(StopPlan { waiting: plan.graph.steps, done: BTreeSet::new() })
     }
 

@@ -30,6 +30,9 @@ pub struct Introduction {
     /// messages. This is the second field of the body.
     #[serde(skip)]
     pub(crate) reads_bulk: bool,
+    /// Whether it knows concurrent transitions. This is the third field.
+    #[serde(skip)]
+    pub(crate) concurrent_transitions: bool,
 }
 
 /// An administrator has confirmed the upgrade: the cluster gives up older formats.
@@ -112,6 +115,7 @@ impl Members {
             confirmed,
             features,
             reads_bulk: true,
+            concurrent_transitions: true,
         })
     }
 
@@ -148,6 +152,12 @@ impl Members {
     /// Whether all members of the group are known to [read bulk](Introduction::reads_bulk).
     pub(crate) fn read_bulk(&self, group: &[u32]) -> bool {
         group.iter().all(|id| self.known.get(id).is_some_and(|known| known.is_current && known.introduction.reads_bulk))
+    }
+
+    /// Whether all members of the group are known to support concurrent transitions.
+    pub(crate) fn support_concurrent_transitions(&self, group: &[u32]) -> bool {
+        let supports = |known: &Known| known.is_current && known.introduction.concurrent_transitions;
+        group.iter().all(|id| self.known.get(id).is_some_and(supports))
     }
 
     /// The newest format that all members of the group speak.

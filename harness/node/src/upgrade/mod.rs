@@ -112,7 +112,7 @@ impl Services {
                 let confirmed = introduction.confirmed;
                 self.releases.introduced(from, introduction);
                 self.update_failure_detection();
-                self.update_bulk_mode();
+                self.update_controller_features();
                 self.learn_format(now, confirmed, &self.name_of(from));
                 None
             }

@@ -33,6 +33,7 @@ fn introduction(newest: u32, confirmed: u32) -> Introduction {
         confirmed,
         features: vec!["lease".into()],
         reads_bulk: true,
+        concurrent_transitions: true,
     }
 }
 

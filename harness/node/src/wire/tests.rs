@@ -14,6 +14,7 @@ fn introduction() -> Introduction {
         confirmed: 1,
         features: vec!["x".into()],
         reads_bulk: true,
+        concurrent_transitions: true,
     }
 }
 
@@ -37,7 +38,8 @@ fn every_kind_round_trips_in_every_format() {
     }
     for message in [
         Message::Introduction(introduction()),
-        Message::Introduction(Introduction { reads_bulk: false, ..introduction() }),
+        Message::Introduction(Introduction { concurrent_transitions: false, ..introduction() }),
+        Message::Introduction(Introduction { reads_bulk: false, concurrent_transitions: false, ..introduction() }),
         Message::Orders(orders()),
         Message::Confirmation(Confirmation { format: 2, without: vec!["n3".into()] }),
     ] {

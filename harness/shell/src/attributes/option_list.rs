@@ -41,8 +41,9 @@ impl Row {
     }
 }
 
+/// The same options as in Pacemaker's list.
 fn rows() -> impl Iterator<Item = Row> {
-    CLUSTER_OPTIONS.iter().flat_map(|option| {
+    CLUSTER_OPTIONS.iter().filter(|option| !option.is_extension).flat_map(|option| {
         let older = option.older_name.map(|_| Row { option, older: true });
         std::iter::once(Row { option, older: false }).chain(older)
     })

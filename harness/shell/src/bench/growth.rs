@@ -5,6 +5,7 @@ use super::inputs::cluster::{Cluster, State};
 use super::schedule::{processor_time, slope};
 use crate::texts::status_text;
 use cib_core::xml::{Document, Limits};
+use harness_sim::scenario::Event;
 use harness_sim::{Builder, Simulation};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -42,6 +43,7 @@ pub(super) fn growth(args: &[String]) -> ExitCode {
     };
     let rows = [
         Row { what: "members, a service each", least: 16, measure: |size| settle(members(size)) },
+        Row { what: "the same with fencing and one crash", least: 16, measure: |size| settle(crash(size)) },
         Row {
             what: "hosts, a service each, probed on all",
             least: 50 * times,
@@ -78,8 +80,19 @@ fn line(row: &Row) -> Result<String, BenchError> {
 
 /// Members with as many services, each of which may run anywhere.
 fn members(size: usize) -> Builder {
+    with_services(size).configure("property fencing-enabled=false\n")
+}
+
+/// The same with a fence device. The last member crashes, is fenced, and joins again.
+fn crash(size: usize) -> Builder {
+    let device = format!("primitive power stonith:fence_dummy params pcmk_host_list=n{size}\n");
+    let cluster = with_services(size).totem("token", "1000").configure(&device);
+    cluster.at(Duration::from_secs(100), Event::Crash(format!("n{size}")))
+}
+
+fn with_services(size: usize) -> Builder {
     let names: Vec<String> = (1..=size).map(|n| format!("n{n}")).collect();
-    let cluster = Simulation::builder(1).nodes(&names).configure("property fencing-enabled=false\n");
+    let cluster = Simulation::builder(1).nodes(&names);
     (1..=size).fold(cluster, |cluster, n| cluster.configure(&service(n)))
 }
 
@@ -125,7 +138,7 @@ mod tests {
 
     #[test]
     fn each_kind_of_cluster_settles() {
-        for cluster in [members(3), hosts(2, false), hosts(2, true)] {
+        for cluster in [members(3), crash(3), hosts(2, false), hosts(2, true)] {
             settle(cluster).unwrap();
         }
         display(20).unwrap();

@@ -4,6 +4,7 @@ mod all;
 mod cib;
 mod growth;
 mod inputs;
+mod recovery;
 mod ring;
 mod schedule;
 
@@ -30,6 +31,7 @@ const USAGE: &str = "Usage: metronome bench COMMAND [OPTIONS]
   all       every comparison with Pacemaker and Corosync, in one table
   cib       reading, comparing, patching and writing a large CIB
   growth    how the work of a whole cluster grows with its members, hosts and resources
+  recovery  recovery beside a slow action, compared with an idle cluster
   ring      messages per second and latency of a ring of three, beside real daemons
   schedule  the scheduler, beside Pacemaker's
 
@@ -51,6 +53,7 @@ pub fn described() -> Command {
     let growth = Command::new("growth")
         .about("how the work of a whole cluster grows with its members, hosts and resources")
         .arg(value("times", "N", "make the clusters so many times as large"));
+    let recovery = Command::new("recovery").about("recovery beside a slow action, compared with an idle cluster");
     let schedule = Command::new("schedule")
         .about("the scheduler, beside Pacemaker's")
         .arg(value("nodes", "N", "how many nodes the cluster has"))
@@ -64,7 +67,7 @@ pub fn described() -> Command {
         .about("messages per second and latency of a ring of three, beside real daemons");
     Command::new("bench")
         .long_about("Runs parts of the cluster side by side with Pacemaker and Corosync")
-        .subcommands([all, cib, growth, ring, schedule])
+        .subcommands([all, cib, growth, recovery, ring, schedule])
 }
 
 /// `bench`: measure, and compare with Pacemaker's tools.
@@ -73,6 +76,7 @@ pub fn bench(args: &[String]) -> ExitCode {
         Some("all") => all::all(&args[1..]),
         Some("cib") => cib::cib(&args[1..]),
         Some("growth") => growth::growth(&args[1..]),
+        Some("recovery") => recovery::recovery(&args[1..]),
         Some("ring") => ring::ring(&args[1..]),
         Some("schedule") => schedule::schedule(&args[1..]),
         Some("--help" | "-h" | "help") => {

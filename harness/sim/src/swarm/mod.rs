@@ -8,6 +8,7 @@ mod fencing;
 mod operators;
 mod resources;
 mod ring;
+mod slow;
 
 use super::scenario::Script;
 use rand::rngs::ChaCha8Rng;
@@ -43,6 +44,7 @@ impl Script {
         fencing::draw(&mut draw, &mut cluster);
         operators::draw(&mut draw, &mut cluster);
         faults::draw(&mut draw, &mut cluster);
+        slow::draw(&mut draw, &mut cluster);
         let text = cluster.write(seed);
         Script::read(&text).unwrap_or_else(|error| panic!("a drawn scenario is wrong at {error}\n{text}"))
     }
@@ -150,7 +152,8 @@ mod tests {
         let features = "transport udp,link_mode,crypto_model,crypto_cipher,sequence,two_node,wait_for_all,\
             auto_tie_breaker,last_man_standing,allow_downscale,ffsplit,algorithm lms,arbiter down,fencing_topology,\
             stonith-watchdog-timeout,sigkill,bundle,rsc_ticket,utilization,globally-unique,remote-node,\
-            resource cleanup,resource refresh,configure delete,push cib,suspend";
+            resource cleanup,resource refresh,configure delete,push cib,suspend,promote takes,timeout-retries,\
+            concurrent-transitions";
         for feature in features.split(',') {
             assert!(all.contains(feature), "{feature}");
         }

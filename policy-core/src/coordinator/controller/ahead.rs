@@ -8,8 +8,7 @@
 //! started within [`QUEUE_TIMEOUT`]. The coordinator resends it later, and shrinks that node's window by one.
 
 use super::record::op_status;
-use super::{ActionEnd, Controller, Event, Message, Receiver, Report, Timer};
-use crate::coordinator::transition::TransitionKey;
+use super::{ActionEnd, ActionRef, Controller, Event, Message, Receiver, Report, Timer};
 use crate::scheduler::graph::Action;
 use std::time::Duration;
 
@@ -46,10 +45,15 @@ impl Controller {
         self.sends_ahead = may;
     }
 
+    /// For a probe that is sent ahead: how many may run at once on its node.
+    pub(super) fn probes_at_once(&self, at: ActionRef) -> Option<usize> {
+        self.transitions.get(at.transition)?.probes_at_once(at.id)
+    }
+
     /// An action as it is sent to its node.
-    pub(super) fn request_for(&self, action: &Action) -> Box<Action> {
+    pub(super) fn request_for(&self, at: ActionRef, action: &Action) -> Box<Action> {
         let mut order = Box::new(action.clone());
-        let at_once = self.transition.probes_at_once(action.element.id);
+        let at_once = self.probes_at_once(at);
         order.attributes.extend(at_once.map(|number| (AT_ONCE.to_owned(), number.to_string())));
         order
     }
@@ -94,15 +98,15 @@ impl Controller {
         self.send(Receiver::Dc, Message::Result { place: self.place_of(None), resource, key, operation_key, report });
     }
 
-    /// Requeues the rejected probe with this transition key, unless it belongs to another transition.
+    /// Requeues the rejected probe with this transition key, unless its transition is over.
     pub(super) fn requeue_probe(&mut self, key: &str) {
-        let number = self.transition.number();
-        let is_own = |key: &TransitionKey| key.transition == number && key.uuid == self.me.uuid.trim_end();
-        let Some(id) = key.parse().ok().filter(is_own).and_then(|key| u32::try_from(key.action).ok()) else { return };
-        if self.transition.requeue_probe(id) {
-            self.timers.remove(&Timer::Action(id));
+        let Some(at) = key.parse().ok().and_then(|key| self.own_action(&key)) else { return };
+        let Some(transition) = self.transitions.get_mut(at.transition) else { return };
+        if transition.requeue_probe(at.id) {
+            self.transitions.needs_plan |= transition.is_superseded();
+            self.timers.remove(&Timer::Action(at));
             // The rejection ends this request. The probe is sent again in a new one.
-            self.log(Event::ActionEnded { number, action: id, end: ActionEnd::Confirmed });
+            self.log(Event::ActionEnded { number: at.transition, action: at.id, end: ActionEnd::Confirmed });
             self.pass_wanted = true;
         }
     }

@@ -119,7 +119,7 @@ impl Controller {
         if let Some(patch) = patch {
             self.note_counts(changes, patch);
         }
-        let relevant = !self.transition.is_complete()
+        let relevant = !self.transitions.are_complete()
             || matches!(self.state, State::Idle | State::TransitionEngine | State::PolicyEngine);
         if let (true, true, Some(patch)) = (self.is_dc, relevant, patch) {
             self.note_changes(now, changes, patch);
@@ -232,7 +232,8 @@ impl Controller {
                 continue;
             }
             let is_deleted = change.kind == ChangeKind::Delete && !path.contains("/lrm_rsc_op[");
-            if let Some(node) = node_state_of(path).filter(|id| is_deleted && self.transition.takes_down(id).is_some())
+            if let Some(node) =
+                node_state_of(path).filter(|id| is_deleted && self.transitions.current.takes_down(id).is_some())
             {
                 self.note_deletion_of_downed(now, node, path);
                 continue;
@@ -275,7 +276,7 @@ impl Controller {
             }
         } else if path.contains("/lrm[") {
             // The history of a remote node is deleted whenever it is connected.
-            let comes = node_state_of(path).is_some_and(|node| self.transition.is_connecting(node));
+            let comes = node_state_of(path).is_some_and(|node| self.transitions.current.is_connecting(node));
             let abort = if comes { Abort::for_remote } else { Abort::restart };
             self.abort(now, abort("Resource state removal"));
         } else if path.contains("/node_state[") {
@@ -305,7 +306,7 @@ impl Controller {
 
     fn note_history(&mut self, now: Duration, patch: &Document, top: XmlNode, path: &str) {
         let resources: Vec<XmlNode> = patch.descendants(top).filter(|&n| patch.name(n) == "lrm_resource").collect();
-        if resources.len() > 1 && self.transition.in_flight().next().is_none() {
+        if resources.len() > 1 && self.transitions.in_flight().next().is_none() {
             return self.abort(now, Abort::restart("History refresh"));
         }
         for resource in resources {

@@ -1,13 +1,10 @@
 //! The coordinator's loop: schedule, execute, abort, complete ([CT-5]).
 
-use super::ahead::QUEUE_TIMEOUT;
 use super::fsa::{Act, Input};
-use super::{
-    ActionEnd, CallId, Clearing, Controller, Deletion, Event, Message, Output, Receiver, State, Timer, WriteEnd,
-};
-use crate::coordinator::transition::{Completion, Exempt, INFINITY, Progress, Transition, TransitionKey};
+use super::{CallId, Controller, Event, Output, State, Timer, WriteEnd};
+use crate::coordinator::transition::{Completion, Exempt, INFINITY, Progress, Transition};
 use crate::scheduler::ScheduleRequest;
-use crate::scheduler::graph::{Action, CompactGraph, ElementKind, Graph};
+use crate::scheduler::graph::{CompactGraph, Graph};
 use std::time::Duration;
 
 /// If the scheduler takes longer than this, the node leaves the cluster ([CT-5.1]).
@@ -50,7 +47,6 @@ pub(super) struct Scheduling {
     expected: Option<u64>,
     graph: Option<(u64, CompactGraph, String)>,
     runs: u32,
-    source: String,
     delayed: Option<String>,
     /// When the last plan has to be recomputed, even if it was not carried out, in seconds since 1970.
     expires: Option<i64>,
@@ -158,8 +154,8 @@ impl Controller {
     /// Starts to execute the graph ([CT-5.2]).
     pub(super) fn run_graph(&mut self, now: Duration) {
         let Some((reference, graph, source)) = self.schedule.graph.take() else { return };
-        // Only one graph runs at a time: the new one does not know the results of the actions in flight.
-        if !self.transition.is_complete() {
+        // The new graph respects only the actions of superseded transitions.
+        if self.transitions.current.is_active() {
             self.abort(now, Abort::restart("Transition active"));
             return;
         }
@@ -174,14 +170,15 @@ impl Controller {
         self.schedule.forget();
         self.schedule.expires = graph.header.recheck_by;
         if self.repetitions.must_wait(now, &graph) {
-            return self.append(Input::TeSuccess);
+            return self.become_idle(now);
         }
         self.last_quorum.counts |= self.quorate;
-        self.schedule.source = source;
-        // Timers are keyed by action id, which the new graph reuses.
-        self.drop_action_timers();
-        self.transition = Transition::of(graph);
-        self.transition.add_orderings();
+        let mut transition = Transition::of(graph);
+        transition.add_orderings();
+        self.transitions.begin(transition, source);
+        if let Some(left) = self.until_expiry(now).filter(|_| self.runs_concurrently()) {
+            self.timers.insert(Timer::Recheck, now + left);
+        }
         self.pass_wanted = true;
     }
 
@@ -192,42 +189,61 @@ impl Controller {
             return;
         }
         self.limits.active = self.peers.active();
-        self.transition.send_ahead(self.sends_ahead);
-        loop {
-            if self.transition.is_complete() {
-                self.completed(now);
-                return;
-            }
-            let pass = self.transition.pass(&self.limits);
-            self.start_routed(now, &pass.fired);
+        for number in self.transitions.superseded().map(Transition::number).collect::<Vec<_>>() {
+            self.advance(now, number);
+        }
+        if std::mem::take(&mut self.transitions.needs_plan) {
+            self.abort(now, Abort::restart("Awaited action ended"));
+        }
+        self.transitions.current.send_ahead(self.sends_ahead);
+        self.advance(now, self.transitions.current.number());
+        self.timers.remove(&Timer::SlowAction);
+        if self.transitions.current.is_active() {
+            self.supersede_if_slow(now);
+        } else if self.transitions.current.is_complete() {
+            let completion = self.transitions.current.take_completion();
+            self.completed(now, completion);
+        }
+    }
+
+    /// Starts the actions of a transition until it has to wait, or is complete.
+    fn advance(&mut self, now: Duration, number: i64) {
+        let others = self.transitions.occupancy_beside(number);
+        while let Some(transition) = self.transitions.get_mut(number) {
+            let pass = transition.pass_beside(&self.limits, &others);
             match pass.progress {
-                Progress::Active => {}
-                Progress::Pending => return,
-                Progress::Terminated if self.transition.break_cycle() => {}
+                Progress::Active => self.start_routed(now, number, &pass.fired),
+                Progress::Pending => return self.start_routed(now, number, &[]),
+                Progress::Terminated if transition.break_cycle() => {}
                 Progress::Complete | Progress::Terminated => {
-                    self.log(Event::TransitionEnd {
-                        number: self.transition.number(),
-                        tally: self.transition.tally(),
-                        aborted: self.transition.reason().is_some(),
-                        source: self.schedule.source.clone(),
-                        terminated: pass.progress == Progress::Terminated,
-                    });
+                    let (tally, aborted) = (transition.tally(), transition.reason().is_some());
+                    self.transitions.needs_plan |= transition.is_superseded();
+                    let (source, terminated) = (self.transitions.end(number), pass.progress == Progress::Terminated);
+                    self.log(Event::TransitionEnd { number, tally, aborted, source, terminated });
                 }
             }
         }
     }
 
-    /// The graph is complete: does what its completion asks for ([CT-5.11]).
-    fn completed(&mut self, now: Duration) {
+    /// The graph is complete or superseded: does what its completion asks for ([CT-5.11]).
+    pub(super) fn completed(&mut self, now: Duration, completion: Completion) {
         self.repetitions.ended(now);
-        match (self.transition.take_completion(), self.state) {
-            (Completion::Done | Completion::Wait, State::TransitionEngine) => self.append(Input::TeSuccess),
+        match (completion, self.state) {
+            (Completion::Done | Completion::Wait, State::TransitionEngine) => self.become_idle(now),
             (Completion::Restart, State::TransitionEngine) => self.schedule_later(now),
             (Completion::Restart, State::PolicyEngine) => self.acts.insert(Act::Schedule),
             (Completion::Shutdown, _) => {
                 self.append(if self.shutting_down { Input::Stop } else { Input::Terminate });
             }
             _ => {}
+        }
+    }
+
+    /// There is nothing to start. Tools wait for the idle state, so that begins only when all actions have ended.
+    fn become_idle(&mut self, now: Duration) {
+        match self.transitions.are_complete() {
+            true => self.append(Input::TeSuccess),
+            false => self.start_recheck(now),
         }
     }
 
@@ -240,159 +256,6 @@ impl Controller {
         }
     }
 
-    pub(super) fn key_of(&self, action: &Action) -> TransitionKey {
-        TransitionKey {
-            action: i64::from(action.element.id),
-            transition: self.transition.number(),
-            target_rc: action.target_rc(),
-            uuid: self.me.uuid.clone(),
-        }
-    }
-
-    /// Starts one action ([CT-5.6]).
-    pub(super) fn start_action(&mut self, now: Duration, id: u32) {
-        let Some(action) = self.transition.action(id).cloned() else { return };
-        match (action.element.kind, action.element.operation.as_str()) {
-            // To every controller, this one included.
-            (ElementKind::Pseudo, "maintenance_nodes") => {
-                self.send(Receiver::All, Message::MaintenanceNodes(action.maintenance));
-            }
-            (ElementKind::Pseudo, "stonith") => {
-                if let [name] = action.downed.as_slice()
-                    && self.place_with_id(name).is_some_and(|p| self.is_remote(&p.name))
-                {
-                    self.remote_down(name, true);
-                }
-            }
-            (ElementKind::Pseudo, _) => {}
-            (ElementKind::Cluster, "stonith") => self.start_fencing(&action),
-            (ElementKind::Cluster, "do_shutdown") => self.start_shutdown(now, &action),
-            (ElementKind::Cluster, "clear_failcount") => self.start_clearing(now, &action),
-            (ElementKind::Cluster, "lrm_delete") | (ElementKind::Resource, "delete") => {
-                self.start_deletion(now, &action)
-            }
-            (ElementKind::Cluster | ElementKind::Resource, _) => {
-                let key = self.key_of(&action).to_string();
-                let feature_set = self.me.feature_set.to_string();
-                self.start_remote(
-                    now,
-                    &action,
-                    Message::Invoke { action: self.request_for(&action), key, feature_set },
-                );
-            }
-        }
-    }
-
-    /// Sends an action to the node that carries it out, and waits for its end if the action asks for that.
-    fn start_remote(&mut self, now: Duration, action: &Action, message: Message) {
-        let Some(to) = self.receiver_of(action).map(|p| p.id) else { return self.end_undeliverable(now, action) };
-        self.send(Receiver::Node(to), message);
-        if action.no_wait() {
-            self.log_initiating(action, false, None);
-            self.transition.confirm(action.element.id, false);
-        } else {
-            let timeout = self.timeout_for(action);
-            self.log_initiating(action, true, Some(timeout));
-            self.start_timer(Timer::Action(action.element.id), now, timeout);
-        }
-    }
-
-    /// How long to wait for the end of an action ([CT-5.8]).
-    fn timeout_for(&self, action: &Action) -> Duration {
-        let network = self.transition.network_delay_ms();
-        let own = match action.timeout_ms() {
-            0 => network,
-            timeout => timeout,
-        };
-        let queued = self.transition.probes_at_once(action.element.id).map_or(Duration::ZERO, |_| QUEUE_TIMEOUT);
-        // Longer than the executor's own timeout, so that a node that is alive reports the real result first.
-        Duration::from_millis(own.saturating_add(network)) + queued
-    }
-
-    pub(super) fn log_initiating(&mut self, action: &Action, awaited: bool, within: Option<Duration>) {
-        let element = &action.element;
-        self.log(Event::Initiating {
-            number: self.transition.number(),
-            action: element.id,
-            task: element.operation.clone(),
-            operation_key: element.key.clone(),
-            node: element.node.as_ref().map_or_else(String::new, |p| p.name.clone()),
-            awaited,
-            within,
-        });
-    }
-
-    fn start_shutdown(&mut self, now: Duration, action: &Action) {
-        let Some(peer) = action.receiver().and_then(|name| self.peers.named(name)).map(|p| p.id) else {
-            return self.end_undeliverable(now, action);
-        };
-        if peer == self.me.id {
-            self.transition.complete_with(Completion::Shutdown);
-            self.transition.confirm(action.element.id, false);
-            return;
-        }
-        if let Some(peer) = self.peers.get_mut(peer) {
-            peer.expected = Some(super::Expected::Down);
-        }
-        self.start_remote(now, action, Message::DoShutdown);
-    }
-
-    fn start_clearing(&mut self, now: Duration, action: &Action) {
-        let (Some(primitive), Some(place)) = (&action.primitive, &action.element.node) else {
-            return self.end_undeliverable(now, action);
-        };
-        let operation = action.meta("clear_failure_op").map(|task| {
-            let interval = action.meta("clear_failure_interval").and_then(|t| t.parse().ok()).unwrap_or(0);
-            (task.to_owned(), interval)
-        });
-        let message = Message::ClearFailures(Clearing {
-            resource: primitive.id.clone(),
-            operation,
-            place: place.clone(),
-            key: self.key_of(action).to_string(),
-        });
-        self.start_remote(now, action, message);
-    }
-
-    fn start_deletion(&mut self, now: Duration, action: &Action) {
-        let mut action = action.clone();
-        if action.element.on_cib {
-            action.element.router = Some(self.me.name.clone());
-        }
-        let deletion = Deletion {
-            resource: action.primitive.as_ref().map(|p| p.id.clone()),
-            place: action.element.node.clone(),
-            cib_only: action.element.on_cib,
-            key: Some(self.key_of(&action).to_string()),
-        };
-        self.start_remote(now, &action, Message::DeleteHistory(deletion));
-    }
-
-    /// The end of an action is known.
-    pub(super) fn confirm(&mut self, id: u32, failed: bool) {
-        self.end_action(id, ActionEnd::Confirmed, failed);
-        self.pass_wanted = true;
-    }
-
-    /// Records the end of an action. Only the first call for an action counts.
-    pub(super) fn end_action(&mut self, id: u32, end: ActionEnd, failed: bool) {
-        self.timers.remove(&Timer::Action(id));
-        if self.transition.is_in_flight(id) && !self.transition.is_deferred(id) {
-            self.log(Event::ActionEnded { number: self.transition.number(), action: id, end });
-        }
-        if let Some(action) = self.transition.action(id).filter(|_| failed) {
-            self.repetitions.note_failure(action.name());
-        }
-        match end {
-            ActionEnd::LostWithNode => self.transition.fail(id),
-            ActionEnd::Confirmed | ActionEnd::Lost => self.transition.confirm(id, failed),
-        }
-    }
-
-    pub(super) fn drop_action_timers(&mut self) {
-        self.timers.retain(|timer| !matches!(timer, Timer::Action(_)));
-    }
-
     // --- aborts ------------------------------------------------------------------------------------------------------
 
     pub(super) fn abort(&mut self, now: Duration, abort: Abort) {
@@ -403,8 +266,8 @@ impl Controller {
         self.schedule.delayed = None;
         // A graph that is still being computed predates the cause of this abort, and must not run.
         self.schedule.forget();
-        self.log(Event::Aborted { number: self.transition.number(), reason: abort.reason.clone() });
-        if self.transition.abort_except(abort.exempt, abort.priority, abort.completion, &abort.reason) {
+        self.log(Event::Aborted { number: self.transitions.current.number(), reason: abort.reason.clone() });
+        if self.transitions.current.abort_except(abort.exempt, abort.priority, abort.completion, &abort.reason) {
             self.pass_wanted = true;
         } else {
             self.schedule_later(now);
@@ -426,37 +289,15 @@ impl Controller {
     /// On becoming idle ([CT-5.15]).
     pub(super) fn start_recheck(&mut self, now: Duration) {
         let interval = Some(self.options.recheck_interval).filter(|interval| !interval.is_zero());
-        let expiry = self.schedule.expires.map(|due| {
-            let left = Duration::from_secs(due.max(0) as u64).saturating_sub(self.me.epoch + now);
-            left.max(Duration::from_millis(500))
-        });
+        let expiry = self.until_expiry(now);
         let repetition = self.repetitions.due().map(|due| due.saturating_sub(now).max(Duration::from_millis(1)));
         if let Some(period) = [interval, expiry, repetition].into_iter().flatten().min() {
-            self.start_timer(Timer::Recheck, now, period);
+            self.timers.insert(Timer::Recheck, now + period);
         }
     }
 
-    /// A node was lost, and will not answer for its actions any more: they fail ([CT-5.13]).
-    pub(super) fn fail_actions_of(&mut self, now: Duration, node: &str) {
-        if !self.is_dc || self.transition.is_complete() {
-            return;
-        }
-        // Fencing is exempt: the loss of its target is expected, and only the fencer can tell whether the node is off
-        // or merely unreachable.
-        let lost: Vec<u32> = self
-            .transition
-            .unconfirmed()
-            .filter(|a| a.element.kind != ElementKind::Pseudo && a.element.operation != "stonith")
-            .filter(|a| {
-                a.element.router.as_deref() == Some(node) || a.element.node.as_ref().is_some_and(|p| p.name == node)
-            })
-            .map(|a| a.element.id)
-            .collect();
-        for &id in &lost {
-            self.end_action(id, ActionEnd::LostWithNode, true);
-        }
-        if !lost.is_empty() {
-            self.abort(now, Abort::restart("Node failure"));
-        }
+    fn until_expiry(&self, now: Duration) -> Option<Duration> {
+        let left = Duration::from_secs(self.schedule.expires?.max(0) as u64).saturating_sub(self.me.epoch + now);
+        Some(left.max(Duration::from_millis(500)))
     }
 }

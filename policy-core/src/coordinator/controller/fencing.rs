@@ -2,7 +2,8 @@
 
 use super::coordinate::Abort;
 use super::{
-    ActionEnd, Alert, CibWrite, Controller, Event, Expected, JoinPhase, Membership, NodeId, Output, WriteEnd, status,
+    ActionEnd, ActionRef, Alert, CibWrite, Controller, Event, Expected, JoinPhase, Membership, NodeId, Output,
+    WriteEnd, status,
 };
 use crate::coordinator::attributes;
 use crate::coordinator::transition::{Completion, INFINITY};
@@ -61,15 +62,15 @@ pub(super) struct FencingRecords {
 }
 
 impl Controller {
-    pub(super) fn start_fencing(&mut self, action: &Action) {
+    pub(super) fn start_fencing(&mut self, at: ActionRef, action: &Action) {
         let Some(place) = &action.element.node else {
-            return self.confirm(action.element.id, true);
+            return self.confirm(at, true);
         };
         let what = action.meta("stonith_action").unwrap_or("reboot").to_owned();
         let delay = action.meta("priority_fencing_delay").and_then(|t| t.parse().ok()).unwrap_or(0);
-        let timeout = Duration::from_millis(self.transition.fencing_timeout_ms());
+        let timeout = Duration::from_millis(self.transitions.current.fencing_timeout_ms());
         self.log(Event::FencingAsked { action: what.clone(), target: place.name.clone() });
-        self.log_initiating(action, true, None);
+        self.log_initiating(at, action, true, None);
         self.outputs.push_back(Output::Fence(FencingRequest {
             target: place.name.clone(),
             action: what,
@@ -77,7 +78,7 @@ impl Controller {
             delay: Duration::from_secs(delay),
             // A node cannot confirm its own power-off, so any other member is preferred.
             allow_self: self.peers.in_phase(JoinPhase::Confirmed) == 1,
-            token: self.key_of(action).to_string(),
+            token: self.key_of(at, action).to_string(),
         }));
     }
 
@@ -127,18 +128,14 @@ impl Controller {
         });
     }
 
-    /// The answer to a request of this controller, whose transition then continues ([CT-9.12]). Results for another
-    /// transition or a completed graph are ignored here; [`Controller::handle_fenced`] handles the outcome in any case.
+    /// The answer to a request of this controller, whose transition then continues ([CT-9.12]). Results for a
+    /// completed transition are ignored here; [`Controller::handle_fenced`] handles the outcome in any case.
     pub fn handle_fencing_answer(&mut self, now: Duration, token: &str, ok: bool, no_device: bool) {
         let Ok(key) = token.parse::<crate::coordinator::transition::TransitionKey>() else { return };
         // Action ids are reused by every graph. Without these checks, a late answer could confirm the fencing of
         // another node, and release the recovery of its resources.
-        let mine = self.is_dc
-            && key.uuid == self.me.uuid.trim_end()
-            && key.transition == self.transition.number()
-            && !self.transition.is_complete();
-        if let (true, Ok(id)) = (mine, u32::try_from(key.action)) {
-            self.finish_fencing(now, id, ok, no_device);
+        if let Some(at) = self.own_action(&key).filter(|_| self.is_dc) {
+            self.finish_fencing(now, at, ok, no_device);
         }
         self.run(now);
     }
@@ -208,28 +205,32 @@ impl Controller {
         }
     }
 
-    fn finish_fencing(&mut self, now: Duration, id: u32, ok: bool, no_device: bool) {
-        let Some(action) = self.transition.action(id) else { return };
+    fn finish_fencing(&mut self, now: Duration, at: ActionRef, ok: bool, no_device: bool) {
+        let Some(action) = self.transitions.action(at) else { return };
         let on = action.meta("stonith_action") == Some("on");
         let Some(target) = action.element.node.as_ref().map(|p| p.name.clone()) else { return };
         self.count_fencing(&target, ok);
         if ok {
             if on {
-                self.mark_unfenced(now, id, &target);
+                self.mark_unfenced(now, at, &target);
             }
-            return self.confirm(id, false);
+            if self.transitions.superseded().next().is_some() {
+                // Without the node's history, less may have to be withheld. This plan is carried out first.
+                self.abort(now, Abort::new(0, Completion::Restart, "Node fenced"));
+            }
+            return self.confirm(at, false);
         }
         let failures = self.fencing.failures.get(&target).copied().unwrap_or(0);
         let wait = no_device || failures >= self.options.fencing_max_attempts;
         let completion = if wait { Completion::Wait } else { Completion::Restart };
         // The action fails even when no attempts are left: recovery must never go ahead without fencing.
-        self.end_action(id, ActionEnd::Confirmed, true);
+        self.end_action(at, ActionEnd::Confirmed, true);
         self.abort(now, Abort::new(INFINITY, completion, "Stonith failed"));
     }
 
-    fn mark_unfenced(&mut self, now: Duration, id: u32, target: &str) {
+    fn mark_unfenced(&mut self, now: Duration, at: ActionRef, target: &str) {
         let epoch = self.epoch_seconds(now).to_string();
-        let Some(action) = self.transition.action(id) else { return };
+        let Some(action) = self.transitions.action(at) else { return };
         let mut updates = vec![attributes::Update::new("#node-unfenced", Some(&epoch), target)];
         for (name, meta) in [("#digests-all", "digests_all"), ("#digests-secure", "digests_secure")] {
             if let Some(value) = action.meta(meta) {

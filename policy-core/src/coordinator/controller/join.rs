@@ -169,7 +169,8 @@ impl Controller {
         let holder = self.join.best.map_or(self.me.id, |(_, holder)| holder);
         self.join.consistent = holder == self.me.id;
         // Actions in flight report their results through the CIB. Replacing it now could discard them.
-        if !self.transition.is_complete() {
+        // Slow actions are not awaited: if a copy lacks their results, all nodes join again with their histories.
+        if self.transitions.current.is_active() {
             self.stall(Act::Finalize);
             return;
         }

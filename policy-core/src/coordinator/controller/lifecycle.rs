@@ -5,8 +5,8 @@ use super::coordinate::Abort;
 use super::fsa::{Act, Input};
 use super::record::is_notification;
 use super::{
-    Alert, CibWrite, Controller, Event, Expected, JoinPhase, Membership, Message, Misfit, NodeId, Output, Peer,
-    Receiver, Report, State, Timer, WriteEnd, status,
+    ActionRef, Alert, CibWrite, Controller, Event, Expected, JoinPhase, Membership, Message, Misfit, NodeId, Output,
+    Peer, Receiver, Report, State, Timer, WriteEnd, status,
 };
 use crate::coordinator::attributes;
 use crate::coordinator::transition::NodeLimit;
@@ -215,7 +215,11 @@ impl Controller {
         if appeared && active {
             self.prepend(Input::NodeJoin);
         }
-        let taking_down = self.transition.takes_down(&xml_id).map(|a| (a.element.id, a.element.operation.clone()));
+        let current = &self.transitions.current;
+        let taking_down = current.takes_down(&xml_id).map(|a| (ActionRef::of(current, a), a.element.operation.clone()));
+        if taking_down.is_some() && !appeared {
+            self.fail_superseded_actions_of(now, &name);
+        }
         match taking_down {
             // It may be back before the result of its fencing, and then has to join like any other node.
             Some((_, task)) if task == "stonith" && !appeared => {
@@ -223,7 +227,7 @@ impl Controller {
                     peer.set_phase(JoinPhase::None);
                 }
                 self.join_check();
-                if self.transition.is_complete() && self.fencing.failures.contains_key(&name) {
+                if !self.transitions.current.is_active() && self.fencing.failures.contains_key(&name) {
                     // Fencing was given up while the node was there, so this loss was not planned.
                     self.abort(now, Abort::restart("Node failure"));
                 }
@@ -408,7 +412,7 @@ impl Controller {
         self.log(Event::ShutdownAsked { node });
         self.outputs.push_back(Output::Attribute(request));
         let news = self.leaving.insert(from, epoch).is_none();
-        if news && (!self.transition.is_complete() || self.schedule.is_awaited()) {
+        if news && (self.transitions.current.is_active() || self.schedule.is_awaited()) {
             // Until the attribute is in the CIB, the current graph might still start something there.
             self.abort(now, Abort::restart("Shutdown requested"));
         }

@@ -2,7 +2,7 @@
 
 use super::coordinate::Abort;
 use super::record::{Record, op_status};
-use super::{ActionEnd, Controller, Operation, Report};
+use super::{ActionEnd, ActionRef, Controller, Operation, Report};
 use crate::coordinator::attributes::{self, Update};
 use crate::coordinator::transition::{Completion, INFINITY, TransitionKey};
 use crate::scheduler::graph::{Action, Place};
@@ -78,11 +78,11 @@ impl Controller {
             Some("Unexpected event")
         } else if key.action < 0 || key.uuid != self.me.uuid.trim_end() {
             Some("Foreign event")
-        } else if key.transition != self.transition.number() || self.transition.is_complete() {
+        } else if self.transitions.get(key.transition).is_none() {
             if cancelled {
                 return;
             }
-            Some(match (interval != 0, key.transition == self.transition.number()) {
+            Some(match (interval != 0, key.transition == self.transitions.current.number()) {
                 (true, _) => "Change in recurring result",
                 (false, true) => "Inactive graph",
                 (false, false) => "Old event",
@@ -100,7 +100,7 @@ impl Controller {
         self.match_own(now, place, &key, operation_key, rc, countable);
     }
 
-    /// Handles a result of the current graph: steps 7 and 8 of [CT-5.9].
+    /// Handles a result of a running transition: steps 7 and 8 of [CT-5.9].
     fn match_own(
         &mut self,
         now: Duration,
@@ -111,13 +111,23 @@ impl Controller {
         countable: bool,
     ) {
         let id = u32::try_from(key.action).unwrap_or(u32::MAX);
-        let Some(action) = self.transition.action(id) else {
+        let Some(transition) = self.transitions.get_mut(key.transition) else { return };
+        let Some(action) = transition.action(id) else {
             return self.abort(now, Abort::restart("Unknown event"));
         };
-        if self.transition.has_ended(id) {
+        if transition.has_ended(id) && transition.is_superseded() {
+            // A later plan may rest on the earlier result.
+            let is_recurring = action.interval_ms() > 0;
+            self.abort(now, Abort::restart(if is_recurring { "Change in recurring result" } else { "Old event" }));
+            if countable && is_recurring {
+                self.count_failure(now, place, operation_key, true, false);
+            }
+            return;
+        }
+        if transition.has_ended(id) {
             // A monitor may fail while the transition that has started it is still running.
             let is_watched = action.interval_ms() > 0 && action.meta("on_fail") != Some("ignore");
-            if countable && is_watched && self.transition.note_later_failure(id) {
+            if countable && is_watched && transition.note_later_failure(id) {
                 self.abort(now, Abort::restart("Change in recurring result"));
                 self.count_failure(now, place, operation_key, true, false);
             }
@@ -126,8 +136,8 @@ impl Controller {
         let ignored = action.meta("on_fail") == Some("ignore");
         let failure = rc != key.target_rc && !ignored;
         let is_probe = action.is_probe();
-        let priority = self.transition.priority(id);
-        self.end_action(id, ActionEnd::Confirmed, failure);
+        let priority = transition.priority(id);
+        self.end_action(ActionRef { transition: key.transition, id }, ActionEnd::Confirmed, failure);
         if countable {
             self.count_failure(now, place, operation_key, false, ignored);
         }
@@ -143,9 +153,12 @@ impl Controller {
     /// Confirms the cancel action of an operation on a node; `false` if the graph has none.
     pub(super) fn confirm_cancel(&mut self, operation_key: &str, node_id: Option<&str>) -> bool {
         let here = |a: &&Action| node_id.is_none_or(|id| a.element.node.as_ref().is_some_and(|p| p.uuid == id));
-        let found = self.transition.cancelling(operation_key).find(here).map(|a| a.element.id);
-        if let Some(id) = found {
-            self.confirm(id, false);
+        let found = self.transitions.superseded().chain([&self.transitions.current]).find_map(|transition| {
+            let at = ActionRef::of(transition, transition.cancelling(operation_key).find(here)?);
+            (!transition.is_superseded() || transition.is_in_flight(at.id)).then_some(at)
+        });
+        if let Some(at) = found {
+            self.confirm(at, false);
         }
         found.is_some()
     }
@@ -155,7 +168,7 @@ impl Controller {
         let Some((resource, task, interval)) = split_key(operation_key) else { return };
         let value = match task {
             _ if outside => "value++",
-            "start" | "stop" if self.transition.failure_is_infinite(task) => "INFINITY",
+            "start" | "stop" if self.transitions.current.failure_is_infinite(task) => "INFINITY",
             "start" | "stop" | "promote" | "demote" => "value++",
             _ if interval > 0 => "value++",
             _ => return,
@@ -174,14 +187,11 @@ impl Controller {
     }
 
     /// An action was not answered in time ([CT-5.8]).
-    pub(super) fn action_lost(&mut self, now: Duration, id: u32) {
-        if self.transition.is_complete() {
-            return;
-        }
-        let Some(action) = self.transition.action(id).cloned() else { return };
+    pub(super) fn action_lost(&mut self, now: Duration, at: ActionRef) {
+        let Some(action) = self.transitions.action(at).cloned() else { return };
         if action.element.operation == "notify" {
             // A notification that times out is ignored like one that fails; retrying would not help.
-            self.end_action(id, ActionEnd::Lost, false);
+            self.end_action(at, ActionEnd::Lost, false);
             self.pass_wanted = true;
             return;
         }
@@ -191,13 +201,13 @@ impl Controller {
             Some(node) => format!("Controller on {node} did not return result in time"),
             None => String::new(),
         };
-        self.end_action(id, ActionEnd::Lost, true);
+        self.end_action(at, ActionEnd::Lost, true);
         self.abort(now, Abort::new(INFINITY, Completion::Restart, "Action lost"));
         let (Some(primitive), Some(place)) = (&action.primitive, &action.element.node) else { return };
         if !Record::is_recordable(&action.element.operation) {
             return;
         }
-        let key = self.key_of(&action).to_string();
+        let key = self.key_of(at, &action).to_string();
         let mut operation = Operation::of_action(&action, primitive, key, self.me.feature_set.to_string());
         operation.remote = self.is_remote(&place.name).then(|| place.name.clone());
         // The operation may have run. Recording a timeout makes the scheduler recover the resource, instead of assuming

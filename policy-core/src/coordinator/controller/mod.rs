@@ -27,6 +27,7 @@
 //!
 //! What differs from Pacemaker's controller, and why, is listed in `docs/differences.md` of the repository.
 
+mod actions;
 mod agent;
 mod ahead;
 mod alert;
@@ -71,6 +72,7 @@ mod routing;
 mod status;
 mod throttle;
 mod timers;
+mod transitions;
 
 pub use crate::scheduler::ScheduleRequest;
 pub use agent::{AgentKey, AgentMeta, AgentParameter, Reload};
@@ -96,13 +98,14 @@ pub use repetition::Repetition;
 pub use status::{CibWrite, Status};
 pub use throttle::Load;
 
-use crate::coordinator::transition::{Limits, Transition};
+use crate::coordinator::transition::Limits;
 use fsa::{Act, Acts, Input};
 use peers::Peers as PeerTable;
 use queue::Entry;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
+use transitions::ActionRef;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Timer {
@@ -122,7 +125,8 @@ enum Timer {
     LongProbes,
     ProbeQueue,
     PendingNode(NodeId),
-    Action(u32),
+    SlowAction,
+    Action(ActionRef),
 }
 
 /// The next step after a CIB write.
@@ -188,7 +192,11 @@ pub struct Controller {
     calls: CallId,
     writing: BTreeMap<CallId, WriteEnd>,
     syncing: Option<CallId>,
-    transition: Transition,
+    transitions: transitions::Transitions,
+    /// Whether the driver and all members support concurrent transitions.
+    allows_concurrency: bool,
+    /// The option `concurrent-transitions`.
+    concurrent_transitions: bool,
     schedule: coordinate::Scheduling,
     repetitions: repetition::Repetitions,
     limits: Limits,
@@ -271,7 +279,9 @@ impl Controller {
             calls: 0,
             writing: BTreeMap::new(),
             syncing: None,
-            transition: Transition::blank(),
+            transitions: transitions::Transitions::default(),
+            allows_concurrency: false,
+            concurrent_transitions: true,
             schedule: coordinate::Scheduling::default(),
             repetitions: repetition::Repetitions::default(),
             limits: Limits { default_max: me.max_jobs, ..Limits::default() },
@@ -402,11 +412,8 @@ impl Controller {
                 }
             }
             Timer::TransitionDelay => self.append(Input::PeCalc),
-            Timer::Recheck => {
-                if self.state == State::Idle {
-                    self.append(Input::PeCalc);
-                }
-            }
+            Timer::Recheck => self.recheck(now),
+            Timer::SlowAction => self.pass_wanted = true,
             Timer::Escalation => self.append(Input::Stop),
             Timer::DelayedAbort => self.delayed_abort(now),
             Timer::ScheduleRetry => self.append_acts(Acts::of(&[Act::Schedule])),
@@ -422,7 +429,7 @@ impl Controller {
             Timer::LongProbes => self.record_long_probes(now),
             Timer::ProbeQueue => self.start_queued_probes(now),
             Timer::PendingNode(_) => self.abort(now, coordinate::Abort::restart("Node pending timed out")),
-            Timer::Action(id) => self.action_lost(now, id),
+            Timer::Action(at) => self.action_lost(now, at),
         }
     }
 

@@ -114,6 +114,9 @@ impl Controller {
             let at = moment(self.epoch_seconds(now), self.utc_offset);
             let doc = prepared.as_ref().unwrap_or(doc);
             (self.options, self.cluster_name_known) = ControllerOptions::read_at(doc, at);
+            let values = properties(doc, at);
+            self.concurrent_transitions =
+                is_true(Some(cluster_option("concurrent-transitions", |name| values.get(name).copied())));
             self.alerts = super::alert_targets::AlertTargets::read(doc, &Context::at(at));
             self.options_from = sources.filter(|_| prepared.is_some());
         }

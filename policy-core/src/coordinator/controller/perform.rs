@@ -2,11 +2,12 @@
 
 use super::coordinate::Abort;
 use super::fsa::{Act, Input};
+use super::transitions::Transitions;
 use super::{
     CibWrite, Controller, ElectionState, Event, Expected, Message, Output, Receiver, State, Timer, WriteEnd, election,
     status,
 };
-use crate::coordinator::transition::{Completion, Transition};
+use crate::coordinator::transition::Completion;
 use std::time::Duration;
 
 impl Controller {
@@ -49,7 +50,7 @@ impl Controller {
             Act::Takeover => self.take_over(),
             Act::StartTransition => {
                 self.drop_action_timers();
-                self.transition = Transition::blank();
+                self.transitions = Transitions::default();
             }
             Act::ReleaseFirst => {
                 self.is_dc = false;

@@ -175,9 +175,11 @@ impl Controller {
         self.write(vec![write], WriteEnd::Nothing);
         if member {
             self.abort(now, Abort::for_remote("Pacemaker Remote node integrated"));
-        } else if self.transition.takes_down(&name).is_none() {
+        } else if self.transitions.current.takes_down(&name).is_none() {
             self.abort(now, Abort::restart("Node failure"));
             self.fail_actions_of(now, &name);
+        } else {
+            self.fail_superseded_actions_of(now, &name);
         }
     }
 

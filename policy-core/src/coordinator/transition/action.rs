@@ -50,6 +50,20 @@ impl Action {
         part("timeout").saturating_add(part("start_delay"))
     }
 
+    /// How often the executor repeats it after a timeout ([RA-8.13]).
+    pub(in crate::coordinator) fn timeout_retries(&self) -> u64 {
+        const MAX_RETRIES: u64 = 10;
+        let named = |wanted: &str| self.attributes.iter().chain(&self.params).find(|(name, _)| name == wanted);
+        let setting = named("timeout-retries").or_else(|| named("CRM_meta_timeout_retries"));
+        let setting = setting.filter(|_| self.element.operation == "monitor" && self.interval_ms() > 0);
+        setting.and_then(|(_, value)| value.trim().parse().ok()).map_or(0, |retries| MAX_RETRIES.min(retries))
+    }
+
+    /// Its primitive, if it is a notification.
+    pub(in crate::coordinator) fn notified_resource(&self) -> Option<&str> {
+        self.primitive.as_ref().filter(|_| self.element.operation == "notify")?.id.split(':').next()
+    }
+
     /// The result that is expected.
     pub fn target_rc(&self) -> i32 {
         self.meta_number("op_target_rc").unwrap_or(0) as i32

@@ -19,12 +19,14 @@
 //! ```
 
 mod action;
+mod concurrent;
 mod key;
 mod load;
 mod orderings;
 mod queue;
 mod routes;
 
+pub(super) use concurrent::Occupancy;
 pub use key::{KeyError, TransitionKey, TransitionMagic};
 pub use load::{Limits, LoadMode, NodeLimit};
 
@@ -163,6 +165,8 @@ pub struct Transition {
     completion: Completion,
     reason: Option<String>,
     complete: bool,
+    /// Whether a new plan may be executed before this one is complete ([CT-5.16]).
+    superseded: bool,
     tally: Tally,
     batch_limit: i64,
     /// Whether probes may be sent ahead.
@@ -229,6 +233,7 @@ impl Transition {
             completion: Completion::Done,
             reason: None,
             complete: false,
+            superseded: false,
             tally: Tally::default(),
             batch_limit: header.batch_limit.trim().parse().unwrap_or(0),
             sends_ahead: false,
@@ -347,10 +352,17 @@ impl Transition {
     /// One pass over the graph ([CT-5.4]). It costs as much as has changed since the last one, not as much as the graph
     /// is long.
     pub fn pass(&mut self, limits: &Limits) -> Pass {
-        let batch = limits.batch(self.batch_limit);
+        self.pass_beside(limits, &Occupancy::default())
+    }
+
+    /// The same, while actions of other transitions use a part of the limits.
+    pub(super) fn pass_beside(&mut self, limits: &Limits, others: &Occupancy) -> Pass {
+        let left = (self.batch_limit > 0).then(|| self.batch_limit - others.total as i64);
+        // If the others have used up the batch, nodes take no jobs, but fencing still starts.
+        let batch = limits.batch(left.map_or(0, |left| left.max(1)));
         // Probes that wait on one node would use up the limit of all.
-        self.queue.send_ahead(self.sends_ahead && batch == 0);
-        self.queue.limit(limits);
+        self.queue.send_ahead(self.sends_ahead && batch == 0 && others.total == 0);
+        self.queue.limit(limits, others, left.is_none_or(|left| left > 0));
         let completed = self.counts.confirmed;
         let mut fired = Vec::new();
         let mut from = 0;
@@ -375,6 +387,7 @@ impl Transition {
             incomplete: self.synapses.len() - counts.confirmed - counts.failed - pending,
         };
         let progress = match (pending, fired.is_empty()) {
+            (0, true) if others.total > 0 && self.queue.iter().next().is_some() => Progress::Pending,
             (0, true) if self.tally.incomplete > 0 && self.abort_priority <= 0 => Progress::Terminated,
             (0, true) => Progress::Complete,
             (_, true) => Progress::Pending,
@@ -427,7 +440,8 @@ impl Transition {
             _ if action.is_probe() => self.probe_priority,
             _ => self.abort_priority,
         };
-        *priority < least && action.element.kind != ElementKind::Pseudo
+        let is_outdated = self.superseded && action.element.operation != "notify";
+        (*priority < least || is_outdated) && action.element.kind != ElementKind::Pseudo
     }
 
     /// The end of an action ([CT-5.5]); `failed` stops what depends on it, except bookkeeping of priority INFINITY.
@@ -494,7 +508,7 @@ impl Transition {
 
     /// As [`abort`](Self::abort), but what is `exempt` still starts, unless another abort holds it back.
     pub(super) fn abort_except(&mut self, exempt: Exempt, priority: i32, completion: Completion, reason: &str) -> bool {
-        if self.complete {
+        if !self.is_active() {
             return false;
         }
         if priority > self.abort_priority {
@@ -513,15 +527,19 @@ impl Transition {
         self.abort_priority = self.abort_priority.max(priority);
         self.connection_priority = self.connection_priority.max(of_connections);
         if rises && exempt != Exempt::Connections {
-            let held_back: Vec<usize> = self.queue.iter().filter(|&i| self.is_held_back(i)).collect();
-            for i in held_back {
-                self.queue.withdraw(i);
-                self.states[i].stage = Stage::HeldBack;
-                self.counts.held_back += 1;
-            }
+            self.hold_back_queued();
         }
         self.completion = self.completion.max(completion);
         true
+    }
+
+    fn hold_back_queued(&mut self) {
+        let held_back: Vec<usize> = self.queue.iter().filter(|&i| self.is_held_back(i)).collect();
+        for i in held_back {
+            self.queue.withdraw(i);
+            self.states[i].stage = Stage::HeldBack;
+            self.counts.held_back += 1;
+        }
     }
 
     /// Takes the completion action, so that a second call returns `Done` ([CT-5.11]).

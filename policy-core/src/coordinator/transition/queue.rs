@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::Occupancy;
 use super::load::{Limits, NodeLimit};
 use crate::scheduler::graph::{Action, ElementKind, Step};
 use smallvec::SmallVec;
@@ -43,8 +44,11 @@ struct Demand {
 #[derive(Clone, Debug, Default)]
 struct Node {
     name: String,
-    /// How many jobs it takes.
+    /// Whether these are the node's job slots for connections.
+    for_connections: bool,
+    /// How many jobs and migrations of this graph it takes.
     limit: usize,
+    migration_limit: usize,
     jobs: usize,
     migrations: usize,
     /// Those of its jobs that can be sent ahead.
@@ -78,7 +82,7 @@ pub(super) struct Queue {
     next: BTreeSet<usize>,
     /// How many migrations a node takes.
     migration_limit: usize,
-    /// The limits of nodes as of the last pass.
+    /// The limits of nodes as of the last pass, unless other transitions have reduced them.
     limits: Option<(BTreeMap<String, NodeLimit>, usize)>,
     /// Whether probes are sent ahead.
     ahead: bool,
@@ -104,7 +108,8 @@ impl Queue {
             });
         }
         let mut nodes = vec![Node::default(); pools.len()];
-        for ((name, _), at) in pools {
+        for ((name, for_connections), at) in pools {
+            nodes[at].for_connections = for_connections;
             name.clone_into(&mut nodes[at].name);
         }
         Queue { demands, nodes, next: BTreeSet::new(), migration_limit, limits: None, ahead: false }
@@ -160,15 +165,20 @@ impl Queue {
         std::iter::once(&self.next).chain(waiting).flatten().copied()
     }
 
-    /// Takes over the limits of a pass.
-    pub(super) fn limit(&mut self, limits: &Limits) {
-        if self.limits.as_ref().is_some_and(|(nodes, max)| *nodes == limits.nodes && *max == limits.default_max) {
+    /// Takes over the limits of a pass, less what other transitions use.
+    pub(super) fn limit(&mut self, limits: &Limits, others: &Occupancy, takes_jobs: bool) {
+        let is_alone = others.total == 0;
+        let is_same = |(nodes, max): &(_, _)| *nodes == limits.nodes && *max == limits.default_max;
+        if is_alone && self.limits.as_ref().is_some_and(is_same) {
             return;
         }
-        self.limits = Some((limits.nodes.clone(), limits.default_max));
-        for node in 0..self.nodes.len() {
-            self.nodes[node].limit = limits.jobs(&self.nodes[node].name);
-            self.wake(node);
+        self.limits = is_alone.then(|| (limits.nodes.clone(), limits.default_max));
+        for at in 0..self.nodes.len() {
+            let node = &mut self.nodes[at];
+            let (jobs, migrations) = others.on(&node.name, node.for_connections);
+            node.limit = if takes_jobs { limits.jobs(&node.name).saturating_sub(jobs) } else { 0 };
+            node.migration_limit = self.migration_limit.saturating_sub(migrations);
+            self.wake(at);
         }
     }
 
@@ -204,7 +214,7 @@ impl Queue {
             Need::Nothing => None,
             Need::Idle => Some(&mut self.nodes[*receiver]).filter(|n| n.open > 0).map(|n| &mut n.for_idle),
             Need::Slot { migration, .. } => {
-                let full = |n: &Node| n.jobs >= n.limit || (*migration && n.migrations >= self.migration_limit);
+                let full = |n: &Node| n.jobs >= n.limit || (*migration && n.migrations >= n.migration_limit);
                 let node = loads.iter().copied().find(|&node| full(&self.nodes[node]));
                 node.map(|node| &mut self.nodes[node]).map(|n| match n.jobs >= n.limit {
                     true => &mut n.for_job,
@@ -262,7 +272,7 @@ impl Queue {
         if node.takes_probe() {
             self.next.extend(node.for_probe.pop_first());
         }
-        if node.migrations < self.migration_limit {
+        if node.migrations < node.migration_limit {
             self.next.extend(node.for_migration.pop_first());
         }
     }

@@ -46,7 +46,7 @@ const CURRENT: [&str; 3] =
     ["metronome_disk_failure", "metronome_loop_longest_turn_seconds", "metronome_ring_continuous_gather"];
 
 /// Name, type, help.
-const METRICS: [(&str, &str, &str); 16] = [
+const METRICS: [(&str, &str, &str); 17] = [
     ("metronome_up", "gauge", "whether the node here runs and answers"),
     ("metronome_disk_failure", "gauge", "whether a present node cannot store changes"),
     ("metronome_recoveries_total", "counter", "faults that this node has dealt with as coordinator"),
@@ -55,6 +55,11 @@ const METRICS: [(&str, &str, &str); 16] = [
     ("metronome_transitions_total", "counter", "decisions of this node as coordinator, by their result"),
     ("metronome_operations_total", "counter", "operations on resources on this node, by their result"),
     ("metronome_operation_seconds_total", "counter", "how long agents ran for them"),
+    (
+        "metronome_tolerated_timeouts_total",
+        "counter",
+        "monitors that timed out and were repeated, also on remote hosts",
+    ),
     ("metronome_fencing_total", "counter", "fencing operations that this node heard of, by their result"),
     ("metronome_ring_changes_total", "counter", "rings that this node was a member of"),
     ("metronome_configuration_changes_total", "counter", "changes of the cluster's configuration"),
@@ -156,6 +161,7 @@ impl Counts {
         for name in [
             "metronome_recoveries_total",
             "metronome_recovery_seconds_total",
+            "metronome_tolerated_timeouts_total",
             "metronome_ring_changes_total",
             "metronome_configuration_changes_total",
             WITHOUT_QUORUM,
@@ -209,6 +215,7 @@ impl Counts {
                 let seconds = result.took_ms as f64 / 1e3;
                 self.add("metronome_operation_seconds_total", format!("operation=\"{operation}\""), seconds);
             }
+            _ if entry.is_tolerated_timeout() => self.add("metronome_tolerated_timeouts_total", none(), 1.0),
             (Kind::Transition, _, Some(transition)) if transition.step == Step::End => {
                 let word = match transition.tally {
                     Some([0, 0, 0]) => "empty",
@@ -296,7 +303,10 @@ mod tests {
         (transition.step, transition.tally) = (Step::End, Some([2, 0, 0]));
         end.transition = Some(transition);
         counts.count(&end);
+        let tolerated = "Tolerated a timeout: monitor of db on n1 took over 20 s; retry 1 of 2";
+        counts.count(&Entry::new("n1", Kind::Resource, tolerated));
         let value = |name: &str, labels: &str| counts.totals[name][labels];
+        assert_eq!(value("metronome_tolerated_timeouts_total", ""), 1.0);
         assert_eq!(value("metronome_operations_total", r#"operation="start",result="ok""#), 1.0);
         assert_eq!(value("metronome_operations_total", r#"operation="start",result="failed""#), 1.0);
         assert_eq!(value("metronome_operation_seconds_total", r#"operation="start""#), 0.5);

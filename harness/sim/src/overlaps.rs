@@ -1,0 +1,124 @@
+//! Invariant 13: overlapping transitions violate no ordering and no colocation ([CT-5.16]).
+//!
+//! Within a transition the graph enforces them, but nothing orders the actions of two transitions. So while an action
+//! changes a resource, a later transition must not change it, nor one that a constraint ties to it. And it must not
+//! change a resource without the tied ones that its plan changes, too.
+//!
+//! The constraints are read from the XML, independently of the scheduler.
+
+use super::NodeIx;
+use super::observe::base_name;
+use cib_core::rules::is_true;
+use cib_core::xml::{Document, XmlNode};
+use harness_node::Node;
+use policy_core::coordinator::controller::{Event, State};
+use policy_core::scheduler::graph::ElementKind;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// An action that changes the state of a primitive.
+#[derive(Debug)]
+struct Change {
+    primitive: String,
+    task: String,
+    node: String,
+}
+
+/// The primitive whose state an action changes.
+fn changed<'k>(task: &str, key: &'k str) -> Option<&'k str> {
+    let changes = matches!(task, "start" | "stop" | "promote" | "demote" | "migrate_to" | "migrate_from");
+    key.strip_suffix("_0")?.strip_suffix(task)?.strip_suffix('_').filter(|_| changes).map(base_name)
+}
+
+/// The changes in flight, by coordinator, transition and action.
+#[derive(Debug, Default)]
+pub(super) struct Overlaps(BTreeMap<(NodeIx, i64, u32), Change>);
+
+impl Overlaps {
+    /// A node's transitions are over: its software has ended, or it was elected anew.
+    pub(super) fn forget(&mut self, at: NodeIx) {
+        self.0.retain(|(coordinator, ..), _| *coordinator != at);
+    }
+
+    /// Checks an event of a controller. Returns the violation, if any.
+    pub(super) fn on_event(&mut self, at: NodeIx, coordinator: &Node, event: &Event) -> Option<String> {
+        match event {
+            Event::StateTransition { from: State::Election, to: State::Integration } => self.forget(at),
+            Event::ActionEnded { number, action, .. } => _ = self.0.remove(&(at, *number, *action)),
+            Event::Initiating { number, action, task, operation_key, node, awaited: true, .. } => {
+                let primitive = changed(task, operation_key)?.to_owned();
+                let new = Change { primitive, task: task.clone(), node: node.clone() };
+                let mut earlier = self.0.range((at, i64::MIN, 0)..(at, *number, 0));
+                let conflict = earlier.find(|(_, old)| depends(coordinator, *number, &new, old)).map(|(id, old)| {
+                    format!(
+                        "transition {number} asks for {operation_key} on {node}, which depends on the unfinished {} of \
+                         {} on {} in transition {}",
+                        old.task, old.primitive, old.node, id.1
+                    )
+                });
+                self.0.insert((at, *number, *action), new);
+                return conflict;
+            }
+            _ => {}
+        }
+        None
+    }
+}
+
+fn depends(coordinator: &Node, number: i64, new: &Change, old: &Change) -> bool {
+    let plan = coordinator.plan().filter(|plan| i64::from(plan.number) == number);
+    let cib = plan.map_or(coordinator.cib(), |plan| &plan.input);
+    let Some((this, busy)) = top(cib, &new.primitive).zip(top(cib, &old.primitive)) else {
+        return new.primitive == old.primitive;
+    };
+    if this == busy {
+        return new.node == old.node || !has_independent_instances(cib, this);
+    }
+    let steps = plan.iter().flat_map(|plan| &plan.graph.steps).map(|step| &step.action.element);
+    let real = steps.filter(|element| element.kind == ElementKind::Resource);
+    let planned: BTreeSet<XmlNode> = real.filter_map(|it| top(cib, changed(&it.operation, &it.key)?)).collect();
+    let ties = ties(cib);
+    let (mut reached, mut open) = (BTreeSet::new(), vec![busy]);
+    while let Some(from) = open.pop() {
+        let tied = ties.iter().filter(|pair| pair.contains(&from)).flatten();
+        open.extend(tied.filter(|&&to| reached.insert(to) && planned.contains(&to)));
+    }
+    reached.contains(&this)
+}
+
+/// The top-level resource that contains the one with this id, or whose implied part it is.
+fn top(cib: &Document, id: &str) -> Option<XmlNode> {
+    let all = || cib.path(cib.root(), &["configuration", "resources"]).into_iter().flat_map(|it| cib.children(it));
+    let is_part = |&top: &XmlNode| {
+        let rest = cib.id(top).and_then(|bundle| id.strip_prefix(bundle));
+        cib.name(top) == "bundle" && rest.is_some_and(|rest| rest.starts_with('-'))
+    };
+    all().find(|&top| cib.id(top) == Some(id) || cib.find_id(top, id).is_some()).or_else(|| all().find(is_part))
+}
+
+fn has_independent_instances(cib: &Document, top: XmlNode) -> bool {
+    let ties_instances = |pair| {
+        matches!(cib.attr(pair, "name"), Some("promotable" | "notify" | "ordered" | "globally-unique"))
+            && is_true(cib.attr(pair, "value"))
+    };
+    let mut settings = cib.children_named(top, "meta_attributes").flat_map(|set| cib.children(set));
+    cib.name(top) == "clone" && !settings.any(ties_instances)
+}
+
+/// The pairs of top-level resources in orderings and colocations, and the neighbours in their sequential sets.
+fn ties(cib: &Document) -> Vec<[XmlNode; 2]> {
+    let mut pairs = Vec::new();
+    for constraint in
+        cib.path(cib.root(), &["configuration", "constraints"]).into_iter().flat_map(|it| cib.children(it))
+    {
+        let ends = match cib.name(constraint) {
+            "rsc_order" => ["first", "then"],
+            "rsc_colocation" if cib.attr(constraint, "score").is_some_and(|score| score != "0") => ["rsc", "with-rsc"],
+            _ => continue,
+        };
+        pairs.push(ends.map(|end| cib.attr(constraint, end)));
+        for set in cib.children(constraint).filter(|&set| is_true(cib.attr(set, "sequential").or(Some("true")))) {
+            pairs.extend(cib.children(set).zip(cib.children(set).skip(1)).map(|(a, b)| [cib.id(a), cib.id(b)]));
+        }
+    }
+    pairs.into_iter().filter_map(|[a, b]| Some([top(cib, a?)?, top(cib, b?)?])).collect()
+}

@@ -1,0 +1,308 @@
+//! Finds the actions of a plan that depend on unfinished actions of earlier plans ([CT-5.16]).
+//!
+//! The status cannot be trusted for a resource with an unfinished action: that may not be recorded yet, and may fail.
+//! So dependencies are taken from the constraints, not only from the orderings of the graph.
+
+use super::actions::launcher;
+use super::graph::{Action, CompactGraph, ElementKind};
+use super::model::{ActionIx, ActionKey, End, Model, NodeIx, PlacementStrategy, ResourceFlags, ResourceIx, Task};
+use super::safeguards::action_of;
+use rustc_hash::{FxHashMap, FxHashSet};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The resources and nodes that unfinished actions affect.
+#[derive(Default)]
+struct Busy {
+    /// Top-level resources, with the nodes of their actions.
+    resources: BTreeMap<ResourceIx, BTreeSet<NodeIx>>,
+    /// The names of their primitives in the history.
+    primitives: BTreeSet<String>,
+    /// Whether one of them is no longer configured.
+    has_deleted: bool,
+    /// Nodes that run them or pass them on.
+    nodes: BTreeSet<NodeIx>,
+    /// Nodes on which they may use capacity that the plan considers free.
+    unreserved: BTreeSet<NodeIx>,
+    /// Nodes that are being fenced or unfenced.
+    fenced: BTreeSet<NodeIx>,
+}
+
+/// The nodes on which an action changes something.
+fn places(m: &Model, action: &Action) -> impl Iterator<Item = NodeIx> {
+    let own = action.element.node.as_ref().map(|place| place.name.as_str());
+    [own, action.meta("migrate_source"), action.meta("migrate_target")].into_iter().filter_map(|name| m.node(name?))
+}
+
+/// The same, and the member that passes it on.
+fn involved(m: &Model, action: &Action) -> impl Iterator<Item = NodeIx> {
+    places(m, action).chain(action.element.router.as_deref().and_then(|name| m.node(name)))
+}
+
+/// The connection and the launcher of a remote node or guest.
+fn providers(m: &Model, node: NodeIx) -> impl Iterator<Item = ResourceIx> {
+    m[node].connection.into_iter().chain(launcher(m, node))
+}
+
+fn without_instance(id: &str) -> &str {
+    id.split_once(':').map_or(id, |(name, _)| name)
+}
+
+fn uses_capacity(m: &Model, r: ResourceIx) -> bool {
+    m.options.placement != PlacementStrategy::Default && !m[r].utilization.is_empty()
+}
+
+fn changes_state(task: Task) -> bool {
+    !matches!(task, Task::Monitor | Task::Notify | Task::Cancel | Task::ClearFailcount)
+}
+
+impl Busy {
+    fn of(m: &Model, unfinished: &[Action]) -> Self {
+        let mut instances = FxHashMap::<&str, Vec<ResourceIx>>::default();
+        for r in (0..m.resources.len()).map(ResourceIx::new).filter(|&r| m[r].is_primitive()) {
+            instances.entry(without_instance(m.id(r))).or_default().push(r);
+        }
+        let mut busy = Busy::default();
+        for action in unfinished {
+            if action.element.operation == "stonith" {
+                busy.fenced.extend(places(m, action));
+            } else if let Some(primitive) = &action.primitive {
+                busy.primitives.insert(primitive.id.clone());
+                busy.add(m, action, instances.get(without_instance(&primitive.id)).map_or(&[], |all| all));
+            }
+        }
+        busy
+    }
+
+    fn add(&mut self, m: &Model, action: &Action, instances: &[ResourceIx]) {
+        self.nodes.extend(involved(m, action));
+        for &r in instances {
+            self.resources.entry(m.top_with_bundle(r)).or_default().extend(places(m, action));
+        }
+        let is_deleted = instances.iter().all(|&r| m[r].is(ResourceFlags::REMOVED));
+        self.has_deleted |= is_deleted;
+        if is_deleted || instances.iter().any(|&r| uses_capacity(m, r)) {
+            let is_reserved = |node| instances.iter().any(|&r| m[r].assigned_node() == Some(node));
+            self.unreserved.extend(places(m, action).filter(|&node| !is_reserved(node)));
+        }
+    }
+
+    /// Whether an action must wait whatever the constraints of its resource are: step 4 of the rule.
+    fn conflicts_with(&self, m: &Model, a: ActionIx, action: &Action) -> bool {
+        let is_changing =
+            |node: NodeIx| self.fenced.contains(&node) || providers(m, node).any(|r| self.primitives.contains(m.id(r)));
+        let is_fencing = m[a].task == Task::Stonith;
+        if action.element.kind == ElementKind::Pseudo && !is_fencing {
+            return false;
+        }
+        if involved(m, action).any(is_changing) {
+            return true;
+        }
+        let Some(r) = m[a].resource else {
+            return is_fencing && !m.options.concurrent_fencing && !self.fenced.is_empty();
+        };
+        let arrives = matches!(m[a].task, Task::Start | Task::MigrateTo | Task::MigrateFrom) && uses_capacity(m, r);
+        let may_be_same = m[r].is(ResourceFlags::REMOVED) || m[a].key == ActionKey::of(Task::Monitor);
+        (arrives && m[r].assigned_node().is_some_and(|node| self.unreserved.contains(&node)))
+            || (self.has_deleted && may_be_same)
+    }
+}
+
+/// The pairs of related top-level resources, each in both directions.
+fn relations(m: &Model) -> FxHashMap<ResourceIx, FxHashSet<ResourceIx>> {
+    let mut related = FxHashMap::<_, FxHashSet<_>>::default();
+    let mut relate = |a: ResourceIx, b: ResourceIx| {
+        let (a, b) = (m.top_with_bundle(a), m.top_with_bundle(b));
+        if a != b {
+            related.entry(a).or_default().insert(b);
+            related.entry(b).or_default().insert(a);
+        }
+    };
+    m.colocations.iter().for_each(|colocation| relate(colocation.dependent, colocation.primary));
+    for r in (0..m.resources.len()).map(ResourceIx::new) {
+        m[r].launched.iter().for_each(|&inner| relate(r, inner));
+    }
+    // `require-all=false` and `clone-min` order resources through a pseudo-action.
+    let mut gates = FxHashMap::<ActionIx, [BTreeSet<ResourceIx>; 2]>::default();
+    let gate = |end: End| end.action.filter(|&a| m[a].required_count > 0);
+    for order in &m.orders {
+        let (side, r, gate) = match (order.first.resource, order.then.resource) {
+            (Some(first), Some(then)) => {
+                relate(first, then);
+                continue;
+            }
+            (first, None) => (0, first, gate(order.then)),
+            (None, then) => (1, then, gate(order.first)),
+        };
+        if let Some((r, gate)) = r.zip(gate) {
+            gates.entry(gate).or_default()[side].insert(m.top_with_bundle(r));
+        }
+    }
+    for [firsts, thens] in gates.into_values() {
+        firsts.iter().for_each(|&first| thens.iter().for_each(|&then| relate(first, then)));
+    }
+    related
+}
+
+/// Whether a resource is a clone whose instances do not depend on each other, and `clone-max` allows its planned
+/// instances however the unfinished actions end.
+fn has_independent_instances(m: &Model, top: ResourceIx, busy_nodes: &BTreeSet<NodeIx>) -> bool {
+    let cooperates = m[top].flags.any(ResourceFlags::PROMOTABLE | ResourceFlags::NOTIFY | ResourceFlags::UNIQUE);
+    let Some(clone) = m[top].clone_state().filter(|clone| !clone.ordered && !cooperates) else { return false };
+    let (leaves, mut possible) = (m.leaves(top), busy_nodes.clone());
+    possible.extend(leaves.iter().flat_map(|&r| m[r].active.iter().copied().chain(m[r].assigned_node())));
+    leaves.iter().all(|&r| !uses_capacity(m, r) && !m[r].is(ResourceFlags::MIGRATABLE))
+        && usize::try_from(clone.clone_max).is_ok_and(|max| possible.len() <= max)
+}
+
+/// The top-level resources whose only stops and demotions are implied by a fencing that this plan starts.
+fn only_fenced(m: &Model, graph: &CompactGraph, busy: &Busy) -> BTreeSet<ResourceIx> {
+    let mut found = BTreeMap::new();
+    for action in graph.steps.iter().map(|step| &m[action_of(step)]) {
+        if let (Task::Stop | Task::Demote, Some(r), Some(node)) = (action.task, action.resource, action.node) {
+            let is_implied = action.pseudo() && m[node].unclean() && !busy.fenced.contains(&node);
+            *found.entry(m.top_with_bundle(r)).or_insert(true) &= is_implied;
+        }
+    }
+    found.into_iter().filter_map(|(r, is_implied)| is_implied.then_some(r)).collect()
+}
+
+/// A conclusion of the search. Each is drawn once.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+enum Fact {
+    /// The step at this position in the graph is withheld.
+    Step(usize),
+    /// All steps of this top-level resource are withheld.
+    Resource(ResourceIx),
+    /// This top-level resource may not get to its planned state, so related ones are withheld.
+    Unsettled(ResourceIx),
+}
+
+/// The ids of the actions that must not be executed.
+pub(super) struct Withheld {
+    /// These are left out. They include all that wait for them.
+    pub(super) removed: BTreeSet<u32>,
+    /// These count as done, so that the other instances of their clone go on.
+    pub(super) skipped: BTreeSet<u32>,
+}
+
+/// `more_inputs` are orderings that will be added to the graph.
+pub(super) fn dependent_actions(
+    m: &Model,
+    graph: &CompactGraph,
+    more_inputs: &BTreeMap<u32, Vec<u32>>,
+    unfinished: &[Action],
+) -> Withheld {
+    let mut search = Search::new(m, graph, more_inputs, Busy::of(m, unfinished));
+    let mut skipped = BTreeSet::new();
+    search.conclude(search.direct(&mut skipped));
+    search.conclude(search.shutdowns());
+    Withheld { removed: search.withheld().map(|action| action.element.id).collect(), skipped }
+}
+
+struct Search<'a> {
+    m: &'a Model,
+    graph: &'a CompactGraph,
+    busy: Busy,
+    only_fenced: BTreeSet<ResourceIx>,
+    related: FxHashMap<ResourceIx, FxHashSet<ResourceIx>>,
+    /// The steps of each [owner](Self::owner).
+    steps: FxHashMap<ResourceIx, Vec<usize>>,
+    /// The steps that wait for the action with an id.
+    followers: FxHashMap<u32, Vec<usize>>,
+    known: FxHashSet<Fact>,
+}
+
+impl<'a> Search<'a> {
+    fn new(m: &'a Model, graph: &'a CompactGraph, more_inputs: &BTreeMap<u32, Vec<u32>>, busy: Busy) -> Self {
+        let (steps, followers, known) = Default::default();
+        let mut search = Search {
+            m,
+            graph,
+            only_fenced: only_fenced(m, graph, &busy),
+            busy,
+            related: relations(m),
+            steps,
+            followers,
+            known,
+        };
+        for (at, step) in graph.steps.iter().enumerate() {
+            for &input in step.inputs.iter().chain(more_inputs.get(&step.action.element.id).into_iter().flatten()) {
+                search.followers.entry(input).or_default().push(at);
+            }
+            if let Some(owner) = search.owner(at) {
+                search.steps.entry(owner).or_default().push(at);
+            }
+        }
+        search
+    }
+
+    /// The top-level resource with which a step is withheld. Pseudo-actions do nothing, and no later plan would have
+    /// the notifications of a fencing.
+    fn owner(&self, at: usize) -> Option<ResourceIx> {
+        let step = &self.graph.steps[at];
+        let action = &self.m[action_of(step)];
+        let top = self.m.top_with_bundle(action.resource.filter(|_| step.action.element.kind != ElementKind::Pseudo)?);
+        let announces_loss = matches!(action.key, ActionKey::Notify { operation: Task::Stop | Task::Demote, .. });
+        (!(announces_loss && self.only_fenced.contains(&top))).then_some(top)
+    }
+
+    /// What follows from the unfinished actions themselves.
+    fn direct(&self, skipped: &mut BTreeSet<u32>) -> Vec<Fact> {
+        let Search { m, busy, .. } = self;
+        let mut facts: Vec<Fact> = busy.resources.keys().copied().map(Fact::Unsettled).collect();
+        let in_use = busy.nodes.iter().flat_map(|&node| providers(m, node));
+        let on_fenced =
+            busy.fenced.iter().filter(|&&node| m[node].online()).flat_map(|&node| m[node].active.iter().copied());
+        facts.extend(in_use.chain(on_fenced).map(|r| Fact::Resource(m.top_with_bundle(r))));
+        for (&top, nodes) in &busy.resources {
+            if has_independent_instances(m, top, nodes) {
+                let own = self.steps.get(&top).into_iter().flatten().map(|&at| &self.graph.steps[at].action);
+                skipped
+                    .extend(own.filter(|it| places(m, it).any(|node| nodes.contains(&node))).map(|it| it.element.id));
+            } else {
+                facts.push(Fact::Resource(top));
+            }
+        }
+        for (at, step) in self.graph.steps.iter().enumerate() {
+            facts.extend(busy.conflicts_with(m, action_of(step), &step.action).then_some(Fact::Step(at)));
+        }
+        facts
+    }
+
+    /// The shutdowns that have to wait. The graph orders only stops before them.
+    fn shutdowns(&self) -> Vec<Fact> {
+        let m = self.m;
+        let real = self.withheld().filter(|action| action.element.kind != ElementKind::Pseudo);
+        let needed: BTreeSet<NodeIx> =
+            real.flat_map(|action| involved(m, action)).chain(self.busy.nodes.iter().copied()).chain(m.dc).collect();
+        let waits = |a: ActionIx| m[a].task == Task::DoShutdown && m[a].node.is_some_and(|node| needed.contains(&node));
+        (0..self.graph.steps.len()).filter(|&at| waits(action_of(&self.graph.steps[at]))).map(Fact::Step).collect()
+    }
+
+    fn conclude(&mut self, mut open: Vec<Fact>) {
+        while let Some(fact) = open.pop() {
+            match fact {
+                _ if !self.known.insert(fact) => {}
+                Fact::Unsettled(r) => {
+                    open.extend(self.related.get(&r).into_iter().flatten().copied().map(Fact::Resource))
+                }
+                Fact::Resource(r) => open.extend(self.steps.get(&r).into_iter().flatten().copied().map(Fact::Step)),
+                Fact::Step(at) => {
+                    let step = &self.graph.steps[at];
+                    open.extend(
+                        self.followers.get(&step.action.element.id).into_iter().flatten().copied().map(Fact::Step),
+                    );
+                    let Some(owner) = self.owner(at) else { continue };
+                    let action = &self.m[action_of(step)];
+                    open.extend(changes_state(action.task).then_some(Fact::Unsettled(owner)));
+                    open.push(Fact::Resource(owner));
+                }
+            }
+        }
+    }
+
+    fn withheld(&self) -> impl Iterator<Item = &Action> {
+        let steps = self.graph.steps.iter().enumerate();
+        steps.filter(|&(at, _)| self.known.contains(&Fact::Step(at))).map(|(_, step)| &step.action)
+    }
+}
