@@ -189,3 +189,15 @@ fn what_is_written_reads_the_same() {
         assert_eq!(again.write(), text, "{name}");
     }
 }
+
+#[test]
+fn a_clone_is_notified_of_a_fenced_instance_beside_a_slow_dependent() {
+    let mut script = read("slow-start.scenario");
+    script.scenario.configuration = script.scenario.configuration.replace("interleave=true", "notify=true");
+    let options =
+        RunOptions { details: true, until: Some(std::time::Duration::from_secs(65)), ..RunOptions::default() };
+    let outcome = script.run(1, &options).expect("a valid scenario");
+    assert_eq!(outcome.broken, None);
+    let timeline = outcome.simulation.timeline().iter();
+    assert_eq!(timeline.filter(|line| line.text.contains("disk_post_notify_stop_0")).count(), 2);
+}

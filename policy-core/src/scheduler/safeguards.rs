@@ -97,6 +97,7 @@ impl Safeguards {
     pub fn apply(&self, graph: &mut CompactGraph) {
         graph.steps.retain(|step| !self.withheld.contains(&step.action.element.id));
         for step in &mut graph.steps {
+            step.inputs.retain(|input| !self.withheld.contains(input));
             if self.skipped.contains(&step.action.element.id) {
                 step.action.element.kind = ElementKind::Pseudo;
             }

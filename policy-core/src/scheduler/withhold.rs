@@ -154,12 +154,13 @@ fn has_independent_instances(m: &Model, top: ResourceIx, busy_nodes: &BTreeSet<N
         && usize::try_from(clone.clone_max).is_ok_and(|max| possible.len() <= max)
 }
 
-/// The top-level resources whose only stops and demotions are implied by a fencing that this plan starts.
+/// The notifying resources whose only stops and demotions are implied by a fencing that this plan starts.
 fn only_fenced(m: &Model, graph: &CompactGraph, busy: &Busy) -> BTreeSet<ResourceIx> {
     let mut found = BTreeMap::new();
     for action in graph.steps.iter().map(|step| &m[action_of(step)]) {
         if let (Task::Stop | Task::Demote, Some(r), Some(node)) = (action.task, action.resource, action.node) {
-            let is_implied = action.pseudo() && m[node].unclean() && !busy.fenced.contains(&node);
+            let is_implied =
+                m[r].is(ResourceFlags::NOTIFY) && action.pseudo() && m[node].unclean() && !busy.fenced.contains(&node);
             *found.entry(m.top_with_bundle(r)).or_insert(true) &= is_implied;
         }
     }
@@ -179,7 +180,7 @@ enum Fact {
 
 /// The ids of the actions that must not be executed.
 pub(super) struct Withheld {
-    /// These are left out. They include all that wait for them.
+    /// These are left out, also as inputs of other actions.
     pub(super) removed: BTreeSet<u32>,
     /// These count as done, so that the other instances of their clone go on.
     pub(super) skipped: BTreeSet<u32>,
@@ -287,17 +288,28 @@ impl<'a> Search<'a> {
                     open.extend(self.related.get(&r).into_iter().flatten().copied().map(Fact::Resource))
                 }
                 Fact::Resource(r) => open.extend(self.steps.get(&r).into_iter().flatten().copied().map(Fact::Step)),
-                Fact::Step(at) => {
-                    let step = &self.graph.steps[at];
-                    open.extend(
-                        self.followers.get(&step.action.element.id).into_iter().flatten().copied().map(Fact::Step),
-                    );
-                    let Some(owner) = self.owner(at) else { continue };
-                    let action = &self.m[action_of(step)];
-                    open.extend(changes_state(action.task).then_some(Fact::Unsettled(owner)));
-                    open.push(Fact::Resource(owner));
-                }
+                Fact::Step(at) => self.follow(at, &mut open),
             }
+        }
+    }
+
+    /// Adds the consequences of withholding a step.
+    fn follow(&self, at: usize, open: &mut Vec<Fact>) {
+        let action = |at: usize| &self.m[action_of(&self.graph.steps[at])];
+        let top = |at: usize| action(at).resource.map(|r| self.m.top_with_bundle(r));
+        for &next in self.followers.get(&self.graph.steps[at].action.element.id).into_iter().flatten() {
+            let goes_down = matches!(action(next).task, Task::Stop | Task::Demote);
+            match top(at).zip(top(next)) {
+                // Fencing takes it down whatever the other resource does, and its notifications must not be lost.
+                Some((first, then)) if first != then && goes_down && self.only_fenced.contains(&then) => {
+                    open.extend([Fact::Resource(then), Fact::Unsettled(then)]);
+                }
+                _ => open.push(Fact::Step(next)),
+            }
+        }
+        if let Some(owner) = self.owner(at) {
+            open.push(Fact::Resource(owner));
+            open.extend(changes_state(action(at).task).then_some(Fact::Unsettled(owner)));
         }
     }
 

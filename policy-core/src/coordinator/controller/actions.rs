@@ -172,11 +172,7 @@ impl Controller {
         if failed {
             self.repetitions.note_failure(action.name());
         }
-        // A notification changes nothing in the CIB, so only the last one of a resource releases withheld actions.
-        let notified = action.notified_resource();
-        let is_last =
-            || notified.is_none() || transition.in_flight().all(|other| other.notified_resource() != notified);
-        if transition.is_superseded() && is_last() {
+        if transition.is_superseded() {
             (self.transitions.needs_plan, self.pass_wanted) = (true, true);
         }
         if was_sent {

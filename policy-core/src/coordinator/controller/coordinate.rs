@@ -83,6 +83,7 @@ impl Controller {
         }
         self.timers.remove(&Timer::SchedulerReply);
         self.start_timer(Timer::SchedulerReply, now, SCHEDULER_TIMEOUT);
+        self.timers.remove(&Timer::Withheld);
         self.schedule.last += 1;
         self.schedule.expected = Some(self.schedule.last);
         self.outputs.push_back(Output::Schedule(self.schedule_request()));
@@ -189,14 +190,11 @@ impl Controller {
             return;
         }
         self.limits.active = self.peers.active();
-        for number in self.transitions.superseded().map(Transition::number).collect::<Vec<_>>() {
-            self.advance(now, number);
+        self.advance_superseded(now);
+        if self.transitions.current.is_active() {
+            self.transitions.current.send_ahead(self.sends_ahead);
+            self.advance(now, self.transitions.current.number());
         }
-        if std::mem::take(&mut self.transitions.needs_plan) {
-            self.abort(now, Abort::restart("Awaited action ended"));
-        }
-        self.transitions.current.send_ahead(self.sends_ahead);
-        self.advance(now, self.transitions.current.number());
         self.timers.remove(&Timer::SlowAction);
         if self.transitions.current.is_active() {
             self.supersede_if_slow(now);
@@ -207,7 +205,7 @@ impl Controller {
     }
 
     /// Starts the actions of a transition until it has to wait, or is complete.
-    fn advance(&mut self, now: Duration, number: i64) {
+    pub(super) fn advance(&mut self, now: Duration, number: i64) {
         let others = self.transitions.occupancy_beside(number);
         while let Some(transition) = self.transitions.get_mut(number) {
             let pass = transition.pass_beside(&self.limits, &others);
@@ -217,7 +215,6 @@ impl Controller {
                 Progress::Terminated if transition.break_cycle() => {}
                 Progress::Complete | Progress::Terminated => {
                     let (tally, aborted) = (transition.tally(), transition.reason().is_some());
-                    self.transitions.needs_plan |= transition.is_superseded();
                     let (source, terminated) = (self.transitions.end(number), pass.progress == Progress::Terminated);
                     self.log(Event::TransitionEnd { number, tally, aborted, source, terminated });
                 }

@@ -16,8 +16,10 @@ const WAIT_TIMEOUT: Duration = Duration::from_millis(500);
 #[derive(Debug, Default)]
 pub(super) struct Counts {
     awaited: BTreeSet<String>,
-    /// Whether one of the failures is that of a connection.
+    /// Whether one of the failures comes from the loss of a connection.
     hold_plans: bool,
+    /// The connection that has failed last, and when. The failures of its host's resources follow in a moment.
+    lost: Option<(String, Duration)>,
 }
 
 impl Counts {
@@ -27,10 +29,20 @@ impl Counts {
 }
 
 impl Controller {
-    /// The attributes of these names were asked to count a failure of `resource`.
-    pub(super) fn await_counts(&mut self, now: Duration, resource: &str, names: impl Iterator<Item = String>) {
+    /// The attributes of these names were asked to count a failure of `resource` on `node`.
+    pub(super) fn await_counts(
+        &mut self,
+        now: Duration,
+        resource: &str,
+        node: &str,
+        names: impl Iterator<Item = String>,
+    ) {
         self.counts.awaited.extend(names);
-        self.counts.hold_plans |= self.remotes.contains_key(resource);
+        if self.remotes.contains_key(resource) {
+            self.counts.lost = Some((resource.to_owned(), now));
+        }
+        let follows = |(host, at): &(String, Duration)| (host == resource || host == node) && now < *at + WAIT_TIMEOUT;
+        self.counts.hold_plans |= self.counts.lost.as_ref().is_some_and(follows);
         self.start_timer(Timer::Counts, now, WAIT_TIMEOUT);
     }
 
@@ -52,7 +64,8 @@ impl Controller {
     /// Stops waiting for the fail counts.
     pub(super) fn forget_counts(&mut self) {
         self.timers.remove(&Timer::Counts);
-        if std::mem::take(&mut self.counts).hold_plans {
+        self.counts.awaited.clear();
+        if std::mem::take(&mut self.counts.hold_plans) {
             self.resume_scheduling();
         }
     }

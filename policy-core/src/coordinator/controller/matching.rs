@@ -182,7 +182,7 @@ impl Controller {
             self.repetitions.note_count();
             updates.push(update(&format!("fail-count-{suffix}"), value));
         }
-        self.await_counts(now, resource, updates.iter().map(|update| update.name.clone()));
+        self.await_counts(now, resource, node, updates.iter().map(|update| update.name.clone()));
         self.outputs.push_back(super::Output::Attribute(attributes::Request::Update(updates)));
     }
 

@@ -126,6 +126,7 @@ enum Timer {
     ProbeQueue,
     PendingNode(NodeId),
     SlowAction,
+    Withheld,
     Action(ActionRef),
 }
 
@@ -413,6 +414,7 @@ impl Controller {
             }
             Timer::TransitionDelay => self.append(Input::PeCalc),
             Timer::Recheck => self.recheck(now),
+            Timer::Withheld => self.plan_withheld(now),
             Timer::SlowAction => self.pass_wanted = true,
             Timer::Escalation => self.append(Input::Stop),
             Timer::DelayedAbort => self.delayed_abort(now),

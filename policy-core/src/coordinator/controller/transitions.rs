@@ -11,6 +11,9 @@ use std::time::Duration;
 /// An action counts as slow after this long. Waiting for quicker ones costs less than an additional plan.
 const SLOW: Duration = Duration::from_millis(500);
 
+/// Results of superseded transitions often come in bursts. One plan follows all that arrive within this time.
+const BURST: Duration = Duration::from_millis(100);
+
 /// An action of a transition. Each transition numbers its actions anew.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct ActionRef {
@@ -125,6 +128,22 @@ impl Controller {
     pub(super) fn own_action(&self, key: &TransitionKey) -> Option<ActionRef> {
         self.transitions.get(key.transition).filter(|_| key.uuid == self.me.uuid.trim_end())?;
         Some(ActionRef { transition: key.transition, id: u32::try_from(key.action).ok()? })
+    }
+
+    /// Passes over the superseded transitions, and plans again if actions of theirs have ended.
+    pub(super) fn advance_superseded(&mut self, now: Duration) {
+        let numbers: Vec<i64> = self.transitions.superseded().map(Transition::number).collect();
+        numbers.iter().for_each(|&number| self.advance(now, number));
+        let needs_plan = std::mem::take(&mut self.transitions.needs_plan);
+        if self.transitions.superseded().count() < numbers.len() {
+            self.plan_withheld(now);
+        } else if needs_plan {
+            self.start_timer(Timer::Withheld, now, BURST);
+        }
+    }
+
+    pub(super) fn plan_withheld(&mut self, now: Duration) {
+        self.abort(now, Abort::restart("Awaited action ended"));
     }
 
     /// Stops waiting for an aborted transition that has a slow action.

@@ -59,11 +59,6 @@ impl Action {
         setting.and_then(|(_, value)| value.trim().parse().ok()).map_or(0, |retries| MAX_RETRIES.min(retries))
     }
 
-    /// Its primitive, if it is a notification.
-    pub(in crate::coordinator) fn notified_resource(&self) -> Option<&str> {
-        self.primitive.as_ref().filter(|_| self.element.operation == "notify")?.id.split(':').next()
-    }
-
     /// The result that is expected.
     pub fn target_rc(&self) -> i32 {
         self.meta_number("op_target_rc").unwrap_or(0) as i32
