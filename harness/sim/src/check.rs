@@ -6,7 +6,7 @@ use super::host::Host;
 use super::instances::{Active, Instances, activates};
 use super::joins::Joins;
 use super::marks::{self, Epoch, Marks};
-use super::overlaps::Overlaps;
+use super::overlaps::{Overlaps, changed};
 use super::pacemaker::ProtocolChecker;
 use super::pending_actions::PendingActions;
 use super::plans::Plans;
@@ -181,11 +181,13 @@ impl Checker {
 
     /// Checks the step invariants on an event of a controller.
     pub(super) fn on_event(&mut self, now: Duration, at: NodeIx, host: &Host, event: &Event) {
-        if let (Event::Initiating { task, .. }, Some(node)) = (event, host.node())
+        if let (Event::Initiating { task, operation_key, .. }, Some(node)) = (event, host.node())
             && activates(task)
-            && self.limits_from.replace((at, marks::epoch(node))) != self.limits_from
         {
-            self.instances.configure(node.cib(), calendar(now));
+            if self.limits_from.replace((at, marks::epoch(node))) != self.limits_from {
+                self.instances.configure(node.cib(), calendar(now));
+            }
+            self.instances.note_order(changed(task, operation_key).unwrap_or_default());
         }
         if let Some(text) = host.node().and_then(|node| self.overlaps.on_event(at, node, event)) {
             self.broken(now, 13, text);

@@ -6,7 +6,8 @@ use std::collections::BTreeMap;
 /// Whether each resource is active on a node, from its history in the CIB. Only for resources with a recurring monitor
 /// on that node. If the last operation has failed, the state is not known.
 pub(super) fn active_by_history(cib: &Document) -> BTreeMap<(String, String), bool> {
-    let monitored = histories(cib).into_iter().filter(|(_, entries)| entries.iter().any(|e| e.interval > 0));
+    // The last failure of a monitor stays in the history when the monitor is cancelled, as in maintenance.
+    let monitored = histories(cib).into_iter().filter(|(_, all)| all.iter().any(|e| e.interval > 0 && !e.is_failure));
     monitored
         .filter_map(|((id, node), entries)| Some(((id.to_owned(), node.to_owned()), last_state(&entries)?)))
         .collect()
@@ -128,6 +129,9 @@ mod tests {
         let failure = format!(r#"id="r_last_failure_0" {}"#, monitor(7, 840));
         assert_eq!(is_active(&[START, &monitor(0, 640), &failure]), Some(false));
         assert_eq!(is_active(&[START, &failure]), None);
+        let (restart, again) = (START.replace("\"10\"", "\"13\""), monitor(0, 900).replace("\"11\"", "\"14\""));
+        assert_eq!(is_active(&[&restart, &failure]), None, "nothing watches it after its recovery");
+        assert_eq!(is_active(&[&restart, &failure, &again]), Some(true));
     }
 
     #[test]

@@ -76,6 +76,8 @@ impl Limits {
 pub(super) struct Instances {
     /// By id, without an instance number. A resource that was deleted keeps its last limits.
     limits: BTreeMap<String, Limits>,
+    /// The limits of each when it was last told to become active. A slow start may outlast them.
+    ordered_under: BTreeMap<String, Limits>,
 }
 
 impl Instances {
@@ -93,6 +95,11 @@ impl Instances {
         }
     }
 
+    /// A coordinator orders an action that activates this primitive.
+    pub(super) fn note_order(&mut self, id: &str) {
+        self.ordered_under.extend(self.limits.get(id).map(|limits| (id.to_owned(), *limits)));
+    }
+
     /// Checks the instances that have started or were promoted since `before`. Returns the violation, if any.
     pub(super) fn check(&self, before: &Active, now: &Active) -> Option<String> {
         now.iter().find_map(|(place @ (instance, node), &role)| {
@@ -101,7 +108,7 @@ impl Instances {
                 return None;
             }
             let resource = base_name(instance);
-            let limits = self.limits.get(resource)?;
+            let limits = self.ordered_under.get(resource).unwrap_or(self.limits.get(resource)?);
             let exceeded = |limit: Limit, counts: &dyn Fn(&str, Role) -> bool| {
                 let counted = now.iter().filter(|((id, _), role)| counts(id, **role));
                 limit.exceeded(&counted.map(|((_, node), _)| node.as_str()).collect::<Vec<_>>(), node)
@@ -187,6 +194,16 @@ mod tests {
             let found = instances.check(&active(allowed), &too_many).unwrap_or_default();
             assert!(found.ends_with(finding), "{configuration}: {found}");
         }
+    }
+
+    #[test]
+    fn a_lower_limit_applies_to_the_starts_that_are_ordered_after_it() {
+        let mut instances = checker(&["primitive r Dummy\nclone set r"]);
+        instances.note_order("r");
+        instances.configure(&Builder::cib("primitive r Dummy\nclone set r meta clone-max=1\n").unwrap(), 0);
+        assert_eq!(instances.check(&active("r@a"), &active("r@a r@b")), None);
+        instances.note_order("r");
+        assert!(instances.check(&active("r@a"), &active("r@a r@b")).is_some());
     }
 
     #[test]

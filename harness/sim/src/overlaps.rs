@@ -24,7 +24,7 @@ struct Change {
 }
 
 /// The primitive whose state an action changes.
-fn changed<'k>(task: &str, key: &'k str) -> Option<&'k str> {
+pub(super) fn changed<'k>(task: &str, key: &'k str) -> Option<&'k str> {
     let changes = matches!(task, "start" | "stop" | "promote" | "demote" | "migrate_to" | "migrate_from");
     key.strip_suffix("_0")?.strip_suffix(task)?.strip_suffix('_').filter(|_| changes).map(base_name)
 }

@@ -73,6 +73,8 @@ impl Model {
                 unprobed.iter().for_each(|&guest| safeguards.wait_for_guest(self, a, guest));
             }
         }
+        safeguards.count_surplus_instances(self);
+        safeguards.report_stuck(self, &graph);
         (graph, safeguards)
     }
 }
@@ -164,6 +166,39 @@ impl Safeguards {
         };
         if let Some(&demotion) = others.flat_map(|other| &m[other].actions).find(is_stuck) {
             self.blocked.insert(a.number(), format!("{} is blocked: {} cannot run", m.key(a), m.key(demotion)));
+        }
+    }
+
+    /// Blocks the starts that would exceed a lowered `clone-max`, because a surplus instance cannot be stopped.
+    fn count_surplus_instances(&mut self, m: &Model) {
+        let planned = |r: ResourceIx, task| first(m, r, task, None).filter(|&a| is_planned(m, a));
+        let stays = |r: ResourceIx| !m[r].active.is_empty() && planned(r, Task::Stop).is_none();
+        let primitives = || (0..m.resources.len()).map(ResourceIx::new).filter(|&r| m[r].is_primitive());
+        // The surplus of a unique clone is not a part of it any more.
+        let name = |r: ResourceIx| m.id(r).split_once(':').map(|(name, _)| name);
+        let surplus = primitives().filter(|&r| m[r].is(ResourceFlags::REMOVED) && stays(r));
+        for primitive in surplus.filter_map(name).collect::<BTreeSet<_>>() {
+            let instances: Vec<ResourceIx> = primitives().filter(|&r| name(r) == Some(primitive)).collect();
+            let Some(clone) = instances.iter().find_map(|&r| m[m.top(r)].clone_state()) else { continue };
+            let (staying, others): (Vec<_>, Vec<_>) = instances.into_iter().partition(|&r| stays(r));
+            let free = usize::try_from(clone.clone_max).unwrap_or(0).saturating_sub(staying.len());
+            for a in others.into_iter().filter_map(|r| planned(r, Task::Start)).skip(free) {
+                let reason = format!("{} is blocked: an instance beyond clone-max cannot be stopped", m.key(a));
+                self.blocked.insert(a.number(), reason);
+            }
+        }
+    }
+
+    /// Beside a blocked resource, the graph may have actions that wait for one that it lacks. They can never run.
+    fn report_stuck(&mut self, m: &Model, graph: &CompactGraph) {
+        let Some(missing) = graph.others.first() else { return };
+        if !m.failed.iter().any(|failed| m[failed.resource].is(ResourceFlags::BLOCKED)) {
+            return;
+        }
+        let deadlocks = Sequence::of(graph).deadlocks.into_iter().filter(|deadlock| deadlock.cycle.is_empty());
+        let stuck = deadlocks.flat_map(|deadlock| deadlock.stuck).map(|at| &graph.steps[at].action.element);
+        for element in stuck.filter(|element| element.kind == ElementKind::Resource) {
+            self.blocked.insert(element.id, format!("{} is blocked: {} cannot run", element.key, missing.key));
         }
     }
 

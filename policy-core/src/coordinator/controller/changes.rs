@@ -5,6 +5,7 @@ use super::{Controller, Generation, Membership, NodeId, Output, Peer, State};
 use crate::coordinator::attributes::Request;
 use crate::coordinator::transition::{Completion, INFINITY};
 use cib_core::cib::screen::is_down;
+use cib_core::rules::is_true;
 use cib_core::xml::{Document, XmlNode};
 use std::time::Duration;
 
@@ -51,6 +52,11 @@ fn is_urgent(change: &CibChange, patch: &Document) -> bool {
     let Some(object) = change.object else { return true };
     let mut names = std::iter::once(object).chain(patch.descendants(object)).filter_map(|n| patch.attr(n, "name"));
     names.any(|name| URGENT.contains(&name) || name.starts_with("fail-count-"))
+}
+
+fn sets_standby(change: &CibChange, patch: &Document) -> bool {
+    let mut written = change.object.into_iter().flat_map(|top| std::iter::once(top).chain(patch.descendants(top)));
+    written.any(|pair| patch.attr(pair, "name") == Some("standby") && is_true(patch.attr(pair, "value")))
 }
 
 /// The entries of cluster nodes in `nodes` and in `status`.
@@ -225,6 +231,9 @@ impl Controller {
 
     /// Aborts the transition if a change requires it ([CT-5.12]).
     fn note_changes(&mut self, now: Duration, changes: &[CibChange], patch: &Document) {
+        if !self.transitions.are_complete() && changes.iter().any(|change| sets_standby(change, patch)) {
+            self.transitions.hold_back_deferred();
+        }
         for change in changes {
             let path = change.path.as_str();
             let object = change.object.map_or("", |n| patch.name(n));

@@ -412,7 +412,8 @@ impl Controller {
         self.log(Event::ShutdownAsked { node });
         self.outputs.push_back(Output::Attribute(request));
         let news = self.leaving.insert(from, epoch).is_none();
-        if news && (self.transitions.current.is_active() || self.schedule.is_awaited()) {
+        if news && (!self.transitions.are_complete() || self.schedule.is_awaited()) {
+            self.transitions.hold_back_deferred();
             // Until the attribute is in the CIB, the current graph might still start something there.
             self.abort(now, Abort::restart("Shutdown requested"));
         }

@@ -13,7 +13,16 @@ use std::collections::BTreeMap;
 /// Whether a history in the CIB has the last result, or a later one.
 fn is_current(cib: &Document, history: XmlNode, remembered: &ResourceHistory) -> bool {
     let last = [&remembered.last, &remembered.last_failure].into_iter().flatten().map(|record| record.call_id).max();
-    cib.children(history).filter_map(|entry| cib.attr(entry, "call-id")?.parse().ok()).max() >= last
+    let call = |entry| cib.attr(entry, "call-id")?.parse::<i64>().ok();
+    let newest = cib.children(history).filter_map(call).max();
+    // All results of a monitor have the same call id, so an earlier success does not stand for its failure.
+    let failure = remembered.last_failure.as_ref().filter(|failure| failure.operation.interval_ms > 0);
+    let lacks_failure = failure.is_some_and(|failure| {
+        let mut same_call = cib.children(history).filter(|&entry| call(entry) == Some(failure.call_id)).peekable();
+        let is_failure = |entry| cib.id(entry).is_some_and(|id| id.ends_with("_last_failure_0"));
+        last == Some(failure.call_id) && same_call.peek().is_some() && !same_call.any(is_failure)
+    });
+    newest >= last && !lacks_failure
 }
 
 impl Controller {

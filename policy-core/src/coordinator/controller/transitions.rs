@@ -85,6 +85,11 @@ impl Transitions {
         all.find(|transition| transition.number() == number && !transition.is_complete())
     }
 
+    /// A node may no longer take resources, so no start that has waited for a connection must be sent.
+    pub(super) fn hold_back_deferred(&mut self) {
+        self.earlier.iter_mut().chain([&mut self.current]).for_each(Transition::hold_back_deferred);
+    }
+
     pub(super) fn action(&self, at: ActionRef) -> Option<&Action> {
         self.get(at.transition)?.action(at.id)
     }
@@ -112,6 +117,8 @@ impl Controller {
     /// [`unfinished_actions`](Self::unfinished_actions) to
     /// [`Safeguards::withhold`](crate::scheduler::Safeguards::withhold), and apply the safeguards to the graph.
     pub fn allow_concurrent_transitions(&mut self, may: bool) {
+        // The release of a joining node is known only after its join has aborted the transition.
+        self.pass_wanted |= may && self.transitions.current.is_active();
         self.allows_concurrency = may;
     }
 

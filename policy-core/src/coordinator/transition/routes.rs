@@ -1,6 +1,6 @@
 //! Serialises actions on a remote node with the moves of its connection, so that none is lost during a move.
 
-use super::Transition;
+use super::{Stage, Transition};
 use crate::scheduler::graph::Action;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -49,6 +49,19 @@ impl Transition {
         due.iter().for_each(|&id| self.route_operation(id));
         due.retain(|&id| !self.is_deferred(id));
         due
+    }
+
+    /// Leaves the deferred actions to the next plan, except notifications. Call it together with an abort.
+    pub(in crate::coordinator) fn hold_back_deferred(&mut self) {
+        for id in std::mem::take(&mut self.routes.deferred) {
+            if self.action(id).is_some_and(|action| action.element.operation == "notify") {
+                self.routes.deferred.insert(id);
+            } else if let Some(at) = self.end(id, Stage::HeldBack) {
+                self.states[at].executed = false;
+                self.counts.held_back += 1;
+                self.routes.opened.retain(|_, (opening, _)| *opening != id);
+            }
+        }
     }
 
     /// Whether an action in flight has not been sent yet.

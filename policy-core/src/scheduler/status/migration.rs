@@ -94,6 +94,7 @@ fn is_order_unknown(m: &Model, case: &Case, target: Symbol) -> bool {
     let mut entries = histories(m, case, target).iter().flat_map(|&h| m[h].entries());
     entries.all(|e| coordinator(e) != coordinator(case.entry))
         && !non_monitor_after(m, case, m[case.node].name, case.entry)
+        && !not_running_after(m, case, m[case.node].name, case.entry)
 }
 
 fn newer_state_after(m: &Model, case: &Case, node: Symbol, to: Option<EntryIx>, from: Option<EntryIx>) -> bool {
@@ -122,8 +123,10 @@ fn dangle(m: &mut Model, case: &Case) {
 /// [ST-11.2]
 pub(super) fn migrate_to_succeeded(m: &mut Model, case: &Case) {
     let Some((source, target)) = ends(m, case, |m, c| m[c.entry].migrate_source) else { return };
-    let source_newer = non_monitor_after(m, case, source, case.entry);
     let from = one(m, case, Task::MigrateFrom, target, Wanted { source: Some(source), ..Wanted::default() });
+    // A source that a later probe has found empty is never stopped.
+    let is_vacated = m.strict.enabled && from.is_none() && not_running_after(m, case, source, case.entry);
+    let source_newer = is_vacated || non_monitor_after(m, case, source, case.entry);
     let has_arrived = from.is_some() || (m.strict.enabled && is_found_running(m, case, target));
     if (has_arrived && source_newer) || is_superseded(m, case, source) {
         return;
