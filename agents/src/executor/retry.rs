@@ -77,7 +77,7 @@ mod tests {
             match executor.poll_output() {
                 Some(Output::Spawn(call)) => {
                     if let Some(Some(code)) = ends.next() {
-                        executor.handle_exit(now, call.run, Exit::code((*code).into()));
+                        executor.handle_exit(now, call.run, Exit::code(*code));
                     }
                 }
                 Some(Output::Kill { run, .. }) => executor.handle_exit(now, run, Exit::killed()),

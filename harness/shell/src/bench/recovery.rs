@@ -2,7 +2,7 @@
 
 use super::BenchError;
 use harness_sim::Simulation;
-use harness_sim::scenario::{AgentFault, Condition, Event};
+use harness_sim::scenario::{AgentFault, Event};
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -85,8 +85,7 @@ fn outage(seed: u32, options: &str, slow: Option<Slow>, fault: &Event) -> Result
     let failed = Duration::from_secs(40);
     simulation.run_until(failed);
     simulation.try_event(fault.clone())?;
-    let is_back = Condition::Started("web".to_owned(), None);
-    while !simulation.sees(&is_back) {
+    while simulation.world().instances().all(|instance| instance.resource != "web") {
         if !simulation.step(2 * TEN_MINUTES) {
             return Err(BenchError::Unsettled { reason: "the service did not come back".to_owned() });
         }
