@@ -62,7 +62,10 @@ impl Model {
             let a = action_of(step);
             if self[a].task == Task::Stonith {
                 safeguards.fence_after_probes(self, a);
+            } else if self[a].task == Task::DoShutdown {
+                safeguards.leave_after_probes(self, &graph, a);
             } else if step.action.element.kind == ElementKind::Resource {
+                safeguards.stop_source_first(self, a);
                 safeguards.require_connection(self, a);
                 safeguards.require_migrate_to(self, a);
                 safeguards.respect_standby(self, a);
@@ -88,7 +91,7 @@ impl Safeguards {
     /// Also leaves out what depends on the unfinished actions of earlier transitions ([CT-5.16]). `model` has decided
     /// `graph` and these safeguards.
     pub fn withhold(&mut self, model: &Model, graph: &CompactGraph, unfinished: &[Action]) {
-        if !unfinished.is_empty() {
+        if !unfinished.is_empty() || super::withhold::running_migrations(model).next().is_some() {
             let found = super::withhold::dependent_actions(model, graph, &self.inputs, unfinished);
             self.withheld = found.removed;
             self.skipped.extend(found.skipped);
@@ -131,6 +134,23 @@ impl Safeguards {
             if m[a].key == ActionKey::of(Task::Monitor) {
                 self.order(a, fencing);
             }
+        }
+    }
+
+    /// A node leaves only when its probes have found nothing that it would leave running.
+    fn leave_after_probes(&mut self, m: &Model, graph: &CompactGraph, shutdown: ActionIx) {
+        let probes = graph.steps.iter().filter(|step| probed(step).is_some()).map(action_of);
+        probes.filter(|&a| m[a].node == m[shutdown].node).for_each(|a| self.order(a, shutdown));
+    }
+
+    /// A migration that counts as failed can still complete, until the resource is stopped on its source.
+    fn stop_source_first(&mut self, m: &Model, a: ActionIx) {
+        let Some(r) = m[a].resource.filter(|&r| m[a].task == Task::Stop && m[r].active.len() > 1) else { return };
+        let failed = m.failed.iter().filter(|it| it.resource == r && m[it.entry].task == Some(Task::MigrateTo));
+        let source = failed.max_by_key(|it| m[it.entry].last_change).map(|it| it.node);
+        let stop = source.and_then(|source| first(m, r, Task::Stop, Some(source)));
+        if let Some(stop) = stop.filter(|&stop| stop != a && is_planned(m, stop)) {
+            self.order(stop, a);
         }
     }
 

@@ -55,6 +55,21 @@ fn changes_state(task: Task) -> bool {
     !matches!(task, Task::Monitor | Task::Notify | Task::Cancel | Task::ClearFailcount)
 }
 
+/// The live migrations that are under way according to the status, each with its source and target. Another
+/// coordinator may have ordered them.
+pub(super) fn running_migrations(m: &Model) -> impl Iterator<Item = (ResourceIx, [NodeIx; 2])> {
+    let is_up = |node: NodeIx| m[node].online() && !m[node].unclean();
+    let works = move |r: ResourceIx| !m[r].is(ResourceFlags::FAILED) && m[r].active.iter().all(|&node| is_up(node));
+    (0..m.resources.len()).map(ResourceIx::new).filter_map(move |r| {
+        let Some((Task::MigrateTo, source)) = m[r].pending else { return None };
+        let histories = m.histories_of.get(&(m[source].name, m.history_name(r)))?;
+        let mut pending = histories.iter().flat_map(|&h| m[h].entries()).filter(|&e| m[e].call_id < 0);
+        let target = m.node(m.text(pending.find_map(|e| m[e].migrate_target)?))?;
+        // Otherwise no result will come.
+        (is_up(source) && providers(m, source).all(works)).then_some((r, [source, target]))
+    })
+}
+
 impl Busy {
     fn of(m: &Model, unfinished: &[Action]) -> Self {
         let mut instances = FxHashMap::<&str, Vec<ResourceIx>>::default();
@@ -69,6 +84,11 @@ impl Busy {
                 busy.primitives.insert(primitive.id.clone());
                 busy.add(m, action, instances.get(without_instance(&primitive.id)).map_or(&[], |all| all));
             }
+        }
+        for (r, ends) in running_migrations(m) {
+            busy.primitives.insert(m.text(m.history_name(r)).to_owned());
+            busy.resources.entry(m.top_with_bundle(r)).or_default().extend(ends);
+            busy.nodes.extend(ends);
         }
         busy
     }

@@ -61,6 +61,8 @@ impl Notice {
         let conflicts = match &*action.element.operation {
             // A returned node must not probe or change a resource while another agent works on it.
             _ if there => self.busy,
+            // That agent may be migrating it to the node of this probe.
+            "monitor" => self.busy && action.interval_ms() == 0,
             // With fencing, the plan already waits until the lost machine is off.
             "start" | "promote" => !fencing,
             _ => false,

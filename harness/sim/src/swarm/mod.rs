@@ -45,6 +45,7 @@ impl Script {
         operators::draw(&mut draw, &mut cluster);
         faults::draw(&mut draw, &mut cluster);
         slow::draw(&mut draw, &mut cluster);
+        cluster.unblock();
         let text = cluster.write(seed);
         Script::read(&text).unwrap_or_else(|error| panic!("a drawn scenario is wrong at {error}\n{text}"))
     }
@@ -121,6 +122,18 @@ impl Cluster {
     /// Members, remote hosts and guests.
     fn hosts(&self) -> Vec<String> {
         self.members.iter().chain(&self.remotes).chain(&self.guests).cloned().collect()
+    }
+
+    /// A dead service with `on-fail=block` waits for an operator. With a `failure-timeout` it is checked again and again
+    /// until then, so the cluster could not become idle.
+    fn unblock(&mut self) {
+        let texts = self.configuration.iter().chain(self.events.iter().map(|(_, event)| event));
+        let lines = texts.flat_map(|text| text.lines());
+        let rechecked = lines.filter(|line| line.contains("on-fail=block") && line.contains("failure-timeout"));
+        let ids = rechecked.filter_map(|line| line.split_whitespace().nth(1));
+        for refresh in ids.map(|id| format!("crm resource refresh {id}")).collect::<Vec<_>>() {
+            self.at(REPAIR, refresh);
+        }
     }
 
     fn write(mut self, seed: u64) -> String {

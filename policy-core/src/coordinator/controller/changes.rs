@@ -103,7 +103,7 @@ impl Controller {
             self.read_options(now, doc);
         }
         self.have_cib = true;
-        self.follow_migrations(doc, patch);
+        self.follow_migrations(now, doc, patch);
         if patch.is_none() || changes.iter().any(may_help) {
             self.repetitions.forget();
         }

@@ -2,7 +2,7 @@
 //!
 //! Until `migrate_from` has run, only the history of the source shows that the resource may be active on the target. A
 //! stop on the target does not settle it either: the migration may complete later, as long as the source has power. So
-//! the coordinator has the target probed again.
+//! the coordinator has the target probed again, and once more when the source has answered.
 
 use super::coordinate::Abort;
 use super::{CibWrite, Controller, Deletion, Message, Receiver, WriteEnd};
@@ -15,6 +15,7 @@ struct Migration {
     resource: String,
     source: String,
     target: String,
+    is_source_fenced: bool,
 }
 
 /// The migrations that a coordinator follows.
@@ -24,6 +25,8 @@ pub(super) struct Migrations {
     open: Option<Vec<Migration>>,
     /// Those whose source has lost its history since the last plan.
     orphaned: Vec<Migration>,
+    /// Those whose source has neither reported a result nor been fenced since then.
+    unconfirmed: Vec<Migration>,
 }
 
 /// The name of each node in the status, with its `lrm_resources`.
@@ -51,38 +54,59 @@ impl Migration {
         let read = |source: &str, history| {
             let entry = last_action(cib, history).filter(|&entry| is_migrate_to(cib, entry))?;
             let (resource, target) = (cib.id(history)?.to_owned(), cib.attr(entry, "migrate_target")?.to_owned());
-            Some(Migration { resource, source: source.to_owned(), target })
+            Some(Migration { resource, source: source.to_owned(), target, is_source_fenced: false })
         };
         histories(cib).flat_map(|(source, all)| cib.children(all).filter_map(move |one| read(source, one))).collect()
     }
 
-    fn last_on_source(&self, cib: &Document) -> Option<XmlNode> {
+    fn history_on_source(&self, cib: &Document) -> Option<XmlNode> {
         let (_, all) = histories(cib).find(|(node, _)| *node == self.source)?;
-        last_action(cib, cib.children(all).find(|&history| cib.id(history) == Some(&self.resource))?)
+        cib.children(all).find(|&history| cib.id(history) == Some(&self.resource))
+    }
+
+    fn last_on_source(&self, cib: &Document) -> Option<XmlNode> {
+        last_action(cib, self.history_on_source(cib)?)
+    }
+
+    /// An executor runs one operation of a resource at a time, so any result shows that `migrate_to` has ended.
+    fn has_result_on_source(&self, cib: &Document) -> bool {
+        let mut entries = self.history_on_source(cib).into_iter().flat_map(|history| cib.children(history));
+        entries.any(|entry| cib.attr(entry, "call-id") != Some("-1"))
     }
 }
 
 impl Controller {
     /// The CIB has changed; without a patch, everything may be new.
-    pub(super) fn follow_migrations(&mut self, cib: &Document, patch: Option<&Document>) {
-        let Migrations { open, orphaned } = &mut self.migrations;
+    pub(super) fn follow_migrations(&mut self, now: Duration, cib: &Document, patch: Option<&Document>) {
+        let Migrations { open, orphaned, unconfirmed } = &mut self.migrations;
         if !self.is_dc {
             *open = None;
             return;
         }
         if let Some(open) = open {
-            orphaned.extend(open.extract_if(.., |migration| migration.last_on_source(cib).is_none()));
+            for migration in open.extract_if(.., |migration| migration.last_on_source(cib).is_none()) {
+                unconfirmed.extend(Some(migration.clone()).filter(|it| !it.is_source_fenced));
+                orphaned.push(migration);
+            }
             open.retain(|migration| migration.last_on_source(cib).is_some_and(|entry| is_migrate_to(cib, entry)));
         }
         let begins = |patch: &Document| patch.descendants(patch.root()).any(|entry| is_migrate_to(patch, entry));
         if open.is_none() || patch.is_none_or(begins) {
             *open = Some(Migration::all(cib));
         }
+        let before = orphaned.len();
+        orphaned.extend(unconfirmed.extract_if(.., |migration| migration.has_result_on_source(cib)));
+        if orphaned.len() > before {
+            self.abort(now, Abort::restart("Migration source answered"));
+        }
     }
 
     /// A node was fenced. What was migrating away from it must not be recovered as planned before.
     pub(super) fn abort_migrations_from(&mut self, now: Duration, node: &str) {
-        if self.migrations.open.iter().flatten().any(|migration| migration.source == node) {
+        let Migrations { open, orphaned, unconfirmed } = &mut self.migrations;
+        open.iter_mut().flatten().filter(|it| it.source == node).for_each(|it| it.is_source_fenced = true);
+        orphaned.extend(unconfirmed.extract_if(.., |it| it.source == node));
+        if open.iter().flatten().chain(&*orphaned).any(|it| it.source == node) {
             self.abort(now, Abort::restart("Migration source fenced"));
         }
     }

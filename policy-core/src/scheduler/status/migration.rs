@@ -2,7 +2,7 @@
 
 use super::entry::{Case, add_active, online_node, status};
 use super::order::newer;
-use crate::scheduler::model::{EntryIx, HistoryIx, Model, NodeIx, ResourceFlags, Role, Symbol, Task};
+use crate::scheduler::model::{EntryIx, HistoryIx, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Symbol, Task};
 
 /// Source and target of a migration according to its entry; none if they do not match the node of the entry.
 fn ends(m: &mut Model, case: &Case, here: fn(&Model, &Case) -> Option<Symbol>) -> Option<(Symbol, Symbol)> {
@@ -110,8 +110,35 @@ fn newer_state_after(m: &Model, case: &Case, node: Symbol, to: Option<EntryIx>, 
     non_monitor_after(m, case, node, reference) || not_running_after(m, case, node, reference)
 }
 
-fn fail(m: &mut Model, case: &Case) {
-    let flags = &mut m[case.r].flags;
+/// Whether a `migrate_from` may belong to an earlier migration between the same nodes.
+fn is_outdated(m: &Model, case: &Case, target: Symbol, from: EntryIx) -> bool {
+    m.strict.enabled
+        && non_monitor_after(m, case, target, from)
+        && (newer(m, case.entry, from) || !non_monitor_after(m, case, m[case.node].name, case.entry))
+}
+
+/// The resource may be active on this node. If that is a remote node or guest, it may not count as online yet, because
+/// their histories are read last.
+fn suspect(m: &mut Model, case: &Case, name: Symbol) {
+    let is_unread = |&node: &NodeIx| m[node].is_remote_type() && !m[node].is(NodeFlags::UNPACKED);
+    if let Some(node) = m.node(m.text(name)).filter(is_unread).filter(|_| m.strict.enabled) {
+        m.strict.migration_ends.push((case.r, node));
+    }
+}
+
+/// Has resources stopped on the remote nodes where an interrupted migration may have left them.
+pub(super) fn recover_on_remote_nodes(m: &mut Model) {
+    for (r, node) in std::mem::take(&mut m.strict.migration_ends) {
+        if (m[node].online() || m[node].unclean()) && !m[r].active.contains(&node) {
+            m[r].role = Role::Started;
+            super::active::add(m, r, node, true);
+            fail(m, r);
+        }
+    }
+}
+
+fn fail(m: &mut Model, r: ResourceIx) {
+    let flags = &mut m[r].flags;
     flags.insert(ResourceFlags::FAILED | ResourceFlags::STOP_IF_FAILED);
     flags.remove(ResourceFlags::MIGRATABLE);
 }
@@ -124,6 +151,7 @@ fn dangle(m: &mut Model, case: &Case) {
 pub(super) fn migrate_to_succeeded(m: &mut Model, case: &Case) {
     let Some((source, target)) = ends(m, case, |m, c| m[c.entry].migrate_source) else { return };
     let from = one(m, case, Task::MigrateFrom, target, Wanted { source: Some(source), ..Wanted::default() });
+    let from = from.filter(|&from| !is_outdated(m, case, target, from));
     // A source that a later probe has found empty is never stopped.
     let is_vacated = m.strict.enabled && from.is_none() && not_running_after(m, case, source, case.entry);
     let source_newer = is_vacated || non_monitor_after(m, case, source, case.entry);
@@ -145,10 +173,13 @@ pub(super) fn migrate_to_succeeded(m: &mut Model, case: &Case) {
     m[case.r].role = Role::Started;
     let online_target = online_node(m, target);
     let active_on_target = online_target.filter(|_| !target_newer);
+    if !target_newer && !unknown_on(m, case, target) {
+        suspect(m, case, target);
+    }
     if from_status != status::PENDING {
         match active_on_target {
             Some(node) => add_active(m, case, node, true),
-            None => fail(m, case),
+            None => fail(m, case.r),
         }
         return;
     }
@@ -162,7 +193,7 @@ pub(super) fn migrate_to_succeeded(m: &mut Model, case: &Case) {
                 begin_partial(m, case, source, node);
             }
         }
-        None if !source_newer => fail(m, case),
+        None if !source_newer => fail(m, case.r),
         None => {}
     }
 }
@@ -177,8 +208,9 @@ pub(super) fn migrate_to_failed(m: &mut Model, case: &Case) {
     let Some((source, target)) = ends(m, case, |m, c| m[c.entry].migrate_source) else { return };
     m[case.r].role = Role::Started;
     let wanted = Wanted { source: Some(source), rc: Some(0), ..Wanted::default() };
-    let from = one(m, case, Task::MigrateFrom, target, wanted);
+    let from = one(m, case, Task::MigrateFrom, target, wanted).filter(|&from| !is_outdated(m, case, target, from));
     if !unknown_on(m, case, target) && !newer_state_after(m, case, target, Some(case.entry), from) {
+        suspect(m, case, target);
         if let Some(node) = online_node(m, target) {
             add_active(m, case, node, false);
         }

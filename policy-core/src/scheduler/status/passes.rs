@@ -12,6 +12,7 @@ pub(super) fn run(m: &mut Model, status: &mut Status<'_>) {
     pass(m, status, &states, all);
     status.states = states;
     close(m, status);
+    super::migration::recover_on_remote_nodes(m);
 }
 
 /// One pass over the status entries. Returns whether any node was read.
