@@ -209,10 +209,11 @@ impl Safeguards {
         }
     }
 
-    /// Beside a blocked resource, the graph may have actions that wait for one that it lacks. They can never run.
+    /// Beside a failed resource that is blocked or unmanaged, actions may wait for one that the graph lacks.
     fn report_stuck(&mut self, m: &Model, graph: &CompactGraph) {
         let Some(missing) = graph.others.first() else { return };
-        if !m.failed.iter().any(|failed| m[failed.resource].is(ResourceFlags::BLOCKED)) {
+        let is_left_alone = |r: ResourceIx| m[r].is(ResourceFlags::BLOCKED) || !m[r].is(ResourceFlags::MANAGED);
+        if !m.failed.iter().any(|failed| is_left_alone(failed.resource)) {
             return;
         }
         let deadlocks = Sequence::of(graph).deadlocks.into_iter().filter(|deadlock| deadlock.cycle.is_empty());

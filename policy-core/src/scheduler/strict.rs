@@ -6,7 +6,9 @@
 use super::actions::mark_for_fencing;
 use super::graph::CompactGraph;
 use super::graph::sequence::Sequence;
-use super::model::{ActionIx, ActionKey, Document, EntryIx, Kind, Kinds, Model, NodeIx, ResourceFlags, ResourceIx, Task};
+use super::model::{
+    ActionIx, ActionKey, Document, EntryIx, Kind, Kinds, Model, NodeIx, ResourceFlags, ResourceIx, Task,
+};
 use super::safeguards::action_of;
 use cib_core::cib::pairs;
 use cib_core::rules::is_true;
@@ -32,7 +34,12 @@ impl Strict {
     pub(crate) fn read<'a>(option: impl Fn(&str) -> &'a str) -> Self {
         let ids = |name| option(name).split_whitespace().map(str::to_owned).collect();
         let enabled = is_true(Some(option(ENABLED)));
-        Strict { enabled, without_migration: ids(WITHOUT_MIGRATION), not_starting: ids(NOT_STARTING), ..Strict::default() }
+        Strict {
+            enabled,
+            without_migration: ids(WITHOUT_MIGRATION),
+            not_starting: ids(NOT_STARTING),
+            ..Strict::default()
+        }
     }
 }
 

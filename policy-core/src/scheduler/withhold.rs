@@ -59,7 +59,8 @@ fn changes_state(task: Task) -> bool {
 /// coordinator may have ordered them.
 pub(super) fn running_migrations(m: &Model) -> impl Iterator<Item = (ResourceIx, [NodeIx; 2])> {
     let is_up = |node: NodeIx| m[node].online() && !m[node].unclean();
-    let works = move |r: ResourceIx| !m[r].is(ResourceFlags::FAILED) && m[r].active.iter().all(|&node| is_up(node));
+    let works =
+        move |r: ResourceIx| !m[r].is(ResourceFlags::FAILED) && matches!(m[r].active[..], [node] if is_up(node));
     (0..m.resources.len()).map(ResourceIx::new).filter_map(move |r| {
         let Some((Task::MigrateTo, source)) = m[r].pending else { return None };
         let histories = m.histories_of.get(&(m[source].name, m.history_name(r)))?;

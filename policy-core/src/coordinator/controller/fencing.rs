@@ -209,10 +209,14 @@ impl Controller {
         let Some(action) = self.transitions.action(at) else { return };
         let on = action.meta("stonith_action") == Some("on");
         let Some(target) = action.element.node.as_ref().map(|p| p.name.clone()) else { return };
+        let is_remote = action.element.node.as_ref().is_some_and(|place| place.uuid == target);
         self.count_fencing(&target, ok);
         if ok {
             if on {
                 self.mark_unfenced(now, at, &target);
+            } else if is_remote && !self.remotes.contains_key(&target) && self.peers.named(&target).is_none() {
+                // A remote node that was never connected would otherwise be fenced in every plan.
+                self.mark_remote_fenced(now, &target);
             }
             if self.transitions.superseded().next().is_some() {
                 // Without the node's history, less may have to be withheld. This plan is carried out first.

@@ -68,6 +68,13 @@ impl Migration {
         last_action(cib, self.history_on_source(cib)?)
     }
 
+    fn is_probed_in(&self, patch: &Document) -> bool {
+        let key = format!("{}_monitor_0", self.resource);
+        let is_result =
+            |entry| patch.attr(entry, "operation_key") == Some(&key) && patch.attr(entry, "call-id") != Some("-1");
+        patch.descendants(patch.root()).any(is_result)
+    }
+
     /// An executor runs one operation of a resource at a time, so any result shows that `migrate_to` has ended.
     fn has_result_on_source(&self, cib: &Document) -> bool {
         let mut entries = self.history_on_source(cib).into_iter().flat_map(|history| cib.children(history));
@@ -98,6 +105,9 @@ impl Controller {
         orphaned.extend(unconfirmed.extract_if(.., |migration| migration.has_result_on_source(cib)));
         if orphaned.len() > before {
             self.abort(now, Abort::restart("Migration source answered"));
+        } else if patch.is_some_and(|patch| open.iter().flatten().any(|it| it.is_probed_in(patch))) {
+            // Until then the scheduler could not know that the resource is gone from both nodes.
+            self.abort(now, Abort::restart("Migrating resource probed"));
         }
     }
 
@@ -114,6 +124,10 @@ impl Controller {
     /// Deletes the histories on the targets of orphaned migrations, so that the next plan probes there.
     pub(super) fn reprobe_migration_targets(&mut self) {
         for Migration { resource, target, .. } in std::mem::take(&mut self.migrations.orphaned) {
+            // A lost member cannot be probed, and its history may be the reason to fence it.
+            if self.peers.named(&target).is_some_and(|peer| !peer.online) {
+                continue;
+            }
             // The plan waits for this write, but not for that of the target.
             let xpath = format!("/cib/status/node_state[@uname='{target}']//lrm_resource[@id='{resource}']");
             self.write(vec![CibWrite::Delete { xpath }], WriteEnd::Nothing);

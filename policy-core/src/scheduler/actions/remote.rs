@@ -64,7 +64,8 @@ pub fn remote_orderings(m: &mut Model) {
         }
         let Some(node) = m[a].node.filter(|&n| m[n].is_remote_type()) else { continue };
         let Some(connection) = m[node].connection.filter(|_| !m[a].pseudo()) else { continue };
-        if m[a].task == Task::Start {
+        // The stops of a resource that is also active here come before a move of the connection, not after it.
+        if m[a].task == Task::Start && !(m.strict.enabled && m[r].active.contains(&node)) {
             for at in (0..m[r].actions.len()).rev() {
                 let stop = m[r].actions[at];
                 if m[stop].task == Task::Stop && m[stop].node != Some(node) {

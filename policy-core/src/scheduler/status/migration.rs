@@ -2,7 +2,9 @@
 
 use super::entry::{Case, add_active, online_node, status};
 use super::order::newer;
-use crate::scheduler::model::{EntryIx, HistoryIx, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Symbol, Task};
+use crate::scheduler::model::{
+    EntryIx, HistoryIx, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Symbol, Task,
+};
 
 /// Source and target of a migration according to its entry; none if they do not match the node of the entry.
 fn ends(m: &mut Model, case: &Case, here: fn(&Model, &Case) -> Option<Symbol>) -> Option<(Symbol, Symbol)> {
