@@ -10,7 +10,7 @@ from typing import TypeVar
 from .host import PROJECT
 from .images import STACKS
 
-GROUPS = ("namespaces", "guests", "guests-ci")
+GROUPS = ("namespaces", "guests", "guests-ci", "rehearsal")
 T = TypeVar("T")
 
 

@@ -7,6 +7,9 @@ use crate::standard::Exit;
 use core::time::Duration;
 
 fn target(context: &Context<'_>) -> Option<String> {
+    if context.state.shared.has_ideal_agents {
+        return context.param("nodename").map(str::to_owned);
+    }
     let outlet = context.param("plug").or_else(|| context.param("port")).or_else(|| context.param("nodename"));
     outlet.map(|outlet| context.state.shared.behind(outlet.split(',').next().unwrap_or(outlet)))
 }

@@ -41,6 +41,7 @@ mod every_model;
 mod fault;
 mod fence;
 mod heartbeat;
+mod ideal;
 mod observers;
 mod pacemaker;
 mod replicas;
@@ -85,6 +86,7 @@ struct Running {
     fault: Option<Fault>,
     /// A random number, drawn at the start so that the end needs no source of randomness.
     random: u64,
+    ends: Option<Duration>,
 }
 
 /// Everything that simulated agents act upon.
@@ -96,6 +98,8 @@ pub struct World {
     /// By the agent's full name.
     metadata: BTreeMap<String, String>,
     calls: Option<Vec<(String, Call)>>,
+    /// By resource and action.
+    durations: BTreeMap<String, BTreeMap<String, Duration>>,
 }
 
 impl World {
@@ -107,7 +111,23 @@ impl World {
             running: BTreeMap::new(),
             metadata: BTreeMap::new(),
             calls: None,
+            durations: BTreeMap::new(),
         }
+    }
+
+    /// Lets agents work whatever their parameters are. Every running instance of a promotable clone can be promoted. A
+    /// fence device switches off the node that it is asked to, even if its caller loses power at the last moment.
+    pub fn use_ideal_agents(&mut self) {
+        self.state.shared.has_ideal_agents = true;
+    }
+
+    /// Sets how long an action takes, for all instances of a resource.
+    pub fn set_duration(&mut self, resource: &str, action: &str, duration: Duration) {
+        self.durations.entry(resource.to_owned()).or_default().insert(action.to_owned(), duration);
+    }
+
+    fn model(&self, agent: &AgentName) -> &'static dyn behaviour::Behaviour {
+        if self.state.shared.has_ideal_agents { ideal::of(agent) } else { catalogue::of(agent) }
     }
 
     /// Sets what an OCF agent prints for `meta-data`. Without that, none of its parameters is reloadable.
@@ -149,21 +169,40 @@ impl World {
             self.running.retain(|(n, _), r| n != node || r.call.resource != call.resource || r.call.action != "start");
         }
         self.state.node_mut(node);
-        let context = Context::new(now, node, call, random, &mut self.state);
-        let natural = catalogue::of(&call.agent).duration(&context);
-        let natural = behaviour::jitter(natural, random);
+        let usual = self.model(&call.agent).duration(&Context::new(now, node, call, random, &mut self.state));
+        let given = call.resource.split(':').next().and_then(|id| self.durations.get(id)?.get(&call.action));
+        let natural = given.copied().unwrap_or_else(|| behaviour::jitter(usual, random));
         let lasts = match &fault {
             Some(fault) => fault.lasts(natural),
             None => Some(natural),
         };
-        self.running.insert((node.to_owned(), call.run), Running { call: call.clone(), fault, random });
-        Plan { ends: lasts.map(|lasts| now.saturating_add(lasts)) }
+        let ends = lasts.map(|lasts| now.saturating_add(lasts));
+        self.running.insert((node.to_owned(), call.run), Running { call: call.clone(), fault, random, ends });
+        Plan { ends }
     }
 
     /// Ends a run and does its work. `None` if it is not running (it was killed, or its node is down).
     pub fn finish(&mut self, now: Duration, node: &str, run: RunId) -> Option<Ended> {
         let running = self.running.remove(&(node.to_owned(), run))?;
-        Some(self.end(now, node, &running))
+        let mut ended = self.end(now, node, &running);
+        if self.state.shared.has_ideal_agents
+            && let Some(Effect::PowerOff { node: victim }) = ended.effects.first()
+        {
+            let more = self.finish_fencing_by(now, victim);
+            ended.effects.extend(more);
+        }
+        Some(ended)
+    }
+
+    /// Completes the commands that a node has given to fence devices just before it lost power.
+    fn finish_fencing_by(&mut self, now: Duration, node: &str) -> Vec<Effect> {
+        let is_given = |run: &Running| {
+            run.call.agent.standard == Standard::Stonith
+                && run.ends.is_some_and(|end| end <= now + ideal::SWITCHING_TIME)
+        };
+        let given = self.running.iter().filter(|((of, _), run)| of == node && is_given(run));
+        let runs: Vec<RunId> = given.map(|((_, run), _)| *run).collect();
+        runs.into_iter().filter_map(|run| self.finish(now, node, run)).flat_map(|ended| ended.effects).collect()
     }
 
     fn end(&mut self, now: Duration, node: &str, running: &Running) -> Ended {
@@ -177,7 +216,7 @@ impl World {
             let exit = Exit::Exited { code: 0, stdout: xml.clone(), stderr: String::new() };
             return Ended { exit, effects: Vec::new() };
         }
-        let behaviour = catalogue::of(&call.agent);
+        let behaviour = self.model(&call.agent);
         let mut context = Context::new(now, node, call, running.random, &mut self.state);
         let mut exit = behaviour.act(&mut context);
         let role = behaviour.role(&context);
@@ -308,9 +347,8 @@ impl World {
         let Some((_, call)) = self.state.node_mut(node).instances.remove(resource) else { return false };
         self.state.changes += 1;
         let call = Call { action: "stop".to_owned(), interval_ms: 0, ..call };
-        let mut context = Context::new(now, node, &call, 0, &mut self.state);
         // A crashed service cannot clear its scores and other attributes, so the effects are discarded.
-        catalogue::of(&call.agent).crash(&mut context);
+        self.model(&call.agent).crash(&mut Context::new(now, node, &call, 0, &mut self.state));
         true
     }
 

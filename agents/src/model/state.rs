@@ -94,6 +94,7 @@ pub(super) struct Node {
 /// What all nodes see.
 #[derive(Debug, Default)]
 pub(super) struct Shared {
+    pub(super) has_ideal_agents: bool,
     /// Who sent the last gratuitous ARP for an address.
     pub(super) arp: BTreeMap<String, String>,
     /// Outlet to node.

@@ -2,7 +2,6 @@
 
 use super::snapshot::Snapshot;
 use crate::error::SourceError;
-use cib_core::xml::{Document, Limits};
 use harness_client::history::{History, Period, gather, read_report};
 use harness_client::playground::Controls;
 use harness_client::{ClientError, NodeClient};
@@ -65,6 +64,11 @@ pub(super) trait Source: Send + Sync {
     /// No node answers.
     fn history(&self, period: Period) -> Result<History, SourceError>;
 
+    /// The text of `corosync.conf`, if it is available.
+    fn corosync_conf(&self) -> Option<String> {
+        History { live: Some(self.live()?), ..History::default() }.corosync_conf()
+    }
+
     /// The node that takes changes, if there is one.
     fn live(&self) -> Option<NodeClient>;
 }
@@ -125,21 +129,7 @@ impl Report {
         });
         let times: Vec<i64> = times.collect();
         let past = (times.iter().copied().min().unwrap_or(0), times.iter().copied().max().unwrap_or(0));
-        // A configuration without its status tells nothing of what ran: the last input of the scheduler does.
-        let parsed = |text: &str| Document::parse_with(text, &Limits::file()).ok();
-        let has_status = |cib: &Document| {
-            cib.child(cib.root(), "status").is_some_and(|status| cib.children(status).next().is_some())
-        };
-        let configured = history.cib.as_deref().and_then(parsed);
-        let last = || {
-            let inputs = history.parts.iter().flat_map(|part| &part.inputs);
-            parsed(&history.input(inputs.max_by_key(|input| input.time)?).ok()?)
-        };
-        let cib = match configured {
-            Some(cib) if has_status(&cib) => Some(cib),
-            configured => last().or(configured),
-        };
-        let cib = cib.ok_or_else(|| SourceError::NoConfiguration { path: path.to_owned() })?;
+        let cib = history.last_state().ok_or_else(|| SourceError::NoConfiguration { path: path.to_owned() })?;
         let end = u64::try_from(past.1).unwrap_or(0);
         let mut snapshot = Snapshot::of(cib, None, None)?;
         snapshot.taken = Some(UNIX_EPOCH + Duration::from_millis(end));
@@ -158,6 +148,10 @@ impl Source for Report {
 
     fn history(&self, _period: Period) -> Result<History, SourceError> {
         Ok(self.history.clone())
+    }
+
+    fn corosync_conf(&self) -> Option<String> {
+        self.history.corosync_conf()
     }
 
     fn live(&self) -> Option<NodeClient> {

@@ -22,6 +22,7 @@ pub mod internal;
 mod output;
 mod page;
 pub mod playground;
+pub mod rehearse;
 pub mod resource_agents;
 pub mod resources;
 pub mod ring;

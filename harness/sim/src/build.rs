@@ -18,7 +18,7 @@ use super::{Clock, Disk, Faults, Network, NodeIx, SimEvent, Simulation, check, o
 use agents::native::Agent;
 use bytes::Bytes;
 use cib_core::cib::Cib;
-use cib_core::xml::Document;
+use cib_core::xml::{Document, Limits};
 #[cfg(feature = "programs")]
 use harness_fleet::Fleet;
 use harness_node::NodeConfig;
@@ -114,6 +114,8 @@ pub struct Builder {
     formats: Vec<(String, u32)>,
     pub(super) steps: Vec<At<Step>>,
     pub(super) supervision: super::scenario::Supervision,
+    pub(super) ideal_agents: bool,
+    pub(super) durations: BTreeMap<(String, String), Duration>,
     own: Vec<Maker>,
     shared: Vec<SharedMaker>,
     #[cfg(feature = "programs")]
@@ -160,6 +162,8 @@ impl Builder {
             formats: Vec::new(),
             steps: Vec::new(),
             supervision: Default::default(),
+            ideal_agents: false,
+            durations: BTreeMap::new(),
             own: Vec::new(),
             shared: Vec::new(),
             #[cfg(feature = "programs")]
@@ -349,7 +353,7 @@ impl Builder {
         self
     }
 
-    /// Adds configuration text in the crm language. Every node has it on disk when it starts.
+    /// Adds configuration text in the crm language, or a whole CIB as XML. Every node has it on disk when it starts.
     #[must_use]
     pub fn configure(mut self, text: &str) -> Self {
         self.configuration.push_str(text);
@@ -485,6 +489,10 @@ impl Builder {
     }
 
     fn configured(mut doc: Document, configuration: &str) -> Result<Document, BuildError> {
+        if configuration.trim_start().starts_with('<') {
+            let cib = Document::parse_with(configuration.trim_start(), &Limits::file());
+            return cib.map_err(|e| BuildError::Configuration(e.to_string()));
+        }
         cib_core::crmsh::configure(&mut doc, configuration).map_err(|e| BuildError::Configuration(e.to_string()))?;
         Ok(doc)
     }
@@ -677,6 +685,13 @@ impl Builder {
             bug: self.bug,
             steps: 0,
         };
+        if self.ideal_agents {
+            simulation.world.use_ideal_agents();
+        }
+        for ((resource, action), &duration) in &self.durations {
+            simulation.known.resource(resource)?;
+            simulation.world.set_duration(resource, action, duration);
+        }
         for node in 0..simulation.hosts.len() {
             let at = Duration::from_millis(simulation.rng.random_range(0..1000));
             simulation.schedule(at, SimEvent::Booted { node });

@@ -96,6 +96,8 @@ pub(super) struct Checker {
     ring_since: Vec<Duration>,
     fenced: Vec<bool>,
     fenced_remotes: BTreeSet<String>,
+    /// When which host was switched off, or reset itself.
+    pub(super) fencings: Vec<(Duration, String)>,
     pub(super) marks: Marks,
     copies: EqualCopies,
     pub(super) order: TotalOrder,
@@ -123,6 +125,7 @@ impl Checker {
             ring_since: vec![Duration::ZERO; nodes.len()],
             fenced: vec![false; nodes.len()],
             fenced_remotes: BTreeSet::new(),
+            fencings: Vec::new(),
             marks: Marks::default(),
             copies: EqualCopies::new(nodes.len(), history_size(cib, nodes.len())),
             order: TotalOrder::default(),

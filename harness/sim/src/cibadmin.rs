@@ -19,9 +19,9 @@ impl Simulation {
         self.note(Some(at), Kind::Fault, edit.to_string());
         let Some(live) = self.hosts[at].node().map(|node| node.cib()) else { return };
         let replace = |input| Request::new(Operation::Replace).input(input);
-        let delete = |path: &str| {
-            Some(Request::new(Operation::Delete).xpath(format!("/cib/status/{path}")).options(CallOptions::MULTIPLE))
-        };
+        let delete_all =
+            |xpath: String| Some(Request::new(Operation::Delete).xpath(xpath).options(CallOptions::MULTIPLE));
+        let delete = |path: &str| delete_all(format!("/cib/status/{path}"));
         let request = match edit {
             CibEdit::Save => {
                 self.saved_cib = Some(live.clone());
@@ -33,6 +33,13 @@ impl Simulation {
             CibEdit::DeleteState(node) => delete(&format!("node_state[@uname='{node}']")),
             CibEdit::DeleteHistory(node) => delete(&format!("node_state[@uname='{node}']/lrm")),
             CibEdit::DeleteAttributes(node) => delete(&format!("node_state[@uname='{node}']/transient_attributes")),
+            CibEdit::DeleteAll(xpath) => delete_all(xpath.clone()),
+            CibEdit::Modify(xml) => Document::parse(xml).ok().map(|input| Request::new(Operation::Modify).input(input)),
+            CibEdit::FailCount(resource, node, count) => {
+                let (node, name, value) = (node.clone(), format!("fail-count-{resource}#start_0"), Some(count.clone()));
+                return self
+                    .ask(at, harness_node::Request::Attribute { node, name, value, delay_ms: None, permanent: false });
+            }
         };
         if let Some(request) = request {
             let request = Box::new(request.from(&self.hosts[at].name, "cibadmin"));

@@ -149,6 +149,7 @@ impl Simulation {
             }
             Output::Reset => {
                 self.note(Some(at), Kind::Fencing, "resets itself");
+                self.check.fencings.push((self.now, self.hosts[at].name.clone()));
                 self.power_off(at);
                 self.boot(at);
             }
@@ -195,6 +196,7 @@ impl Simulation {
             }
             Effect::Property { name, value } => self.ask(at, Request::Property { name, value }),
             Effect::PowerOff { node } => {
+                self.check.fencings.push((self.now, node.clone()));
                 if let Some(target) = self.remote_index(&node) {
                     self.note(None, Kind::Fencing, format!("{node} loses power"));
                     self.check.fenced_remote(&node);
@@ -274,7 +276,8 @@ impl Simulation {
 
     /// Removes a node's software. Returns the sequence of its last ring.
     fn software_gone(&mut self, at: NodeIx) -> u64 {
-        let sequence = self.hosts[at].node.take().map_or(0, |node| node.member().status().ring.ring.seq);
+        let ring = self.hosts[at].node.take().map(|node| node.member().status().ring.ring);
+        ring.into_iter().for_each(|ring| self.check.order.ends_in(at, ring));
         self.alarms.set(at, None);
         self.hosts[at].waiting = Waiting::default();
         self.hosts[at].boot += 1;
@@ -285,7 +288,7 @@ impl Simulation {
         self.copies_end(at);
         #[cfg(feature = "programs")]
         self.programs_end(at);
-        sequence
+        ring.map_or(0, |ring| ring.seq)
     }
 
     pub(super) fn boot(&mut self, at: NodeIx) {

@@ -156,10 +156,12 @@ impl Simulation {
         if ring.member().poll_timeout().is_some_and(|due| due <= local) {
             ring.member().handle_timeout(local);
         }
-        services.handle_ring_state(local, ring.is_settled());
+        let is_settled = ring.is_settled();
+        services.handle_ring_state(local, is_settled);
         if self.bug != Some(Bug::IgnoreTimers) {
             services.handle_timeout(local);
         }
+        self.check.pending_actions.note_ring(self.now, at, &self.hosts[at].name, is_settled);
         self.feed_watchdog(at);
         self.advance(at);
     }

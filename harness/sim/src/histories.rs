@@ -7,7 +7,12 @@ use std::collections::BTreeMap;
 /// on that node. If the last operation has failed, the state is not known.
 pub(super) fn active_by_history(cib: &Document) -> BTreeMap<(String, String), bool> {
     // The last failure of a monitor stays in the history when the monitor is cancelled, as in maintenance.
-    let monitored = histories(cib).into_iter().filter(|(_, all)| all.iter().any(|e| e.interval > 0 && !e.is_failure));
+    // So does its last success when the resource is restarted.
+    let runs = |e: &Entry<'_>, all: &[Entry<'_>]| {
+        let is_restarted = e.call_id > 0 && all.iter().any(|other| other.operation == "start" && other.is_after(e));
+        e.interval > 0 && !e.is_failure && !is_restarted
+    };
+    let monitored = histories(cib).into_iter().filter(|(_, all)| all.iter().any(|e| runs(e, all)));
     monitored
         .filter_map(|((id, node), entries)| Some(((id.to_owned(), node.to_owned()), last_state(&entries)?)))
         .collect()

@@ -81,6 +81,13 @@ pub(super) struct Instances {
 }
 
 impl Instances {
+    /// The limits of all primitives, whether fencing protects them or not.
+    pub(super) fn of_all(model: &Model) -> Self {
+        let configured = services(model).filter(|(_, primitive)| !primitive.is(ResourceFlags::REMOVED));
+        let limits = configured.map(|(id, primitive)| (id.to_owned(), Limits::of(model, primitive))).collect();
+        Instances { limits, ..Instances::default() }
+    }
+
     /// Takes the limits from a CIB. One that the scheduler refuses changes nothing, as it starts nothing.
     pub(super) fn configure(&mut self, cib: &Document, clock: i64) {
         let Some(model) = read_configuration(cib, clock) else { return };

@@ -16,6 +16,8 @@
 //! A [`Builder`] describes the cluster, its [`Faults`] and the rules, which look at the [`World`]. A [`Failure`] has
 //! the few events that break a rule.
 //!
+//! [`rehearsal`] tries every single failure on a copy of a real cluster.
+//!
 //! # Step by step
 //!
 //! This test describes a cluster, injects a fault, and checks its state:
@@ -170,6 +172,7 @@ mod plans;
 mod programs;
 #[cfg(test)]
 mod push;
+pub mod rehearsal;
 mod releases;
 mod remote;
 mod replacing;

@@ -129,6 +129,15 @@ impl Simulation {
         }
     }
 
+    /// The plans of the last step.
+    pub(super) fn new_plans(&self) -> impl Iterator<Item = &harness_node::Plan> {
+        self.observer.planners.iter().filter_map(|&at| self.hosts[at].node()?.plan())
+    }
+
+    pub(super) fn active_instances(&self) -> &super::instances::Active {
+        &self.observer.instances
+    }
+
     /// Drops the plans of the last step. The checkers, and callers that single-step, have seen them.
     pub(super) fn forget_plans(&mut self) {
         while let Some(at) = self.observer.planners.pop_first() {
@@ -171,19 +180,21 @@ impl Simulation {
                 (Some(Role::Promoted), Role::Started) => "demoted",
                 _ => continue,
             };
-            let at = self.index(node);
-            self.note(at, Kind::Resource, format!("{resource} {text}"));
+            self.note_instance(node, format!("{resource} {text}"));
         }
         for place @ (resource, node) in before.keys() {
             if !seen.contains_key(place) {
-                let at = self.index(node);
-                self.note(at, Kind::Resource, format!("{resource} stopped"));
+                self.note_instance(node, format!("{resource} stopped"));
             }
         }
         let now = self.now;
         self.check.instances(now, &before, &seen);
         self.observer.instances = seen;
         self.watch_guests();
+    }
+
+    fn note_instance(&mut self, host: &str, text: String) {
+        self.lines.push(super::Line { time: self.now, node: Some(host.to_owned()), kind: Kind::Resource, text });
     }
 
     /// Whether a condition holds now.

@@ -8,6 +8,7 @@
 
 use super::NodeIx;
 use super::observe::base_name;
+use cib_core::cib::pairs;
 use cib_core::rules::is_true;
 use cib_core::xml::{Document, XmlNode};
 use harness_node::Node;
@@ -96,12 +97,11 @@ fn top(cib: &Document, id: &str) -> Option<XmlNode> {
 }
 
 fn has_independent_instances(cib: &Document, top: XmlNode) -> bool {
-    let ties_instances = |pair| {
-        matches!(cib.attr(pair, "name"), Some("promotable" | "notify" | "ordered" | "globally-unique"))
-            && is_true(cib.attr(pair, "value"))
+    // Of several values, the first counts.
+    let is_set = |name| {
+        pairs::named(cib, top, "meta_attributes", name).first().is_some_and(|&it| is_true(cib.attr(it, "value")))
     };
-    let mut settings = cib.children_named(top, "meta_attributes").flat_map(|set| cib.children(set));
-    cib.name(top) == "clone" && !settings.any(ties_instances)
+    cib.name(top) == "clone" && !["promotable", "notify", "ordered", "globally-unique"].into_iter().any(is_set)
 }
 
 /// The pairs of top-level resources in orderings and colocations, and the neighbours in their sequential sets.

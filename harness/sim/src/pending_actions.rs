@@ -15,6 +15,8 @@ use std::time::Duration;
 const LATE: Duration = Duration::from_secs(30);
 /// An agent that runs for longer than this counts as hanging.
 const LONG: Duration = Duration::from_secs(60);
+/// A node that is without a working ring for longer than this cannot answer in time.
+const WITHOUT_RING: Duration = Duration::from_secs(30);
 
 /// An action that was ordered and has not ended.
 #[derive(Clone, Debug)]
@@ -43,6 +45,8 @@ pub(super) struct PendingActions {
     hung: BTreeMap<(String, String), Duration>,
     /// Machines that hang.
     paused: BTreeSet<String>,
+    /// Since when nodes have been forming a ring.
+    forming: BTreeMap<NodeIx, Duration>,
 }
 
 impl PendingActions {
@@ -58,6 +62,15 @@ impl PendingActions {
             true => self.paused.insert(machine.to_owned()),
             false => self.paused.remove(machine),
         };
+    }
+
+    /// Notes whether a node's ring delivers messages.
+    pub(super) fn note_ring(&mut self, now: Duration, at: NodeIx, machine: &str, is_settled: bool) {
+        if is_settled {
+            self.forming.remove(&at);
+        } else if *self.forming.entry(at).or_insert(now) + WITHOUT_RING < now {
+            self.disturb(now, machine);
+        }
     }
 
     /// An agent's run has begun.

@@ -106,6 +106,12 @@ impl Simulation {
         self.remote_index(name).is_some_and(|at| self.remotes[at].executor.is_some())
     }
 
+    /// Whether a node or a remote host hangs.
+    pub(super) fn is_paused(&self, name: &str) -> bool {
+        self.index(name).is_some_and(|at| self.hosts[at].paused.is_some())
+            || self.remote_index(name).is_some_and(|at| self.remotes[at].frozen.is_some())
+    }
+
     /// Adds the guest in a container of a bundle, if that runs. A scenario declares only those that it names.
     fn add_replica(&mut self, name: &str) -> Option<RemoteIx> {
         let container = containers_of(name).find(|id| self.container_runs(id))?;

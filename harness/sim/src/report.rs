@@ -7,23 +7,23 @@ use super::{Kind, Line};
 use serde::Serialize;
 use std::collections::BTreeMap;
 
-const PAGE: &str = include_str!("report.html");
+pub(super) const PAGE: &str = include_str!("report.html");
 
 #[derive(Serialize)]
-struct Data<'a> {
-    title: &'a str,
-    seed: u64,
-    end: f64,
-    verdict: String,
-    ok: bool,
-    broken: f64,
-    nodes: &'a [String],
-    marks: Vec<Mark<'a>>,
-    bars: Vec<Bar>,
+pub(super) struct Data<'a> {
+    pub(super) title: &'a str,
+    pub(super) seed: u64,
+    pub(super) end: f64,
+    pub(super) verdict: String,
+    pub(super) ok: bool,
+    pub(super) broken: f64,
+    pub(super) nodes: &'a [String],
+    pub(super) marks: Vec<Mark<'a>>,
+    pub(super) bars: Vec<Bar>,
 }
 
 #[derive(Serialize)]
-struct Mark<'a> {
+pub(super) struct Mark<'a> {
     t: f64,
     node: Option<&'a str>,
     kind: &'static str,
@@ -32,7 +32,7 @@ struct Mark<'a> {
 
 /// Something that lasted: a node that was up or was the coordinator, or a resource that was active.
 #[derive(Serialize, Debug, PartialEq)]
-struct Bar {
+pub(super) struct Bar {
     node: String,
     kind: Lasting,
     name: String,
@@ -68,12 +68,20 @@ pub fn page(scenario: &Scenario, outcome: &Outcome) -> String {
         marks: lines.iter().map(mark).collect(),
         bars: bars(lines, end),
     };
-    // Without `<`, no text can end the script element early.
-    let json = serde_json::to_string(&data).expect("plain data").replace('<', "\\u003c");
-    PAGE.replace("/*DATA*/null", &json)
+    fill(PAGE, &data)
 }
 
-fn mark(line: &Line) -> Mark<'_> {
+/// Puts the data into a page.
+pub(super) fn fill(page: &str, data: &impl Serialize) -> String {
+    page.replace("/*DATA*/null", &script_literal(data))
+}
+
+/// JSON without `<`, so that no text can end a script element early.
+pub(super) fn script_literal(data: &impl Serialize) -> String {
+    serde_json::to_string(data).expect("plain data").replace('<', "\\u003c")
+}
+
+pub(super) fn mark(line: &Line) -> Mark<'_> {
     Mark { t: line.time.as_secs_f64(), node: line.node.as_deref(), kind: line.kind.name(), text: &line.text }
 }
 
@@ -100,7 +108,7 @@ fn change(line: &Line) -> Option<(Lasting, &str, Option<bool>)> {
 }
 
 /// Bars from the lines that begin and end them.
-fn bars(lines: &[Line], end: f64) -> Vec<Bar> {
+pub(super) fn bars(lines: &[Line], end: f64) -> Vec<Bar> {
     let mut open: BTreeMap<(String, Lasting, String), (f64, bool)> = BTreeMap::new();
     let mut bars = Vec::new();
     let bar = |(node, kind, name): (String, Lasting, String), (from, promoted), to| Bar {

@@ -192,6 +192,7 @@ fn builder(script: &Script, seed: u64, options: &RunOptions, extra: &[At<Event>]
         builder = builder.network(setting, link);
     }
     (builder.bug, builder.launcher) = (script.bug, script.launcher);
+    (builder.ideal_agents, builder.durations) = (script.ideal_agents, script.durations.clone());
     if let Some(mutation) = options.mutation.or(scenario.mutation) {
         builder = builder.mutation(mutation);
     }

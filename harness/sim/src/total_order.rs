@@ -6,7 +6,7 @@ use super::evs::{Event, Evs, Token, Violation};
 use harness_node::Order;
 use rustc_hash::FxHashMap;
 use std::collections::BTreeMap;
-use totem_core::wire::NodeId;
+use totem_core::wire::{NodeId, RingId};
 
 /// The checker, and how it numbers the incarnations of each node.
 #[derive(Debug, Default)]
@@ -40,6 +40,11 @@ impl TotalOrder {
     pub(super) fn gone(&mut self, node: NodeIx, forgot: bool) {
         // A crash by itself breaks no invariant.
         let _ = self.evs.observe(NodeId(self.id(node)), Event::Crashed { forgot });
+    }
+
+    /// A node ends in this ring, and is owed no more of its messages. Its services may not have heard of the ring yet.
+    pub(super) fn ends_in(&mut self, node: NodeIx, ring: RingId) {
+        self.evs.stands_outside(ring, NodeId(self.id(node)));
     }
 
     /// A node has joined the group.

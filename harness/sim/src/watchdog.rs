@@ -66,6 +66,7 @@ impl Simulation {
         let deadline = self.hosts[at].processes.watchdog.as_ref().and_then(|watchdog| watchdog.deadline);
         if deadline.is_some_and(|deadline| deadline <= self.now) {
             self.note(Some(at), Kind::Fencing, "resets itself: its watchdog was not fed");
+            self.check.fencings.push((self.now, self.hosts[at].name.clone()));
             self.check.fenced(at);
             self.power_off(at);
             self.boot(at);

@@ -13,7 +13,13 @@ use std::collections::BTreeSet;
 pub(super) fn check(text: &str, script: &Script) -> Result<(), ScenarioError> {
     let scenario = &script.scenario;
     let mut doc = empty_cib();
-    configure(&mut doc, &scenario.configuration, scenario.configuration_line)?;
+    let line = scenario.configuration_line;
+    if scenario.configuration.trim_start().starts_with('<') {
+        let cib = harness_sim::Builder::cib(&scenario.configuration);
+        doc = cib.map_err(|error| ScenarioError { line, column: 1, what: error.to_string() })?;
+    } else {
+        configure(&mut doc, &scenario.configuration, line)?;
+    }
     if script.steps.iter().any(|step| matches!(step.what, Step::Command(..))) {
         return Ok(());
     }

@@ -9,7 +9,8 @@ pub mod playground;
 pub use harness_convert as convert;
 pub use harness_crm as crm;
 pub use harness_shell::{
-    attributes, bench, cib_tools, cluster, history, resource_agents, resources, ring, scheduler, setup, state, travel,
+    attributes, bench, cib_tools, cluster, history, rehearse, resource_agents, resources, ring, scheduler, setup,
+    state, travel,
 };
 pub use harness_tool::reading::arguments;
 pub use simulate as simulation;
@@ -58,6 +59,7 @@ commands! {
         history::crm_report, internal::ReportArguments::command();
     "crm_simulate", "show what the scheduler would do", scheduler::crm_simulate, scheduler::arguments::TOOL.described();
     "why", "explain why a resource runs where it does, or not at all", scheduler::why, internal::Why::command();
+    "rehearse", "show what your cluster will do when things fail", rehearse::rehearse, rehearse::Arguments::command();
     "travel", "step through what happened, and change it", travel::travel, travel::Arguments::command();
     "explain", "list the scores and rules behind a resource's place", scheduler::explain, guide::described::explain();
     "conformance", "run a scheduler corpus and report equality",

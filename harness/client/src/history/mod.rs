@@ -21,6 +21,7 @@ pub use times::{InvalidTime, Period, day_and_time, parse as parse_time, time_of_
 pub use transitions::{Transition, during, transitions, triggers};
 
 use crate::NodeClient;
+use cib_core::xml::{Document, Limits};
 use harness_node::journal::{Entry, Kind, Severity};
 use std::collections::HashMap;
 use std::path::PathBuf;
@@ -122,6 +123,29 @@ impl History {
         let mut first = first_occurrences(entries.iter().copied()).into_iter();
         entries.retain(|_| first.next() == Some(true));
         entries
+    }
+
+    /// The CIB at the end. If it lacks its status, the last input of the scheduler tells better what ran.
+    pub fn last_state(&self) -> Option<Document> {
+        let parsed = |text: &str| Document::parse_with(text, &Limits::file()).ok();
+        let has_status = |cib: &Document| {
+            cib.child(cib.root(), "status").is_some_and(|status| cib.children(status).next().is_some())
+        };
+        let last = || {
+            let inputs = self.parts.iter().flat_map(|part| &part.inputs);
+            parsed(&self.input(inputs.max_by_key(|input| input.time)?).ok()?)
+        };
+        match self.cib.as_deref().and_then(parsed) {
+            Some(cib) if has_status(&cib) => Some(cib),
+            configured => last().or(configured),
+        }
+    }
+
+    /// The cluster's `corosync.conf`, if the node or the report has it.
+    pub fn corosync_conf(&self) -> Option<String> {
+        const NAME: &str = "corosync.conf";
+        let Some(live) = &self.live else { return stored::file(&self.source, &self.parts, NAME) };
+        String::from_utf8(nodes::read(live, &live.name()?, NAME, Period::default()).ok()?).ok()
     }
 
     /// The text of a saved input.

@@ -48,6 +48,14 @@ pub fn read(path: &str) -> Result<History, HistoryError> {
     Ok(history)
 }
 
+/// The first copy of a file that these nodes have in a report.
+pub(super) fn file(report: &str, parts: &[Part], name: &str) -> Option<String> {
+    let place = Path::new(report);
+    let folder = if place.is_dir() { place.to_owned() } else { unpack(place).ok()? };
+    let folders = parts.iter().map(|part| folder.join(&part.node)).chain([folder.clone()]);
+    folders.filter_map(|folder| reading::text(folder.join(name)).ok()).find(|text| !text.trim().is_empty())
+}
+
 /// The logs of a node without a journal.
 fn foreign(folder: &Path, node: &str) -> Vec<Entry> {
     let mut entries = Vec::new();

@@ -13,6 +13,7 @@ mod options;
 pub(super) mod parts;
 mod picture;
 mod playground;
+mod rehearsal;
 mod resource;
 mod search;
 mod setup;
@@ -49,6 +50,7 @@ pub(super) struct Site {
     /// Where the agents are.
     places: Places,
     records: UndoLog,
+    rehearsal: Arc<Mutex<rehearsal::State>>,
     buttons: Vec<Button>,
     /// The result and time of the last button press.
     pressed: Mutex<Option<(Result<String, String>, Instant)>>,
@@ -78,11 +80,12 @@ struct Page {
     content: Markup,
 }
 
-const MENU: [(&str, &str); 7] = [
+const MENU: [(&str, &str); 8] = [
     ("/", "status"),
     ("/picture", "picture"),
     ("/history", "history"),
     ("/constraints", "constraints"),
+    ("/rehearsal", "rehearsal"),
     ("/set-up", "set-up"),
     ("/options", "options"),
     ("/changes", "changes"),
@@ -107,6 +110,7 @@ impl Site {
             journal,
             places: controls.as_ref().and_then(Controls::agents).unwrap_or_default(),
             records: UndoLog::default(),
+            rehearsal: Arc::default(),
             buttons,
             pressed: Mutex::default(),
             playground: controls.map(playground::Playground::new),
@@ -160,6 +164,7 @@ impl Site {
             (true, "/check") => task::check(&visit),
             _ if !visit.may_change => refuse(403, "read-only"),
             (true, "/change") => change::make(&visit),
+            (true, "/rehearsal") => rehearsal::start(&visit),
             (true, "/play") => playground::play(&visit),
             (true, "/button") => {
                 let button = asked.value("number").and_then(|number| self.buttons.get(number.parse::<usize>().ok()?));
@@ -244,6 +249,7 @@ impl Context<'_> {
             "/moment" => moment::page,
             "/transition" => |visit, _| transition::page(visit),
             "/constraints" => |visit, snapshot| Some(constraints::page(visit, &snapshot.state)),
+            "/rehearsal" => |visit, _| rehearsal::page(visit),
             "/set-up" => setup::page,
             "/options" => |visit, snapshot| Some(options::page(visit, &snapshot.state)),
             "/task" => task::page,

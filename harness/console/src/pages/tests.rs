@@ -84,6 +84,7 @@ fn names_are_escaped_on_every_page() {
         "/resource?id=web",
         "/node?name=n1",
         "/options",
+        "/rehearsal",
         "/picture",
         "/constraints",
         "/change?undo=0.7.0",

@@ -5,6 +5,7 @@ mod cib;
 mod growth;
 mod inputs;
 mod recovery;
+mod rehearse;
 mod ring;
 mod schedule;
 
@@ -32,6 +33,7 @@ const USAGE: &str = "Usage: metronome bench COMMAND [OPTIONS]
   cib       reading, comparing, patching and writing a large CIB
   growth    how the work of a whole cluster grows with its members, hosts and resources
   recovery  recovery beside a slow action, compared with an idle cluster
+  rehearse  all single failures of a generated cluster
   ring      messages per second and latency of a ring of three, beside real daemons
   schedule  the scheduler, beside Pacemaker's
 
@@ -62,12 +64,13 @@ pub fn described() -> Command {
         .arg(flag("growth", "at several sizes, with the exponent"))
         .arg(value("write", "FILE", "only write the CIB to a file"))
         .arg(flag("peer", "also run Pacemaker's scheduler, if it is installed"));
+    let rehearse = rehearse::Arguments::command().name("rehearse");
     let ring = ring::Arguments::command()
         .name("ring")
         .about("messages per second and latency of a ring of three, beside real daemons");
     Command::new("bench")
         .long_about("Runs parts of the cluster side by side with Pacemaker and Corosync")
-        .subcommands([all, cib, growth, recovery, ring, schedule])
+        .subcommands([all, cib, growth, recovery, rehearse, ring, schedule])
 }
 
 /// `bench`: measure, and compare with Pacemaker's tools.
@@ -77,6 +80,7 @@ pub fn bench(args: &[String]) -> ExitCode {
         Some("cib") => cib::cib(&args[1..]),
         Some("growth") => growth::growth(&args[1..]),
         Some("recovery") => recovery::recovery(&args[1..]),
+        Some("rehearse") => rehearse::rehearse(&args[1..]),
         Some("ring") => ring::ring(&args[1..]),
         Some("schedule") => schedule::schedule(&args[1..]),
         Some("--help" | "-h" | "help") => {

@@ -1,4 +1,4 @@
-//! Steps in which an operator saves the CIB, pushes it later, or deletes parts of its status.
+//! Steps in which an operator saves the CIB, pushes it later, or changes parts of it.
 
 use super::parse::place;
 use super::words::Words;
@@ -24,21 +24,39 @@ pub enum CibEdit {
     DeleteHistory(String),
     /// `delete attributes NODE`: its `transient_attributes`.
     DeleteAttributes(String),
+    /// `delete all XPATH`: the matching elements.
+    DeleteAll(String),
+    /// `modify XML`: merges this into the element with the same name and id.
+    Modify(String),
+    /// `failcount RESOURCE on NODE is N`
+    FailCount(String, String, String),
 }
 
 impl CibEdit {
-    /// Reads the words after `save`, `push` or `delete`.
+    /// Reads the words after the verb.
     pub(super) fn read(verb: &str, scenario: &Scenario, words: &mut Words<'_>) -> Result<CibEdit, ScenarioError> {
         match verb {
             "save" => words.expect("cib").map(|()| CibEdit::Save),
             "push" if words.accept("cib") => Ok(CibEdit::Push),
             "push" if words.accept("status") => Ok(CibEdit::PushStatus),
             "push" => Err(words.expected("'cib' or 'status'")),
+            "modify" => {
+                let (error, xml) = (words.expected("an XML element"), words.rest());
+                cib_core::Document::parse(xml).map(|_| CibEdit::Modify(xml.to_owned())).map_err(|_| error)
+            }
+            "failcount" => {
+                let resource = words.next("a resource")?.to_owned();
+                words.expect("on")?;
+                let node = place(scenario, words)?;
+                words.expect("is")?;
+                Ok(CibEdit::FailCount(resource, node, words.next("a number or INFINITY")?.to_owned()))
+            }
+            _ if words.accept("all") => Ok(CibEdit::DeleteAll(words.next("an XPath")?.to_owned())),
             _ if words.accept("status") => Ok(CibEdit::DeleteStatus),
             _ if words.accept("state") => place(scenario, words).map(CibEdit::DeleteState),
             _ if words.accept("history") => place(scenario, words).map(CibEdit::DeleteHistory),
             _ if words.accept("attributes") => place(scenario, words).map(CibEdit::DeleteAttributes),
-            _ => Err(words.expected("'status', 'state NODE', 'history NODE' or 'attributes NODE'")),
+            _ => Err(words.expected("'status', 'state NODE', 'history NODE', 'attributes NODE' or 'all XPATH'")),
         }
     }
 
@@ -46,7 +64,8 @@ impl CibEdit {
     pub(crate) fn node(&self) -> Option<&str> {
         match self {
             CibEdit::DeleteState(node) | CibEdit::DeleteHistory(node) | CibEdit::DeleteAttributes(node) => Some(node),
-            CibEdit::Save | CibEdit::Push | CibEdit::PushStatus | CibEdit::DeleteStatus => None,
+            CibEdit::FailCount(_, node, _) => Some(node),
+            _ => None,
         }
     }
 }
@@ -61,6 +80,9 @@ impl fmt::Display for CibEdit {
             CibEdit::DeleteState(node) => write!(f, "delete state {node}"),
             CibEdit::DeleteHistory(node) => write!(f, "delete history {node}"),
             CibEdit::DeleteAttributes(node) => write!(f, "delete attributes {node}"),
+            CibEdit::DeleteAll(xpath) => write!(f, "delete all {xpath}"),
+            CibEdit::Modify(xml) => write!(f, "modify {xml}"),
+            CibEdit::FailCount(resource, node, count) => write!(f, "failcount {resource} on {node} is {count}"),
         }
     }
 }

@@ -40,8 +40,8 @@ pub(super) fn event<'l>(s: &Scenario, words: &mut Words<'_>, lines: &mut Lines<'
         "crash" => Event::Crash(place(s, words)?),
         "boot" => Event::Boot(place(s, words)?),
         "stop" => Event::Stop(place(s, words)?),
-        "standby" => Event::Standby(node(s, words)?),
-        "online" => Event::Online(node(s, words)?),
+        "standby" => Event::Standby(place(s, words)?),
+        "online" => Event::Online(place(s, words)?),
         "heal" => Event::Heal,
         "network" => {
             let (setting, link) = network(s, words)?;

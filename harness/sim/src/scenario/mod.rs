@@ -33,7 +33,9 @@
 //! | `pacemaker NODE...` | these begin as Pacemaker 2.1.5, with the configuration; the others join with empty disks |
 //! | `format N NODE...` | these nodes begin with an older release, which speaks message format N at most |
 //! | `guardian NODE...`, `watchdog D NODE...` | see [`Supervision`], and [`ProcessFault`] for their faults |
-//! | `configure {` ... `}` | `crm` configuration text, loaded before the nodes start |
+//! | `configure {` ... `}` | `crm` configuration text or a CIB as XML, loaded before the nodes start |
+//! | `agents ideal` | agents work whatever their parameters are, as in a [rehearsal](crate::rehearsal) |
+//! | `duration RESOURCE ACTION D` | how long that action takes |
 //! | `settles` | a mark is written every 10 s until the last event; in the end: stable, true status, no mark lost |
 //! | `mutation NAME` | a rule that is broken on purpose |
 //! | `until T` | end of the run; without it, 10 s after the last event or expectation |

@@ -8,7 +8,7 @@ use crate::{Bug, Mutation};
 
 const STATEMENTS: &str = "'title', 'seed', 'nodes', 'remote', 'guest', 'links', 'link', 'totem', 'quorum', 'votes', \
     'nat', 'sequence', 'network', 'format', 'pacemaker', 'guardian', 'watchdog', 'configure', 'settles', 'mutation', \
-    'until', 'at', 'by', 'during', 'always' or 'never'";
+    'agents', 'duration', 'until', 'at', 'by', 'during', 'always' or 'never'";
 
 /// Reads a scenario.
 ///

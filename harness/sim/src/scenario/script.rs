@@ -6,6 +6,7 @@ use super::write::span;
 use super::{ArbiterFault, At, CibEdit, ProcessFault, Scenario, ScenarioError, Supervision};
 use crate::tools::{self, Launcher};
 use crate::{Bug, pacemaker};
+use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 use std::time::Duration;
 
@@ -14,6 +15,8 @@ pub(super) const VERBS: &[&str] = &[
     "save",
     "push",
     "delete",
+    "modify",
+    "failcount",
     "upgrade",
     "downgrade",
     "pacemaker",
@@ -56,6 +59,10 @@ pub struct Script {
     pub sequence: u32,
     /// Supervisors and watchdogs.
     pub supervision: Supervision,
+    /// Whether agents [work whatever their parameters are](agents::model::World::use_ideal_agents).
+    pub ideal_agents: bool,
+    /// How long actions take, by resource and action.
+    pub durations: BTreeMap<(String, String), Duration>,
     /// Runs each [`Step::Command`]. It is not part of the file.
     pub launcher: Option<Launcher>,
 }
@@ -177,6 +184,16 @@ impl Script {
                 words.next("")?;
                 self.votes.push((node(&self.scenario, words)?, words.number("how many votes")?));
             }
+            (Some("agents"), _) => {
+                words.next("")?;
+                words.expect("ideal")?;
+                self.ideal_agents = true;
+            }
+            (Some("duration"), _) => {
+                words.next("")?;
+                let key = (words.next("a resource")?.to_owned(), words.next("an action")?.to_owned());
+                self.durations.insert(key, words.duration()?);
+            }
             (Some("nat"), _) => {
                 words.next("")?;
                 self.nat.extend(nodes(&self.scenario, words)?);
@@ -215,7 +232,9 @@ impl Script {
                     "downgrade" => Step::Downgrade(node(&self.scenario, words)?),
                     "pacemaker" => Step::Pacemaker(node(&self.scenario, words)?),
                     "unreachable" => Step::Unreachable(node(&self.scenario, words)?),
-                    "save" | "push" | "delete" => Step::Cib(CibEdit::read(verb, &self.scenario, words)?),
+                    "save" | "push" | "delete" | "modify" | "failcount" => {
+                        Step::Cib(CibEdit::read(verb, &self.scenario, words)?)
+                    }
                     "remove" => Step::Remove(node(&self.scenario, words)?),
                     "add" => Step::Add(node(&self.scenario, words)?),
                     "arbiter" => Step::Arbiter(arbiter_fault(&self.scenario, words)?),
@@ -265,6 +284,12 @@ impl Script {
         if self.sequence != 0 {
             let _ = writeln!(out, "sequence {}", self.sequence);
         }
+        if self.ideal_agents {
+            out.push_str("agents ideal\n");
+        }
+        for ((resource, action), &duration) in &self.durations {
+            let _ = writeln!(out, "duration {resource} {action} {}", span(duration));
+        }
         let _ = write!(out, "{}", self.supervision);
         for step in &self.steps {
             let _ = writeln!(out, "at {} {}", span(step.time), step.what);
@@ -285,6 +310,7 @@ impl Script {
     pub(super) fn first_later(&self) -> Option<usize> {
         let steps = self.steps.iter().map(|s| s.line).chain(self.confirmed.iter().map(|c| c.line));
         let steps = steps.chain(self.bug.map(|_| 1));
+        let steps = steps.chain((self.ideal_agents || !self.durations.is_empty()).then_some(1));
         let steps = steps.chain(self.spared.iter().map(|s| s.line)).min();
         let of_ring = !self.votes.is_empty() || !self.nat.is_empty() || self.sequence != 0;
         steps

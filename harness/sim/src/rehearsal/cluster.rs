@@ -1,0 +1,236 @@
+//! The cluster that all runs begin with: its script, and the facts about its services and fence devices.
+
+use super::input::{Input, elements, read_model, words};
+use super::{MAX_SIZE, RehearsalError, list, startup};
+use crate::instances::Instances;
+use crate::scenario::{At, Event, Remote, Script, Step};
+use cib_core::options::cluster_option;
+use cib_core::rules::{DateTime, parse_interval};
+use cib_core::xml::Document;
+use petgraph::unionfind::UnionFind;
+use policy_core::scheduler::model::{Model, NodeKind, ResourceFlags, ResourceIx, Role, Task, base_name};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+const ASSUMPTIONS: [&str; 3] = [
+    "All times are Metronome's, in virtual time. A machine boots in 10 s and then starts the cluster software.",
+    "Agents work correctly on all nodes, and every running replica can be promoted.",
+    "A fence device switches off the hosts that it is configured for, or any if it names none, also in a split network.",
+];
+/// The usual timeout of a watchdog device.
+const WATCHDOG: Duration = Duration::from_secs(5);
+
+/// A primitive with all its instances, or the containers of a bundle.
+pub(super) struct Service {
+    /// The id of its top-level resource.
+    pub(super) top: String,
+    /// Equal for services that constraints connect, directly or not.
+    pub(super) component: usize,
+    /// The role in which it is of use; `None` if it is meant to be stopped.
+    pub(super) role: Option<agents::model::Role>,
+    /// The intervals of its monitors, unpromoted and promoted.
+    pub(super) monitors: [Option<Duration>; 2],
+    pub(super) is_ignored: bool,
+}
+
+/// A constraint, with the ids of the top-level resources in it.
+pub(super) struct Constraint {
+    pub(super) id: String,
+    pub(super) is_order: bool,
+    pub(super) tops: Vec<String>,
+}
+
+pub(super) struct Cluster {
+    pub(super) script: Script,
+    pub(super) startup: [Vec<Step>; 2],
+    pub(super) services: BTreeMap<String, Service>,
+    /// The bundle of each container.
+    bundles: BTreeMap<String, String>,
+    /// The targets of each fence device; none stands for all.
+    pub(super) devices: BTreeMap<String, Vec<String>>,
+    pub(super) constraints: Vec<Constraint>,
+    /// The longest monitor interval of each remote connection.
+    pub(super) connections: BTreeMap<String, Duration>,
+    pub(super) limits: Instances,
+    pub(super) links: Vec<u8>,
+    /// The number of resource instances.
+    pub(super) instances: usize,
+    /// That times the number of hosts.
+    pub(super) size: usize,
+    pub(super) date: i64,
+    /// Where the status has each service, in the role in which it is of use.
+    pub(super) present: BTreeMap<String, BTreeSet<String>>,
+    pub(super) assumptions: Vec<String>,
+}
+
+impl Cluster {
+    pub(super) fn new(input: &Input) -> Result<Cluster, RehearsalError> {
+        let m = read_model(&input.cib, input.date)?;
+        let is_instance = |&r: &ResourceIx| m[r].is_primitive() && !m[r].is(ResourceFlags::REMOVED);
+        let instances: Vec<ResourceIx> = (0..m.resources.len()).map(ResourceIx::new).filter(is_instance).collect();
+        let size = instances.len().max(1) * m.nodes.iter().filter(|node| node.kind != NodeKind::Bundle).count();
+        if size > MAX_SIZE {
+            return Err(RehearsalError::TooLarge);
+        }
+        let (cib, startup) = startup::plan(&input.cib, &m);
+        let mut cluster = Cluster {
+            script: input.script.clone(),
+            startup,
+            services: BTreeMap::new(),
+            bundles: BTreeMap::new(),
+            devices: BTreeMap::new(),
+            constraints: constraints(&input.cib, &m),
+            connections: BTreeMap::new(),
+            limits: Instances::of_all(&m),
+            links: input.links.clone(),
+            instances: instances.len(),
+            size,
+            date: input.date,
+            present: BTreeMap::new(),
+            assumptions: ASSUMPTIONS.map(str::to_owned).into_iter().chain(input.assumptions.clone()).collect(),
+        };
+        let mut components = UnionFind::new(m.resources.len());
+        for constraint in &cluster.constraints {
+            let tops: Vec<usize> =
+                constraint.tops.iter().filter_map(|id| Some(m.resource(id.as_str())?.index())).collect();
+            tops.windows(2).for_each(|pair| _ = components.union(pair[0], pair[1]));
+        }
+        for r in instances {
+            if m[r].is(ResourceFlags::FENCE_DEVICE) {
+                cluster.add_device(&m, r);
+            } else if m[r].is(ResourceFlags::REMOTE_CONNECTION) {
+                cluster.add_remote(&m, r);
+            } else {
+                cluster.add_service(&m, r, components.find(m.top_with_bundle(r).index()), &input.ignored);
+            }
+        }
+        cluster.script.scenario.configuration = cib.write();
+        cluster.add_environment(&input.cib, &m);
+        Ok(cluster)
+    }
+
+    fn add_device(&mut self, m: &Model, r: ResourceIx) {
+        let is_list = |&pair: &_| matches!(m.config.attr(pair, "name"), Some("pcmk_host_list" | "pcmk_host_map"));
+        let lists = m.config.descendants(m[r].element).filter(is_list).filter_map(|pair| m.config.attr(pair, "value"));
+        let targets = lists.flat_map(words).map(str::to_lowercase);
+        self.devices.insert(base_name(m.id(r)).to_owned(), targets.collect());
+    }
+
+    fn add_remote(&mut self, m: &Model, r: ResourceIx) {
+        let (name, container) = (m.id(r).to_owned(), m[r].launcher.map(|launcher| m.id(launcher).to_owned()));
+        self.connections.insert(name.clone(), monitor(m, r, false).unwrap_or_default());
+        self.script.scenario.remotes.push(Remote { name, container });
+    }
+
+    fn add_service(&mut self, m: &Model, r: ResourceIx, component: usize, ignored: &[String]) {
+        let top = m.top_with_bundle(r);
+        if m[r].is(ResourceFlags::REPLICA_CONTAINER) {
+            self.bundles.insert(m.id(r).to_owned(), m.id(top).to_owned());
+        } else if m[top].bundle().is_some_and(|bundle| bundle.replicas.iter().any(|replica| replica.ip == Some(r))) {
+            return;
+        }
+        let id = self.bundles.get(m.id(r)).map_or(base_name(m.id(r)), String::as_str).to_owned();
+        let promotes = m[m.top(r)].is(ResourceFlags::PROMOTABLE)
+            && m[m.top(r)].clone_state().is_some_and(|it| it.promoted_max > 0);
+        let is_left_alone = !m.histories.is_empty() && m[top].active.is_empty() && !m[top].is(ResourceFlags::MANAGED);
+        let role = match m[r].target_role {
+            _ if is_left_alone => None,
+            Some(Role::Stopped) => None,
+            target if promotes && target != Some(Role::Unpromoted) => Some(agents::model::Role::Promoted),
+            _ => Some(agents::model::Role::Started),
+        };
+        if let Some(node) = m.current_node(r).filter(|_| !promotes || m[r].role == Role::Promoted) {
+            self.present.entry(id.clone()).or_default().insert(m.node_name(node).to_owned());
+        }
+        let (top, monitors) = (m.id(top).to_owned(), [false, true].map(|promoted| monitor(m, r, promoted)));
+        let is_ignored = ignored.contains(&id) || ignored.contains(&top);
+        self.services.insert(id, Service { top, component, role, monitors, is_ignored });
+    }
+
+    /// Sets up agents, watchdogs and calendars, and notes what is assumed about them.
+    fn add_environment(&mut self, given: &Document, m: &Model) {
+        let mut durations = startup::durations(given);
+        durations.retain(|(id, _), _| self.service_of(id).is_some());
+        let Cluster { script, assumptions, .. } = self;
+        assumptions.push(match durations.len() {
+            0 => "No durations are recorded: an action takes 0.1 s, and fencing 5 s.".to_owned(),
+            count => format!("Durations from the history: {count}. Other actions take 0.1 s, and fencing 5 s."),
+        });
+        (script.ideal_agents, script.durations) = (true, durations);
+        let scenario = &mut script.scenario;
+        if let Some(timeout) = watchdog(given) {
+            script.supervision.watchdogs = scenario.nodes.iter().map(|node| (node.clone(), timeout)).collect();
+            assumptions.push(format!("Each node has a watchdog with a timeout of {} s.", timeout.as_secs_f64()));
+        }
+        if !elements(given, "date_expression").is_empty() {
+            let offset = self.date - crate::build::EPOCH.cast_signed();
+            let set = |node: &String| At { time: Duration::ZERO, what: Event::Calendar(node.clone(), offset), line: 0 };
+            scenario.events.extend(scenario.nodes.iter().map(set));
+            assumptions.push(format!("Rules see the date {}, in UTC.", DateTime::from_epoch(self.date, 0)));
+        }
+        let offline: Vec<_> = m.nodes_in_order().filter(|&n| !m[n].online() && !m[n].is_guest()).collect();
+        if m.histories.is_empty() {
+            assumptions.push("There is no status: resources begin where a cold start puts them.".to_owned());
+        } else if !offline.is_empty() {
+            assumptions.push(format!("All nodes are up, also {}.", list(offline.iter().map(|&n| m.node_name(n)))));
+        }
+    }
+
+    /// The service of which this is an instance.
+    pub(super) fn service_of(&self, instance: &str) -> Option<(&String, &Service)> {
+        self.services.get_key_value(self.bundles.get(instance).map_or(base_name(instance), String::as_str))
+    }
+
+    pub(super) fn members(&self) -> &[String] {
+        &self.script.scenario.nodes
+    }
+
+    /// A value of the section `quorum`.
+    pub(super) fn quorum(&self, key: &str) -> Option<&str> {
+        self.script.scenario.quorum.iter().find(|(name, _)| name == key).map(|(_, value)| value.as_str())
+    }
+
+    /// The fence devices that are configured for a host.
+    pub(super) fn devices_for(&self, host: &str) -> Vec<&String> {
+        let is_target = |targets: &[String]| targets.is_empty() || targets.contains(&host.to_lowercase());
+        self.devices.iter().filter(|(_, targets)| is_target(targets)).map(|(id, _)| id).collect()
+    }
+}
+
+/// The shortest interval of the monitors for a role.
+fn monitor(m: &Model, r: ResourceIx, promoted: bool) -> Option<Duration> {
+    let ops = m[r].ops().map(|op| &m[op]).filter(|op| op.name == Task::Monitor && op.enabled && op.interval_ms > 0);
+    let ops = ops.filter(|op| match op.role.map(|role| m.text(role)) {
+        Some("Promoted" | "Master") => promoted,
+        Some("Stopped") => false,
+        _ => !promoted,
+    });
+    ops.map(|op| Duration::from_millis(op.interval_ms.into())).min()
+}
+
+/// The timeout of the watchdogs, if fencing relies on them. The cluster is meant to wait twice as long.
+fn watchdog(cib: &Document) -> Option<Duration> {
+    let option = cluster_option("stonith-watchdog-timeout")?;
+    let pair =
+        elements(cib, "nvpair").into_iter().find(|&n| cib.attr(n, "name").is_some_and(|it| option.is_called(it)))?;
+    match cib.attr(pair, "value")? {
+        automatic if automatic.starts_with('-') => Some(WATCHDOG),
+        value => Some(Duration::from_millis(parse_interval(value).ok().filter(|&ms| ms >= 1000)?.into()) / 2),
+    }
+}
+
+/// The orderings and colocations. The model does not keep the ids of the former.
+fn constraints(cib: &Document, m: &Model) -> Vec<Constraint> {
+    let tops = |id: &str| {
+        let members = m.symbols.find(id).and_then(|id| m.tags.get(&id).or(m.templates.get(&id)));
+        let ids = members.into_iter().flatten().map(|&member| m.text(member)).chain([id]);
+        let resources = ids.filter_map(|id| m.resource(id).or_else(|| m.resource(format!("{id}:0").as_str())));
+        resources.map(|r| m.id(m.top_with_bundle(r)).to_owned()).collect::<Vec<_>>()
+    };
+    let read = |element| {
+        let named = ["first", "then", "with-rsc", "rsc"].into_iter().filter_map(|name| cib.attr(element, name));
+        let tops = named.chain(cib.descendants(element).filter_map(|n| cib.id(n))).flat_map(tops).collect();
+        Some(Constraint { id: cib.id(element)?.to_owned(), is_order: cib.name(element) == "rsc_order", tops })
+    };
+    [elements(cib, "rsc_order"), elements(cib, "rsc_colocation")].concat().into_iter().filter_map(read).collect()
+}

@@ -1,0 +1,217 @@
+//! Rehearses failures on a simulated copy of a real cluster, and reports what goes wrong.
+//!
+//! ```
+//! use harness::sim::rehearsal::{Problem, Rehearsal};
+//!
+//! let configuration = "primitive db ocf:heartbeat:pgsql op monitor interval=10s
+//!     primitive power stonith:fence_apc params pcmk_host_list='n1 n2 n3'
+//!     rsc_defaults resource-stickiness=100";
+//! Rehearsal::new(configuration).nodes(&["n1", "n2", "n3"]).test(); // it survives any single failure
+//!
+//! let report = Rehearsal::new(&configuration.replace("n1 n2", "n2")).nodes(&["n1", "n2", "n3"]).run()?;
+//! assert_eq!(report.findings[0].problem, Problem::StaysDown);
+//! assert!(report.findings[0].cause.starts_with("no device can fence n1"));
+//! # Ok::<(), harness::sim::rehearsal::RehearsalError>(())
+//! ```
+//!
+//! Nothing real is contacted, and the same input gives the same report. `docs/rehearse.md` lists the failures and the
+//! assumptions.
+
+mod causes;
+mod cluster;
+mod failures;
+mod fixes;
+mod input;
+mod page;
+mod redact;
+mod report;
+mod ring;
+mod runner;
+mod startup;
+#[cfg(test)]
+mod tests;
+mod view;
+mod watch;
+
+pub use report::{Finding, Impact, Problem, Report, Run};
+
+use crate::BuildError;
+use cluster::Cluster;
+use failures::Failure;
+use input::Input;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+/// Runs times hosts times resource instances: more needs a [sample](Rehearsal::sample).
+const MAX_WORK: usize = 500_000;
+/// More runs are never made, because the report keeps each timeline.
+const MAX_RUNS: usize = 20_000;
+/// Hosts times resource instances: a larger cluster is refused, because each simulated member holds all histories.
+const MAX_SIZE: usize = 100_000;
+/// The same for members.
+const MAX_MEMBERS: usize = 64;
+/// Fixes are looked for only for this many findings, and for one in three runs.
+const MAX_FIXES: usize = 20;
+
+/// Why a cluster cannot be rehearsed.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum RehearsalError {
+    /// The configuration or `corosync.conf` is invalid.
+    #[error(transparent)]
+    Invalid(#[from] BuildError),
+    /// Neither the configuration nor `corosync.conf` names a node.
+    #[error("the configuration names no cluster nodes")]
+    NoNodes,
+    /// The two files are of different clusters.
+    #[error("the node list names none of the nodes of the configuration, such as '{0}'")]
+    OtherNodes(String),
+    /// A name that a scenario cannot hold.
+    #[error("the node name '{0}' is not a host name, or is used twice")]
+    NodeName(String),
+    /// An argument of [`Rehearsal::ignore`] names nothing.
+    #[error("no resource or failure is called '{0}'")]
+    UnknownName(String),
+    /// The cluster is beyond the limits.
+    #[error("the limits are {MAX_MEMBERS} cluster nodes, and {MAX_SIZE} for nodes times resource instances")]
+    TooLarge,
+    /// It would take long, and no [sample](Rehearsal::sample) size was given.
+    #[error("this cluster needs {needed} runs; a sample of {sample} takes a few minutes")]
+    #[non_exhaustive]
+    TooManyRuns {
+        /// For all failures.
+        needed: usize,
+        /// A reasonable number.
+        sample: usize,
+    },
+}
+
+/// Describes a rehearsal.
+#[derive(Clone, Default)]
+#[must_use = "it does nothing until it is run"]
+pub struct Rehearsal {
+    configuration: String,
+    corosync: Option<String>,
+    nodes: Vec<String>,
+    date: Option<i64>,
+    pairs: bool,
+    seeds: u16,
+    sample: Option<usize>,
+    ignored: Vec<String>,
+    threads: usize,
+}
+
+impl Rehearsal {
+    /// Takes a CIB as XML, with or without its status, or a configuration in the crm language.
+    pub fn new(configuration: &str) -> Self {
+        Rehearsal { configuration: configuration.to_owned(), ..Rehearsal::default() }
+    }
+
+    /// Takes the nodes, links, timeouts and quorum options from the text of a `corosync.conf`.
+    pub fn corosync(self, text: &str) -> Self {
+        Rehearsal { corosync: Some(text.to_owned()), ..self }
+    }
+
+    /// Names the cluster nodes, unless `corosync.conf` does.
+    pub fn nodes<S: AsRef<str>>(self, names: &[S]) -> Self {
+        Rehearsal { nodes: names.iter().map(|name| name.as_ref().to_owned()).collect(), ..self }
+    }
+
+    /// The date for rules, in seconds since 1970, unless the CIB has an `execution-date`. The default is 2026-01-01.
+    pub fn date(self, seconds: i64) -> Self {
+        Rehearsal { date: Some(seconds), ..self }
+    }
+
+    /// Whether to add all pairs of failures.
+    pub fn pairs(self, pairs: bool) -> Self {
+        Rehearsal { pairs, ..self }
+    }
+
+    /// Adds runs with random faults, from the seeds 1 to `seeds`.
+    pub fn random(self, seeds: u16) -> Self {
+        Rehearsal { seeds, ..self }
+    }
+
+    /// Rehearses at most this many failures, of as many kinds as possible. The limit is 20,000.
+    pub fn sample(self, runs: usize) -> Self {
+        Rehearsal { sample: Some(runs), ..self }
+    }
+
+    /// Leaves out a failure such as `n1 hangs`, or the findings about a resource.
+    pub fn ignore(mut self, name: &str) -> Self {
+        self.ignored.push(name.to_owned());
+        self
+    }
+
+    /// How many runs are made at once. The default, 0, is one for each processor.
+    pub fn threads(self, threads: usize) -> Self {
+        Rehearsal { threads, ..self }
+    }
+
+    /// Runs all failures.
+    ///
+    /// # Errors
+    /// See [`RehearsalError`].
+    pub fn run(&self) -> Result<Report, RehearsalError> {
+        self.run_with_progress(|_, _| {})
+    }
+
+    /// The same, and calls `progress` with the number of finished runs and of all runs.
+    ///
+    /// # Errors
+    /// See [`RehearsalError`].
+    pub fn run_with_progress(&self, progress: impl Fn(usize, usize) + Sync) -> Result<Report, RehearsalError> {
+        let input = Input::read(self)?;
+        let cluster = Cluster::new(&input)?;
+        let start = runner::run(&cluster, &Failure::none())?;
+        let (failures, possible) = failures::choose(self, &cluster, &start)?;
+        let done = AtomicUsize::new(0);
+        progress(0, failures.len());
+        let runs = in_parallel(self.threads, &failures, |failure| {
+            let run = runner::run(&cluster, failure);
+            progress(done.fetch_add(1, Ordering::Relaxed) + 1, failures.len());
+            run
+        });
+        let runs = std::iter::once(Ok(start)).chain(runs).collect::<Result<_, _>>()?;
+        let mut report = Report::new(cluster, runs, possible);
+        let worst = &report.findings[..report.findings.len().min(MAX_FIXES).min(report.runs.len().div_ceil(3))];
+        let fixes = in_parallel(self.threads, worst, |finding| fixes::confirmed(&input, &report, finding));
+        report.findings.iter_mut().zip(fixes).for_each(|(finding, fix)| finding.fix = fix);
+        Ok(report)
+    }
+
+    /// Asserts that no failure needs attention.
+    ///
+    /// # Panics
+    /// With the report, or with the reason why there is none.
+    #[track_caller]
+    pub fn test(&self) {
+        match self.run() {
+            Ok(report) => assert!(report.is_ok(), "{report}"),
+            Err(error) => panic!("{error}"),
+        }
+    }
+}
+
+fn in_parallel<T: Sync, R: Send + Sync>(threads: usize, items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
+    let results: Vec<OnceLock<R>> = items.iter().map(|_| OnceLock::new()).collect();
+    let taken = AtomicUsize::new(0);
+    let worker = || {
+        let next = || Some(taken.fetch_add(1, Ordering::Relaxed)).filter(|&at| at < items.len());
+        std::iter::from_fn(next).for_each(|at| _ = results[at].set(work(&items[at])));
+    };
+    let threads = std::num::NonZero::new(threads).or_else(|| std::thread::available_parallelism().ok());
+    let threads = threads.map_or(1, usize::from).min(items.len());
+    std::thread::scope(|scope| (0..threads).for_each(|_| drop(scope.spawn(worker))));
+    results.into_iter().filter_map(OnceLock::into_inner).collect()
+}
+
+/// `a`, `a and b`, `a, b and c`, or `a, b, c and 2 more`.
+fn list<S: AsRef<str>>(names: impl IntoIterator<Item = S>) -> String {
+    let names: Vec<String> = names.into_iter().map(|name| name.as_ref().to_owned()).collect();
+    match names.as_slice() {
+        [] | [_] => names.concat(),
+        [first @ .., last] if names.len() <= 4 => format!("{} and {last}", first.join(", ")),
+        _ => format!("{} and {} more", names[..3].join(", "), names.len() - 3),
+    }
+}

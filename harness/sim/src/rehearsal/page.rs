@@ -1,0 +1,52 @@
+//! A report as one web page: the findings, and a matrix of failures by services whose cells open the timelines.
+
+use super::{Report, Run, runner};
+use crate::Line;
+use crate::report::{self, Data};
+use serde_json::{Value, json};
+
+/// In a cluster with more services, a timeline shows only those that its failure affects.
+const FEW_SERVICES: usize = 20;
+
+impl Report {
+    /// The report as a self-contained HTML file.
+    pub fn page(&self) -> String {
+        let finding = |it: &super::Finding| json!({ "text": it.to_string(), "fix": it.fix, "expected": it.is_expected, "runs": it.runs });
+        let data = json!({
+            "summary": self.summary(),
+            "ok": self.is_ok(),
+            "assumptions": self.assumptions,
+            "services": self.runs[0].services.keys().collect::<Vec<_>>(),
+            "findings": self.findings.iter().map(finding).collect::<Vec<_>>(),
+            "runs": self.runs.iter().map(|run| self.row(run)).collect::<Vec<_>>(),
+            "template": report::PAGE,
+        });
+        report::fill(include_str!("page.html"), &data)
+    }
+
+    fn row(&self, run: &Run) -> Value {
+        let start = &self.runs[0];
+        let is_shown = |line: &&Line| {
+            let resource = line.text.split([' ', ':']).next().unwrap_or_default();
+            start.services.len() <= FEW_SERVICES
+                || !start.services.contains_key(resource)
+                || run.services.contains_key(resource)
+        };
+        let before = start.timeline.iter().filter(is_shown).filter(|_| !std::ptr::eq(run, start));
+        let lines: Vec<Line> = before.chain(&run.timeline).cloned().collect();
+        let findings: Vec<String> = run.findings.iter().map(|finding| format!("{finding}.")).collect();
+        let timeline = Data {
+            title: &run.failure,
+            seed: runner::SEED,
+            end: run.end.as_secs_f64(),
+            verdict: findings.join(" "),
+            ok: !run.needs_attention(),
+            broken: run.timeline.first().map_or(0.0, |line| line.time.as_secs_f64()),
+            nodes: &self.script.scenario.nodes,
+            marks: run.timeline.iter().map(report::mark).collect(),
+            bars: report::bars(&lines, run.end.as_secs_f64()),
+        };
+        let cells: Vec<_> = run.services.iter().map(|(id, it)| (id, (it.to_string(), it.problem))).collect();
+        json!({ "failure": run.failure, "ok": timeline.ok, "fenced": run.fenced, "cells": cells, "timeline": report::script_literal(&timeline) })
+    }
+}

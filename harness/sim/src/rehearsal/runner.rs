@@ -1,0 +1,163 @@
+//! Drives one run: starts the cluster, injects each fault when it has settled, and judges the result.
+
+use super::causes::Cause;
+use super::cluster::Cluster;
+use super::failures::{Failure, Fault, Injection};
+use super::view::View;
+use super::watch::Watch;
+use super::{Problem, Run};
+use crate::host::Power;
+use crate::scenario::At;
+use crate::{BuildError, SimEvent, Simulation};
+use policy_core::coordinator::controller::State;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+pub(super) const SEED: u64 = 1;
+/// An idle cluster has settled when nothing has happened for this long, which covers the usual delay of attributes.
+const QUIET: Duration = Duration::from_secs(7);
+/// A cluster that is busy for longer than this and all recorded durations does not settle.
+const PATIENCE: Duration = Duration::from_secs(1800);
+/// Nor does one that adds more lines than this to the timeline, for each resource instance, host and event.
+const LINES_EACH: usize = 40;
+/// A node that is fenced this often after one fault is in a loop.
+const FENCING_LOOP: usize = 3;
+const TICK: Duration = Duration::from_secs(1);
+
+struct Runner<'c> {
+    cluster: &'c Cluster,
+    simulation: Simulation,
+    watch: Watch<'c>,
+    run: Run,
+}
+
+pub(super) fn run(cluster: &Cluster, failure: &Failure) -> Result<Run, BuildError> {
+    let simulation = cluster.script.begin(SEED)?.0;
+    let mut runner = Runner { cluster, simulation, watch: Watch::new(cluster), run: Run::new(failure) };
+    let mut has_settled = runner.play(Injection::default());
+    for steps in cluster.startup.iter().filter(|steps| !steps.is_empty()) {
+        has_settled = runner.play(Injection { steps: steps.clone(), ..Injection::default() });
+    }
+    if failure.rounds.is_empty() {
+        runner.judge(None, has_settled);
+        runner.watch.record_places(&runner.simulation, &mut runner.run);
+    } else {
+        runner.watch.begin(&runner.simulation);
+        runner.simulation.lines.clear();
+        runner.simulation.check.violations.clear();
+        failure.rounds.iter().for_each(|faults| runner.round(faults));
+    }
+    let Runner { simulation, watch, mut run, .. } = runner;
+    watch.record_outages(simulation.now, &mut run);
+    (run.end, run.timeline) = (simulation.now, simulation.lines);
+    Ok(run)
+}
+
+impl Runner<'_> {
+    fn round(&mut self, faults: &[Fault]) {
+        self.watch.forget_faults();
+        for fault in faults {
+            let injection = fault.injection(self.cluster, &self.simulation);
+            self.watch.excuse(&injection);
+            let has_settled = self.play(injection);
+            self.judge(Some(fault), has_settled);
+        }
+        self.watch.record_places(&self.simulation, &mut self.run);
+        if let Some(repair) = Injection::repair(faults, &self.simulation) {
+            let has_settled = self.play(repair);
+            self.judge(faults.last(), has_settled);
+        }
+    }
+
+    /// Runs until the cluster has settled after an injection. Returns whether it has.
+    fn play(&mut self, injection: Injection) -> bool {
+        let Runner { cluster, simulation, run, watch } = self;
+        // A saved scenario keeps the order of events only if their times differ.
+        let mut times = (1..).map(Duration::from_millis);
+        let (begin, mut last) = (simulation.now, simulation.now);
+        let is_single = injection.events.iter().all(|(delay, _)| delay.is_zero());
+        let parts = cluster.instances + cluster.members().len() + injection.events.len();
+        for (what, offset) in injection.steps.into_iter().zip(&mut times) {
+            simulation.schedule(begin + offset, SimEvent::Release(what.clone()));
+            run.steps.push(At { time: begin + offset, what, line: 0 });
+        }
+        for ((delay, what), offset) in injection.events.into_iter().zip(times) {
+            last = begin + delay + offset;
+            simulation.schedule(last, SimEvent::Script(Box::new(what.clone())));
+            run.events.push(At { time: last, what, line: 0 });
+        }
+        let noticed = last + injection.detection + 2 * TICK;
+        let deadline = noticed + PATIENCE + 2 * cluster.script.durations.values().sum::<Duration>();
+        let most_lines = simulation.lines.len() + LINES_EACH * parts;
+        while simulation.now < deadline && simulation.lines.len() < most_lines {
+            let next = simulation.now + TICK;
+            while simulation.step(next) {
+                watch.observe(simulation);
+                // Time would not advance any more.
+                if simulation.violations().last().is_some_and(|violation| violation.invariant == 11) {
+                    return false;
+                }
+            }
+            simulation.now = next;
+            if is_single && !fenced_in_loop(simulation).is_empty() {
+                return false;
+            }
+            if next >= noticed && is_quiet(simulation) {
+                return true;
+            }
+        }
+        false
+    }
+
+    /// Records what has gone wrong since the last call.
+    fn judge(&mut self, fault: Option<&Fault>, has_settled: bool) {
+        let Runner { cluster, simulation, watch, run } = self;
+        let view = View::new(cluster, simulation, fault);
+        let twice = std::mem::take(&mut watch.twice);
+        for (service, seen) in &twice {
+            run.add(Problem::RunsTwice, [service], view.runs_twice(service, seen));
+        }
+        // Rule 3 is the one about running twice, and rule 9 also fails if plans repeat.
+        let is_news = |rule: u8| rule != 3 && (rule != 9 || has_settled);
+        if let Some(broken) = simulation.violations().iter().find(|violation| is_news(violation.invariant)) {
+            let text = format!("rule {}: {}", broken.invariant, broken.text);
+            run.add(Problem::BrokenRule, &[], Cause::new(text));
+        }
+        let fencings = simulation.check.fencings.as_slice();
+        let looping = fenced_in_loop(simulation);
+        if let Some([a, b]) = fencings.windows(2).find(|pair| pair[0].0 == pair[1].0 && pair[0].1 != pair[1].1) {
+            run.add(Problem::MutualFencing, [&a.1, &b.1], view.mutual_fencing((&a.1).min(&b.1)));
+        } else if !has_settled && !looping.is_empty() {
+            run.add(Problem::FencingLoop, fencings.iter().map(|(_, node)| node), view.fencing_loop());
+        } else {
+            if !has_settled && view.unfenced().is_empty() {
+                run.add(Problem::Unsettled, &[], view.unsettled());
+            }
+            let down = watch.down();
+            for (services, cause) in view.stay_down(&down) {
+                run.add(Problem::StaysDown, services, cause);
+            }
+            for node in view.unfenced().into_iter().filter(|_| down.is_empty()) {
+                run.add(Problem::NotFenced, [&node], view.cannot_fence(&node));
+            }
+        }
+        for (service, problem, cause) in watch.take_interruptions(&view) {
+            run.add(problem, [&service], cause);
+        }
+        run.fenced.extend(simulation.check.fencings.drain(..).map(|(_, node)| node));
+        simulation.check.violations.clear();
+    }
+}
+
+fn fenced_in_loop(simulation: &Simulation) -> BTreeSet<&String> {
+    let fenced = || simulation.check.fencings.iter().map(|(_, node)| node);
+    fenced().filter(|&node| fenced().filter(|&other| other == node).count() >= FENCING_LOOP).collect()
+}
+
+fn is_quiet(simulation: &Simulation) -> bool {
+    let mut powers = simulation.hosts.iter().map(|it| it.power).chain(simulation.remotes.iter().map(|it| it.power));
+    let mut nodes = simulation.hosts.iter().filter(|host| host.paused.is_none()).filter_map(|host| host.node());
+    simulation.lines.last().is_none_or(|line| line.time + QUIET <= simulation.now)
+        && powers.all(|power| power != Power::Booting)
+        && nodes.all(|node| matches!(node.state(), State::Idle | State::NotDc))
+}

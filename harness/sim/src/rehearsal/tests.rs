@@ -1,0 +1,150 @@
+use super::*;
+use crate::scenario::Script;
+use crate::{RunOptions, Simulation};
+use std::time::Duration;
+
+const SOUND: &str = "primitive db ocf:heartbeat:pgsql op monitor interval=10s
+primitive power stonith:fence_apc
+rsc_defaults resource-stickiness=1000
+";
+const NODES: [&str; 3] = ["n1", "n2", "n3"];
+
+fn corosync(nodes: u32, links: u8, quorum: &str) -> String {
+    let node = |n| {
+        let addresses: String = (0..links).map(|link| format!("ring{link}_addr: 192.0.{link}.{n}\n")).collect();
+        format!("node {{\nname: n{n}\nnodeid: {}\n{addresses}}}\n", 100 + n)
+    };
+    let list: String = (1..=nodes).map(node).collect();
+    format!("totem {{\nversion: 2\n}}\nquorum {{\n{quorum}\n}}\nnodelist {{\n{list}}}\n")
+}
+
+fn run<'r>(report: &'r Report, failure: &str) -> &'r Run {
+    report.runs.iter().find(|run| run.failure == failure).unwrap_or_else(|| panic!("no run '{failure}'"))
+}
+
+/// The wrong or the corrected cluster of a paragraph in `mistakes.txt`.
+fn variant(base: &str, paragraph: &str, sign: char) -> Report {
+    let lines = paragraph.lines().map(|line| line.strip_prefix(sign).unwrap_or(line));
+    let (mut nodes, mut quorum, mut crm) = (3, Vec::new(), Vec::<&str>::new());
+    for line in base.lines().chain(lines).filter(|line| line.starts_with(char::is_alphabetic)) {
+        match line.split_once(' ') {
+            Some(("nodes", count)) => nodes = count.parse().unwrap(),
+            Some(("quorum", entry)) => quorum.push(entry),
+            _ => match crm.iter_mut().find(|old| old.split(' ').take(2).eq(line.split(' ').take(2))) {
+                Some(old) => *old = line,
+                None => crm.push(line),
+            },
+        }
+    }
+    Rehearsal::new(&crm.join("\n")).corosync(&corosync(nodes, 1, &quorum.join("\n"))).run().expect(paragraph)
+}
+
+#[test]
+fn classic_mistakes_are_found_and_their_corrections_pass() {
+    let paragraphs: Vec<&str> = include_str!("mistakes.txt").split("\n\n").collect();
+    assert!(paragraphs.len() > 20);
+    for paragraph in &paragraphs[1..] {
+        let [wrong, corrected] = ['-', '+'].map(|sign| variant(paragraphs[0], paragraph, sign));
+        let mut expected = paragraph.lines().filter_map(|line| line.strip_prefix('?'));
+        assert!(!wrong.is_ok() && expected.all(|part| wrong.to_string().contains(part)), "{paragraph}\n{wrong}");
+        assert!(corrected.is_ok(), "{paragraph}\n{corrected}");
+    }
+}
+
+/// The CIB of a cluster in which `db` runs on n3, takes 15 s to start, and has once failed to start on n1.
+fn used_cib() -> String {
+    let text = format!(
+        "nodes n1 n2 n3\nagents ideal\nduration db start 15s\nconfigure {{\n{SOUND}location away db -inf: n2\n}}\n\
+         at 0s agent db start fails with 1 on n1\nat 70s crm configure delete away\n"
+    );
+    let mut simulation: Simulation = Script::read(&text).unwrap().begin(1).unwrap().0;
+    simulation.run_until(Duration::from_secs(80));
+    simulation.node("n1").unwrap().cib().write()
+}
+
+#[test]
+fn places_durations_and_fail_counts_come_from_the_status() {
+    let report = Rehearsal::new(&used_cib()).run().unwrap();
+    assert_eq!(report.runs[0].services["db"].nodes, ["n3"]);
+    let standby = &run(&report, "n3 goes to standby").services["db"];
+    assert_eq!((&standby.nodes[..], standby.outage.as_secs()), (&["n2".to_owned()][..], 15));
+    assert!(run(&report, "n3 loses power").fenced.iter().eq(["n3"]));
+}
+
+#[test]
+fn a_saved_scenario_repeats_its_run() {
+    let report = Rehearsal::new(&used_cib()).random(1).sample(10).run().unwrap();
+    for run in &report.runs {
+        let saved = Script::read(&report.scenario(run).write()).unwrap();
+        let outcome = saved.run(saved.scenario.seed.unwrap(), &RunOptions::default()).unwrap();
+        let lines = outcome.simulation.timeline().iter();
+        assert!(
+            lines.filter(|line| (run.timeline[0].time..=run.end).contains(&line.time)).eq(&run.timeline),
+            "{}",
+            run.failure
+        );
+    }
+}
+
+#[test]
+fn links_and_the_arbiter_fail_alone_and_in_pairs() {
+    let arbiter = "device {\nmodel: net\nvotes: 1\nnet {\nhost: q\nalgorithm: ffsplit\ntie_breaker: 102\n}\n}";
+    let report =
+        Rehearsal::new(SOUND).corosync(&corosync(2, 2, arbiter)).ignore("db crashes").pairs(true).run().unwrap();
+    assert!(report.runs.iter().all(|run| run.failure.contains(", then") || !run.needs_attention()), "{report}");
+    assert!(report.runs.iter().all(|run| !run.failure.contains("db crashes")));
+    assert!(run(&report, "link 1 fails").fenced.is_empty());
+    assert!(run(&report, "link 0 fails, then link 1 fails").fenced.iter().eq(["n1"]));
+    assert!(run(&report, "the arbiter fails, then n2 loses power").needs_attention());
+    assert!(run(&report, "the fence device power fails, then n1 hangs").needs_attention());
+}
+
+#[test]
+fn remote_hosts_guests_and_bundles_survive() {
+    let more = "primitive r1 ocf:pacemaker:remote params server=192.0.2.9 op monitor interval=20s
+primitive vm ocf:heartbeat:VirtualDomain meta remote-node=g1 op monitor interval=10s
+primitive cache ocf:heartbeat:redis op monitor interval=10s op monitor interval=9s role=Promoted
+bundle caches podman image=i replicas=2 promoted-max=1 network control-port=3124 primitive cache
+location members { vm caches } rule -inf: #kind ne cluster
+location home db 10: r1";
+    let report = Rehearsal::new(&format!("{SOUND}{more}")).nodes(&NODES).run().unwrap();
+    assert!(report.runs[0].services.keys().eq(["cache", "caches", "db", "vm"]));
+    assert!(report.findings.iter().all(|finding| finding.problem >= Problem::Interrupted), "{report}");
+    assert!(run(&report, "r1 hangs").fenced.contains("r1"));
+    assert_ne!(run(&report, "r1 goes to standby").services["db"].nodes, ["r1"]);
+}
+
+#[test]
+fn no_output_has_a_secret_whatever_it_is_called() {
+    let text = "node n1 attributes key=hunter2
+# hunter2
+primitive db ocf:heartbeat:pgsql description=hunter2 params url=db://u:hunter2@h value=hunter2 meta pw=hunter2
+primitive power stonith:fence_apc params passwd=hunter2 op monitor interval=60s x=hunter2
+bundle b podman image=i options=\"-e P=hunter2\"
+alert mail \"/bin/mail\" to hunter2
+property own: token=hunter2";
+    let report = Rehearsal::new(text).sample(3).run().unwrap();
+    let scenario = report.scenario(&report.runs[1]).write();
+    assert!(scenario.contains("passwd"));
+    for output in [scenario, report.page(), format!("{report} {report:?}"), serde_json::to_string(&report).unwrap()] {
+        assert!(!output.contains("hunter2"), "{output}");
+    }
+}
+
+#[test]
+fn what_cannot_be_rehearsed_is_refused_with_the_cause() {
+    let three = || Rehearsal::new(SOUND).nodes(&NODES);
+    for (rehearsal, cause) in [
+        (Rehearsal::new(SOUND), "names no cluster nodes"),
+        (Rehearsal::new("<cib><configuration>"), "configuration: "),
+        (Rehearsal::new("node a\nnode b").corosync(&corosync(2, 1, "")), "none of the nodes"),
+        (three().corosync("totem {"), "corosync.conf: "),
+        (three().nodes(&["<b>"]), "not a host name"),
+        (three().ignore("bd"), "is called 'bd'"),
+        (three().corosync(&corosync(65, 1, "")), "64 cluster nodes"),
+        (three().random(30_000), "needs 30020 runs"),
+    ] {
+        let error = rehearsal.run().expect_err(cause).to_string();
+        assert!(error.contains(cause), "{error}");
+    }
+}

@@ -1,0 +1,273 @@
+//! Explains the state in which a fault has left the cluster.
+
+use super::causes::{Cause, decide, instances, on_fail, orderings, placement};
+use super::cluster::Cluster;
+use super::failures::Fault;
+use super::fixes::Fix;
+use super::input::elements;
+use super::list;
+use crate::{Kind, Simulation};
+use policy_core::prepare;
+use policy_core::scheduler::model::{Model, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags, Role};
+use std::cell::OnceCell;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The cluster after a fault, as its coordinator sees it.
+pub(super) struct View<'a> {
+    cluster: &'a Cluster,
+    simulation: &'a Simulation,
+    fault: Option<&'a Fault>,
+    model: OnceCell<Option<Model>>,
+}
+
+impl<'a> View<'a> {
+    pub(super) fn new(cluster: &'a Cluster, simulation: &'a Simulation, fault: Option<&'a Fault>) -> Self {
+        View { cluster, simulation, fault, model: OnceCell::new() }
+    }
+
+    /// `None` if no node is up.
+    fn model(&self) -> Option<&Model> {
+        let read = || {
+            let up = self.simulation.hosts.iter().filter(|host| host.paused.is_none()).filter_map(|host| host.node());
+            let node = up.max_by_key(|node| (node.status().quorate, node.group().len(), node.is_dc()))?;
+            let mut cib = node.cib().clone();
+            cib.set_attr(cib.root(), "have-quorum", &node.status().quorate.to_string());
+            decide(&prepare(cib).ok()?, self.cluster.date)
+        };
+        self.model.get_or_init(read).as_ref()
+    }
+
+    pub(super) fn runs_twice(&self, id: &str, seen: &str) -> Cause {
+        let Some(m) = self.model() else { return Cause::new(format!("it {seen}")) };
+        let requires = instances(self.cluster, m, id).find(|&r| !m[r].is(ResourceFlags::NEEDS_FENCING));
+        let ignores_quorum = m.options.no_quorum_policy == QuorumPolicy::Ignore;
+        let has_watchdogs = !self.cluster.script.supervision.watchdogs.is_empty();
+        if !m.options.fencing_enabled {
+            Cause::new("nothing stops a lost node (stonith-enabled=false)")
+                .with([Fix::Option("stonith-enabled", "true")])
+        } else if let Some(requires) = requires.and_then(|r| m.meta(r, "requires")) {
+            Cause::new(format!("it does not wait for fencing (requires={requires})")).with([Fix::Meta(
+                id.to_owned(),
+                "requires",
+                "fencing",
+            )])
+        } else if has_watchdogs && (ignores_quorum || self.cluster.quorum("two_node") == Some("1")) {
+            let setting = if ignores_quorum { "no-quorum-policy=ignore" } else { "two_node" };
+            Cause::new(format!("a watchdog does not reset a node that may go on alone ({setting})"))
+                .with([Fix::Option("no-quorum-policy", "stop")])
+        } else if m.nodes.iter().any(|node| !node.is(NodeFlags::PROBES_ALLOWED)) {
+            Cause::new("a remote node is not probed (resource-discovery-enabled=false)")
+        } else if !m.options.enable_startup_probes {
+            Cause::new("nothing is probed (enable-startup-probes=false)")
+                .with([Fix::Option("enable-startup-probes", "true")])
+        } else if !m.options.startup_fencing {
+            Cause::new("unseen nodes are not fenced (startup-fencing=false)")
+                .with([Fix::Option("startup-fencing", "true")])
+        } else {
+            Cause::new(format!("it {seen}, although fencing is enabled"))
+        }
+    }
+
+    pub(super) fn mutual_fencing(&self, first: &str) -> Cause {
+        let delay = |id: &String| {
+            let is_shared =
+                self.cluster.members().iter().filter(|it| self.cluster.devices_for(it).contains(&id)).count() > 1;
+            Fix::Parameter(
+                id.clone(),
+                "pcmk_delay_base",
+                if is_shared { format!("{first}:10s") } else { "10s".to_owned() },
+            )
+        };
+        let fixes = self.cluster.devices_for(first).into_iter().map(delay);
+        Cause::new("both may act alone, and no delay lets one of them win")
+            .with([Fix::Option("no-quorum-policy", "stop")])
+            .with(fixes)
+    }
+
+    pub(super) fn fencing_loop(&self) -> Cause {
+        if let Some(Fault::Crash(id) | Fault::Action(id, _)) = self.fault {
+            let text = format!("{id} returns to the node on which it fails, because fencing clears its fail count");
+            Cause::new(text).with([Fix::DefaultOnFail(id.clone()), Fix::Stickiness])
+        } else if self.cluster.quorum("wait_for_all") == Some("0") {
+            Cause::new("a node that boots has quorum alone (wait_for_all: 0)").with([Fix::Quorum("wait_for_all")])
+        } else if self.model().is_some_and(|m| m.options.no_quorum_policy == QuorumPolicy::Stop) {
+            self.unsettled()
+        } else {
+            Cause::new("a node that boots acts without quorum (no-quorum-policy)")
+                .with([Fix::Option("no-quorum-policy", "stop")])
+        }
+    }
+
+    pub(super) fn unsettled(&self) -> Cause {
+        let last = self.simulation.timeline().iter().rfind(|line| line.kind != Kind::Transition);
+        Cause::new(format!("the last event was: {}", last.map_or("none", |line| &line.text)))
+    }
+
+    /// The nodes that a partition with the right to do so has failed to fence.
+    pub(super) fn unfenced(&self) -> Vec<String> {
+        let has_tried = self.simulation.timeline().iter().any(|line| line.kind == Kind::Fencing);
+        let may_fence = |m: &&Model| m.quorate || m.options.no_quorum_policy == QuorumPolicy::Ignore;
+        let Some(m) = has_tried.then(|| self.model()).flatten().filter(may_fence) else { return Vec::new() };
+        m.nodes_in_order().filter(|&n| m[n].unclean() && !m[n].is_guest()).map(|n| m.node_name(n).to_owned()).collect()
+    }
+
+    pub(super) fn cannot_fence(&self, node: &str) -> Cause {
+        let devices = self.cluster.devices_for(node);
+        let causes: Vec<Cause> = devices.iter().filter_map(|id| self.device(id, node)).collect();
+        let since = match causes.is_empty() {
+            true => "no pcmk_host_list or pcmk_host_map names it".to_owned(),
+            false => list(causes.iter().map(|cause| &cause.text).collect::<BTreeSet<_>>()),
+        };
+        Cause::new(format!("no device can fence {node}, since {since}"))
+            .with(causes.into_iter().flat_map(|it| it.fixes))
+    }
+
+    /// Why a device that is configured for a node has not fenced it.
+    fn device(&self, id: &str, node: &str) -> Option<Cause> {
+        let m = self.model()?;
+        let r = instances(self.cluster, m, id).next()?;
+        let is_banned = |n: NodeIx| {
+            m.locations.iter().any(|it| {
+                m.is_ancestor(it.resource, r) && it.nodes.iter().any(|&(of, score)| of == n && score.is_negative())
+            })
+        };
+        let mut others = m.nodes_in_order().filter(|&n| m[n].online() && !m[n].unclean() && !m[n].is_remote_type());
+        let cib = self.simulation.hosts.iter().find_map(|host| host.node())?.cib();
+        let levels = elements(cib, "fencing-level").into_iter().filter(|&it| cib.attr(it, "target") == Some(node));
+        let levels = list(levels.filter_map(|level| cib.attr(level, "devices")));
+        Some(if m[r].target_role == Some(Role::Stopped) {
+            Cause::new(format!("{id} is disabled (target-role=Stopped)")).with([Fix::Meta(
+                id.to_owned(),
+                "target-role",
+                "Started",
+            )])
+        } else if others.all(|n| is_banned(n) || !m[r].table.contains(n)) {
+            let Cause { text, fixes, .. } = placement(m, r, None);
+            Cause::new(format!("{id} is allowed on no other node ({text})")).with(fixes)
+        } else if !levels.is_empty() {
+            Cause::new(format!("none of its fencing levels succeeds ({levels})"))
+        } else {
+            Cause::new(format!("{id} ({}) fails", m[r].agent.map_or("", |agent| m.text(agent))))
+        })
+    }
+
+    /// Why a service has ended without a plan for that.
+    pub(super) fn lost_host(&self, node: &str) -> Cause {
+        let is_fenced = self.simulation.check.fencings.iter().any(|(_, fenced)| fenced == node);
+        match self.fault {
+            _ if !is_fenced => Cause::new(format!("{node} is restarted")),
+            Some(Fault::Crash(id) | Fault::Action(id, _)) => {
+                Cause::new(format!("{node} is fenced, since {id} has on-fail=fence"))
+                    .with([Fix::DefaultOnFail(id.clone())])
+            }
+            _ => Cause::new(format!("{node} is fenced by a node without quorum, or resets itself (no-quorum-policy)"))
+                .with([Fix::Option("no-quorum-policy", "stop")]),
+        }
+    }
+
+    fn no_quorum(&self) -> Cause {
+        let (cluster, is_on) = (self.cluster, |key| self.cluster.quorum(key) == Some("1"));
+        let waits = is_on("wait_for_all") || (is_on("two_node") && cluster.quorum("wait_for_all").is_none());
+        let expected = |text| Cause { is_expected: true, ..Cause::new(text) };
+        match self.fault {
+            Some(Fault::ColdStart(_)) if waits => {
+                expected("there is no quorum until all nodes were seen (wait_for_all, which two_node implies)")
+            }
+            Some(fault) if fault.cuts_only_link(cluster) => expected("no node has quorum without the only link"),
+            _ => {
+                let options = cluster.script.scenario.quorum.iter().map(|(key, value)| format!("{key}: {value}"));
+                let votes = cluster.script.votes.iter().map(|(node, votes)| format!("quorum_votes of {node}: {votes}"));
+                let options = Some(list(options.chain(votes))).filter(|all| !all.is_empty());
+                let options = options.unwrap_or_else(|| "neither two_node, auto_tie_breaker nor an arbiter".to_owned());
+                let fix = Fix::Quorum(if cluster.members().len() == 2 { "two_node" } else { "auto_tie_breaker" });
+                let fences = self.model().is_some_and(|m| m.options.fencing_enabled && !cluster.devices.is_empty());
+                Cause::new(format!("the remaining nodes have no quorum (corosync.conf has {options})"))
+                    .with(fences.then_some(fix))
+            }
+        }
+    }
+
+    /// Why services are down. Those that constraints connect get the most specific of their causes.
+    pub(super) fn stay_down<'s>(&self, services: &[&'s String]) -> Vec<(Vec<&'s String>, Cause)> {
+        if services.is_empty() {
+            return Vec::new();
+        }
+        let all = |cause| vec![(services.to_vec(), cause)];
+        let Some(m) = self.model() else { return all(Cause::new("no cluster node is left")) };
+        if !m.quorate && m.options.no_quorum_policy != QuorumPolicy::Ignore {
+            return all(self.no_quorum());
+        }
+        if m.options.fencing_enabled
+            && self.cluster.devices.is_empty()
+            && self.cluster.script.supervision.watchdogs.is_empty()
+        {
+            return all(Cause::new("there is no fence device, and stonith-enabled is true"));
+        }
+        if let Some(node) = self.unfenced().first().filter(|_| !m.options.maintenance_mode) {
+            return all(self.cannot_fence(node));
+        }
+        match self.fault {
+            Some(Fault::Action(id, "start"))
+                if !m.options.start_failure_is_fatal
+                    && instances(self.cluster, m, id).any(|r| m[r].is(ResourceFlags::FAILED)) =>
+            {
+                let text = "a failed start is repeated on the same node (start-failure-is-fatal=false)";
+                return all(Cause::new(text).with([Fix::Meta(id.clone(), "migration-threshold", "3")]));
+            }
+            Some(Fault::Action(_, "stop")) if !m.options.fencing_enabled => {
+                let text = "only fencing recovers from a failed stop (stonith-enabled=false)";
+                return all(Cause::new(text).with([Fix::Option("stonith-enabled", "true")]));
+            }
+            _ => {}
+        }
+        let mut components = BTreeMap::<usize, Vec<&String>>::new();
+        services.iter().for_each(|&id| components.entry(self.cluster.services[id].component).or_default().push(id));
+        let explain = |ids: Vec<&'s String>| {
+            let causes = ids.iter().filter_map(|id| Some((id, self.service_down(m, id)?)));
+            let names_other = |id: &str, text: &str| {
+                text.split([' ', ',', ';', '\'', ':']).any(|word| word != id && ids.iter().any(|it| *it == word))
+            };
+            let best = causes.min_by_key(|(id, cause)| (cause.fixes.is_empty(), names_other(id, &cause.text)));
+            let label = |(id, cause): (_, Cause)| Cause {
+                text: if ids.len() > 1 { format!("{id}: {}", cause.text) } else { cause.text },
+                ..cause
+            };
+            let cause = best.map(label).unwrap_or_default();
+            (ids, cause)
+        };
+        components.into_values().map(explain).collect()
+    }
+
+    fn service_down(&self, m: &Model, id: &str) -> Option<Cause> {
+        let r = instances(self.cluster, m, id).min_by_key(|&r| std::cmp::Reverse(m[r].role))?;
+        let promotes = self.cluster.services[id].role == Some(agents::model::Role::Promoted);
+        let Some(node) = m.current_node(r).filter(|_| m[r].is(ResourceFlags::MANAGED)) else {
+            let mut cause = placement(m, r, None);
+            let more = if m[r].is(ResourceFlags::BLOCKED) {
+                on_fail(m).map(|it| it.text)
+            } else {
+                m[r].assigned.and_then(|_| orderings(self.cluster, m, r))
+            };
+            cause.text.extend(more.map(|more| format!("; {more}")));
+            return Some(cause);
+        };
+        if promotes && m[r].role != Role::Promoted {
+            let bans = m.locations.iter().filter(|it| it.role == Some(Role::Promoted) && m.is_ancestor(it.resource, r));
+            let bans: BTreeSet<&str> = bans.map(|it| m.text(it.id)).collect();
+            let others = self.cluster.constraints.iter().filter(|it| it.tops.contains(&self.cluster.services[id].top));
+            let tickets = m[m.top(r)].tickets.iter().map(|it| m.text(it.id));
+            let ids = list(bans.iter().copied().chain(others.map(|it| it.id.as_str())).chain(tickets));
+            let see = if ids.is_empty() { ids } else { format!(" (constraint {ids})") };
+            return Some(
+                Cause::new(format!("no instance may be promoted{see}"))
+                    .with(bans.into_iter().map(|id| Fix::Delete(id.to_owned()))),
+            );
+        }
+        let host = m.node_name(node);
+        let (unnoticed, promoted) =
+            if m[node].is_remote() && !self.simulation.remote_runs(host) { (host, false) } else { (id, promotes) };
+        let role = if promoted { " with role=Promoted" } else { "" };
+        let unmonitored = Cause::new(format!("no monitor of {unnoticed}{role} notices the failure"));
+        Some(on_fail(m).unwrap_or(unmonitored.with([Fix::Monitor(unnoticed.to_owned(), promoted)])))
+    }
+}
