@@ -1,5 +1,5 @@
-//! Applies requests as a peer of Pacemaker 2.1 nodes does. `.ci/peer-documents` compares its answers with those of a
-//! real node.
+//! Applies requests as a peer of Pacemaker does; the argument is the feature set. `.ci/peer-documents` compares its
+//! answers with those of a real node.
 //!
 //! Each input line is a `cib_command`, or a `cib` to continue from. Each output line has four tab-separated fields: the
 //! legacy result code, the digest, any defect of the outcome's patch set, and the document.
@@ -12,6 +12,7 @@ use cib_core::patch::{Ordered, diff};
 use cib_core::xml::Document;
 
 fn main() -> Result<(), Box<dyn Error>> {
+    let release = peer::Release::of(&std::env::args().nth(1).unwrap_or_default());
     let mut cib = Cib::empty_as_peer();
     for line in stdin().lines() {
         let message = Document::parse(&line?)?;
@@ -21,14 +22,14 @@ fn main() -> Result<(), Box<dyn Error>> {
         } else {
             let before = cib.document().clone();
             let request = Request::from_message(&message, message.root())?;
-            let outcome = cib.try_perform_as_peer(&request)?;
+            let outcome = release.perform(&mut cib, &request)?;
             result = outcome.result;
             if !request.options.has(CallOptions::DRY_RUN) {
                 defect = check_patch(before, &outcome, &cib);
             }
         }
         let code = result.map_or_else(|code| -code.legacy().abs(), |()| 0);
-        println!("{code}\t{}\t{defect}\t{}", cib.digest_as_peer(), peer::write(&cib, cib.root()));
+        println!("{code}\t{}\t{defect}\t{}", release.digest_of(&cib), release.write(&cib, cib.root()));
     }
     Ok(())
 }

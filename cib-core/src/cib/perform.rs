@@ -233,21 +233,21 @@ fn run(editor: &mut Editor<'_>, request: &Request) -> Done {
         Operation::Bump => operations::bump(editor),
         Operation::Patch => operations::patch(editor, request),
         Operation::Upgrade => operations::upgrade(editor, request),
-        Operation::Commit => commit(editor, request),
+        Operation::Commit => commit(request, |member| run(editor, member)),
         Operation::AbsoluteDelete => Err(Code::Einval.into()),
         _ => Ok(()),
     }
 }
 
 /// Executes the members of a transaction on one working copy; the first failure is the result of all [CB-6.9].
-fn commit(editor: &mut Editor<'_>, request: &Request) -> Done {
+pub(super) fn commit(request: &Request, mut run: impl FnMut(&Request) -> Done) -> Done {
     let transaction = request.input.as_ref().ok_or(Code::NoTransaction)?;
     for member in transaction.children_named(transaction.root(), "cib_command") {
         let member = Request::from_message(transaction, member)?;
         if !member.operation.in_transactions() || member.host.is_some() {
             return Err(Code::Eopnotsupp.into());
         }
-        run(editor, &member)?;
+        run(&member)?;
     }
     Ok(())
 }

@@ -30,7 +30,7 @@ pub fn parse_score(text: &str) -> Option<i32> {
     Some(sign * number)
 }
 
-fn add(a: i32, b: i32) -> i32 {
+pub(super) fn add(a: i32, b: i32) -> i32 {
     if a <= -INFINITY || b <= -INFINITY {
         -INFINITY
     } else if a >= INFINITY || b >= INFINITY {

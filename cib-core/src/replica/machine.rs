@@ -45,6 +45,8 @@ pub struct Replica {
     trusted: Option<Arc<Cib>>,
     protects_status: bool,
     mode: ProtocolMode,
+    /// The release whose rules apply beside Pacemaker.
+    release: crate::cib::peer::Release,
     cluster: Cluster,
     phase: Phase,
     peers: Vec<MemberId>,
@@ -108,6 +110,7 @@ impl Replica {
             cib: Arc::new(cib),
             trusted: None,
             protects_status: false,
+            release: crate::cib::peer::Release::V2_1_5,
             mode: if of_peers { ProtocolMode::Pacemaker } else { ProtocolMode::Native },
             phase: Phase::Alone,
             peers: Vec::new(),

@@ -132,6 +132,10 @@ impl Services {
 
     /// Keeps the input of a plan. Returns the file name for the log.
     pub(super) fn save_input(&mut self, plan: &Plan) -> Option<String> {
+        // The folder is Pacemaker's, which may be started again.
+        if self.awaits_pacemaker() {
+            return None;
+        }
         let inputs = self.inputs.as_mut()?;
         let clock = plan.clock;
         let Some((number, next)) = inputs.place(plan.series, &plan.input, u64::try_from(clock).unwrap_or(0)) else {

@@ -385,7 +385,9 @@ impl Services {
             Err(_) if remote => node.to_owned(),
             Err(error) => return Err(error),
         };
-        let writes = vec![node_attribute(&id, node, remote, name, value)];
+        let mut writes =
+            if settings::OF_NODES.contains(&name) { self.remove_other_values(&id, name) } else { Vec::new() };
+        writes.push(node_attribute(&id, node, remote, name, value));
         if settings::OF_NODES.contains(&name) {
             self.write_for_client(now, 0, writes)?;
             return if value.is_some() { self.end_transient(node, name) } else { Ok(()) };
@@ -396,6 +398,18 @@ impl Services {
             self.submit_for_client(now, Writer::Client(0), request);
         }
         Ok(())
+    }
+
+    /// Deletes the unconditional values of a node attribute that have another id than [`node_attribute`] gives it.
+    fn remove_other_values(&self, node_id: &str, name: &str) -> Vec<CibWrite> {
+        let (doc, own) = (self.cib(), format!("nodes-{node_id}-{name}"));
+        let nodes = doc.path(doc.root(), &["configuration", "nodes"]).into_iter().flat_map(|all| doc.children(all));
+        let values = nodes
+            .filter(|&it| doc.id(it) == Some(node_id))
+            .flat_map(|it| pairs::named(doc, it, "instance_attributes", name));
+        let plain = values.filter(|&pair| doc.parent(pair).is_some_and(|set| doc.child(set, "rule").is_none()));
+        let others = plain.filter_map(|pair| doc.id(pair)).filter(|id| *id != own);
+        others.map(|id| CibWrite::Delete { xpath: format!("//nodes//nvpair[@id='{id}']") }).collect()
     }
 
     /// Unsets an attribute that lasts until the node's reboot, if there is one, because it would overrule the permanent

@@ -41,7 +41,7 @@ impl Services {
         }
         let cib = self.replica.trusted();
         if self.is_beside_pacemaker() && request.operation == Operation::Replace {
-            request = cib.request_for_peers(request)?;
+            request = self.replica.pacemaker_release().translate(cib, request)?;
         }
         let is_managed = |node: &str, name: &str| {
             self.attributes().get(name).is_some_and(|attribute| attribute.values.contains_key(&node.to_lowercase()))

@@ -99,7 +99,7 @@ pub(super) struct Checker {
     /// When which host was switched off, or reset itself.
     pub(super) fencings: Vec<(Duration, String)>,
     pub(super) marks: Marks,
-    copies: EqualCopies,
+    pub(super) copies: EqualCopies,
     pub(super) order: TotalOrder,
     pub(super) pending_actions: PendingActions,
     overlaps: Overlaps,

@@ -276,6 +276,11 @@ impl Simulation {
 
     /// Removes a node's software. Returns the sequence of its last ring.
     fn software_gone(&mut self, at: NodeIx) -> u64 {
+        if let Some(node) = &self.hosts[at].node
+            && self.has_forgotten(at, node.member().status().ring.ring.seq)
+        {
+            self.check.copies.forget_ring(node.ring());
+        }
         let ring = self.hosts[at].node.take().map(|node| node.member().status().ring.ring);
         ring.into_iter().for_each(|ring| self.check.order.ends_in(at, ring));
         self.alarms.set(at, None);

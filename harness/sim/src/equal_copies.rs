@@ -51,6 +51,11 @@ impl EqualCopies {
         self.seen[at] = None;
     }
 
+    /// A node that was alone has ended before the number of its ring was on disk, so it will use that again.
+    pub(super) fn forget_ring(&mut self, ring: &str) {
+        self.digests.remove(ring);
+    }
+
     /// Call this after every input to a node. Returns the violation, if any.
     pub(super) fn inspect(&mut self, hosts: &[Host], at: NodeIx) -> Option<String> {
         let (node, name) = (hosts[at].node()?, &hosts[at].name);

@@ -1,4 +1,4 @@
-//! CIB operations that are compatible with Pacemaker 2.1, for mixed clusters.
+//! CIB operations that are compatible with a [`Release`] of Pacemaker, for mixed clusters. The default is 2.1.5.
 //!
 //! In such a cluster every node applies every request to its own copy. A peer must therefore behave exactly like that
 //! release, even where later ones differ, or versions and digests diverge. The rules are in [CB-18].
@@ -19,13 +19,15 @@
 mod operations;
 mod patch;
 mod perform;
+mod release;
 mod sum;
 mod translate;
 mod work;
 
+pub use release::Release;
+
 use super::{CallOptions, Cib, Code, Outcome, Panicked, Request};
-use crate::patch::digest;
-use crate::xml::{Document, WriteOptions, XmlNode};
+use crate::xml::{Document, XmlNode};
 
 /// The feature set of Pacemaker 2.1.5.
 pub const FEATURE_SET: &str = "3.16.1";
@@ -41,14 +43,12 @@ const KEEP_VERSION: CallOptions = CallOptions::from_bits(1 << 24);
 
 /// An element in compact form, as Pacemaker 2.1 writes it into messages and digests.
 pub fn write(doc: &Document, n: XmlNode) -> String {
-    let mut out = String::new();
-    doc.write_to(n, &WriteOptions { escape: Some(escape), ..WriteOptions::default() }, &mut out);
-    out
+    Release::V2_1_5.write(doc, n)
 }
 
 /// The versioned digest of an element, as Pacemaker 2.1 computes it.
 pub fn digest(doc: &Document, n: XmlNode) -> String {
-    digest::versioned_with(doc, n, Some(escape))
+    Release::V2_1_5.digest(doc, n)
 }
 
 /// Pacemaker 2.1 escapes white space in its own way, and its digests depend on these exact bytes.
@@ -94,7 +94,7 @@ impl Cib {
     /// # Errors
     /// As [`try_perform`](Self::try_perform).
     pub fn try_perform_as_peer(&mut self, request: &Request) -> Result<Outcome, Panicked> {
-        self.guarded(|cib| perform::perform(cib, request))
+        Release::V2_1_5.perform(self, request)
     }
 
     /// As [`Self::try_perform_as_peer`], with the error as text.
@@ -112,6 +112,6 @@ impl Cib {
     /// # Errors
     /// The result for the client, if the request is not to be sent.
     pub fn request_for_peers(&self, request: Request) -> Result<Request, Code> {
-        translate::translate(self, request)
+        Release::V2_1_5.translate(self, request)
     }
 }

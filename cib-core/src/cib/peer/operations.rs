@@ -1,7 +1,7 @@
 //! The operations that modify the document.
 
 use super::work::{Count, Work};
-use super::{HIGHEST_SCHEMA, MAY_DELETE, digest, patch};
+use super::{MAY_DELETE, Release, patch};
 use crate::cib::operations::{Done, Failure, Input, failed, select_input};
 use crate::cib::section::Section;
 use crate::cib::{CallOptions, Code, Operation, Request, Version, parse_int};
@@ -11,6 +11,7 @@ use crate::xml::{Document, Found, Kind, XmlNode};
 pub(super) fn run(work: &mut Work<'_>, request: &Request) -> Done {
     let input = || input_of(request).ok_or(Code::Einval);
     let by_xpath = request.options.has(CallOptions::XPATH);
+    work.has_sums = !work.release.is_version_3 || request.options.has(CallOptions::SCORE);
     match request.operation {
         Operation::Create => return create(work, request, input()?),
         Operation::Modify | Operation::Replace | Operation::Delete if by_xpath => at_matches(work, request)?,
@@ -21,6 +22,7 @@ pub(super) fn run(work: &mut Work<'_>, request: &Request) -> Done {
         Operation::Bump => work.set(work.doc().root(), "epoch", &next(work.doc(), "epoch")),
         Operation::Patch => match input() {
             Ok(input) => patch::apply(work, input)?,
+            Err(_) if work.release.is_version_3 => {}
             Err(_) => {
                 let nothing = Document::new("diff");
                 patch::apply(work, (&nothing, nothing.root()))?
@@ -85,6 +87,10 @@ fn create(work: &mut Work<'_>, request: &Request, (input, node): Input<'_>) -> D
         let code = match target {
             None => Code::Einval,
             Some(target) if clashes(work, target, (input, object)) => Code::Eexist,
+            Some(target) if work.release.is_version_3 => {
+                work.append_copy(target, input, object);
+                continue;
+            }
             Some(target) => {
                 merge(work, target, (input, object), true);
                 continue;
@@ -101,7 +107,8 @@ fn create(work: &mut Work<'_>, request: &Request, (input, node): Input<'_>) -> D
 
 fn clashes(work: &mut Work<'_>, parent: XmlNode, (input, node): Input<'_>) -> bool {
     let both_comments = !input.is_element(node) && work.doc().nodes(parent).any(|c| !work.doc().is_element(c));
-    both_comments || child(work, parent, created_name(input, node), input.id(node)).is_some()
+    (both_comments && !work.release.is_version_3)
+        || child(work, parent, created_name(input, node), input.id(node)).is_some()
 }
 
 /// A creation makes an element `comment` of a comment.
@@ -127,7 +134,7 @@ fn modify(work: &mut Work<'_>, request: &Request, (input, node): Input<'_>) -> R
         }
         work.append_copy(target, input, node);
     }
-    if request.options.has(MAY_DELETE) {
+    if request.options.has(MAY_DELETE) && !work.release.is_version_3 {
         let doc = work.doc();
         let marked = |&n: &XmlNode| doc.attr(n, "__delete__").is_some();
         for n in doc.descendants(doc.root()).filter(marked).collect::<Vec<_>>().into_iter().rev() {
@@ -190,7 +197,8 @@ fn merge(work: &mut Work<'_>, parent: XmlNode, (input, node): Input<'_>, creatin
 fn replace(work: &mut Work<'_>, request: &Request, (input, node): Input<'_>) -> Result<(), Code> {
     let doc = work.doc();
     if input.name(node) == "cib" {
-        let is_damaged = request.digest.as_ref().is_some_and(|told| !digest(input, node).eq_ignore_ascii_case(told));
+        let is_damaged =
+            request.digest.as_ref().is_some_and(|told| !work.release.digest(input, node).eq_ignore_ascii_case(told));
         if is_damaged || Version::of(input, node, -1) < Version::of(doc, doc.root(), -1) {
             return Err(Code::OldData);
         }
@@ -198,7 +206,8 @@ fn replace(work: &mut Work<'_>, request: &Request, (input, node): Input<'_>) -> 
         return Ok(());
     }
     let whole = request.section.as_deref().is_none_or(|s| s.eq_ignore_ascii_case("all") || s == input.name(node));
-    let top = if whole { doc.root() } else { section(doc, request).ok_or(Code::Enxio)? };
+    let missing = if work.release.is_version_3 { Code::Einval } else { Code::Enxio };
+    let top = if whole { doc.root() } else { section(doc, request).ok_or(missing)? };
     let (name, id) = (doc.find_name(input.name(node)), input.id(node));
     let found = doc.descendants(top).find(|&n| doc.name_ix(n) == name && (id.is_none() || doc.id(n) == id));
     work.replace(found.ok_or(Code::Enxio)?, input, node);
@@ -266,13 +275,15 @@ fn at_matches(work: &mut Work<'_>, request: &Request) -> Result<(), Code> {
 fn erase(work: &mut Work<'_>) {
     let (doc, mut erased) = (work.doc(), crate::cib::Cib::empty_as_peer().into_document());
     let root = erased.root();
+    erased.set_attr(root, "crm_feature_set", work.release.feature_set);
+    erased.set_attr(root, "validate-with", work.release.schema);
     doc.attrs(doc.root()).for_each(|(name, value)| erased.set_attr(root, name, value));
     erased.set_attr(root, "admin_epoch", &next(doc, "admin_epoch"));
     work.replace_root(&erased, root);
 }
 
 fn upgrade(work: &mut Work<'_>, request: &Request) -> Result<(), Code> {
-    let Some(mut upgraded) = upgraded(work.doc(), request)? else { return Ok(()) };
+    let Some(mut upgraded) = upgraded(work.release, work.doc(), request)? else { return Ok(()) };
     let root = upgraded.root();
     upgraded.set_attr(root, "admin_epoch", &next(work.doc(), "admin_epoch"));
     upgraded.set_attr(root, "epoch", "1");
@@ -282,11 +293,11 @@ fn upgrade(work: &mut Work<'_>, request: &Request) -> Result<(), Code> {
 }
 
 /// The document in the newest schema that the request allows and peers know; `None` if its schema does not rise.
-pub(super) fn upgraded(doc: &Document, request: &Request) -> Result<Option<Document>, Code> {
-    let is_lower = |name: &&str| schema::index(name).is_some_and(|at| Some(at) < schema::index(HIGHEST_SCHEMA));
+pub(super) fn upgraded(release: Release, doc: &Document, request: &Request) -> Result<Option<Document>, Code> {
+    let is_lower = |name: &&str| schema::index(name).is_some_and(|at| Some(at) < schema::index(release.schema));
     let mut upgraded = doc.clone();
     let outcome =
-        schema::upgrade_to(&mut upgraded, request.schema_max.as_deref().filter(is_lower).or(Some(HIGHEST_SCHEMA)));
+        schema::upgrade_to(&mut upgraded, request.schema_max.as_deref().filter(is_lower).or(Some(release.schema)));
     match outcome.result {
         _ if outcome.rose() => Ok(Some(upgraded)),
         Ok(()) | Err(Code::CibCorrupt) => Ok(None),

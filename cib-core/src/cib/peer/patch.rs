@@ -1,6 +1,5 @@
 //! Patch sets, in both formats of Pacemaker 2.1.
 
-use super::digest;
 use super::work::Work;
 use crate::cib::operations::Input;
 use crate::cib::{Code, VERSION_ATTRIBUTES, Version, parse_int};
@@ -15,7 +14,7 @@ pub(super) fn apply(work: &mut Work<'_>, (input, node): Input<'_>) -> Result<(),
     let mut result = work.doc().clone();
     let part = |name| input.child(node, name);
     match input.attr(node, "format").map_or(Some(1), parse_int) {
-        Some(1) => {
+        Some(1) if !work.release.is_version_3 => {
             let stated = |name| part(name).map(|part| input.child(part, "cib").unwrap_or(part));
             check_version(&result, input, stated("diff-removed"), stated("diff-added"))?;
             let (root, top) = (result.root(), |name| input.children(part(name)?).next());
@@ -31,7 +30,10 @@ pub(super) fn apply(work: &mut Work<'_>, (input, node): Input<'_>) -> Result<(),
         }
         _ => return Err(Code::Einval),
     }
-    if input.attr(node, "digest").is_some_and(|told| !digest(&result, result.root()).eq_ignore_ascii_case(told)) {
+    if input
+        .attr(node, "digest")
+        .is_some_and(|told| !work.release.digest(&result, result.root()).eq_ignore_ascii_case(told))
+    {
         return Err(Code::DiffFailed);
     }
     work.replace_root(&result, result.root());

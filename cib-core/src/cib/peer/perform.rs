@@ -2,18 +2,18 @@
 
 use std::borrow::Cow;
 
-use super::work::{Count, Work};
-use super::{FEATURE_SET, HIGHEST_SCHEMA, KEEP_VERSION, operations};
+use super::work::{Count, Work, is_same};
+use super::{KEEP_VERSION, Release, operations};
 use crate::acl::{Acl, Mode, Permissions};
 use crate::cib::editor::Editor;
 use crate::cib::operations::Done;
-use crate::cib::perform::{is_newer, look, track};
+use crate::cib::perform::{commit, look, track};
 use crate::cib::{CallOptions, Cib, Code, Operation, Outcome, Request, Version, parse_int};
 use crate::patch::{self, versions};
 use crate::schema;
 use crate::xml::{Document, Kind};
 
-pub(super) fn perform(cib: &mut Cib, request: &Request) -> Outcome {
+pub(super) fn perform(release: Release, cib: &mut Cib, request: &Request) -> Outcome {
     let Cib { doc, valid, index, version, digest, peer_digest, summed } = cib;
     if !request.operation.modifies() {
         return look(doc, request);
@@ -26,7 +26,8 @@ pub(super) fn perform(cib: &mut Cib, request: &Request) -> Outcome {
     let permissions = acl.as_ref().map(|acl| Permissions::of(acl, doc));
     let source = versions(doc);
     doc.checkpoint();
-    let mut work = Work { editor: Editor::new(doc, index, permissions), count: Count::Nothing };
+    let mut work =
+        Work { editor: Editor::new(doc, index, permissions), count: Count::Nothing, release, has_sums: false };
     work.editor.rewritten = acl.is_some().then(Vec::new);
     let mut still_valid = *valid;
     let (result, output) = match change(&mut work, &mut still_valid, *summed, request, acl.as_ref()) {
@@ -75,7 +76,11 @@ fn is_in_place(request: &Request) -> bool {
 
 fn change(work: &mut Work<'_>, valid: &mut bool, summed: bool, request: &Request, acl: Option<&Acl>) -> Done {
     let before = Version::of(work.doc(), work.doc().root(), 0);
-    let done = operations::run(work, request);
+    let present = work.doc().attr(work.doc().root(), "crm_feature_set").unwrap_or_default().to_owned();
+    let done = match request.operation {
+        Operation::Commit if work.release.has_transactions => transaction(work, valid, summed, request, acl),
+        _ => operations::run(work, request),
+    };
     *valid &= !work.editor.beyond_status;
     if let Some(acl) = acl {
         check_permissions(&mut work.editor, acl);
@@ -87,15 +92,17 @@ fn change(work: &mut Work<'_>, valid: &mut bool, summed: bool, request: &Request
     if work.editor.denied {
         return Err(Code::Eacces.into());
     }
-    work.expand_increments(!summed);
+    if !work.release.is_version_3 {
+        work.expand_increments(!summed);
+    }
     *valid &= !work.editor.beyond_status;
     let root = work.doc().root();
-    if is_newer(work.doc().attr(root, "crm_feature_set").unwrap_or_default(), FEATURE_SET) {
+    if work.release.refuses(&present, work.doc().attr(root, "crm_feature_set").unwrap_or_default()) {
         return Err(Code::Eprotonosupport.into());
     }
     let after = Version::of(work.doc(), root, 0);
     let is_older = (after.admin_epoch, after.epoch) < (before.admin_epoch, before.epoch);
-    if !request.final_versions && !request.options.has(KEEP_VERSION) {
+    if !request.final_versions && (work.release.is_version_3 || !request.options.has(KEEP_VERSION)) {
         number(work);
     }
     if is_older {
@@ -105,11 +112,33 @@ fn change(work: &mut Work<'_>, valid: &mut bool, summed: bool, request: &Request
         if work.doc().attr(root, "validate-with").is_none() {
             work.editor.set_attr(root, "validate-with", "none");
         }
-        validate(work.doc())?;
+        validate(work.release, work.doc())?;
         *valid = true;
     }
     if work.count == Count::Epoch && !request.options.has(CallOptions::NO_TRACKING) {
         track(work.editor.doc, request)?;
+    }
+    Ok(())
+}
+
+/// Each member is validated and raises the version. The transaction then raises it once more, by a comparison.
+fn transaction(work: &mut Work<'_>, valid: &mut bool, summed: bool, request: &Request, acl: Option<&Acl>) -> Done {
+    let configuration = |doc: &Document| doc.child(doc.root(), "configuration").unwrap_or(doc.root());
+    let (before, mut count) = (work.doc().fragment(configuration(work.doc())), Count::Nothing);
+    commit(request, |member| {
+        change(work, valid, summed, member, acl)?;
+        count = count.max(core::mem::replace(&mut work.count, Count::Nothing));
+        Ok(())
+    })?;
+    let (doc, root) = (work.doc(), work.doc().root());
+    work.count = match is_same(&before, before.root(), doc, configuration(doc)) {
+        true if count == Count::Nothing && is_same(doc, root, doc, root) => Count::Nothing,
+        true => Count::Update,
+        false => Count::Epoch,
+    };
+    // The comparison takes the new version for a change by the user.
+    if count != Count::Nothing {
+        work.may(root, Mode::Write);
     }
     Ok(())
 }
@@ -139,11 +168,12 @@ fn number(work: &mut Work<'_>) {
     }
 }
 
-fn validate(doc: &Document) -> Result<(), Code> {
+fn validate(release: Release, doc: &Document) -> Result<(), Code> {
     let is_valid = match doc.attr(doc.root(), "validate-with").unwrap_or_default() {
         "none" => true,
-        "pacemaker-next" => schema::validate_against(doc, HIGHEST_SCHEMA).is_ok(),
-        name => schema::index(name) <= schema::index(HIGHEST_SCHEMA) && schema::validate(doc).is_ok(),
+        "pacemaker-next" if release.is_version_3 => false,
+        "pacemaker-next" => schema::validate_against(doc, release.schema).is_ok(),
+        name => schema::index(name) <= schema::index(release.schema) && schema::validate(doc).is_ok(),
     };
     if is_valid { Ok(()) } else { Err(Code::SchemaValidation) }
 }

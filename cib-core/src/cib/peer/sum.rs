@@ -1,12 +1,14 @@
 //! `name++` and `name+=increment` in attribute values.
 
-use crate::cib::INFINITY;
+use super::Release;
+use crate::cib::{INFINITY, score};
 
 /// The new value of attribute `name`, if `value` is an increment.
-pub(super) fn sum(name: &str, value: &str, old: Option<&str>) -> Option<String> {
+pub(super) fn sum(release: Release, name: &str, value: &str, old: Option<&str>) -> Option<String> {
     let rest = value.strip_prefix(name)?;
     let increment = if rest.starts_with("++") { 1 } else { number(rest.strip_prefix("+=")?) };
-    Some((old.map_or(0, number) + increment).min(INFINITY).to_string())
+    let old = old.map_or(0, number);
+    Some(if release.is_version_3 { score::add(old, increment) } else { (old + increment).min(INFINITY) }.to_string())
 }
 
 /// The score with which a text begins, or 0.

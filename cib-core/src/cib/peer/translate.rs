@@ -1,8 +1,7 @@
-//! Translates requests into a form that has the same effect on Pacemaker 2.1.
+//! Translates requests into a form that has the same effect on Pacemaker.
 
-use super::{FEATURE_SET, HIGHEST_SCHEMA, digest, operations};
+use super::{Release, operations};
 use crate::acl::Acl;
-use crate::cib::perform::is_newer;
 use crate::cib::{CallOptions, Cib, Code, Holder, Operation, Request};
 use crate::patch::{self, Ordered, Patch};
 use crate::schema;
@@ -11,7 +10,7 @@ use crate::xml::{Document, Found};
 /// Options that Pacemaker 2.1 lacks.
 const NEWER_OPTIONS: CallOptions = CallOptions::TRANSACTION.and(CallOptions::SCORE).and(CallOptions::BRIEF);
 
-pub(super) fn translate(cib: &Cib, mut request: Request) -> Result<Request, Code> {
+pub(super) fn translate(release: Release, cib: &Cib, mut request: Request) -> Result<Request, Code> {
     if request.operation.modifies() {
         // Peers do not roll back a status change that they refuse halfway.
         if Acl::for_user(cib, request.user.as_deref(), &request.groups).is_some()
@@ -23,10 +22,10 @@ pub(super) fn translate(cib: &Cib, mut request: Request) -> Result<Request, Code
             request = as_difference(cib, request)?;
         }
         match request.operation {
-            Operation::Replace => fit_document(cib, &mut request)?,
-            Operation::Patch => fit_digest(cib, &mut request),
+            Operation::Replace => fit_document(release, cib, &mut request)?,
+            Operation::Patch => fit_digest(release, cib, &mut request),
             Operation::Upgrade => {
-                let upgraded = operations::upgraded(cib, &request)?.ok_or(Code::SchemaUnchanged)?;
+                let upgraded = operations::upgraded(release, cib, &request)?.ok_or(Code::SchemaUnchanged)?;
                 request.schema_max = upgraded.attr(upgraded.root(), "validate-with").map(str::to_owned);
             }
             _ => {}
@@ -34,7 +33,8 @@ pub(super) fn translate(cib: &Cib, mut request: Request) -> Result<Request, Code
     }
     // With any other operation, this makes Pacemaker treat the sender as release 1.1 and ignore all further requests.
     request.final_versions &= request.operation == Operation::Replace;
-    request.options = CallOptions::from_bits(request.options.bits() & !NEWER_OPTIONS.bits());
+    let known = if release.is_version_3 { CallOptions::SCORE.bits() } else { 0 };
+    request.options = CallOptions::from_bits(request.options.bits() & (known | !NEWER_OPTIONS.bits()));
     Ok(request)
 }
 
@@ -99,33 +99,36 @@ fn applied(doc: &Document, patch: &Document) -> Option<Document> {
 }
 
 /// Lowers the feature set and schema of a whole document to the cluster's, if they are too new for the peers.
-fn fit_document(cib: &Cib, request: &mut Request) -> Result<(), Code> {
+fn fit_document(release: Release, cib: &Cib, request: &mut Request) -> Result<(), Code> {
     let Some(input) = request.input.as_mut().filter(|input| input.name(input.root()) == "cib") else { return Ok(()) };
     let root = input.root();
     if let Some(told) = request.digest.take()
-        && ![patch::digest::versioned(input), digest(input, root)].iter().any(|is| is.eq_ignore_ascii_case(&told))
+        && ![patch::digest::versioned(input), release.digest(input, root)]
+            .iter()
+            .any(|is| is.eq_ignore_ascii_case(&told))
     {
         return Err(Code::DigestMismatch);
     }
-    if input.attr(root, "crm_feature_set").is_some_and(|claimed| is_newer(claimed, FEATURE_SET)) {
-        input.set_attr(root, "crm_feature_set", cib.attr(cib.root(), "crm_feature_set").unwrap_or(FEATURE_SET));
+    let present = cib.attr(cib.root(), "crm_feature_set").unwrap_or(release.feature_set);
+    if input.attr(root, "crm_feature_set").is_some_and(|claimed| release.refuses(present, claimed)) {
+        input.set_attr(root, "crm_feature_set", present);
     }
     if input
         .attr(root, "validate-with")
-        .is_some_and(|name| name != "none" && schema::index(name) > schema::index(HIGHEST_SCHEMA))
+        .is_some_and(|name| name != "none" && schema::index(name) > schema::index(release.schema))
     {
-        input.set_attr(root, "validate-with", HIGHEST_SCHEMA);
+        input.set_attr(root, "validate-with", release.schema);
     }
     Ok(())
 }
 
 /// Replaces the digest of the result by the one that peers compute.
-fn fit_digest(cib: &Cib, request: &mut Request) {
+fn fit_digest(release: Release, cib: &Cib, request: &mut Request) {
     if let Some(patch) = &mut request.input
         && let Some(told) = patch.attr(patch.root(), "digest")
         && let Some(result) = applied(cib, patch)
         && patch::digest::versioned(&result).eq_ignore_ascii_case(told)
     {
-        patch.set_attr(patch.root(), "digest", &digest(&result, result.root()));
+        patch.set_attr(patch.root(), "digest", &release.digest(&result, result.root()));
     }
 }

@@ -2,6 +2,7 @@
 
 use rustc_hash::FxHashSet;
 
+use super::Release;
 use super::sum::sum;
 use crate::acl::Mode;
 use crate::cib::editor::Editor;
@@ -15,10 +16,13 @@ pub(super) enum Count {
     Epoch,
 }
 
-/// A document under change. The editor records what really changes; `count` is what Pacemaker 2.1 notices of it.
+/// A document under change. The editor records what really changes; `count` is what Pacemaker notices of it.
 pub(super) struct Work<'a> {
     pub(super) editor: Editor<'a>,
     pub(super) count: Count,
+    pub(super) release: Release,
+    /// Whether the current operation computes sums. In Pacemaker 3 that needs an option.
+    pub(super) has_sums: bool,
 }
 
 impl Work<'_> {
@@ -27,7 +31,7 @@ impl Work<'_> {
     }
 
     /// Whether the user may do this. After the first refusal nothing more is allowed.
-    fn may(&mut self, n: XmlNode, mode: Mode) -> bool {
+    pub(super) fn may(&mut self, n: XmlNode, mode: Mode) -> bool {
         self.editor.check(n, mode);
         !self.editor.denied
     }
@@ -43,7 +47,7 @@ impl Work<'_> {
     /// Sets an attribute, to the sum if the value is one and there is an old value.
     pub(super) fn set(&mut self, n: XmlNode, name: &str, value: &str) {
         let old = self.editor.doc.attr(n, name);
-        let sum = old.and_then(|_| sum(name, value, old));
+        let sum = old.filter(|_| self.has_sums).and_then(|_| sum(self.release, name, value, old));
         let value = sum.as_deref().unwrap_or(value);
         if old != Some(value) && self.may(n, Mode::Create) {
             self.editor.set_attr(n, name, value);
@@ -51,9 +55,10 @@ impl Work<'_> {
         }
     }
 
-    /// Appends an empty element. Only its id counts as a change, and is checked even after a refusal.
+    /// Appends an empty element. In 2.1 only its id counts as a change. That is checked even after a refusal.
     pub(super) fn append(&mut self, parent: XmlNode, name: &str, id: Option<&str>) -> XmlNode {
         let n = self.editor.append(parent, name);
+        self.notice_creation(n);
         if let Some(id) = id {
             let was_denied = core::mem::take(&mut self.editor.denied);
             self.set(n, "id", id);
@@ -75,10 +80,17 @@ impl Work<'_> {
         ordered.iter().for_each(|(name, value)| doc.set_attr(n, name, value));
     }
 
-    /// Appends a copy, which alone never raises the epoch [PP-6.8].
+    /// Appends a copy, which in 2.1 alone never raises the epoch [PP-6.8].
     pub(super) fn append_copy(&mut self, parent: XmlNode, from: &Document, node: XmlNode) {
-        self.editor.append_copy(parent, from, node);
+        let copy = self.editor.append_copy(parent, from, node);
         self.count = self.count.max(Count::Update);
+        self.notice_creation(copy);
+    }
+
+    fn notice_creation(&mut self, n: XmlNode) {
+        if self.release.is_version_3 {
+            self.notice(n);
+        }
     }
 
     /// Expands increments that had no old value, starting from 0: in the changed elements, or everywhere.
@@ -86,8 +98,10 @@ impl Work<'_> {
         let (doc, changes) = (self.doc(), &self.editor.changes);
         let tops = changes.created.keys().copied().chain(everywhere.then(|| doc.root()));
         let new = tops.flat_map(|top| core::iter::once(top).chain(doc.descendants(top)));
-        let sums =
-            |n| doc.attrs(n).filter_map(move |(name, value)| Some((n, name.to_owned(), sum(name, value, None)?)));
+        let release = self.release;
+        let sums = |n| {
+            doc.attrs(n).filter_map(move |(name, value)| Some((n, name.to_owned(), sum(release, name, value, None)?)))
+        };
         for (n, name, value) in new.chain(changes.attrs.keys().copied()).flat_map(sums).collect::<Vec<_>>() {
             self.editor.unchecked(|editor| editor.set_attr(n, &name, &value));
             self.notice(n);
@@ -109,7 +123,10 @@ impl Work<'_> {
     /// Replaces an element other than the root.
     pub(super) fn replace(&mut self, n: XmlNode, from: &Document, node: XmlNode) {
         let doc = self.doc();
-        if doc.id(n) == from.id(node) && !is_same(doc, n, from, node) {
+        if self.release.is_version_3 {
+            // It counts for the parent in any case, and for the element itself if that differs.
+            self.notice(doc.parent(n).filter(|_| is_same(doc, n, from, node)).unwrap_or(n));
+        } else if doc.id(n) == from.id(node) && !is_same(doc, n, from, node) {
             self.notice(n);
         }
         self.editor.replace(n, from, node);
@@ -131,7 +148,7 @@ impl Work<'_> {
 
 /// Whether a comparison finds no change. It takes the first of siblings that it cannot tell apart for each of them, so
 /// the others seem to have moved.
-fn is_same(old: &Document, o: XmlNode, new: &Document, n: XmlNode) -> bool {
+pub(super) fn is_same(old: &Document, o: XmlNode, new: &Document, n: XmlNode) -> bool {
     let alike = |(o, n): (XmlNode, XmlNode)| match old.is_element(o) {
         true => {
             old.name(o) == new.name(n)

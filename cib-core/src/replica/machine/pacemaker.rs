@@ -8,6 +8,7 @@ use core::time::Duration;
 use std::sync::Arc;
 
 use super::Replica;
+use crate::cib::peer::Release;
 use crate::cib::{Cib, Code, Request};
 use crate::patch::{Ordered, patch_set};
 use crate::replica::store::{self, Step};
@@ -51,6 +52,16 @@ impl Replica {
         matches!(self.mode, ProtocolMode::JoiningPacemaker | ProtocolMode::Pacemaker)
     }
 
+    /// The release that they run; at first 2.1.5.
+    pub fn pacemaker_release(&self) -> Release {
+        self.release
+    }
+
+    /// Follows the rules of this release from the next request on.
+    pub fn set_pacemaker_release(&mut self, release: Release) {
+        self.release = release;
+    }
+
     /// Whether it holds a copy of their document, however old.
     pub fn has_pacemakers_copy(&self) -> bool {
         self.mode == ProtocolMode::Pacemaker
@@ -86,7 +97,7 @@ impl Replica {
         if self.mode == ProtocolMode::JoiningPacemaker && self.needs_quorum(&request) {
             return Err(Code::Ecomm);
         }
-        self.cib.request_for_peers(request)
+        self.release.translate(&self.cib, request)
     }
 
     /// Emits a local request. Its call id is the lower 32 bits of its number.
@@ -112,7 +123,7 @@ impl Replica {
         }
         let (before, operation) = (self.cib.version(), request.operation);
         let earlier = self.snapshot_before_tool(request);
-        let outcome = Arc::make_mut(&mut self.cib).try_perform_as_peer(request).map_err(|panic| {
+        let outcome = self.release.perform(Arc::make_mut(&mut self.cib), request).map_err(|panic| {
             self.outputs.push_back(Output::Failed { origin, operation, why: panic.message });
             Code::Error
         })?;
@@ -139,7 +150,8 @@ impl Replica {
         let first = core::mem::replace(&mut self.mode, ProtocolMode::Pacemaker) == ProtocolMode::JoiningPacemaker;
         self.unsaved |= first;
         if let Some(fresh) = document.map(Cib::from_document) {
-            let is_same = fresh.version() == self.cib.version() && fresh.digest_as_peer() == self.cib.digest_as_peer();
+            let is_same = fresh.version() == self.cib.version()
+                && self.release.digest_of(&fresh) == self.release.digest_of(&self.cib);
             let patch = if is_same { None } else { patch_set(&self.cib, &fresh, Ordered::Yes) };
             // Also without a patch: the order of attributes counts for the digest.
             self.take_copy(fresh);

@@ -73,7 +73,7 @@ impl Replica {
             let cib = Arc::make_mut(&mut trusted);
             // A request that fails on this status leaves it as it is.
             let _ = match self.is_beside_pacemaker() {
-                true => cib.try_perform_as_peer(request),
+                true => self.release.perform(cib, request),
                 false => cib.try_perform(request, Holder::Member),
             };
         }

@@ -18,6 +18,7 @@ use super::services::Writer;
 use super::wire::{Envelope, Unread};
 use super::{Asker, Event, Services, Wish};
 use bytes::Bytes;
+use cib_core::cib::peer::Release;
 use codec::{Asked, Codec, Group, Heard, Scene, Tool};
 use policy_core::coordinator::attributes;
 use policy_core::coordinator::controller::{self, CibWrite, FeatureSet, NodeId, Receiver};
@@ -148,13 +149,15 @@ impl Services {
         let counts = is_offer || (!peers.offered && theirs < peers.codec.feature_set);
         if counts && theirs.number(0) == own.number(0) {
             peers.offered |= is_offer;
+            self.replica.set_pacemaker_release(Release::of(&theirs.to_string()));
             peers.codec.feature_set = theirs.min(own.clone());
             self.claim_feature_set();
         }
     }
 
     fn claim_feature_set(&mut self) {
-        let Some(peers) = &self.peers else { return };
+        let Some(peers) = &mut self.peers else { return };
+        peers.codec.release = self.replica.pacemaker_release();
         self.controller.set_beside_pacemaker(true, peers.codec.feature_set.clone());
         self.attributes.set_beside_pacemaker(true, peers.codec.feature_set.clone());
     }

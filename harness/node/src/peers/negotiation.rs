@@ -7,7 +7,7 @@
 //! | the file `peers` in its state directory | speaks Pacemaker's protocol from its start |
 //! | members in Pacemaker's group of controllers | discards its own CIB, and uses their protocol |
 //! | the same, but its own cluster is in service or was confirmed | continues as it is, and warns |
-//! | a coordinator of a release that it cannot follow | ends, and says so |
+//! | a coordinator of an untried release | ends and says so, unless that is allowed |
 //! | that the upgrade was confirmed | switches to its own protocol permanently, at the same message as all others |
 
 use super::Peers;
@@ -17,13 +17,11 @@ use crate::timeline::ATTENTION;
 use crate::upgrade::STAY_DOWN;
 use crate::wire::Envelope;
 use crate::{Event, Services, Wish};
+use cib_core::cib::peer::Release;
 use policy_core::coordinator::attributes::{self, Attributes};
 use policy_core::coordinator::controller::{self, Controller, FeatureSet, NodeId, Receiver};
 use std::time::Duration;
 use totem_core::groups::Address;
-
-/// The first feature set whose nodes use other message formats than Pacemaker 2.1.5 ([CT-4.7]).
-const FIRST_UNSUPPORTED: &str = "3.18.0";
 
 /// The other ring members, by protocol.
 #[derive(Debug, Default)]
@@ -36,6 +34,10 @@ pub(crate) struct Neighbours {
     warned: Vec<NodeId>,
     /// Since its start, it was a member of a cluster of Metronome's nodes that has resources and quorum.
     in_service: bool,
+    had_quorum: bool,
+    allows_untried: bool,
+    /// The feature set of the copy of Pacemaker's document with which it started.
+    stored: Option<FeatureSet>,
 }
 
 impl Services {
@@ -45,7 +47,10 @@ impl Services {
         let stored = doc.attr(doc.root(), "crm_feature_set").filter(|_| self.replica.has_pacemakers_copy());
         // Without a copy it begins with its own, with which it loses every election.
         let own = self.config.feature_set.clone();
-        let feature_set = stored.and_then(|text| text.parse().ok()).map_or(own.clone(), |stored| own.min(stored));
+        let (release, stored) = (Release::of(stored.unwrap_or_default()), stored.and_then(|text| text.parse().ok()));
+        self.replica.set_pacemaker_release(release);
+        self.neighbours.stored = stored;
+        let feature_set = self.neighbours.stored.clone().map_or(own.clone(), |stored| own.min(stored));
         self.peers = Some(Box::new(Peers {
             codec: Codec::new(&self.config.name, self.config.process_id, self.config.uuid(), feature_set),
             processes: Default::default(),
@@ -97,6 +102,7 @@ impl Services {
     /// Notes whether the cluster of Metronome's nodes is in service. Members of the ring that run Corosync alone may
     /// yet start Pacemaker, so most must be in it.
     pub(crate) fn note_service(&mut self) {
+        self.neighbours.had_quorum |= self.quorate;
         if self.neighbours.in_service || !self.quorate || self.is_beside_pacemaker() {
             return;
         }
@@ -132,18 +138,29 @@ impl Services {
         self.emit(Event::Warning(format!("{ATTENTION}{text}")));
     }
 
-    /// Ends this node if a coordinator is of a later release than it supports: its copy of the CIB would diverge, and
-    /// with it its decisions.
+    /// Whether this node has yet to find the cluster of Pacemaker that it belongs to.
+    pub(crate) fn awaits_pacemaker(&self) -> bool {
+        self.is_beside_pacemaker() && !self.quorate && !self.neighbours.had_quorum
+    }
+
+    /// Lets this node join a Pacemaker whose release is [untried](Release::is_untried).
+    pub fn allow_untried_pacemaker(&mut self, may: bool) {
+        self.neighbours.allows_untried = may;
+    }
+
+    /// Ends this node if a coordinator is of an untried release that it has not joined before: its copy of the CIB
+    /// could diverge, and with it its decisions.
     pub(super) fn refuses_release(&mut self, coordinator: NodeId, feature_set: &FeatureSet) -> bool {
-        let is_later = *feature_set >= FIRST_UNSUPPORTED.parse().expect("infallible");
-        if is_later && self.ending.replace(STAY_DOWN).is_none() {
+        let is_allowed = self.neighbours.allows_untried || self.neighbours.stored.as_ref() == Some(feature_set);
+        let refuses = !is_allowed && Release::is_untried(&feature_set.to_string());
+        if refuses && self.ending.replace(STAY_DOWN).is_none() {
             self.emit(Event::Warning(format!(
-                "{ATTENTION}{} runs a Pacemaker of feature set {feature_set}, and this node can join only those below \
-                 {FIRST_UNSUPPORTED}. It ends and stays down",
+                "{ATTENTION}{} runs a Pacemaker of feature set {feature_set}, which is untried. This node ends and stays \
+                 down: start it with --untried-pacemaker to join all the same",
                 self.name_of(coordinator)
             )));
         }
-        is_later
+        refuses
     }
 
     /// Handles a change of Metronome's own group while this node speaks Pacemaker's protocol.
@@ -169,7 +186,8 @@ impl Services {
         {
             self.emit(Event::Warning(format!(
                 "{ATTENTION}{} coordinates a cluster that does not speak Pacemaker's protocol, but this node's state \
-                 directory is of one that does. This node ends and stays down: move the directory away to join",
+                 directory is of one that does. This node ends and stays down: to join, move that directory \
+                 and Pacemaker's cib.xml away",
                 self.name_of(from)
             )));
             self.ending = Some(STAY_DOWN);

@@ -78,12 +78,12 @@ impl Services {
     pub(super) fn receive_from_manager(&mut self, now: Duration, from: NodeId, message: Manager) {
         match message {
             Manager::Request(client, request) => self.carry_out(now, from, client, &request),
-            _ if !self.is_beside_pacemaker() => {}
+            _ if !self.is_beside_pacemaker() || self.ending == Some(crate::upgrade::STAY_DOWN) => {}
             Manager::Copy { client, repairs, document } => {
                 self.take_copy(now, from, &client, repairs.is_some(), *document)
             }
             Manager::Ping { number } => {
-                let (to, digest) = (self.name_of(from), self.replica.cib().digest_as_peer());
+                let (to, digest) = (self.name_of(from), self.digest_for_peers());
                 self.answer_managers(now, &Manager::Pong { to, number, digest });
             }
             Manager::Pong { number, digest, .. } => self.compare(now, from, number, &digest),
@@ -98,7 +98,13 @@ impl Services {
     fn carry_out(&mut self, now: Duration, from: NodeId, client: Client, request: &Request) {
         let is_own = self.peers.as_ref().is_some_and(|peers| peers.codec.is_client(&client));
         let result = match request.operation {
-            Operation::Sync => return self.send_copy(now, client, None),
+            Operation::Sync => {
+                self.send_copy(now, client.clone(), None);
+                if !self.replica.pacemaker_release().is_version_3 {
+                    return;
+                }
+                Ok(None)
+            }
             Operation::Upgrade if request.schema_max.is_none() => return self.upgrade_schema(now, client, request),
             Operation::Primary | Operation::Secondary => Ok(None),
             operation if operation.modifies() => {
@@ -127,7 +133,7 @@ impl Services {
     /// The coordinator's manager decides to which schema all upgrade ([CB-14.6]).
     fn upgrade_schema(&mut self, now: Duration, client: Client, request: &Request) {
         if self.is_dc() {
-            let message = match self.replica.cib().request_for_peers(request.clone()) {
+            let message = match self.replica.pacemaker_release().translate(self.replica.cib(), request.clone()) {
                 Ok(request) => Manager::Request(client, Box::new(request)),
                 Err(code) => Manager::NoUpgrade(client, code),
             };
@@ -208,10 +214,14 @@ impl Services {
         }
     }
 
+    fn digest_for_peers(&self) -> String {
+        self.replica.pacemaker_release().digest_of(self.replica.cib())
+    }
+
     fn compare(&mut self, now: Duration, from: NodeId, number: u64, theirs: &str) {
         let counts = self.is_dc()
             && self.replication().is_some_and(|replication| replication.unchanged && replication.pings == number);
-        if counts && theirs != self.replica.cib().digest_as_peer() {
+        if counts && theirs != self.digest_for_peers() {
             let (node, version) = (self.name_of(from), self.replica.cib().version());
             self.emit(Event::Warning(format!("the CIB of {node} differs at version {version}, and is replaced")));
             self.send_copy(now, self.own_client(0), Some(node));

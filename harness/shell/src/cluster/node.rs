@@ -68,6 +68,9 @@ pub struct Arguments {
     /// if the state directory is the usual one or lies in /var/lib/pacemaker, or else none.
     #[arg(long, value_name = "DIR")]
     cib_dir: Option<PathBuf>,
+    /// Join or take over a cluster of a Pacemaker release that is later than 2.1.5, and not 3.0.0.
+    #[arg(long)]
+    untried_pacemaker: bool,
     /// The node's name; the default is the host's.
     #[arg(long)]
     name: Option<String>,
@@ -186,6 +189,7 @@ pub(super) type Problem = Box<dyn std::error::Error>;
 /// Why a node or a remote host cannot start. What is not known to be permanent is tried again.
 pub(super) fn cause(error: &Problem) -> Cause {
     let permanent = error.is::<KeyError>()
+        || matches!(error.downcast_ref(), Some(harness_drive::node::TakeoverError::Untried(_)))
         || matches!(error.downcast_ref(), Some(RingError::Config(_)))
         || matches!(error.downcast_ref(), Some(DiskError::Newer { .. } | DiskError::Unnumbered(_)));
     match error.downcast_ref::<conf::Refused>() {
@@ -225,6 +229,10 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     let clock = Clock::default();
     let incarnation = disk.begin_life()?;
     if let Some(folder) = cib_folder(arguments) {
+        let cluster = config.totem.cluster_name.as_deref();
+        if disk.take_over(&folder, cluster, config.local_node().id, arguments.untried_pacemaker)? {
+            println!("{}/cib.xml: the node takes this configuration over from Pacemaker", folder.display());
+        }
         disk.mirror_in(&folder, |text| eprintln!("node: {text}"))?;
     }
     let name = arguments.name.clone().or_else(|| nix::unistd::gethostname().ok()?.into_string().ok());
@@ -258,7 +266,8 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     };
     // A node that inherits active resources has to look after them at once.
     let start = if sbd.is_some() && record.is_empty() { Node::held } else { Node::new };
-    let node = start(node_config, disk.stored()?, clock.now())?;
+    let mut node = start(node_config, disk.stored()?, clock.now())?;
+    node.parts().1.allow_untried_pacemaker(arguments.untried_pacemaker);
     let own_name = node.name().to_owned();
     let places = places(arguments, &socket)?;
     priority::of_process(&config).iter().for_each(|refused| book.warn(refused));

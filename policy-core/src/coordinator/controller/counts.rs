@@ -16,7 +16,7 @@ const WAIT_TIMEOUT: Duration = Duration::from_millis(500);
 #[derive(Debug, Default)]
 pub(super) struct Counts {
     awaited: BTreeSet<String>,
-    /// Whether one of the failures comes from the loss of a connection.
+    /// Whether one of the failures comes from the loss of a connection, or has an old timestamp.
     hold_plans: bool,
     /// The connection that has failed last, and when. The failures of its host's resources follow in a moment.
     lost: Option<(String, Duration)>,
@@ -44,6 +44,12 @@ impl Controller {
         let follows = |(host, at): &(String, Duration)| (host == resource || host == node) && now < *at + WAIT_TIMEOUT;
         self.counts.hold_plans |= self.counts.lost.as_ref().is_some_and(follows);
         self.start_timer(Timer::Counts, now, WAIT_TIMEOUT);
+    }
+
+    /// Until it is counted, a failure with an old timestamp could pass for expired, and be cleared without a recovery.
+    pub(super) fn await_counts_if_old(&mut self, now: Duration, timestamp: u64) {
+        self.counts.hold_plans |=
+            !self.counts.awaited.is_empty() && timestamp.saturating_add(1) < self.epoch_seconds(now);
     }
 
     /// The CIB has changed.

@@ -372,11 +372,11 @@ impl Controller {
         let operation = &record.operation;
         let remote = operation.remote.as_deref();
         self.delete_entry(remote, &operation.operation_key(), None);
-        self.forget_recurring(operation);
-        let failed_last = self.lrm(remote).is_some_and(|lrm| {
-            let failure = lrm.remembered.get(&operation.resource).and_then(|r| r.last_failure.as_ref());
-            failure.is_some_and(|f| f.operation.operation_key() == operation.operation_key())
+        let failed_last = self.lrm(remote).and_then(|lrm| lrm.remembered.get(&operation.resource)).is_some_and(|it| {
+            let mut failures = it.recurring.iter().filter(|r| r.is_failed()).chain(it.last_failure.as_deref());
+            failures.any(|f| f.operation.operation_key() == operation.operation_key())
         });
+        self.forget_recurring(operation);
         if failed_last {
             // It may have no entry whose deletion would tell the coordinator.
             self.reply(operation, record.report.clone());

@@ -41,6 +41,10 @@ impl Controller {
         // A join writes old results again. Counting them would raise the fail count with every join.
         let counted = patch.attr(entry, "crm-debug-origin") != Some(super::confirmed::REFRESH);
         self.match_result(now, &place, key, &operation_key, &report, counted);
+        let changed = patch.attr(entry, "last-rc-change").and_then(|time| time.parse().ok());
+        if let Some(time) = changed.filter(|_| number("interval").is_some_and(|interval| interval > 0)) {
+            self.await_counts_if_old(now, time);
+        }
     }
 
     /// Handles a result from the CIB or from a message ([CT-5.9]).

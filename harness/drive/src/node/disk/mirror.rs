@@ -76,9 +76,9 @@ impl Drop for Mirror {
 }
 
 /// The state directory, and the folder of the copy.
-struct Paths {
-    state: PathBuf,
-    folder: PathBuf,
+pub(super) struct Paths {
+    pub(super) state: PathBuf,
+    pub(super) folder: PathBuf,
 }
 
 impl Paths {
@@ -100,7 +100,7 @@ impl Paths {
     }
 
     /// Whether this node has written that copy; `None` if it has never written one.
-    fn has_written(&self, copy: &[u8]) -> io::Result<Option<bool>> {
+    pub(super) fn has_written(&self, copy: &[u8]) -> io::Result<Option<bool>> {
         let note = content(&self.state.join(NOTES).join(NOTE))?;
         Ok(note.map(|note| String::from_utf8_lossy(&note).contains(&digest(copy))))
     }
@@ -121,19 +121,28 @@ impl Paths {
         if !for_new_node && self.has_written(&found)? != Some(false) {
             return Ok(false);
         }
-        let text = cib_core::encoding::xml(&found).map_err(io::Error::other)?;
-        let document = cib_core::xml::Document::parse_with(&text, &cib_core::xml::Limits::file());
-        let mut text = document.map_err(io::Error::other)?.write();
-        // The directory stays that of its cluster, wherever the file comes from.
-        text.extend(own.as_deref().and_then(Label::of_file).map(|label| label.to_string()));
-        let files = first_files(&text).map_err(io::Error::other)?;
+        let files = Self::files_for(&found, own.as_deref())?;
         if let Some(own) = own {
             put(&self.state.join(NOTES), REPLACED, &own)?;
         }
+        self.install(&found, &files).map(|()| true)
+    }
+
+    /// The files of the state directory for a document that replaces the node's own.
+    pub(super) fn files_for(found: &[u8], own: Option<&[u8]>) -> io::Result<Vec<store::Stored>> {
+        let text = cib_core::encoding::xml(found).map_err(io::Error::other)?;
+        let document = cib_core::xml::Document::parse_with(&text, &cib_core::xml::Limits::file());
+        let mut text = document.map_err(io::Error::other)?.write();
+        // The directory stays that of its cluster, wherever the file comes from.
+        text.extend(own.and_then(Label::of_file).map(|label| label.to_string()));
+        first_files(&text).map_err(io::Error::other)
+    }
+
+    pub(super) fn install(&self, found: &[u8], files: &[store::Stored]) -> io::Result<()> {
         // A document without a signature is accepted, so a crash leaves the old or the new one.
         remove(&self.state.join(SIGNATURE))?;
         files.iter().try_for_each(|file| put(&self.state, &file.name, &file.content))?;
-        self.note(&[&found]).map(|()| true)
+        self.note(&[found])
     }
 
     /// Copies the document and its signature. A file of somebody else is kept under another name.
@@ -141,6 +150,9 @@ impl Paths {
         let Some(new) = content(&self.state.join(FILE))? else { return Ok(()) };
         let Some(signature) = content(&self.state.join(SIGNATURE))? else { return Ok(()) };
         let old = content(&self.folder.join(FILE))?.unwrap_or_default();
+        if !old.is_empty() && self.must_spare(&old, &new)? {
+            return Ok(());
+        }
         if !old.is_empty() && old != new && self.has_written(&old)? != Some(true) {
             let kept = format!("kept-{}.xml", &digest(&old)[..8]);
             put(&self.folder, &kept, &old)?;
@@ -174,7 +186,7 @@ fn digest(content: &[u8]) -> String {
 }
 
 /// The content of a file, if there is one.
-fn content(path: &Path) -> io::Result<Option<Vec<u8>>> {
+pub(super) fn content(path: &Path) -> io::Result<Option<Vec<u8>>> {
     match fs::read(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
         read => read.map(Some),
@@ -182,7 +194,7 @@ fn content(path: &Path) -> io::Result<Option<Vec<u8>>> {
 }
 
 /// Replaces a file at once and durably. Only the owner of its folder can read it.
-fn put(folder: &Path, name: &str, content: &[u8]) -> io::Result<()> {
+pub(super) fn put(folder: &Path, name: &str, content: &[u8]) -> io::Result<()> {
     folder.parent().map_or(Ok(()), fs::create_dir_all)?;
     fs::DirBuilder::new().recursive(true).mode(0o750).create(folder)?;
     let (owner, new) = (fs::metadata(folder)?, folder.join(format!("{name}.new")));
@@ -252,6 +264,10 @@ mod tests {
         assert!(!paths.take().unwrap());
         store(&paths.state, &own);
         assert!(!paths.take().unwrap());
+        paths.copy(&|_| ()).unwrap();
+        assert_eq!(document(&paths.folder), left, "the node has not joined");
+        let own = own + "<!-- cluster ours 00000000000000ab -->\n";
+        store(&paths.state, &own);
         paths.copy(&|_| ()).unwrap();
         let kept = paths.folder.join(format!("kept-{}.xml", &digest(left.as_bytes())[..8]));
         assert_eq!((document(&paths.folder), fs::read_to_string(kept).unwrap()), (own, left));

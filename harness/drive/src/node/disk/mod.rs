@@ -7,11 +7,12 @@ mod format;
 mod mirror;
 mod numbers;
 pub mod restore;
+pub(super) mod takeover;
 
 pub(crate) use failure::{describe, is_disk_failure};
 
 use crate::locked::Locked;
-use cib_core::replica::store::SIGNATURE;
+use cib_core::replica::store::{PEERS, SIGNATURE};
 use format::{FORMAT, Format, NEXT_FORMAT};
 use harness_node::{Persist, Stored};
 use mirror::Mirror;
@@ -296,7 +297,7 @@ impl Disk {
         }
         self.act(step)?;
         if let (Some(mirror), Persist::Rename { to, .. }) = (&self.mirror, step)
-            && to == SIGNATURE
+            && (to == SIGNATURE || to == PEERS)
         {
             mirror.renew();
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use super::controller::decode_ballot;
 use super::element::{Draft, Element};
-use super::{Codec, Outgoing, Scene, Unreadable};
+use super::{Codec, Dialect, Outgoing, Scene, Unreadable};
 use cib_core::rules::parse_interval;
 use policy_core::coordinator::attributes::{Attribute, Message, Request, SyncPoint, Update, Value};
 
@@ -27,7 +27,9 @@ impl Codec {
                 to_all(texts.into_iter().chain(last).collect())
             }
             Message::Confirm { .. } => Vec::new(),
-            Message::Vote { to, ballot } => vec![self.encode_ballot(name(to), ballot, scene)],
+            Message::Vote { to, ballot } => {
+                vec![self.encode_ballot(Dialect::of(self.release).voters, name(to), ballot, scene)]
+            }
             Message::Sync { to, from_writer, attributes } => {
                 let values = attributes.iter().flat_map(|(name, attribute)| {
                     attribute.values.values().map(move |value| encode_value(name, attribute, value, scene))

@@ -1,7 +1,7 @@
 //! The messages between controllers ([PP-3] to [PP-5], [CT-1.4]).
 
 use super::element::{Draft, Element};
-use super::{Codec, Group, Heard, Outgoing, Scene, Unreadable, action};
+use super::{Codec, Dialect, Group, Heard, Outgoing, Scene, Unreadable, action};
 use crate::histories::agent_in;
 use crate::wire::Envelope;
 use bytes::Bytes;
@@ -13,9 +13,6 @@ use policy_core::coordinator::controller::{
 use policy_core::coordinator::transition::LoadMode;
 use policy_core::scheduler::graph::{Action, ElementKind, Place, Primitive};
 use std::time::Duration;
-
-/// The kind of receiver for operations ([PP-5.1]).
-const EXECUTOR: u32 = 2;
 
 /// The numbers of load modes ([CT-5.7]).
 const LOADS: [(LoadMode, u32); 5] = [
@@ -70,7 +67,7 @@ impl Codec {
     fn envelope(&mut self, task: &str, systems: (&str, &str), to: Option<&str>, scene: Scene<'_>) -> Draft {
         self.references = self.references.wrapping_add(1);
         let reference = format!("{task}-{}-{}-{}", systems.0, scene.clock, self.references);
-        self.head("create_request_adv", "request", &reference, task, systems).maybe("crm_host_to", to)
+        self.head(Dialect::of(self.release).request, "request", &reference, task, systems).maybe("crm_host_to", to)
     }
 
     fn head(&self, name: &str, kind: &str, reference: &str, task: &str, (from, to): (&str, &str)) -> Draft {
@@ -86,16 +83,23 @@ impl Codec {
     }
 
     /// A vote, or with `to` the answer to one. Attribute managers use the same ([PP-3.4]).
-    pub(super) fn encode_ballot(&mut self, to: Option<&str>, ballot: &Ballot, scene: Scene<'_>) -> Outgoing {
+    pub(super) fn encode_ballot(
+        &mut self,
+        (group, system): (Group, &str),
+        to: Option<&str>,
+        ballot: &Ballot,
+        scene: Scene<'_>,
+    ) -> Outgoing {
         let task = if ballot.age.is_some() { "vote" } else { "no-vote" };
         let text = self
-            .envelope(task, ("crmd", "crmd"), to, scene)
+            .envelope(task, (system, system), to, scene)
+            .with("t", system)
             .with("version", &ballot.feature_set)
             .with("election-owner", ballot.owner)
             .with("election-id", ballot.round)
             .maybe("election-age-sec", ballot.age.map(|age| age.as_secs()))
             .maybe("election-age-nano-sec", ballot.age.map(|age| age.subsec_micros()));
-        Outgoing { kind: Some(Group::Controllers.kind()), ..Outgoing::to(to, text) }
+        Outgoing { kind: Some(group.kind(self.release)), ..Outgoing::to(to, text) }
     }
 
     pub(super) fn encode_controller(&mut self, to: Receiver, message: &Message, scene: Scene<'_>) -> Option<Outgoing> {
@@ -105,7 +109,9 @@ impl Codec {
         };
         let mut request = |task, from, system| self.envelope(task, (from, system), to, scene);
         let text = match message {
-            Message::Vote(ballot) | Message::NoVote(ballot) => return Some(self.encode_ballot(to, ballot, scene)),
+            Message::Vote(ballot) | Message::NoVote(ballot) => {
+                return Some(self.encode_ballot((Group::Controllers, "crmd"), to, ballot, scene));
+            }
             Message::Hello => request("hello", "crmd", "crmd"),
             Message::Noop { from_dc } => request("noop", if *from_dc { "dc" } else { "crmd" }, "crmd"),
             Message::JoinAnnounce => request("join_announce", "crmd", "dc"),
@@ -170,7 +176,7 @@ impl Codec {
         if action.element.kind == ElementKind::Resource {
             let payload = action::write(action, Some(key), feature_set);
             let text = self.envelope("lrm_invoke", ("tengine", "lrmd"), to, scene).payload("crm_xml", &payload.0);
-            return Outgoing { kind: Some(EXECUTOR), ..Outgoing::to(to, text) };
+            return Outgoing { kind: Some(Dialect::of(self.release).executor), ..Outgoing::to(to, text) };
         }
         let text = self.envelope(&action.element.operation, ("tengine", "crmd"), to, scene);
         let text = text.maybe("transition-key", Some(key).filter(|key| !key.is_empty()));
@@ -269,7 +275,8 @@ impl Codec {
     /// The answer to a tool: the state of this controller, or whether its request was allowed.
     pub fn answer_tool(&mut self, tool: &Tool, state: State, allowed: bool, scene: Scene<'_>) -> Bytes {
         let (to, (client, system)) = (Some(tool.node.as_str()), &tool.systems);
-        let reply = self.head("create_reply_adv", "response", &tool.reference, &tool.task, (system, client));
+        let reply =
+            self.head(Dialect::of(self.release).reply, "response", &tool.reference, &tool.task, (system, client));
         let done = match &tool.asked {
             Asked::State { .. } | Asked::Deletion(Deletion { resource: None, .. }) => None,
             Asked::Deletion(Deletion { resource: Some(resource), .. }) => Some((resource, "delete")),
@@ -305,7 +312,9 @@ impl Codec {
         let text = |name| root.attr(name).unwrap_or_default();
         let (task, system, of) = (text("crm_task"), text("crm_sys_to"), text("crm_sys_from"));
         // Anything else is the id of a tool, which waits on another node or not at all.
-        if text("subt") == "response" || !matches!(system, "crmd" | "dc" | "tengine" | "lrmd") {
+        // Pacemaker 3 sends the direct results of actions as responses.
+        if (text("subt") == "response" && task != "lrm_invoke") || !matches!(system, "crmd" | "dc" | "tengine" | "lrmd")
+        {
             return Ok(Heard::Nothing);
         }
         let receiver = match to {

@@ -3,7 +3,7 @@
 use super::element::{Draft, Element};
 use super::{Codec, Group, Outgoing, Scene, Unreadable};
 use bytes::Bytes;
-use cib_core::cib::{Code, Operation, Request, peer};
+use cib_core::cib::{Code, Operation, Request};
 use cib_core::xml::Document;
 
 /// The longest request of a tool. After a longer one, Pacemaker's managers have lost their connections ([PP-2.6]).
@@ -90,7 +90,7 @@ impl Codec {
                     .with("src", &self.name)
                     .with("cib_delegated_from", &client.node);
                 if request.section.as_deref() != Some("status")
-                    && peer::write(&text.0, text.0.root()).len() > MAX_REQUEST_LEN
+                    && self.release.write(&text.0, text.0.root()).len() > MAX_REQUEST_LEN
                 {
                     return Err(Code::Einval);
                 }
@@ -113,7 +113,7 @@ impl Codec {
                     .with("original_cib_op", if repairs.is_some() { "ping" } else { "cib_sync" })
                     .with("cib_update", true)
                     .with("crm_feature_set", &self.feature_set)
-                    .with("digest", peer::digest(document, document.root()));
+                    .with("digest", self.release.digest(document, document.root()));
                 Outgoing::to(repairs.as_deref(), text.payload("cib_calldata", document))
             }
             Manager::Ping { number } => {

@@ -1,4 +1,4 @@
-//! The Pacemaker codec: translates between this node's messages and the wire protocol of Pacemaker 2.1. No I/O.
+//! The Pacemaker codec: translates between this node's messages and the wire protocol of a [`Release`]. No I/O.
 //!
 //! A [`Codec`] keeps only what that protocol needs beyond a message itself: counters, and the fields of a fencing
 //! request that its answers repeat.
@@ -19,7 +19,7 @@ pub use manager::{Client, Manager};
 
 use crate::wire::Envelope;
 use bytes::Bytes;
-use cib_core::cib::peer;
+use cib_core::cib::peer::Release;
 use cib_core::xml::{Document, Limits, XmlError};
 use element::{Draft, Element};
 use frame::{Frame, Party};
@@ -65,12 +65,40 @@ impl Group {
     }
 
     /// The number of its members in a frame.
-    fn kind(self) -> u32 {
-        match self {
-            Group::Cib => 3,
-            Group::Fencers => 9,
-            Group::Attributes => 5,
-            Group::Controllers => 4,
+    fn kind(self, release: Release) -> u32 {
+        Dialect::of(release).kinds[self as usize]
+    }
+}
+
+/// The numbers and names that differ between releases ([PP-13]).
+struct Dialect {
+    /// Of the members of each [`Group`] in a frame.
+    kinds: [u32; 4],
+    executor: u32,
+    /// The elements of a controller's request and reply.
+    request: &'static str,
+    reply: &'static str,
+    /// As whom attribute managers vote.
+    voters: (Group, &'static str),
+}
+
+impl Dialect {
+    fn of(release: Release) -> Dialect {
+        match release.is_version_3 {
+            true => Dialect {
+                kinds: [2, 5, 1, 3],
+                executor: 4,
+                request: "message",
+                reply: "message",
+                voters: (Group::Attributes, "attrd"),
+            },
+            false => Dialect {
+                kinds: [3, 9, 5, 4],
+                executor: 2,
+                request: "create_request_adv",
+                reply: "create_reply_adv",
+                voters: (Group::Controllers, "crmd"),
+            },
         }
     }
 }
@@ -167,6 +195,8 @@ pub struct Codec {
     client: String,
     /// The feature set that it claims.
     pub feature_set: FeatureSet,
+    /// The release whose forms it writes; at first 2.1.5. It reads those of all.
+    pub release: Release,
     /// The feature set in the last message between controllers or voters.
     received_feature_set: Option<FeatureSet>,
     /// Number of messages sent, by group.
@@ -184,6 +214,7 @@ impl Codec {
             process,
             client,
             feature_set,
+            release: Release::V2_1_5,
             received_feature_set: None,
             sent: [0; 4],
             references: 0,
@@ -220,7 +251,7 @@ impl Codec {
         let limits = Limits::file().with_bytes(frame::MAX_TEXT_LEN).with_depth(512);
         let doc = Document::parse_bytes(&frame.text, &limits)?;
         let (root, sender) = (Element::root(&doc), frame.from.name.as_str());
-        if root.attr("t") == Some("crmd") {
+        if root.attr("crm_task").is_some() {
             self.received_feature_set = root.attr("version").and_then(|text| text.parse().ok());
         }
         match group {
@@ -228,6 +259,8 @@ impl Codec {
                 manager::decode(root, &self.name).map(|decoded| decoded.map_or(Heard::Nothing, Heard::Manager))
             }
             Group::Fencers => self.decode_fencer(root, sender, to, scene),
+            // This node announces a protocol without confirmations, and asks for none.
+            Group::Attributes if root.attr("task") == Some("confirm") => Ok(Heard::Nothing),
             Group::Attributes => attributes::decode(root, to, scene).map(|m| Heard::Part(Envelope::Attributes(m))),
             Group::Controllers => self.decode_controller(root, (from, sender), to, scene),
         }
@@ -243,20 +276,20 @@ impl Codec {
     }
 
     fn frame(&mut self, group: Group, outgoing: Outgoing, scene: Scene<'_>) -> Bytes {
-        let text = peer::write(&outgoing.text.0, outgoing.text.0.root());
+        let text = self.release.write(&outgoing.text.0, outgoing.text.0.root());
         let number = &mut self.sent[group as usize];
         *number = number.wrapping_add(1);
         let name = outgoing.to.unwrap_or_default();
         let id = scene.id_of(&name).unwrap_or(0);
-        let to = Party { id, process: 0, kind: outgoing.kind.unwrap_or(group.kind()), name };
-        let from = Party { id: 0, process: self.process, kind: group.kind(), name: self.name.clone() };
+        let to = Party { id, process: 0, kind: outgoing.kind.unwrap_or(group.kind(self.release)), name };
+        let from = Party { id: 0, process: self.process, kind: group.kind(self.release), name: self.name.clone() };
         Frame { number: *number, to, from, text: text.as_bytes().into() }.encode()
     }
 }
 
 /// A text as the node `from` would send it, for tests that emulate Pacemaker.
 pub fn framed(group: Group, from: &str, to: Option<&str>, text: &[u8]) -> Bytes {
-    let party = |name: &str| Party { id: 0, process: 1, kind: group.kind(), name: name.to_owned() };
+    let party = |name: &str| Party { id: 0, process: 1, kind: group.kind(Release::V2_1_5), name: name.to_owned() };
     Frame { number: 1, to: party(to.unwrap_or_default()), from: party(from), text: text.into() }.encode()
 }
 

@@ -1,5 +1,5 @@
 use super::*;
-use cib_core::cib::Cib;
+use cib_core::cib::{Cib, peer};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 

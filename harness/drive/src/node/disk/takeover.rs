@@ -1,0 +1,132 @@
+//! A new node continues with the configuration that Pacemaker has left on its machine.
+//!
+//! It then starts as a restarted Pacemaker would: with that copy, and in Pacemaker's protocol. So it does not matter
+//! whether other machines still run Pacemaker.
+
+use super::Disk;
+use super::mirror::{Paths, content, put};
+use cib_core::cib::peer::Release;
+use cib_core::replica::Label;
+use cib_core::replica::store::{FILE, PEERS, SIGNATURE};
+use cib_core::xml::{Document, Limits};
+use std::io;
+use std::path::Path;
+
+/// Why Pacemaker's configuration was not taken over. Its files are unchanged.
+#[derive(Debug, thiserror::Error)]
+#[non_exhaustive]
+pub enum TakeoverError {
+    /// See [`Release::is_untried`].
+    #[error("Pacemaker's cib.xml has the feature set {0}, which is untried: add --untried-pacemaker to take it over")]
+    Untried(String),
+    /// It is invalid, or a file cannot be read or written.
+    #[error("Pacemaker's cib.xml cannot be taken over: {0}")]
+    Io(#[from] io::Error),
+}
+
+fn parse(file: &[u8]) -> Option<Document> {
+    Document::parse_bytes(file, &Limits::file()).ok()
+}
+
+/// Whether a node's own file is more than what it writes while it waits for the others.
+fn is_in_use(file: &[u8]) -> bool {
+    Label::of_file(file).is_some_and(|label| label.id.is_some())
+        || parse(file).is_none_or(|doc| !doc.select("/cib/configuration/resources/*").is_empty())
+}
+
+impl Disk {
+    /// Takes over `cib.xml` in `folder`, if this node has no configuration yet, and Pacemaker has written that file in a
+    /// cluster of this name that has this node. Returns whether it did. Call it before [`Disk::mirror_in`].
+    ///
+    /// # Errors
+    /// See [`TakeoverError`].
+    pub fn take_over(
+        &mut self,
+        folder: &Path,
+        cluster: Option<&str>,
+        node: u32,
+        allows_untried: bool,
+    ) -> Result<bool, TakeoverError> {
+        Paths { state: self.path().to_owned(), folder: folder.to_owned() }.take_over(cluster, node, allows_untried)
+    }
+}
+
+impl Paths {
+    /// A node's copy has a label, and a restored file has no signature.
+    fn is_pacemakers(&self, file: &[u8]) -> bool {
+        Label::of_file(file).is_none() && self.folder.join(SIGNATURE).exists()
+    }
+
+    fn take_over(&self, cluster: Option<&str>, node: u32, allows_untried: bool) -> Result<bool, TakeoverError> {
+        let found = content(&self.folder.join(FILE)).ok().flatten().filter(|file| self.is_pacemakers(file));
+        let Some((doc, found)) = found.and_then(|file| Some((parse(&file)?, file))) else { return Ok(false) };
+        let names = doc.select("/cib/configuration/crm_config//nvpair[@name='cluster-name']");
+        let name = names.into_iter().find_map(|pair| doc.attr(pair.element()?, "value"));
+        let is_ours =
+            name == cluster && !doc.select(&format!("/cib/configuration/nodes/node[@id='{node}']")).is_empty();
+        let own = content(&self.state.join(FILE))?;
+        if !is_ours || self.has_written(&found)?.is_some() || own.as_deref().is_some_and(is_in_use) {
+            return Ok(false);
+        }
+        let feature_set = doc.attr(doc.root(), "crm_feature_set").unwrap_or_default();
+        if Release::is_untried(feature_set) && !allows_untried {
+            return Err(TakeoverError::Untried(feature_set.to_owned()));
+        }
+        // The marker comes first: without it, this configuration would start a second cluster beside Pacemaker's.
+        let files = Paths::files_for(&found, own.as_deref())?;
+        put(&self.state, PEERS, b"pacemaker\n")?;
+        self.install(&found, &files)?;
+        Ok(true)
+    }
+
+    /// Whether `old` is a file of Pacemaker that the node's own must not replace yet, because the node has not joined.
+    pub(super) fn must_spare(&self, old: &[u8], own: &[u8]) -> io::Result<bool> {
+        if !self.is_pacemakers(old) {
+            return Ok(false);
+        }
+        if !self.state.join(PEERS).exists() {
+            return Ok(!is_in_use(own) && self.has_written(old)? != Some(true));
+        }
+        let epochs = |file| {
+            parse(file).map(|doc| ["admin_epoch", "epoch"].map(|name| doc.attr(doc.root(), name).map(str::to_owned)))
+        };
+        Ok(epochs(old) == epochs(own))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use cib_core::replica::store::first_files;
+
+    fn left_by_pacemaker(root: &Path, feature_set: &str) -> Paths {
+        let mut doc = harness_node::empty_cib();
+        cib_core::crmsh::configure(&mut doc, "node 2: n2\nprimitive db Dummy\nproperty cluster-name=shop\n").unwrap();
+        doc.set_attr(doc.root(), "crm_feature_set", feature_set);
+        let paths = Paths { state: root.join("state"), folder: root.join("cib") };
+        first_files(&doc.write())
+            .unwrap()
+            .iter()
+            .for_each(|file| put(&paths.folder, &file.name, &file.content).unwrap());
+        paths
+    }
+
+    #[test]
+    fn only_the_file_of_this_cluster_and_node_is_taken_and_only_once() {
+        let root = tempfile::tempdir().unwrap();
+        let paths = left_by_pacemaker(root.path(), "3.20.0");
+        let taken = [("other", 2), ("shop", 3), ("shop", 2), ("shop", 2)]
+            .map(|(name, id)| paths.take_over(Some(name), id, false).unwrap());
+        assert_eq!(taken, [false, false, true, false]);
+        assert!(paths.state.join(PEERS).exists() && is_in_use(&content(&paths.state.join(FILE)).unwrap().unwrap()));
+    }
+
+    #[test]
+    fn an_untried_release_needs_permission() {
+        let root = tempfile::tempdir().unwrap();
+        let paths = left_by_pacemaker(root.path(), "3.19.0");
+        assert!(matches!(paths.take_over(Some("shop"), 2, false), Err(TakeoverError::Untried(_))));
+        assert!(!paths.state.exists());
+        assert!(paths.take_over(Some("shop"), 2, true).unwrap());
+    }
+}
