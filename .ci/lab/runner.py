@@ -10,7 +10,7 @@ from typing import TypeVar
 from .host import PROJECT
 from .images import STACKS
 
-GROUPS = ("namespaces", "guests", "guests-ci", "rehearsal")
+GROUPS = ("namespaces", "guests", "guests-ci", "rehearsal", "remote")
 T = TypeVar("T")
 
 

@@ -101,11 +101,11 @@ scripts:
   preremove: harness/packaging/before-removal
 overrides:
   deb:
-    depends: ["libc6 (>= ${LIBC})", libgcc-s1, passwd]
+    depends: ["libc6 (>= ${LIBC})", libgcc-s1, libssl3, passwd]
     recommends: [resource-agents, fence-agents, procps]
     suggests: [pacemaker-resource-agents]
   rpm:
-    depends: ["glibc >= ${LIBC}", libgcc, shadow-utils]
+    depends: ["glibc >= ${LIBC}", libgcc, "libssl.so.3()(64bit)", shadow-utils]
     recommends: [resource-agents, fence-agents-all]
 deb:
   # When another program with these names comes or goes.

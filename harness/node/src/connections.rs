@@ -27,6 +27,12 @@ impl RemoteHosts {
 }
 
 impl Services {
+    /// Declares that the driver can connect to `pacemaker-remoted`. Call it before the first input. Without it, a node
+    /// in a mixed cluster leaves remote nodes, guests and bundles to Pacemaker's nodes.
+    pub fn enable_pacemaker_remote(&mut self) {
+        self.pacemaker_remote = true;
+    }
+
     /// Handles an event of a connection to a remote host.
     pub(super) fn take_remote(&mut self, now: Duration, remote: &str, event: RemoteEvent) {
         let input = match event {

@@ -113,6 +113,8 @@ pub use remote::{
 // Internals of the remote protocol, for `harness-drive` and the fuzz targets.
 pub use acl_view::Sight;
 #[doc(hidden)]
+pub use remote::pacemaker as pacemaker_remote;
+#[doc(hidden)]
 pub use remote::{hello as remote_hello, is_message_of_host, transcript_in, transcript_message};
 pub use request::{Reply, Request, RequestError};
 pub use rights::Asker;

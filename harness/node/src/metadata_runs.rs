@@ -11,7 +11,7 @@ use std::time::Duration;
 const FIRST: u64 = 1 << 62;
 
 /// How long an agent may take to describe itself.
-const TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// All such runs on one machine.
 #[derive(Debug, Default)]

@@ -93,6 +93,8 @@ pub struct Services {
     pub(super) taking_over: BTreeSet<String>,
     /// Remote hosts that are connected.
     pub(super) remote_hosts: connections::RemoteHosts,
+    /// Whether the driver can connect to `pacemaker-remoted`.
+    pub(super) pacemaker_remote: bool,
     /// Agents that were asked for their meta-data over a connection.
     pub(super) described_by: Vec<(String, AgentKey)>,
     pub(super) ending: Option<u8>,
@@ -195,6 +197,7 @@ impl Services {
             runs: MetadataRuns::default(),
             taking_over: BTreeSet::new(),
             remote_hosts: connections::RemoteHosts::default(),
+            pacemaker_remote: false,
             described_by: Vec::new(),
             sent: 0,
             orders: BTreeMap::new(),

@@ -14,6 +14,7 @@ pub use crate::cluster::membership::TOOL as CRM_NODE;
 pub use crate::cluster::node::Arguments as NodeArguments;
 pub use crate::cluster::release::Arguments as ReleaseArguments;
 pub use crate::cluster::remote::Arguments as RemoteArguments;
+pub use crate::cluster::remoted::pacemaker_remoted;
 pub use crate::cluster::tools::TOOLS;
 pub use crate::history::metrics::Arguments as MetricsArguments;
 pub use crate::history::report::ReportError;

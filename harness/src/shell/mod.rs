@@ -133,6 +133,9 @@ pub fn run(args: &[String]) -> ExitCode {
     if let Some(command) = COMMANDS.iter().find(|c| c.name == called) {
         return start(command, &args[1..]);
     }
+    if matches!(called, "pacemaker-remoted" | "pacemaker_remoted") {
+        return internal::pacemaker_remoted(&args[1..]);
+    }
     if let Some(answer) = daemons::answer(called, args.get(1..).unwrap_or_default()) {
         return answer.exit();
     }

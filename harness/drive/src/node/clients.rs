@@ -1,8 +1,8 @@
 //! Connects the node's loop to Pacemaker's local sockets, and through them to sbd.
 
 use super::{Driver, answers};
+use crate::pacemaker::ToNode;
 use crate::pacemaker::codec::View;
-use crate::pacemaker::{Sockets, ToNode};
 use harness_node::sbd::{Handshake, Phase};
 use harness_node::timeline::Kind;
 use std::time::Duration;
@@ -14,12 +14,9 @@ const CLOSING: Duration = Duration::from_millis(200);
 
 impl Driver<'_> {
     pub(super) fn open_pacemaker_sockets(&mut self) {
-        match Sockets::open(&self.control_server.requests()) {
-            Ok(sockets) => self.clients = sockets,
-            Err(error) => {
-                let text = "Pacemaker's local sockets are not opened, so sbd and dlm_stonith do not find this node";
-                self.note(Kind::Fault, format!("{text}: {error}"));
-            }
+        if let Err(error) = self.clients.open() {
+            let text = "Pacemaker's local sockets are not opened, so sbd and dlm_stonith do not find this node";
+            self.note(Kind::Fault, format!("{text}: {error}"));
         }
         if let Some(sbd) = &self.guard.sbd
             && self.node.is_held()
@@ -39,6 +36,7 @@ impl Driver<'_> {
                 phase: self.handshake.phase(),
                 time: (self.clock.epoch() + self.clock.now()).as_secs(),
                 cib_changes: self.node.cib_changes(),
+                remote: None,
             })),
             ToNode::SbdKnows(phase) => self.handshake.handle_ping(phase),
             ToNode::Log(line) => self.note(Kind::Fault, line),

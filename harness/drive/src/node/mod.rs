@@ -330,6 +330,7 @@ impl<'g> Driver<'g> {
             Ring::start(member, io.clock, io.transport, io.desk, control_server.events(), beside.local_sockets).await;
         let (mut runner, ends) = Runner::new(io.places);
         let processes = runner.report_processes();
+        let clients = crate::pacemaker::Sockets::new(control_server.requests());
         let mut driver = Driver {
             node: services,
             guard,
@@ -349,9 +350,9 @@ impl<'g> Driver<'g> {
             runner,
             ends,
             running: BTreeMap::new(),
-            remotes: Connections::new(io.remote_key, control_server.requests()),
+            remotes: Connections::new(io.remote_key, clients.node.clone()),
             control_server,
-            clients: Default::default(),
+            clients,
             handshake: Handshake::default(),
             answers: Answers::default(),
             reading: Reading::default(),
@@ -361,6 +362,8 @@ impl<'g> Driver<'g> {
             calendar: Calendar::default(),
             end: None,
         };
+        #[cfg(feature = "pacemaker-remote")]
+        driver.node.enable_pacemaker_remote();
         driver.start_admin().map_err(DriveError::Sockets)?;
         driver.node.name_directory(&directory);
         if let Some(inputs) = &driver.beside.inputs {

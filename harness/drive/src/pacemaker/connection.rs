@@ -1,32 +1,24 @@
 //! Carries the messages of one client between its shared memory, its [`Session`] and the node.
 
-use super::ToNode;
-use super::codec::{Output, Service, Session, View};
-use crate::control::{self, Question, Reply};
+use super::codec::{Output, Service, Session};
+use super::handle::RETRY;
+use super::{NodeHandle, ToNode, ended, next_refresh};
+use crate::control::Question;
 use crate::ipc::{Owner, Rings, SHARED_MEMORY};
-use crate::node::ToolRequest;
 use harness_node::Asker;
 use std::io::{self, ErrorKind};
 use std::os::unix::net::UnixStream as StdStream;
-use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::UnixStream;
 use tokio::net::unix::UCred;
-use tokio::sync::{mpsc, oneshot};
 use tokio::time::{Instant, sleep, sleep_until};
-
-/// The shortest time between two notifications.
-const REFRESH: Duration = Duration::from_millis(200);
-/// How often to check whether a client has freed space or has gone, or the node is no longer busy.
-const RETRY: Duration = Duration::from_millis(50);
 
 /// Who has connected, and the way to the node.
 pub(super) struct Client {
     pub(super) service: Service,
     pub(super) peer: UCred,
     pub(super) caller: Asker,
-    pub(super) requests: mpsc::Sender<ToolRequest>,
-    pub(super) node: mpsc::Sender<ToNode>,
+    pub(super) node: NodeHandle,
 }
 
 /// Serves a client on the calling thread, until it or the node ends.
@@ -39,8 +31,8 @@ pub(super) fn serve(client: &Client, stream: StdStream) {
         stream.write_all(&welcome).await?;
         tokio::select! {
             end = Connection { client, stream, rings, session: Session::new(client.service, pid) }.run() => end,
-            () = client.node.closed() => Ok(()),
-            () = client.requests.closed(), if client.service != Service::Supervisor => Ok(()),
+            () = client.node.messages.closed() => Ok(()),
+            () = client.node.requests.closed(), if client.service != Service::Supervisor => Ok(()),
         }
     };
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
@@ -49,7 +41,7 @@ pub(super) fn serve(client: &Client, stream: StdStream) {
     {
         let line = format!("process {pid} is disconnected from {}: {error}", client.service.name());
         // The node may have ended.
-        let _ = client.node.blocking_send(ToNode::Log(line));
+        let _ = client.node.messages.blocking_send(ToNode::Log(line));
     }
 }
 
@@ -58,10 +50,6 @@ struct Connection<'c> {
     stream: UnixStream,
     rings: Rings,
     session: Session,
-}
-
-fn ended<E>(_: E) -> io::Error {
-    ErrorKind::BrokenPipe.into()
 }
 
 impl Connection<'_> {
@@ -73,44 +61,26 @@ impl Connection<'_> {
                 announced = self.stream.read_u8() => {
                     announced?;
                     for request in self.rings.take(1)? {
-                        let view = self.view().await?;
+                        let view = self.client.node.view().await?;
                         let question = self.session.handle_request(&request, view).map_err(io::Error::other)?;
                         self.ask(question).await?;
                     }
                 }
                 () = sleep_until(refresh), if self.session.is_subscribed() => {
-                    let (view, begun) = (self.view().await?, Instant::now());
+                    let (view, begun) = (self.client.node.view().await?, Instant::now());
                     let question = self.session.refresh(&view);
                     self.ask(question).await?;
-                    // With a large CIB, a subscriber takes at most a fifth of the time.
-                    refresh = Instant::now() + REFRESH.max(4 * begun.elapsed());
+                    refresh = next_refresh(begun);
                 }
             }
             self.send().await?;
         }
     }
 
-    async fn view(&self) -> io::Result<View> {
-        let (sender, view) = oneshot::channel();
-        self.client.node.send(ToNode::View(sender)).await.map_err(ended)?;
-        view.await.map_err(ended)
-    }
-
     async fn ask(&mut self, question: Option<Question>) -> io::Result<()> {
         let Some(question) = question else { return Ok(()) };
-        loop {
-            let (reply, replied) = oneshot::channel();
-            let ask = ToolRequest { question: question.clone(), caller: self.client.caller.clone(), reply };
-            self.client.requests.send(ask).await.map_err(ended)?;
-            let reply = tokio::select! {
-                reply = replied => reply.map_err(ended)?,
-                () = self.gone() => return Err(ended(())),
-            };
-            if reply != Reply::Answer(control::TRY_AGAIN) {
-                return self.session.handle_reply(reply).map_err(io::Error::other);
-            }
-            sleep(RETRY).await;
-        }
+        let reply = self.client.node.ask(&question, &self.client.caller, self.gone()).await?;
+        self.session.handle_reply(reply).map_err(io::Error::other)
     }
 
     /// Completes when the client has closed its stream, and no request is left in it.
@@ -132,9 +102,9 @@ impl Connection<'_> {
                 Output::Response(bytes) => self.rings.responses.push([&bytes, &[]]),
                 Output::Event(bytes) => self.rings.events.push([&bytes, &[]]),
                 Output::SbdKnows(phase) if self.client.peer.uid() == 0 => {
-                    self.client.node.send(ToNode::SbdKnows(phase)).await.map_err(ended)?;
+                    self.client.node.messages.send(ToNode::SbdKnows(phase)).await.map_err(ended)?;
                 }
-                Output::SbdKnows(_) => {}
+                Output::SbdKnows(_) | Output::Forward(..) => {}
             }
             loop {
                 self.rings.responses.flush()?;

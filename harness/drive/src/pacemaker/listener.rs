@@ -1,5 +1,6 @@
 //! Accepts clients, and gives each a thread, so that one with a large CIB to compress does not delay sbd.
 
+use super::NodeHandle;
 use super::codec::{Service, View};
 use super::connection::{self, Client};
 use crate::node::ToolRequest;
@@ -31,37 +32,45 @@ pub(crate) enum ToNode {
     Log(String),
 }
 
-/// The node's end of the sockets. By default there are none.
-#[derive(Default)]
-pub(crate) struct Sockets(Option<(mpsc::Receiver<ToNode>, JoinSet<()>)>);
+/// The node's end of its own sockets, and of those that remote hosts forward.
+pub(crate) struct Sockets {
+    pub(crate) node: NodeHandle,
+    messages: mpsc::Receiver<ToNode>,
+    listeners: JoinSet<()>,
+}
 
 #[derive(Clone)]
 struct Listener {
     service: Service,
-    requests: mpsc::Sender<ToolRequest>,
-    node: mpsc::Sender<ToNode>,
+    node: NodeHandle,
     /// Root has connections of its own, so that no other user can keep out sbd or the DLM.
     of_root: Arc<Semaphore>,
     of_others: Arc<Semaphore>,
 }
 
 impl Sockets {
+    pub(crate) fn new(requests: mpsc::Sender<ToolRequest>) -> Sockets {
+        let (sender, messages) = mpsc::channel(64);
+        Sockets { node: NodeHandle { requests, messages: sender }, messages, listeners: JoinSet::new() }
+    }
+
     /// Opens all sockets or none. Needs a tokio runtime.
-    pub(crate) fn open(requests: &mpsc::Sender<ToolRequest>) -> io::Result<Sockets> {
+    pub(crate) fn open(&mut self) -> io::Result<()> {
         let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
         let connections = CONNECTIONS.min(files / 3 / DESCRIPTORS) as usize;
         let [of_root, of_others] = [connections, connections / 4].map(|count| Arc::new(Semaphore::new(count)));
-        let ((node, messages), mut tasks) = (mpsc::channel(64), JoinSet::new());
-        let common = Listener { service: Service::Cib, requests: requests.clone(), node, of_root, of_others };
+        let mut tasks = JoinSet::new();
+        let common = Listener { service: Service::Cib, node: self.node.clone(), of_root, of_others };
         for service in Service::ALL {
             let socket = UnixListener::from_std(ipc::listen(service.name())?)?;
             tasks.spawn(Listener { service, ..common.clone() }.accept(socket));
         }
-        Ok(Sockets(Some((messages, tasks))))
+        self.listeners = tasks;
+        Ok(())
     }
 
     pub(crate) async fn next(&mut self) -> Option<ToNode> {
-        self.0.as_mut()?.0.recv().await
+        self.messages.recv().await
     }
 }
 
@@ -79,8 +88,8 @@ impl Listener {
     }
 
     async fn admit(self, mut stream: UnixStream) -> io::Result<()> {
-        let Listener { service, requests, node, of_root, of_others } = self;
-        if requests.is_closed() {
+        let Listener { service, node, of_root, of_others } = self;
+        if node.requests.is_closed() {
             return Ok(());
         }
         let permits = if users::is_owner(&stream) { of_root } else { of_others };
@@ -92,7 +101,7 @@ impl Listener {
         if !permissions.cluster || !is_hello(&hello) {
             return stream.write_all(&welcome(Err(Refusal::Access))).await;
         }
-        let client = Client { service, peer: stream.peer_cred()?, caller: permissions.caller, requests, node };
+        let client = Client { service, peer: stream.peer_cred()?, caller: permissions.caller, node };
         let stream = stream.into_std()?;
         let serve = move || {
             priority::ordinary();

@@ -6,6 +6,8 @@
 
 pub mod codec;
 mod connection;
+mod handle;
 mod listener;
 
+pub(crate) use handle::{NodeHandle, ended, next_refresh};
 pub(crate) use listener::{Sockets, ToNode};

@@ -39,6 +39,8 @@ const TAG: usize = 16;
 const PIECE: usize = PACKET - TAG - 1;
 /// The newest format that this release speaks.
 const NEWEST: u8 = 2;
+/// The first byte of a TLS alert. A packet of the handshake is short, so it begins with 0.
+const TLS_ALERT: u8 = 21;
 
 /// The secret that both ends of a connection must have.
 #[derive(Clone, PartialEq, Eq)]
@@ -96,7 +98,7 @@ impl Key {
     /// # Errors
     /// The file cannot be read, or is no key.
     pub fn read(path: &Path) -> Result<Key, KeyError> {
-        Ok(Key(Held::Secret(read(path)?)))
+        Ok(Key(Held::Secret(digest(&read(path)?))))
     }
 
     /// The secret that is about to replace this one.
@@ -111,23 +113,32 @@ impl Key {
     async fn secret(&self) -> Result<[u8; 32], KeyError> {
         match &self.0 {
             Held::Secret(secret) => Ok(*secret),
-            Held::File(path) => {
-                let (name, path) = (path.display().to_string(), path.clone());
-                let gone = |error| KeyError::File { path: name, error };
-                crate::threads::blocking("key file", move || read(&path)).await.map_err(gone)?
-            }
+            Held::File(path) => Ok(digest(&read_on_thread(path).await?)),
         }
+    }
+
+    /// The bytes of the key, if it is in a file.
+    #[cfg(feature = "pacemaker-remote")]
+    pub(super) async fn file_content(&self) -> Result<Option<Vec<u8>>, KeyError> {
+        let Held::File(path) = &self.0 else { return Ok(None) };
+        read_on_thread(path).await.map(Some)
     }
 }
 
-fn read(path: &Path) -> Result<[u8; 32], KeyError> {
+async fn read_on_thread(path: &Path) -> Result<Vec<u8>, KeyError> {
+    let (name, path) = (path.display().to_string(), path.to_owned());
+    let gone = |error| KeyError::File { path: name, error };
+    crate::threads::blocking("key file", move || read(&path)).await.map_err(gone)?
+}
+
+fn read(path: &Path) -> Result<Vec<u8>, KeyError> {
     let name = || path.display().to_string();
     let file = |error| KeyError::File { path: name(), error };
     let length = std::fs::metadata(path).map_err(file)?.len();
     if !(SHORTEST_KEY as u64..=LONGEST_KEY).contains(&length) {
         return Err(KeyError::Length { path: name(), length });
     }
-    std::fs::read(path).map(|secret| digest(&secret)).map_err(file)
+    std::fs::read(path).map_err(file)
 }
 
 fn digest(secret: &[u8]) -> [u8; 32] {
@@ -139,6 +150,8 @@ fn digest(secret: &[u8]) -> [u8; 32] {
 pub(crate) enum HandshakeError {
     #[error("the other side has a different key")]
     OtherKey,
+    #[error("the other side answers with TLS")]
+    Tls,
     #[error(transparent)]
     NoKey(#[from] KeyError),
     #[error(transparent)]
@@ -211,6 +224,9 @@ pub(super) async fn connect_offering(
     let mut buffer = vec![0; PACKET];
     let length = noise.write_message(offer, &mut buffer).map_err(|_| HandshakeError::OtherKey)?;
     write_packet(&mut stream, &buffer[..length]).await?;
+    if stream.peek(&mut buffer[..1]).await.is_ok_and(|length| buffer[..length] == [TLS_ALERT]) {
+        return Err(HandshakeError::Tls);
+    }
     let answer = match read_packet(&mut stream).await {
         Err(error) if is_end(&error) => return Err(HandshakeError::OtherKey),
         answer => answer?,

@@ -6,6 +6,7 @@ use super::{Frame, NOT_UNDERSTOOD, send_all};
 use crate::cluster::{Answer, Request};
 use crate::control::{self, Question, Reply, line};
 use crate::node::ToolRequest;
+use crate::pacemaker::NodeHandle;
 use bytes::Bytes;
 use harness_node::{Asker, RemoteEvent, RemoteOutput};
 use std::collections::{BTreeMap, VecDeque};
@@ -17,14 +18,14 @@ use tokio::task::AbortHandle;
 /// The most messages that wait for a host, and the most events that wait for the node.
 const QUEUE_CAPACITY: usize = 256;
 /// How long an attempt to connect may take. The controller gives up after the same time [CT-7.8].
-const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How many questions of one host's tools are answered at the same time.
 const QUESTIONS: usize = 16;
 
 /// All connections of a node.
 pub(crate) struct Connections {
     key: Option<Key>,
-    requests: mpsc::Sender<ToolRequest>,
+    node: NodeHandle,
     open: BTreeMap<String, Open>,
     events: mpsc::Receiver<Report>,
     tell: mpsc::Sender<Report>,
@@ -50,12 +51,12 @@ struct Report {
 }
 
 impl Connections {
-    /// Begins without connections. Without a key none can be made. Questions of tools on the hosts go to `requests`.
-    pub(crate) fn new(key: Option<Key>, requests: mpsc::Sender<ToolRequest>) -> Connections {
+    /// Begins without connections. Without a key none can be made. Questions of tools on the hosts go to `node`.
+    pub(crate) fn new(key: Option<Key>, node: NodeHandle) -> Connections {
         let (tell, events) = mpsc::channel(QUEUE_CAPACITY);
         Connections {
             key,
-            requests,
+            node,
             open: BTreeMap::new(),
             events,
             tell,
@@ -93,7 +94,7 @@ impl Connections {
             address,
             port,
             self.key.clone(),
-            self.requests.clone(),
+            self.node.clone(),
             messages.clone().downgrade(),
             to_send,
         ));
@@ -126,18 +127,24 @@ impl Connections {
 }
 
 /// Takes the events of one connection's task.
-struct Reporter {
-    remote: String,
+pub(super) struct Reporter {
+    pub(super) remote: String,
     number: u64,
     tell: mpsc::Sender<Report>,
 }
 
 impl Reporter {
-    async fn tell(&self, event: RemoteEvent) {
+    /// Reports a failure that another attempt would not mend.
+    pub(super) async fn refused(&self, why: &str) {
+        let note = format!("remote host {} is not connected: {why}", self.remote);
+        self.tell_why(RemoteEvent::Refused { bad_key: true }, Some(note)).await;
+    }
+
+    pub(super) async fn tell(&self, event: RemoteEvent) {
         self.tell_why(event, None).await;
     }
 
-    async fn tell_why(&self, event: RemoteEvent, note: Option<String>) {
+    pub(super) async fn tell_why(&self, event: RemoteEvent, note: Option<String>) {
         let report = Report { remote: self.remote.clone(), number: self.number, event, note };
         // An error means that the node has ended.
         let _ = self.tell.send(report).await;
@@ -150,29 +157,35 @@ async fn run_connection(
     address: String,
     port: u16,
     key: Option<Key>,
-    requests: mpsc::Sender<ToolRequest>,
+    node: NodeHandle,
     answers: mpsc::WeakSender<Frame>,
     to_send: mpsc::Receiver<Frame>,
 ) {
-    let refused = |why: &str| {
-        let note = format!("remote host {} is not connected: {why}", line.remote);
-        line.tell_why(RemoteEvent::Refused { bad_key: true }, Some(note))
-    };
-    let Some(key) = key else { return refused("this node has no key for remote hosts").await };
-    let attempt = async { channel::connect(crate::threads::connect(address, port).await?, &key).await };
+    let Some(key) = key else { return line.refused("this node has no key for remote hosts").await };
+    let attempt = async { channel::connect(crate::threads::connect(address.clone(), port).await?, &key).await };
     let (sender, receiver) = match tokio::time::timeout(CONNECT_TIMEOUT, attempt).await {
         Ok(Ok(halves)) => halves,
-        Ok(Err(HandshakeError::OtherKey)) => return refused("it has a different key than this node").await,
+        Ok(Err(HandshakeError::OtherKey)) => return line.refused("it has a different key than this node").await,
         Ok(Err(HandshakeError::NoKey(error))) => {
-            return refused(&format!("nodes and remote hosts need the same key file, but there is none here: {error}"))
-                .await;
+            let why = format!("nodes and remote hosts need the same key file, but there is none here: {error}");
+            return line.refused(&why).await;
+        }
+        #[cfg(feature = "pacemaker-remote")]
+        Ok(Err(HandshakeError::Tls)) => {
+            return super::pacemaker::run(&line, (address, port), &key, node, to_send).await;
+        }
+        #[cfg(not(feature = "pacemaker-remote"))]
+        Ok(Err(HandshakeError::Tls)) => {
+            let why = "it is not `metronome remote`. For pacemaker-remoted, use the packages or a build with the \
+                       feature pacemaker-remote";
+            return line.refused(why).await;
         }
         Ok(Err(HandshakeError::Io(_))) | Err(_) => return line.tell(RemoteEvent::Refused { bad_key: false }).await,
     };
     line.tell(RemoteEvent::Connected).await;
     tokio::select! {
         () = send_all(sender, to_send) => {}
-        () = receive_all(&line, receiver, requests, answers) => {}
+        () = receive_all(&line, receiver, node.requests, answers) => {}
     }
     line.tell(RemoteEvent::Closed).await;
 }

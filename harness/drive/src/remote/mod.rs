@@ -2,8 +2,8 @@
 //!
 //! A host runs [`serve`]; the node's side is part of [`drive`](super::node::drive). Both have the same secret [`Key`].
 //! A connection is TCP, encrypted by the Noise protocol (`NNpsk0`, X25519, ChaCha20-Poly1305). Without the key there is
-//! no answer at all, and recorded traffic stays secret even if the key becomes known later. This is not the protocol of
-//! Pacemaker's remote daemon, which is tied to Pacemaker's own executor.
+//! no answer at all, and recorded traffic stays secret even if the key becomes known later. If a host answers with TLS,
+//! it runs `pacemaker-remoted`. With the feature `pacemaker-remote`, the node then connects again with that protocol.
 //!
 //! Tools on the host, such as `crm_attribute`, `attrd_updater` and `crm_master`, which agents call, are answered by the
 //! node at the other end, as if they ran on a node with the host's name.
@@ -11,6 +11,8 @@
 pub(crate) mod channel;
 mod connections;
 mod host;
+#[cfg(feature = "pacemaker-remote")]
+mod pacemaker;
 
 pub use channel::{Key, KeyError};
 pub(crate) use connections::Connections;

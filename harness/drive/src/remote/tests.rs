@@ -5,6 +5,7 @@ use crate::cluster::{Answer, Request};
 use crate::control::{self, Question, Reply};
 use crate::keys::exposure;
 use crate::node::{Clock, ToolRequest};
+use crate::pacemaker::Sockets;
 use agents::process::Places;
 use harness_node::{RemoteEvent, RemoteOutput};
 use std::net::SocketAddr;
@@ -148,7 +149,7 @@ fn a_node_connects_and_a_host_that_leaves_asks_to_shut_down() {
     local.block_on(&runtime(), async {
         let key = Key::new(b"a secret of some length");
         let (requests, mut asked) = tokio::sync::mpsc::channel(8);
-        let mut connections = Connections::new(Some(key.clone()), requests);
+        let mut connections = Connections::new(Some(key.clone()), Sockets::new(requests).node);
         let (address, end) = host(&key);
         connections.carry_out("r1", to(address));
         assert_eq!(event(&mut connections).await, RemoteEvent::Connected);
@@ -186,14 +187,14 @@ fn a_node_without_the_key_is_refused() {
         let path = folder.path().join("authkey");
         let keys = [None, Some(Key::new(b"another of some length")), Some(Key::in_file(&path))];
         for (key, why) in keys.into_iter().zip(["no key", "a different key", "authkey: No such file"]) {
-            let mut connections = Connections::new(key, requests.clone());
+            let mut connections = Connections::new(key, Sockets::new(requests.clone()).node);
             connections.carry_out("r1", to(address));
             assert_eq!(event(&mut connections).await, RemoteEvent::Refused { bad_key: true });
             let notes = connections.take_notes();
             assert!(notes.len() == 1 && notes[0].contains(why), "{notes:?}");
         }
         // It is installed while the node runs.
-        let mut connections = Connections::new(Some(Key::in_file(&path)), requests);
+        let mut connections = Connections::new(Some(Key::in_file(&path)), Sockets::new(requests).node);
         std::fs::write(&path, b"a secret of some length").unwrap();
         connections.carry_out("r1", to(address));
         assert_eq!(event(&mut connections).await, RemoteEvent::Connected);

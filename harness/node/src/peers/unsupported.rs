@@ -30,6 +30,7 @@ impl Services {
         let has_any =
             self.peers.as_ref().is_some_and(|peers| !peers.unsupported.is_empty()) && self.is_beside_pacemaker();
         if has_any
+            && !self.pacemaker_remote
             && report.rc == NOT_RUNNING
             && (ids(GUESTS).any(|id| id == resource) || ids(BUNDLES).any(is_container))
         {
@@ -41,21 +42,22 @@ impl Services {
     /// Warns of each such part when it appears.
     pub(crate) fn warn_of_unsupported(&mut self) {
         let Some(peers) = self.peers.as_mut().filter(|_| self.replica.is_beside_pacemaker()) else { return };
-        let before = std::mem::replace(&mut peers.unsupported, complaints(self.replica.cib().document()));
+        let found = complaints(self.replica.cib().document(), self.pacemaker_remote);
+        let before = std::mem::replace(&mut peers.unsupported, found);
         for text in peers.unsupported.clone().into_iter().filter(|text| !before.contains(text)) {
             self.emit(Event::Warning(format!("{ATTENTION}{text}")));
         }
     }
 }
 
-fn complaints(doc: &Document) -> Vec<String> {
+fn complaints(doc: &Document, pacemaker_remote: bool) -> Vec<String> {
     let values = |xpath, name| doc.select(xpath).into_iter().filter_map(move |found| doc.attr(found.element()?, name));
     let cannot = |what: &str, ids: Vec<&str>| {
         let text = || format!("this node cannot {what}, so these must run on nodes with Pacemaker: {}", ids.join(", "));
         (!ids.is_empty()).then(text)
     };
     let connected = cannot(
-        "connect to Pacemaker Remote",
+        "connect to Pacemaker Remote (it was built without the feature pacemaker-remote)",
         [REMOTES, GUESTS, BUNDLES].into_iter().flat_map(|xpath| values(xpath, "id")).collect(),
     );
     let old = cannot("run agents of the classes nagios and upstart", values(OF_OLD_CLASSES, "id").collect());
@@ -63,5 +65,5 @@ fn complaints(doc: &Document) -> Vec<String> {
         let older = cluster_option(name)?.older_name.filter(|&older| older != name)?;
         Some(format!("Pacemaker 2.1 does not know the option {name}: call it {older}, so that all nodes follow it"))
     });
-    connected.into_iter().chain(old).chain(renamed).collect()
+    connected.filter(|_| !pacemaker_remote).into_iter().chain(old).chain(renamed).collect()
 }

@@ -5,6 +5,7 @@
 //! between the two, in order and without loss while the connection is open.
 
 mod message;
+pub mod pacemaker;
 mod surplus;
 
 pub use message::{FORMAT, Introduction};
@@ -78,6 +79,13 @@ pub fn transcript_in(message: &[u8]) -> Option<Transcript> {
 /// The first message of a cluster node.
 pub fn hello() -> Bytes {
     encode(&ToRemote::Hello { take_over: false })
+}
+
+/// Whether a new operation ends or replaces a recurring one ([CT-6.1]).
+fn replaces(new: &Operation, resource: &str, task: &str, interval_ms: u64) -> bool {
+    let ends_all = new.interval_ms == 0 && !matches!(new.task.as_str(), "monitor" | "notify");
+    let is_same = task == new.task && interval_ms == new.interval_ms;
+    resource == new.resource && interval_ms > 0 && (ends_all || is_same)
 }
 
 /// Number of a connection on the remote side, given by the driver.
@@ -258,10 +266,8 @@ impl RemoteExecutor {
     /// Cancels the recurring operations that a new operation ends or replaces ([CT-6.1]). A node does that itself, but
     /// does not know those that were started before it took the connection over.
     fn cancel_replaced(&mut self, now: Duration, new: &Operation) {
-        let ends_all = new.interval_ms == 0 && !matches!(new.task.as_str(), "monitor" | "notify");
         self.operations.retain(|_, old| {
-            let is_same = old.task == new.task && old.interval_ms == new.interval_ms;
-            let ends = old.resource == new.resource && old.interval_ms > 0 && (ends_all || is_same);
+            let ends = replaces(new, &old.resource, &old.task, old.interval_ms);
             if ends {
                 let _ = self.executor.cancel(now, &old.resource, &old.task, old.interval_ms);
             }

@@ -3,12 +3,14 @@
 pub(crate) mod attributes;
 mod devices;
 pub(crate) mod fencing;
+mod init;
 pub(crate) mod membership;
 pub(crate) mod node;
 mod nowayout;
 mod printer;
 pub(crate) mod release;
 pub(crate) mod remote;
+pub(crate) mod remoted;
 pub(crate) mod tools;
 
 pub use super::attributes::{crm_attribute, crm_master};

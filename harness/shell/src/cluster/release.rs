@@ -26,7 +26,10 @@ pub fn release(args: &[String]) -> ExitCode {
         // The first release does not name itself, which is how the client recognises it.
         Ok(Reply::About(about)) | Err(ClientError::OlderRelease(about)) => {
             println!("{}", line(&about));
-            about.hosts.iter().for_each(|(host, release)| println!("remote host {host} runs Metronome {release}"));
+            for (host, release) in &about.hosts {
+                let product = if release == harness_node::pacemaker_remote::DAEMON { "" } else { "Metronome " };
+                println!("remote host {host} runs {product}{release}");
+            }
             ExitCode::SUCCESS
         }
         Ok(_) => fail("the node has answered a different question"),

@@ -142,7 +142,7 @@ impl Controller {
             self.note_last_result(remote.as_deref(), operation.call, &expected);
             self.reply(&operation, expected);
         }
-        if operation.is_connection() && self.beside_pacemaker {
+        if operation.is_connection() && self.beside_pacemaker && !self.pacemaker_remote {
             self.refuse_connection(now, &operation);
         } else if operation.is_connection() {
             self.run_connection(now, &operation);

@@ -147,6 +147,8 @@ pub struct Controller {
     formats: Formats,
     /// Whether its peers are Pacemaker's controllers.
     beside_pacemaker: bool,
+    /// Whether its driver can connect to `pacemaker-remoted`.
+    pacemaker_remote: bool,
     started: Duration,
     state: State,
     acts: Acts,
@@ -240,6 +242,7 @@ impl Controller {
             utc_offset: 0,
             formats: Formats::default(),
             beside_pacemaker: false,
+            pacemaker_remote: false,
             started: now,
             state: State::Starting,
             acts: Acts::NONE,

@@ -15,11 +15,16 @@ impl Controller {
     ///
     /// In a mixed cluster with Pacemaker it writes the states of nodes in the form of that feature set, and votes with
     /// an age that compares with theirs. It writes the coordinator's options only into the cluster's own document, and
-    /// holds no connections to remote nodes.
+    /// holds connections to remote nodes only after [`Controller::enable_pacemaker_remote`].
     pub fn set_beside_pacemaker(&mut self, beside: bool, feature_set: FeatureSet) {
         self.beside_pacemaker = beside;
         self.me.feature_set = feature_set;
         self.elector.count_like_pacemaker(beside);
+    }
+
+    /// Declares that the driver can connect to `pacemaker-remoted`, which the remote nodes of a mixed cluster run.
+    pub fn enable_pacemaker_remote(&mut self) {
+        self.pacemaker_remote = true;
     }
 
     /// The value of `in_ccm` or `crmd` for a node that is there since this second, or 0 if it is not. `words` are those
@@ -32,7 +37,7 @@ impl Controller {
         }
     }
 
-    /// Ends an operation on a connection. Pacemaker Remote has a protocol of its own, so the agent counts as not
+    /// Ends an operation on a connection. The driver lacks Pacemaker Remote's protocol, so the agent counts as not
     /// installed, and another node takes it.
     pub(super) fn refuse_connection(&mut self, now: Duration, operation: &Operation) {
         let report = match operation.task.as_str() {

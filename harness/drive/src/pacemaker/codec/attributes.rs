@@ -62,7 +62,7 @@ pub(super) fn reply(call: Call<'_>, answer: Answer) -> Result<Step, Error> {
 }
 
 fn host(call: Call<'_>, element: Element<'_>) -> Option<String> {
-    element.owned("attr_host").map(|name| if name == "localhost" { call.view.report.name.clone() } else { name })
+    element.owned("attr_host").map(|name| if name == "localhost" { call.view.client_node().to_owned() } else { name })
 }
 
 fn milliseconds(element: Element<'_>, name: &'static str) -> Result<Option<u64>, Unreadable> {
@@ -71,7 +71,7 @@ fn milliseconds(element: Element<'_>, name: &'static str) -> Result<Option<u64>,
 }
 
 fn update(call: Call<'_>, element: Element<'_>, name: &str) -> Result<Update, Unreadable> {
-    let node = host(call, element).unwrap_or_else(|| call.view.report.name.clone());
+    let node = host(call, element).unwrap_or_else(|| call.view.client_node().to_owned());
     Ok(Update {
         delay_ms: milliseconds(element, "attr_dampening")?,
         set_delay: element.attr("task") == Some("update-both"),

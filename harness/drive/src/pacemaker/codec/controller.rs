@@ -83,6 +83,12 @@ fn node_info(call: Call<'_>) -> Draft {
         (wanted, _) => **id == wanted,
     };
     let info = Draft::new("node").with("crm_subsystem", "crmd").with("have-quorum", view.report.quorate);
+    if let Some(remote) = &view.remote
+        && root.number::<u32>("id").unwrap_or(0) == 0
+        && root.attr("uname").is_none_or(|wanted| remote.eq_ignore_ascii_case(wanted))
+    {
+        return info.with("id", remote).with("uname", remote).with("crmd", "member").with("remote_node", true);
+    }
     match view.names.iter().find(is_meant) {
         Some((id, name)) => describe(call, info, *id, name, "crmd").with("remote_node", false),
         None => info,

@@ -15,7 +15,9 @@ pub use frame::encode;
 
 use crate::cluster::{self, NodeReport};
 use crate::control::{self, Question, Reply};
+use cib_core::xml::{Document, Limits};
 use frame::Frame;
+use harness_node::pacemaker_remote::IpcRequest;
 use harness_node::peers::codec::Unreadable;
 use harness_node::peers::codec::element::{Draft, Element};
 use harness_node::sbd::Phase;
@@ -76,6 +78,15 @@ pub struct View {
     pub time: u64,
     /// Counts the changes of the CIB.
     pub cib_changes: u64,
+    /// The remote node on which the client runs, if it is not local.
+    pub remote: Option<String>,
+}
+
+impl View {
+    /// The node on which the client runs.
+    fn client_node(&self) -> &str {
+        self.remote.as_deref().unwrap_or(&self.report.name)
+    }
 }
 
 /// What the transport has to do.
@@ -86,6 +97,8 @@ pub enum Output {
     Response(Vec<u8>),
     /// Send any other message.
     Event(Vec<u8>),
+    /// Send this XML to a forwarded client: the response to the request with this id, or without one an event.
+    Forward(Option<u32>, String),
     /// Tell the node that sbd has been sent this phase.
     SbdKnows(Phase),
 }
@@ -149,6 +162,7 @@ fn answer(reply: Reply) -> cluster::Answer {
 pub struct Session {
     service: Service,
     pid: u32,
+    is_forwarded: bool,
     cib: cib::Client,
     fencer: fencer::Client,
     /// The request whose question is unanswered.
@@ -161,7 +175,21 @@ impl Session {
     /// For the process `pid`, which has connected to `service`.
     pub fn new(service: Service, pid: u32) -> Session {
         let (cib, fencer) = Default::default();
-        Session { service, pid, cib, fencer, pending: None, events: 0, outputs: VecDeque::new() }
+        Session { service, pid, is_forwarded: false, cib, fencer, pending: None, events: 0, outputs: VecDeque::new() }
+    }
+
+    /// For a client on a remote host, whose messages have no frames [PP-18.6].
+    pub fn forwarded(service: Service) -> Session {
+        Session { is_forwarded: true, ..Session::new(service, 0) }
+    }
+
+    /// Like [`handle_request`](Self::handle_request), for a forwarded client.
+    ///
+    /// # Errors
+    /// The connection has to end.
+    pub fn handle_forwarded(&mut self, request: &IpcRequest, view: View) -> Result<Option<Question>, Error> {
+        let xml = Document::parse_with(&request.xml, &Limits::file()).map_err(Unreadable::from)?;
+        self.handle_frame(Frame { id: request.id, waits: request.flags & frame::WAITS != 0, xml }, view)
     }
 
     /// Takes a message of the client. Returns the question for the node, if there is one.
@@ -169,7 +197,10 @@ impl Session {
     /// # Errors
     /// The connection has to end.
     pub fn handle_request(&mut self, bytes: &[u8], view: View) -> Result<Option<Question>, Error> {
-        let frame = frame::decode(bytes)?;
+        self.handle_frame(frame::decode(bytes)?, view)
+    }
+
+    fn handle_frame(&mut self, frame: Frame, view: View) -> Result<Option<Question>, Error> {
         let call = Call { root: Element::root(&frame.xml), view: &view, pid: self.pid };
         let step = match self.service {
             // `crm_node --remove` tells every daemon. Here only the CIB and the attributes remember a node.
@@ -247,6 +278,7 @@ impl Session {
         let xml = message.0.write();
         self.events = self.events.wrapping_add(id.is_none().into());
         let output = match id {
+            _ if self.is_forwarded => Ok(Output::Forward(id, xml)),
             Some(id) => encode(id, 0, &xml).map(Output::Response),
             None => encode(self.events, EVENT, &xml).map(Output::Event),
         };

@@ -1,0 +1,146 @@
+//! A client and a scripted daemon.
+
+use super::*;
+use crate::peers::codec::element::Element;
+use cib_core::xml::Document;
+use policy_core::coordinator::controller::op_status;
+use std::time::Duration;
+
+fn sample(part: &str) -> &'static str {
+    include_str!("samples.txt").lines().find(|line| line.contains(part)).unwrap()
+}
+
+fn result(call: u32, task: &str) -> String {
+    sample("lrmd_exec_rc").replace("\"40\"", &format!("\"{call}\"")).replace("monitor", task)
+}
+
+fn operation(task: &str, interval_ms: u64) -> Box<Operation> {
+    let doc = Document::parse(&result(7, task).replace("&#x1B;", "")).unwrap();
+    Box::new(Operation { interval_ms, ..commands::operation("far", Element::root(&doc)).unwrap() })
+}
+
+/// The outputs for one input.
+#[derive(Debug, Default, PartialEq)]
+struct Effects {
+    commands: Vec<String>,
+    to_node: Vec<FromRemote>,
+    others: Vec<Output>,
+}
+
+impl Client {
+    fn connected(take_over: bool) -> (Client, Effects) {
+        let mut client = Client::new("far");
+        client.node(&ToRemote::Hello { take_over });
+        client.daemon(sample("uptime"));
+        let effects = client.daemon(sample("<r "));
+        (client, effects)
+    }
+
+    fn node(&mut self, message: &ToRemote) -> Effects {
+        self.handle_node(&encode(message)).unwrap();
+        self.effects()
+    }
+
+    fn daemon(&mut self, text: &str) -> Effects {
+        frame(1, text.as_bytes()).chunks(7).for_each(|piece| self.handle_bytes(piece).unwrap());
+        self.effects()
+    }
+
+    fn reply(&mut self, code: i32) -> Effects {
+        self.daemon(&format!(r#"<lrmd_reply lrmd_remote_msg_id="{}" lrmd_rc="{code}"/>"#, self.last_id))
+    }
+
+    fn effects(&mut self) -> Effects {
+        let mut effects = Effects::default();
+        while let Some(output) = self.poll_output() {
+            match output {
+                Output::Send(bytes) => {
+                    let doc = frame::take(&mut bytes.into()).unwrap().unwrap();
+                    effects.commands.push(Element::root(&doc).text("lrmd_op").unwrap().replace("lrmd_rsc_", ""));
+                }
+                Output::ToNode(bytes) => effects.to_node.push(decode(&bytes).unwrap()),
+                other => effects.others.push(other),
+            }
+        }
+        effects
+    }
+}
+
+fn reported(effects: Effects) -> (Operation, Report) {
+    let [FromRemote::Report { operation, report }] = &effects.to_node[..] else { panic!("{effects:?}") };
+    (*operation.clone(), report.clone())
+}
+
+#[test]
+fn a_new_connection_cancels_old_monitors_and_counts_on_from_the_daemon() {
+    let (mut client, effects) = Client::connected(false);
+    let welcome = FromRemote::Welcome { uptime: Duration::from_secs(7), next_call: 50, standby: Some(true) };
+    assert_eq!(effects.to_node[0], welcome);
+    assert_eq!(effects.commands, ["cancel"]);
+    assert_eq!(client.daemon(&result(40, "monitor")), Effects::default());
+}
+
+#[test]
+fn an_inherited_monitor_is_reported_until_the_next_action() {
+    let (mut client, _) = Client::connected(true);
+    assert_eq!(client.daemon(&result(40, "monitor")).commands, ["info"]);
+    let (monitor, report) = reported(client.daemon(sample("Stateful")));
+    assert_eq!((monitor.call, monitor.target_rc, report.rc), (40, 8, 7));
+    assert_eq!(monitor.agent.agent.unwrap(), "Stateful");
+    assert!(monitor.parameters.contains(&("2nd".into(), "v".into())));
+    assert_eq!(client.node(&ToRemote::Execute(operation("demote", 0))).commands, ["cancel", "exec"]);
+}
+
+#[test]
+fn an_unknown_resource_is_registered_once_and_a_refusal_is_a_failure() {
+    let (mut client, _) = Client::connected(true);
+    client.node(&ToRemote::Execute(operation("stop", 0)));
+    assert_eq!(client.reply(-19).commands, ["register", "exec"]);
+    assert_eq!(reported(client.reply(-19)).1.op_status, op_status::ERROR);
+}
+
+#[test]
+fn a_monitor_reports_with_the_call_of_the_node_until_it_is_cancelled() {
+    let (mut client, _) = Client::connected(true);
+    client.node(&ToRemote::Execute(operation("monitor", 5)));
+    client.reply(60);
+    for _ in 0..2 {
+        assert_eq!(reported(client.daemon(&result(60, "monitor"))).0.call, 7);
+    }
+    client.node(&ToRemote::Cancel { resource: "db".into(), task: "monitor".into(), interval_ms: 5 });
+    assert_eq!(reported(client.reply(0)).1.op_status, op_status::CANCELLED);
+    assert_eq!(client.daemon(&result(60, "monitor")), Effects::default());
+}
+
+#[test]
+fn a_replaced_node_sends_nothing_more() {
+    let (mut client, _) = Client::connected(false);
+    let effects = client.daemon(sample("new_client"));
+    assert_eq!((effects.to_node, effects.others), (vec![FromRemote::TakenOver], vec![Output::Close]));
+    assert_eq!(client.node(&ToRemote::Execute(operation("start", 0))), Effects::default());
+}
+
+#[test]
+fn a_late_start_by_another_node_ends_the_connection() {
+    let (mut client, _) = Client::connected(false);
+    assert_eq!(client.daemon(&result(49, "start")), Effects::default(), "probes wait for this one");
+    assert_eq!(client.handle_bytes(&frame(1, result(55, "start").as_bytes())), Err(Error::Interference("db".into())));
+}
+
+#[test]
+fn a_request_without_a_user_disconnects_only_its_program() {
+    let (mut client, _) = Client::connected(false);
+    assert!(matches!(client.daemon(sample("refresh")).others[..], [Output::Program(_, FromProgram::Request(_))]));
+    let effects = client.daemon(&sample("refresh").replace("lrmd_ipc_user", "other"));
+    assert_eq!(effects, Effects { commands: vec!["ipc_fwd".into()], ..Effects::default() });
+}
+
+#[test]
+fn any_output_is_read_but_frames_and_requests_are_bounded() {
+    let read = |bytes: &[u8]| Client::new("far").handle_bytes(bytes);
+    assert_eq!(read(&frame(1, b"<n output='\xff\x01&#x01;&#xFFFE;'/>")), Ok(()));
+    assert_eq!(read(&[0; 40]), Err(Unreadable::Frame.into()));
+    assert!(matches!(read(&frame(1, &vec![0; 32 << 20])[..40]), Err(Error::Unreadable(Unreadable::TooLong { .. }))));
+    let (mut client, ping) = (Client::new("far"), encode(&ToRemote::Ping));
+    assert_eq!((0..=MAX_OUTSTANDING).try_for_each(|_| client.handle_node(&ping)), Err(Error::Overloaded));
+}
