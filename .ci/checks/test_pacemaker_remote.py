@@ -1,8 +1,9 @@
 """Nodes connect to Debian's pacemaker-remoted, and bundles run it or our binary under that name."""
+import re
 import secrets
 import unittest
 
-from lab import Lab12, Lab13, binary, group, host, needs
+from lab import Failure, Lab12, Lab13, binary, group, host, needs
 from lab.debian import Debian
 
 KEY = "/etc/pacemaker/authkey"
@@ -38,7 +39,17 @@ class Case(unittest.TestCase):
         self.conf = lab.conf([1, 2], totem="token: 5000", quorum="two_node: 1", more="system {\nsched_rr: no\n}\n")
 
     def shows(self, pattern: str, on: int = 1) -> None:
-        self.lab.until(lambda: self.lab.succeeds(on, f"crm_mon -1Af | grep -P '{pattern}'"), 120, pattern)
+        try:
+            self.lab.until(lambda: re.search(pattern, self.lab.run(on, "crm_mon -1Af").stdout), 120, pattern)
+        except Failure as error:
+            error.add_note("\n".join(f"--- n{i}\n{self.lab.diagnosis(i)}" for i in self.lab.nodes))
+            raise
+
+    def join_pacemaker(self) -> None:
+        self.lab.pacemaker(2, conf=self.conf)
+        self.shows("Current DC: n2", on=2)
+        self.lab.start(1, conf=self.conf)
+        self.shows("Online: . n1 n2 ")
 
     def start_host(self) -> None:
         self.lab.daemons[3] = self.lab.spawn(3, f"{THEIRS} pacemaker-remoted -V")
@@ -49,7 +60,7 @@ class Case(unittest.TestCase):
         self.shows("Online: . n1 n2 ")
         self.lab.switch()
         self.lab.load(CONNECTION)
-        self.shows("RemoteOnline: . n3 ")
+        self.shows("n3\\s.*Started n1")
 
     def calls(self, i: int = 3) -> list[str]:
         return self.lab.run(i, "cat /run/calls").stdout.split()
@@ -72,6 +83,9 @@ class Case(unittest.TestCase):
         self.assertEqual(self.calls(), [*before, "stop", "start"])
 
     def shut_down(self) -> None:
+        if isinstance(self.lab, Lab12):  # this daemon exits without waiting for the cluster [PP-18.6]
+            self.lab.must(1, "crm resource stop n3")
+            self.settle()
         self.lab.daemons[3].terminate()
         self.lab.until(lambda: not self.lab.alive(3), 60, "the daemon has ended")
         self.shows("service\\s.*Started n[12]")
@@ -115,6 +129,10 @@ class Debian12(Case):
         lab.must(3, f"{THEIRS} crm_resource --refresh -r service -N n3")
         lab.load(SERVICE.replace("interval=1s", "interval=2s"))
         self.move_and_fail(2, 1)
+        large = "".join(f'<nvpair id="p{n}" name="p{n}" value="{"x" * 1000}"/>' for n in range(500))
+        lab.must(3, f"{THEIRS} cibadmin -C -o crm_config -p",
+                 f'<cluster_property_set id="large">{large}</cluster_property_set>')
+        self.assertEqual(lab.must(3, f"{THEIRS} cibadmin -Q").count("x" * 1000), 500)
         lab.load("property enable-acl=true")
         lab.must(3, "useradd -G haclient member")
         self.assertIn("Permission denied", lab.run(3, "runuser -u member -- /usr/sbin/cibadmin -Q").stderr)
@@ -144,6 +162,14 @@ class Debian12(Case):
         lab.until(lambda: self.calls(2), 120, "the service starts on n2")
         self.assertEqual((self.calls(), lab.fenced()), (["start", "stop"], ["n1 by n2"]))
 
+    def test_key_is_shortened_in_service(self) -> None:
+        lab = self.lab
+        self.connect()
+        lab.load(SERVICE)
+        self.shows("service\\s.*Started n3")
+        lab.all(f"truncate -s 256 {KEY} && sleep 65", seconds=90)
+        self.move_and_fail(2, 1)
+
     def test_wrong_keys(self) -> None:
         lab = self.lab
         self.start_host()
@@ -157,7 +183,7 @@ class Debian12(Case):
         lab.must(1, "crm_resource --cleanup")
         lab.until(lambda: "compare the key files" in lab.log(1), 60, "the other key is reported")
         lab.write(3, KEY, key)
-        lab.until(lambda: lab.succeeds(1, "crm_resource --cleanup; sleep 5; crm_mon -1 | grep RemoteOnline"), 100,
+        lab.until(lambda: lab.succeeds(1, "crm_resource --cleanup; sleep 5; crm_mon -1 | grep n3.*Started"), 100,
                   "the running daemon reads the new key")
 
 
@@ -176,10 +202,7 @@ class BesidePacemaker(Case):
     def check(self, we_coordinate: bool) -> None:
         self.open(Lab12(3))
         lab = self.lab
-        lab.pacemaker(2, conf=self.conf)
-        self.shows("Current DC: n2", on=2)
-        lab.start(1, conf=self.conf)
-        self.shows("Online: . n1 n2 ")
+        self.join_pacemaker()
         if we_coordinate:
             lab.daemons[2].terminate()
             lab.daemons[2].wait(60)
@@ -187,7 +210,6 @@ class BesidePacemaker(Case):
             lab.spawn(2, "pacemakerd")
         self.connect()
         self.shows(f"Current DC: n{1 if we_coordinate else 2}")
-        self.shows("n3\\s.*Started n1")
         lab.load(SERVICE)
         self.shows("service\\s.*Started n3")
         self.move_and_fail(2, 1)
@@ -209,6 +231,7 @@ cgroup_manager = "cgroupfs"
 events_logger = "file"
 runtime = "crun"
 """
+THEIR_FILES = "/usr/sbin/pacemaker-remoted /usr/sbin/crm_attribute /usr/share/pacemaker"
 STORAGE_CONF = '[storage]\ndriver = "overlay"\ngraphroot = "/run/images"\nrunroot = "/run/containers"\n'
 
 
@@ -218,9 +241,12 @@ class Bundle(Case):
         self.check(str(binary()))
 
     def test_their_daemon(self) -> None:
-        self.check("/usr/sbin/pacemaker-remoted /usr/sbin/crm_attribute /usr/share/pacemaker")
+        self.check(THEIR_FILES)
 
-    def check(self, files: str) -> None:
+    def test_beside_pacemaker(self) -> None:
+        self.check(THEIR_FILES, mixed=True)
+
+    def check(self, files: str, mixed: bool = False) -> None:
         needs("podman", "crun")
         self.open(Lab12(2))
         lab = self.lab
@@ -229,7 +255,10 @@ class Bundle(Case):
         lab.all("cat >/etc/containers/containers.conf", CONTAINERS_CONF)
         lab.all("cat >/etc/containers/storage.conf", STORAGE_CONF)
         lab.all(f"{host.SCRIPTS}/make-container-image box {files}", seconds=180)
-        lab.up(conf=self.conf)
+        if mixed:
+            self.join_pacemaker()
+        else:
+            lab.up(conf=self.conf)
         lab.switch()
         lab.create("resources", BUNDLE)
         self.shows("Promoted n")

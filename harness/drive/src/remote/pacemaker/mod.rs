@@ -6,16 +6,43 @@ mod tls;
 use super::connections::{CONNECT_TIMEOUT, Reporter};
 use super::{Frame, Key};
 use crate::pacemaker::NodeHandle;
-use bytes::{Buf, BytesMut};
+use bytes::{Buf, Bytes};
 use harness_node::RemoteEvent;
-use harness_node::pacemaker_remote::{Client, Output, ToProgram};
+use harness_node::pacemaker_remote::{Client, HEADER, Output, ToProgram};
 use programs::Programs;
+use std::collections::VecDeque;
 use std::io;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::mpsc;
 
 /// The most bytes that wait for a daemon that does not read.
 const MAX_UNSENT: usize = 128 << 20;
+
+/// Headers and texts, which are written one at a time so that no two share a TLS record.
+#[derive(Default)]
+struct Unsent {
+    pieces: VecDeque<Bytes>,
+    bytes: usize,
+}
+
+impl Unsent {
+    fn push(&mut self, mut message: Bytes) {
+        self.bytes += message.len();
+        self.pieces.extend([message.split_to(HEADER), message]);
+    }
+
+    fn front(&self) -> &[u8] {
+        self.pieces.front().map_or(&[], |piece| piece)
+    }
+
+    fn advance(&mut self, length: usize) {
+        self.bytes -= length;
+        match self.pieces.front_mut() {
+            Some(piece) if length < piece.len() => piece.advance(length),
+            _ => drop(self.pieces.pop_front()),
+        }
+    }
+}
 
 /// Runs a connection, from the attempt to its end.
 pub(super) async fn run(
@@ -49,8 +76,8 @@ async fn exchange(
     mut from_node: mpsc::Receiver<Frame>,
 ) -> io::Result<()> {
     let (mut reader, mut writer) = tokio::io::split(stream);
-    let (mut client, mut unsent, mut buffer) = (Client::new(&line.remote), BytesMut::new(), vec![0; 16 << 10]);
-    while unsent.len() <= MAX_UNSENT {
+    let (mut client, mut unsent, mut buffer) = (Client::new(&line.remote), Unsent::default(), vec![0; 16 << 10]);
+    while unsent.bytes <= MAX_UNSENT {
         tokio::select! {
             // Nothing may be written once another node has connected, or this one has disconnected.
             biased;
@@ -62,15 +89,15 @@ async fn exchange(
                 Some(Frame::Message(message)) => client.handle_node(&message).map_err(io::Error::other)?,
                 _ => return Ok(()),
             },
-            written = writer.write(&unsent), if !unsent.is_empty() => match written? {
+            written = writer.write(unsent.front()), if unsent.bytes > 0 => match written? {
                 0 => return Ok(()),
                 length => unsent.advance(length),
             },
-            Some((session, answer)) = programs.next(), if unsent.is_empty() => client.handle_answer(&session, &answer),
+            Some((session, answer)) = programs.next(), if unsent.bytes == 0 => client.handle_answer(&session, &answer),
         }
         while let Some(output) = client.poll_output() {
             match output {
-                Output::Send(bytes) => unsent.extend_from_slice(&bytes),
+                Output::Send(bytes) => unsent.push(bytes),
                 Output::ToNode(message) => line.tell(RemoteEvent::Message(message)).await,
                 Output::Program(session, event) => {
                     if programs.handle(&session, event).is_err() {

@@ -27,7 +27,7 @@ pub(super) enum Error {
     #[error("the key has {0} bytes, but OpenSSL takes at most {LONGEST_KEY}: install a shorter one on all machines")]
     LongKey(usize),
     #[error("the TLS handshake has failed ({0}): compare the key files, and see its log")]
-    Handshake(#[from] ssl::Error),
+    Handshake(ssl::Error),
     #[error("OpenSSL has failed: {0}")]
     Library(#[from] ErrorStack),
     #[error(transparent)]
@@ -41,7 +41,10 @@ pub(super) async fn connect(address: String, port: u16, key: &Key) -> Result<Str
     // Closing discards unsent data. Otherwise the kernel could deliver a start long after the node has given up.
     socket2::SockRef::from(&socket).set_linger(Some(Duration::ZERO))?;
     let mut stream = SslStream::new(Ssl::new(&context)?, socket)?;
-    Pin::new(&mut stream).connect().await?;
+    Pin::new(&mut stream)
+        .connect()
+        .await
+        .map_err(|error| error.into_io_error().map_or_else(Error::Handshake, Error::Io))?;
     Ok(stream)
 }
 

@@ -4,7 +4,8 @@ use crate::peers::codec::Unreadable;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use cib_core::xml::{Document, Limits, storable};
 
-const HEADER: usize = 40;
+/// The length of a header in bytes.
+pub const HEADER: usize = 40;
 const MAGIC: u32 = 0xbada_dbbd;
 const VERSION: u32 = 1;
 /// The longest text that is read.

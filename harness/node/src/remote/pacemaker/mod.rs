@@ -10,7 +10,7 @@ mod receive;
 #[cfg(test)]
 mod tests;
 
-pub use frame::frame;
+pub use frame::{HEADER, frame};
 pub use ipc::{FromProgram, IpcRequest, ToProgram};
 
 use super::{FromRemote, ToRemote, decode, encode};
@@ -33,7 +33,7 @@ const MAX_OUTSTANDING: usize = 16_384;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Output {
-    /// Send to the daemon.
+    /// Send this message to the daemon. Its [`HEADER`] and its text must each end a TLS record [PP-18.2].
     Send(Bytes),
     /// Pass to the node as a [`RemoteEvent::Message`](crate::RemoteEvent::Message).
     ToNode(Bytes),

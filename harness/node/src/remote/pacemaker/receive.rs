@@ -124,7 +124,7 @@ impl Client {
 
     /// A result of an operation that another node has asked for [PP-18.5].
     fn take_foreign_result(&mut self, result: Element<'_>, report: Report) -> Result<(), Error> {
-        // Until the sign-on, the node that hands over gets the results.
+        // The daemon sends none before the sign-on.
         let Some(first_call) = self.first_call else { return Ok(()) };
         let operation = commands::operation(&self.remote, result)?;
         if operation.call > first_call {
