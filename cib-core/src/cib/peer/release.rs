@@ -1,4 +1,4 @@
-//! What the releases of Pacemaker differ in, as peers see it ([PP-13], [CB-18]).
+//! What the releases of Pacemaker differ in, as peers see it ([PP-19], [CB-19]).
 
 use super::{escape, perform, translate};
 use crate::cib::perform::is_newer;

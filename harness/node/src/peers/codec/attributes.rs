@@ -8,10 +8,9 @@ use super::{Codec, Dialect, Outgoing, Scene, Unreadable};
 use cib_core::rules::parse_interval;
 use policy_core::coordinator::attributes::{Attribute, Message, Request, SyncPoint, Update, Value};
 
-/// The protocol of Pacemaker 2.1.5. Later managers expect no confirmations from a node that announces it.
-const PROTOCOL: &str = "4";
-/// The private attribute in which a manager announces its protocol.
-const ANNOUNCED: &str = "#attrd-protocol";
+/// The first protocol with confirmations, and the first with `reap` ([CT-8.3]).
+const CONFIRMS: u8 = 5;
+const REAPS: u8 = 6;
 /// The number of a request whose client waits. Only its sender looks at it.
 const TICKET: &str = "metronome_ticket";
 
@@ -21,12 +20,19 @@ impl Codec {
         let to_all = |texts: Vec<Draft>| texts.into_iter().map(|text| Outgoing::to(None, text)).collect();
         match message {
             Message::Request(request) => to_all(self.encode_request(request, scene)),
-            Message::Awaited { ticket, request, .. } => {
+            Message::Awaited { ticket, until, request } => {
+                let confirms = *until == SyncPoint::Cluster && self.attribute_protocol() >= CONFIRMS;
                 let mut texts = self.encode_request(request, scene);
-                let last = texts.pop().map(|text| text.with(TICKET, ticket));
+                let last = texts.pop().map(|text| match confirms {
+                    true => text.with("attr_sync_point", "cluster").with("confirm", true).with("call-id", ticket),
+                    false => text.with(TICKET, ticket),
+                });
                 to_all(texts.into_iter().chain(last).collect())
             }
-            Message::Confirm { .. } => Vec::new(),
+            Message::Confirm { to, ticket } => {
+                let text = self.attribute_envelope("confirm", scene.is_writer).with("call-id", ticket);
+                Vec::from_iter(name(&Some(*to)).map(|to| Outgoing::to(Some(to), text.with("src", &self.name))))
+            }
             Message::Vote { to, ballot } => {
                 vec![self.encode_ballot(Dialect::of(self.release).voters, name(to), ballot, scene)]
             }
@@ -34,15 +40,14 @@ impl Codec {
                 let values = attributes.iter().flat_map(|(name, attribute)| {
                     attribute.values.values().map(move |value| encode_value(name, attribute, value, scene))
                 });
-                vec![Outgoing::to(name(to), envelope("sync-response", *from_writer).children(values))]
+                vec![Outgoing::to(name(to), self.attribute_envelope("sync-response", *from_writer).children(values))]
             }
         }
     }
 
-    /// Updates go one by one, which every release of 2.1 understands. No manager sends its peers a `refresh`, or
-    /// removes a node that was fenced.
+    /// Updates go one by one, which every release of 2.1 understands. No manager sends its peers a `refresh`.
     fn encode_request(&self, request: &Request, scene: Scene<'_>) -> Vec<Draft> {
-        let envelope = |task| envelope(task, scene.is_writer);
+        let envelope = |task| self.attribute_envelope(task, scene.is_writer);
         match request {
             Request::Update(updates) => updates.iter().map(|update| self.encode_update(update, scene)).collect(),
             Request::UpdateDelay { name, delay_ms } => {
@@ -57,16 +62,18 @@ impl Codec {
                     .maybe("attr_clear_interval", operation.as_ref().map(|(_, interval)| format!("{interval}ms"))),
             ],
             Request::PeerRemove { node, reap: true } => vec![envelope("peer-remove").with("attr_host", node)],
+            Request::PeerRemove { node, .. } if self.attribute_protocol() >= REAPS => {
+                vec![envelope("peer-remove").with("attr_host", node).with("reap", false)]
+            }
             Request::PeerRemove { .. } | Request::UpdateMatching { .. } | Request::Refresh => Vec::new(),
         }
     }
 
     fn encode_update(&self, update: &Update, scene: Scene<'_>) -> Draft {
         let node = update.node.as_deref().unwrap_or(&self.name);
-        let value = if update.name == ANNOUNCED { Some(PROTOCOL) } else { update.value.as_deref() };
-        envelope(if update.set_delay { "update-both" } else { "update" }, scene.is_writer)
+        self.attribute_envelope(if update.set_delay { "update-both" } else { "update" }, scene.is_writer)
             .with("attr_name", &update.name)
-            .maybe("attr_value", value)
+            .maybe("attr_value", update.value.as_ref())
             .with("attr_host", node)
             .maybe("attr_host_id", scene.id_of(node))
             .maybe("attr_dampening", update.delay_ms.map(|delay| format!("{delay}ms")))
@@ -76,11 +83,15 @@ impl Codec {
             .with("attr_is_private", u8::from(update.private))
             .maybe("attrd_is_force_write", update.force_write.then_some(1))
     }
-}
 
-fn envelope(task: &str, is_writer: bool) -> Draft {
-    let text = Draft::new("create_attrd_op").with("t", "attrd").with("task", task);
-    text.with("attr_version", PROTOCOL).with("attr_writer", if is_writer { 3 } else { 2 })
+    fn attribute_protocol(&self) -> u8 {
+        Dialect::of(self.release).attribute_protocol
+    }
+
+    fn attribute_envelope(&self, task: &str, is_writer: bool) -> Draft {
+        let text = Draft::new("create_attrd_op").with("t", "attrd").with("task", task);
+        text.with("attr_version", self.attribute_protocol()).with("attr_writer", if is_writer { 3 } else { 2 })
+    }
 }
 
 fn encode_value(name: &str, attribute: &Attribute, value: &Value, scene: Scene<'_>) -> Draft {
@@ -103,6 +114,7 @@ pub(super) fn decode(root: Element<'_>, to: Option<&str>, scene: Scene<'_>) -> R
         return Ok(Message::Vote { to, ballot: decode_ballot(root)? });
     }
     let request = match root.attr("task").unwrap_or_default() {
+        "confirm" => return Ok(Message::Confirm { to: to.ok_or(Unreadable::Frame)?, ticket: root.number("call-id")? }),
         "sync-response" => {
             let attributes = decode_values(root, scene)?;
             return Ok(Message::Sync { to, from_writer: root.attr("attr_writer") == Some("3"), attributes });
@@ -120,11 +132,14 @@ pub(super) fn decode(root: Element<'_>, to: Option<&str>, scene: Scene<'_>) -> R
             let operation = root.owned("attr_clear_operation").map(|task| (task, interval));
             Request::ClearFailure { resource: root.owned("attr_resource"), operation, node: root.owned("attr_host") }
         }
-        "peer-remove" => Request::PeerRemove { node: root.text("attr_host")?, reap: true },
+        "peer-remove" => {
+            Request::PeerRemove { node: root.text("attr_host")?, reap: root.attr("reap") != Some("false") }
+        }
         other => return Err(Unreadable::task(other)),
     };
-    Ok(match root.number(TICKET) {
-        Ok(ticket) => Message::Awaited { ticket, until: SyncPoint::Local, request },
+    let (ticket, until) = if root.is("confirm") { ("call-id", SyncPoint::Cluster) } else { (TICKET, SyncPoint::Local) };
+    Ok(match root.number(ticket) {
+        Ok(ticket) => Message::Awaited { ticket, until, request },
         Err(_) => Message::Request(request),
     })
 }

@@ -70,7 +70,7 @@ impl Group {
     }
 }
 
-/// The numbers and names that differ between releases ([PP-13]).
+/// The numbers and names that differ between releases ([PP-19]).
 struct Dialect {
     /// Of the members of each [`Group`] in a frame.
     kinds: [u32; 4],
@@ -80,6 +80,7 @@ struct Dialect {
     reply: &'static str,
     /// As whom attribute managers vote.
     voters: (Group, &'static str),
+    attribute_protocol: u8,
 }
 
 impl Dialect {
@@ -91,6 +92,7 @@ impl Dialect {
                 request: "message",
                 reply: "message",
                 voters: (Group::Attributes, "attrd"),
+                attribute_protocol: 7,
             },
             false => Dialect {
                 kinds: [3, 9, 5, 4],
@@ -98,6 +100,7 @@ impl Dialect {
                 request: "create_request_adv",
                 reply: "create_reply_adv",
                 voters: (Group::Controllers, "crmd"),
+                attribute_protocol: 4,
             },
         }
     }
@@ -259,8 +262,6 @@ impl Codec {
                 manager::decode(root, &self.name).map(|decoded| decoded.map_or(Heard::Nothing, Heard::Manager))
             }
             Group::Fencers => self.decode_fencer(root, sender, to, scene),
-            // This node announces a protocol without confirmations, and asks for none.
-            Group::Attributes if root.attr("task") == Some("confirm") => Ok(Heard::Nothing),
             Group::Attributes => attributes::decode(root, to, scene).map(|m| Heard::Part(Envelope::Attributes(m))),
             Group::Controllers => self.decode_controller(root, (from, sender), to, scene),
         }

@@ -100,16 +100,17 @@ fn every_sample_round_trips_with_all_its_fields() {
     }
 }
 
-#[test]
-fn recorded_traffic_round_trips() {
+/// The names of the attributes that a round trip of a recording loses; `None` without the corpus.
+fn lost_from_recording(name: &str, nodes: [&str; 3], release: Release) -> Option<Vec<String>> {
     let corpus = std::env::var_os("METRONOME_CORPUS")
         .map_or_else(|| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared/corpus")), PathBuf::from);
-    let file = corpus.join("pacemaker-talk/life.txt");
+    let file = corpus.join("pacemaker-talk").join(name);
     let Ok(recording) = std::fs::read_to_string(&file) else {
-        return println!("skipped: no recording at {}", file.display());
+        println!("skipped: no recording at {}", file.display());
+        return None;
     };
-    let (mut round_trip, lines) =
-        (RoundTrip::new(["rec1", "rec2", "rec3"]), recording.lines().map(str::trim).collect::<Vec<_>>());
+    let (mut round_trip, lines) = (RoundTrip::new(nodes), recording.lines().map(str::trim).collect::<Vec<_>>());
+    (round_trip.codec.release, round_trip.codec.feature_set) = (release, release.feature_set.parse().unwrap());
     let (mut repeated, mut lacking) = (0, BTreeMap::<String, usize>::new());
     for pair in lines.windows(2).filter(|pair| pair[1].starts_with('<')) {
         // `TIME GROUP SENDER(..) -> RECEIVER(..) #NUMBER`
@@ -123,12 +124,25 @@ fn recorded_traffic_round_trips() {
             lost(pair[1], &outgoing).into_iter().for_each(|pair| *lacking.entry(pair).or_default() += 1);
         }
     }
-    println!("{repeated} messages were said again");
+    println!("{repeated} messages were said again, without {lacking:?}");
     assert!(repeated > 300);
+    let mut names = Vec::from_iter(lacking.keys().filter_map(|pair| pair.split('=').next()).map(str::to_owned));
+    names.dedup();
+    Some(names)
+}
+
+#[test]
+fn recorded_traffic_round_trips() {
+    let Some(names) = lost_from_recording("life.txt", ["rec1", "rec2", "rec3"], Release::V2_1_5) else { return };
     // Nobody reads these: two fields in the answer to an order that has named no device, and the key of a shutdown,
     // which has no answer.
-    let names: Vec<&str> = lacking.keys().filter_map(|pair| pair.split('=').next()).collect();
-    assert_eq!(names, ["st_device_action", "st_device_id", "transition-key"], "{lacking:?}");
+    assert_eq!(names, ["st_device_action", "st_device_id", "transition-key"]);
+}
+
+#[test]
+fn recorded_traffic_of_version_3_round_trips() {
+    let Some(names) = lost_from_recording("life-3.0.txt", ["n1", "n2", "n3"], Release::V3_0_0) else { return };
+    assert_eq!(names, ["st_device_action", "st_device_id", "transition-key"]);
 }
 
 #[test]
