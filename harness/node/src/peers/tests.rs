@@ -302,14 +302,18 @@ fn a_node_of_a_confirmed_cluster_stays_out_of_pacemakers() {
 
 #[test]
 fn it_claims_the_coordinators_feature_set_if_it_can_keep_to_it() {
-    let offered = |feature_set: &str| {
+    let offered = |feature_set: &str, allows_untried| {
         let mut ash = Ash::start(BTreeMap::new());
+        ash.services.allow_untried_pacemaker(allows_untried);
         ash.meet();
         ash.receive((Group::Controllers, &sample("join_offer").1.replace("3.16.1", feature_set)));
         (ash.has_sent("/*[@crm_task='join_request']/@crm_feature_set"), ash.exit)
     };
-    assert_eq!(offered("3.17.4"), (Some("3.17.4".to_owned()), None));
-    assert_eq!(offered("3.19.0"), (None, Some(100)));
+    assert_eq!(offered("3.20.0", false), (Some("3.20.0".to_owned()), None));
+    for untried in ["3.17.4", "3.19.0", "3.20.1"] {
+        assert_eq!(offered(untried, true), (Some(untried.to_owned()), None));
+        assert_eq!(offered(untried, false), (None, Some(100)));
+    }
 }
 
 #[test]

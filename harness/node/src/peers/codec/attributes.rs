@@ -1,6 +1,6 @@
 //! The messages between attribute managers ([PP-7]).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 use super::controller::decode_ballot;
 use super::element::{Draft, Element};
@@ -14,6 +14,26 @@ const REAPS: u8 = 6;
 /// The number of a request whose client waits. Only its sender looks at it.
 const TICKET: &str = "metronome_ticket";
 
+/// The latest tickets that asked for confirmations. Peers repeat only a call id, which has 31 bits.
+#[derive(Debug, Default)]
+pub(super) struct Tickets(VecDeque<u64>);
+
+impl Tickets {
+    const CAPACITY: usize = 1024;
+    const CALL_ID: u64 = (1 << 31) - 1;
+
+    /// Returns the call id.
+    fn add(&mut self, ticket: u64) -> u64 {
+        self.0.push_front(ticket);
+        self.0.truncate(Self::CAPACITY);
+        ticket & Self::CALL_ID
+    }
+
+    fn find(&self, call_id: u64) -> u64 {
+        self.0.iter().copied().find(|ticket| ticket & Self::CALL_ID == call_id).unwrap_or(call_id)
+    }
+}
+
 impl Codec {
     pub(super) fn encode_attributes(&mut self, message: &Message, scene: Scene<'_>) -> Vec<Outgoing> {
         let name = |id: &Option<u32>| id.and_then(|id| scene.names.get(&id)).map(String::as_str);
@@ -24,7 +44,10 @@ impl Codec {
                 let confirms = *until == SyncPoint::Cluster && self.attribute_protocol() >= CONFIRMS;
                 let mut texts = self.encode_request(request, scene);
                 let last = texts.pop().map(|text| match confirms {
-                    true => text.with("attr_sync_point", "cluster").with("confirm", true).with("call-id", ticket),
+                    true => text
+                        .with("attr_sync_point", "cluster")
+                        .with("confirm", true)
+                        .with("call-id", self.tickets.add(*ticket)),
                     false => text.with(TICKET, ticket),
                 });
                 to_all(texts.into_iter().chain(last).collect())
@@ -108,13 +131,23 @@ fn encode_value(name: &str, attribute: &Attribute, value: &Value, scene: Scene<'
         .with("attrd_is_force_write", 0)
 }
 
-pub(super) fn decode(root: Element<'_>, to: Option<&str>, scene: Scene<'_>) -> Result<Message, Unreadable> {
+pub(super) fn decode(
+    root: Element<'_>,
+    to: Option<&str>,
+    tickets: &Tickets,
+    scene: Scene<'_>,
+) -> Result<Message, Unreadable> {
     let to = to.and_then(|name| scene.id_of(name));
     if matches!(root.attr("crm_task"), Some("vote" | "no-vote")) {
         return Ok(Message::Vote { to, ballot: decode_ballot(root)? });
     }
     let request = match root.attr("task").unwrap_or_default() {
-        "confirm" => return Ok(Message::Confirm { to: to.ok_or(Unreadable::Frame)?, ticket: root.number("call-id")? }),
+        "confirm" => {
+            return Ok(Message::Confirm {
+                to: to.ok_or(Unreadable::Frame)?,
+                ticket: tickets.find(root.number("call-id")?),
+            });
+        }
         "sync-response" => {
             let attributes = decode_values(root, scene)?;
             return Ok(Message::Sync { to, from_writer: root.attr("attr_writer") == Some("3"), attributes });

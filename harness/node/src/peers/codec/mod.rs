@@ -206,6 +206,7 @@ pub struct Codec {
     sent: [u32; 4],
     references: u32,
     fencings: fencer::Fencings,
+    tickets: attributes::Tickets,
 }
 
 impl Codec {
@@ -222,6 +223,7 @@ impl Codec {
             sent: [0; 4],
             references: 0,
             fencings: fencer::Fencings::default(),
+            tickets: attributes::Tickets::default(),
         }
     }
 
@@ -262,7 +264,9 @@ impl Codec {
                 manager::decode(root, &self.name).map(|decoded| decoded.map_or(Heard::Nothing, Heard::Manager))
             }
             Group::Fencers => self.decode_fencer(root, sender, to, scene),
-            Group::Attributes => attributes::decode(root, to, scene).map(|m| Heard::Part(Envelope::Attributes(m))),
+            Group::Attributes => {
+                attributes::decode(root, to, &self.tickets, scene).map(|m| Heard::Part(Envelope::Attributes(m)))
+            }
             Group::Controllers => self.decode_controller(root, (from, sender), to, scene),
         }
     }
