@@ -244,6 +244,11 @@ impl Heartbeats {
         self.down() == Change::Down
     }
 
+    /// Whether the other side has answered, and the link is up after its next answer at the latest.
+    pub(super) fn is_nearly_up(&self) -> bool {
+        self.answers() && self.pongs >= self.timers.pongs
+    }
+
     /// Whether there was an answer since it went down.
     pub(super) fn answers(&self) -> bool {
         self.last_pong.is_some()

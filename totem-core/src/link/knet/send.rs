@@ -154,12 +154,14 @@ impl Knet {
     }
 
     pub(super) fn ping(&mut self, now: Duration, id: NodeId, link: u8, timed: bool) {
-        let sequence = self.sequence;
         let Some(host) = self.hosts.get_mut(&id) else { return };
         let Some(path) = host.paths.get_mut(&link) else { return };
         if path.beats.connected {
             host.pings.asked(now);
         }
+        // Corosync takes a 0 for a restart only after another number, and this process may not last until its next
+        // ping [LK-6.5].
+        let sequence = self.sequence.max(path.beats.is_nearly_up().into());
         path.stamps.push_back(now);
         if path.stamps.len() > STAMPS {
             path.stamps.pop_front();

@@ -9,6 +9,7 @@ mod vm;
 
 use network::{Key, Net, config};
 use std::time::Duration;
+use totem_core::link::{Body, Packet};
 use totem_core::wire::NodeId;
 
 #[test]
@@ -183,4 +184,20 @@ fn restart(key: Key) {
     net.run(Duration::from_secs(2));
     net.send(2, None, &[0; 13]);
     assert_eq!(net.received(1).len(), 1);
+}
+
+/// Corosync notices a restart only by a 0 that follows another number [LK-6.5].
+#[test]
+fn a_ping_with_a_number_precedes_the_first_message() {
+    let mut net = Net::new(2, "passive", Key::Clear);
+    while !net.nodes[&2].is_reachable(NodeId(1)) {
+        net.run(Duration::from_millis(1));
+    }
+    let packets = net.last.iter().map(|(.., datagram)| Packet::decode(datagram).unwrap());
+    let mut numbers = Vec::from_iter(packets.filter_map(|packet| match packet.body {
+        Body::Ping(ping) if packet.from == NodeId(2) && ping.timed => Some(ping.sequence),
+        _ => None,
+    }));
+    numbers.dedup();
+    assert_eq!(numbers, [0, 1]);
 }
