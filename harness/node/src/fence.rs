@@ -110,17 +110,22 @@ impl Services {
         let Some((&id, _)) = self.names.iter().find(|(_, name)| name.eq_ignore_ascii_case(&record.target)) else {
             return false;
         };
+        // An operation may have begun where this node could not see it, but not longer ago than its timeout. A human
+        // who confirms that a node is down refers to its current incarnation.
+        let may_have_begun_unseen_before = |time: Duration| {
+            record.delegate.as_deref().is_some_and(|by| by != A_HUMAN)
+                && !self.fencer.witnessed(&record.id)
+                && now.saturating_sub(time) < Duration::from_millis(record.timeout_ms)
+        };
         if id != self.config.id {
-            let began = self.fencer.began(&record.id);
             // Only a join after the operation began can be the result of its reset. Both times are from this node's
             // monotonic clock.
-            return began.is_some_and(|began| self.join_times.since.get(&id).is_some_and(|&since| since > began));
+            return self.join_times.since.get(&id).is_some_and(|&since| {
+                self.fencer.began(&record.id).is_some_and(|began| since > began) || may_have_begun_unseen_before(since)
+            });
         }
-        // A node that was up when the operation began, or may have been cut off then, was meant to be reset and was
-        // not. A human who confirms that a node is down refers to its current incarnation.
-        let by_device = record.delegate.as_deref().is_some_and(|by| by != A_HUMAN);
-        let young = now.saturating_sub(self.join_times.started) < Duration::from_millis(record.timeout_ms);
-        by_device && !self.fencer.witnessed(&record.id) && !self.join_times.saw_departure && young
+        // A node that was up when the operation began, or may have been cut off then, was meant to be reset and was not.
+        !self.join_times.saw_departure && may_have_begun_unseen_before(self.join_times.started)
     }
 }
 
