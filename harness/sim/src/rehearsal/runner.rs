@@ -156,8 +156,10 @@ fn fenced_in_loop(simulation: &Simulation) -> BTreeSet<&String> {
 
 fn is_quiet(simulation: &Simulation) -> bool {
     let mut powers = simulation.hosts.iter().map(|it| it.power).chain(simulation.remotes.iter().map(|it| it.power));
-    let mut nodes = simulation.hosts.iter().filter(|host| host.paused.is_none()).filter_map(|host| host.node());
+    let nodes = || simulation.hosts.iter().filter(|host| host.paused.is_none()).filter_map(|host| host.node());
     simulation.lines.last().is_none_or(|line| line.time + QUIET <= simulation.now)
         && powers.all(|power| power != Power::Booting)
-        && nodes.all(|node| matches!(node.state(), State::Idle | State::NotDc))
+        && nodes().all(|node| matches!(node.state(), State::Idle | State::NotDc))
+        // All have noticed who is gone, such as a coordinator that had itself fenced.
+        && nodes().all(|node| nodes().filter(|other| other.ring() == node.ring()).count() >= node.group().len())
 }

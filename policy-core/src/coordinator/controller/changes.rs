@@ -39,6 +39,11 @@ fn is_of_node_state(change: &CibChange) -> bool {
     state || matches!(change.path.as_str(), "/cib" | "/cib/status") && change.kind != ChangeKind::Modify
 }
 
+/// The resource in whose history a change is.
+fn history_of(change: &CibChange) -> Option<&str> {
+    change.path.split_once("/lrm_resource[@id='")?.1.split('\'').next()
+}
+
 /// Whether a change may let an action succeed that has failed, although the plan is still the same. Attributes of nodes
 /// count only if they change the plan: some agents write them each time.
 fn may_help(change: &CibChange) -> bool {
@@ -114,9 +119,12 @@ impl Controller {
         if whole || changes.iter().any(is_of_node_state) {
             self.note_expectations(doc);
             self.learn_missing(now, doc);
-            if self.beside_pacemaker {
-                self.learn_remotes(doc);
-            }
+        }
+        let is_of_remote = |change: &CibChange| {
+            is_of_node_state(change) || history_of(change).is_some_and(|resource| self.remotes.contains_key(resource))
+        };
+        if self.beside_pacemaker && (whole || changes.iter().any(is_of_remote)) {
+            self.learn_remotes(doc);
         }
         if self.is_dc && changes.iter().any(|change| self.is_foreign(change) || hides_lost_node(doc, change)) {
             self.repair_status(now);
