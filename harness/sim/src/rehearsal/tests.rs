@@ -51,6 +51,16 @@ fn classic_mistakes_are_found_and_their_corrections_pass() {
     }
 }
 
+#[test]
+fn a_run_goes_on_after_the_coordinator_has_had_itself_switched_off() {
+    for node in NODES {
+        let text = format!("{SOUND}property stonith-action=off\nlocation home db 100: {node}");
+        let report = Rehearsal::new(&text).corosync(&corosync(3, 1, "")).run().unwrap();
+        assert_eq!(Vec::from_iter(&run(&report, "db fails to stop").fenced), [node]);
+        assert!(report.is_ok(), "{report}");
+    }
+}
+
 /// The CIB of a cluster in which `db` runs on n3, takes 15 s to start, and has once failed to start on n1.
 fn used_cib() -> String {
     let text = format!(
