@@ -472,7 +472,12 @@ impl Builder {
     /// # Errors
     /// The text is wrong: line, column and what was expected.
     pub fn cib(configuration: &str) -> Result<Document, BuildError> {
-        policy_core::prepare(Self::stored_form(configuration)?).map_err(|e| BuildError::Configuration(e.to_string()))
+        let stored = Self::stored_form(configuration)?;
+        policy_core::prepare(stored.clone()).map_err(|error| {
+            // A failed upgrade does not say what is invalid.
+            let invalid = cib_core::schema::validate(&stored).err();
+            BuildError::Configuration(invalid.map_or_else(|| error.to_string(), |invalid| invalid.to_string()))
+        })
     }
 
     /// The configuration as a CIB, in the form in which the crm shell writes it to a running cluster.

@@ -147,6 +147,7 @@ fn what_cannot_be_rehearsed_is_refused_with_the_cause() {
     for (rehearsal, cause) in [
         (Rehearsal::new(SOUND), "names no cluster nodes"),
         (Rehearsal::new("<cib><configuration>"), "configuration: "),
+        (Rehearsal::new(r#"<cib validate-with="pacemaker-3.9"><stray/></cib>"#), "line 1: "),
         (Rehearsal::new("node a\nnode b").corosync(&corosync(2, 1, "")), "none of the nodes"),
         (three().corosync("totem {"), "corosync.conf: "),
         (three().nodes(&["<b>"]), "not a host name"),
