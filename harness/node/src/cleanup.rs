@@ -34,6 +34,7 @@ impl Cleanup {
         let states: Vec<XmlNode> = status.filter(|&n| node.is_none() || cib.attr(n, "uname") == node).collect();
         let (mut counted, mut histories) = (names.clone().unwrap_or_default(), Vec::new());
         for state in states {
+            let is_present = policy_core::coordinator::controller::is_present(cib, state);
             for history in cib.path(state, &["lrm", "lrm_resources"]).into_iter().flat_map(|all| cib.children(all)) {
                 let Some((id, place)) = cib.id(history).zip(cib.attr(state, "uname")) else { continue };
                 if names.as_ref().is_some_and(|names| !names.contains(id) && !names.contains(base_name(id))) {
@@ -41,7 +42,6 @@ impl Cleanup {
                 }
                 counted.insert(id.to_owned());
                 // The history of an absent node, and so its shutdown lock, is forgotten only if the node is named.
-                let is_present = cib.attr(state, "in_ccm").is_some_and(|since| !matches!(since, "0" | "false"));
                 if (is_present || node.is_some()) && (refresh || has_failure(cib, history)) {
                     histories.push((Some(id.to_owned()), Some(place.to_owned())));
                 }

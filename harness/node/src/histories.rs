@@ -65,7 +65,7 @@ impl Services {
     fn id_if_down(&self, node: &str) -> Option<String> {
         let cib = self.replica.trusted();
         let state = cib.children(cib.child(cib.root(), "status")?).find(|&n| cib.attr(n, "uname") == Some(node))?;
-        cib.id(state).filter(|_| is_down(cib, state)).map(str::to_owned)
+        cib.id(state).filter(|_| is_down(cib, state) && !controller::is_present(cib, state)).map(str::to_owned)
     }
 
     pub(super) fn clean_up(

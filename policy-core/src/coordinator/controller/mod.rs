@@ -91,6 +91,7 @@ pub use lifecycle::View;
 pub use message::{Clearing, Deletion, Generation, Message, NodeId, Receiver};
 pub use options::ControllerOptions;
 pub use output::{CallId, Output};
+pub use pacemaker::is_present;
 pub use peers::{Expected, JoinPhase, Membership, Peer, Peers};
 pub use record::{Operation, Report, op_digest, op_status, operation_key};
 pub use remote::RemoteNode;

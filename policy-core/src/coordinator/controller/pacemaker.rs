@@ -56,11 +56,21 @@ impl Controller {
         let Some(status) = doc.child(doc.root(), "status") else { return };
         for state in doc.children_named(status, "node_state").filter(|&n| is_true(doc.attr(n, "remote_node"))) {
             let Some(name) = doc.id(state) else { continue };
-            let member = doc.attr(state, "in_ccm").is_some_and(|value| !matches!(value, "0" | "false"));
+            let member = is_present(doc, state);
             let host = host_of(doc, status, name);
             self.remotes
                 .insert(name.to_owned(), RemoteNode { name: name.to_owned(), member, host, since: member.into() });
         }
+    }
+}
+
+/// Whether the node of a `node_state` is a member, or a connected remote node. Pacemaker 3.0.0 may write `in_ccm="0"`
+/// for the latter ([PP-19]).
+pub fn is_present(doc: &Document, state: XmlNode) -> bool {
+    let holder = || host_of(doc, doc.parent(state)?, doc.id(state)?);
+    match doc.attr(state, "in_ccm") {
+        Some("0") => is_true(doc.attr(state, "remote_node")) && holder().is_some(),
+        since => since.is_some_and(|since| since != "false"),
     }
 }
 

@@ -107,6 +107,7 @@ impl Codec {
             Receiver::Node(id) => Some(scene.names.get(&id)?.as_str()),
             Receiver::All | Receiver::Dc => None,
         };
+        let holder = self.release.is_version_3.then(|| self.name.clone());
         let mut request = |task, from, system| self.envelope(task, (from, system), to, scene);
         let text = match message {
             Message::Vote(ballot) | Message::NoVote(ballot) => {
@@ -141,7 +142,8 @@ impl Codec {
                 request("throttle", "crmd", "crmd").with("crm-limit-mode", number).with("crm-limit-max", max)
             }
             Message::RemoteState(node) => {
-                request("remote_state", "crmd", "dc").with("id", &node.name).with("in_ccm", node.member)
+                let text = request("remote_state", "crmd", if holder.is_some() { "crmd" } else { "dc" });
+                text.with("id", &node.name).with("in_ccm", node.member).maybe("connection_host", holder)
             }
             Message::ForgetNode { id, name } => {
                 request("rm_node_cache", "crmd", "crmd").maybe("id", *id).maybe("uname", name.as_ref())
