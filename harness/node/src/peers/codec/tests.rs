@@ -142,7 +142,13 @@ fn recorded_traffic_round_trips() {
 #[test]
 fn recorded_traffic_of_version_3_round_trips() {
     let Some(names) = lost_from_recording("life-3.0.txt", ["n1", "n2", "n3"], Release::V3_0_0) else { return };
-    assert_eq!(names, ["st_device_action", "st_device_id", "transition-key"]);
+    let unread = ["cib_delegated_from", "st_device_action", "st_device_id", "transition-key"];
+    let defaults_and_units = ["attr_dampening", "attr_set_type", "confirm"];
+    // The recording includes a refused node that writes the forms of 2.1.5.
+    let older = ["attr_version", "crm_sys_from", "crm_sys_to", "t", "version"];
+    let mut expected = [&unread[..], &defaults_and_units, &older].concat();
+    expected.sort_unstable();
+    assert_eq!(names, expected);
 }
 
 #[test]
