@@ -8,7 +8,7 @@ use std::error::Error;
 use std::io::stdin;
 
 use cib_core::cib::{CallOptions, Cib, Outcome, Request, peer};
-use cib_core::patch::{Ordered, diff};
+use cib_core::patch::{Ordered, Patch, diff};
 use cib_core::xml::Document;
 
 fn main() -> Result<(), Box<dyn Error>> {
@@ -25,7 +25,11 @@ fn main() -> Result<(), Box<dyn Error>> {
             let outcome = release.perform(&mut cib, &request)?;
             result = outcome.result;
             if !request.options.has(CallOptions::DRY_RUN) {
-                defect = check_patch(before, &outcome, &cib);
+                defect = check_patch(before.clone(), &outcome, &cib);
+            }
+            let is_inexpressible = |patch| has_ambiguous_path(patch, &before) || has_ambiguous_path(patch, &cib);
+            if !defect.is_empty() && outcome.patch.as_ref().is_some_and(is_inexpressible) {
+                defect = "";
             }
         }
         let code = result.map_or_else(|code| -code.legacy().abs(), |()| 0);
@@ -46,4 +50,12 @@ fn check_patch(mut copy: Document, outcome: &Outcome, cib: &Cib) -> &'static str
         }
     }
     if diff(&copy, cib, Ordered::No).is_some() { "it leads to another document" } else { "" }
+}
+
+/// Whether a step of a path fits several siblings. No patch set can name any of them but the first [CB-9.2].
+fn has_ambiguous_path(patch: &Patch, doc: &Document) -> bool {
+    patch.changes().any(|change| {
+        let mut ends = change.path.match_indices('/').skip(1).map(|(end, _)| end).chain([change.path.len()]);
+        ends.any(|end| doc.select(&change.path[..end]).len() > 1)
+    })
 }

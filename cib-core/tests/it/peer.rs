@@ -1,4 +1,4 @@
-//! The document among nodes of Pacemaker 2.1 [CB-18]. The expected results are those of release 2.1.5.
+//! The document among nodes of Pacemaker ([CB-18], [CB-19]). The expected results are those of 2.1.5 and 3.0.0.
 
 use cib_core::cib::{CallOptions, Cib, Code, Holder, Operation, Outcome, Request, peer};
 use cib_core::xml::Document;
@@ -33,6 +33,20 @@ fn request(operation: Operation, section: &str, input: &str) -> Request {
 fn after(request: &Request) -> (Outcome, Cib) {
     let mut cib = start();
     (cib.try_perform_as_peer(request).unwrap(), cib)
+}
+
+fn after_in_release_3(document: &str, request: &Request) -> (Outcome, Cib) {
+    let mut cib = Cib::parse(document).unwrap();
+    (peer::Release::V3_0_0.perform(&mut cib, request).unwrap(), cib)
+}
+
+/// Of members that are given as operation, section and input.
+fn transaction(members: &[[&str; 3]]) -> Request {
+    let member = |[op, section, input]: &[&str; 3]| {
+        format!("<cib_command cib_op='{op}' cib_section='{section}'><cib_calldata>{input}</cib_calldata></cib_command>")
+    };
+    let members: String = members.iter().map(member).collect();
+    request(Operation::Commit, "", &format!("<cib_transaction>{members}</cib_transaction>"))
 }
 
 fn text(cib: &Cib, xpath: &str) -> String {
@@ -147,6 +161,52 @@ fn the_status_keeps_what_came_before_a_failure() {
     let (outcome, cib) = after(&half);
     assert_eq!((outcome.result, outcome.changed), (Err(Code::Eacces), true));
     assert_eq!((text(&cib, "//x").as_str(), cib.version()), ("<x/>", start().version()));
+}
+
+#[test]
+fn the_status_keeps_the_permitted_part_of_a_replacement() {
+    let input = "<node_state id='1' x='1'><y z='1'/><nvpair id='s' name='load' value='5'/></node_state>";
+    let (outcome, cib) = after(&request(Operation::Replace, "status", input).user("fred"));
+    assert_eq!((outcome.result, outcome.changed), (Err(Code::Eacces), true));
+    assert_eq!(cib.write(), start().write().replace("value=\"1", "value=\"5"));
+    assert!(!after(&request(Operation::Replace, "", input).user("fred")).0.changed);
+    assert!(!after(&request(Operation::Replace, "status", "<node_state x='1'/>").user("fred")).0.changed);
+}
+
+#[test]
+fn release_3_continues_after_a_refusal() {
+    let input = "<node_state id='1' x='1'><nvpair id='s' value='9'/></node_state>";
+    let half = |section| request(Operation::Modify, section, input).user("fred");
+    let (outcome, cib) = after_in_release_3(START, &half("status"));
+    assert_eq!(outcome.result, Err(Code::Eacces));
+    assert_eq!(cib.write(), start().write().replace("value=\"1", "value=\"9"));
+    assert!(!after(&half("status")).0.changed);
+    assert!(!after_in_release_3(START, &half("Status")).0.changed);
+}
+
+#[test]
+fn each_member_of_a_transaction_is_judged_by_the_acl_that_it_finds() {
+    let document = START.replace("//nvpair[@name='load']", "/cib");
+    let by_fred = |members| after_in_release_3(&document, &transaction(members).user("fred")).0.result;
+    let (resign, rename) = (["cib_delete", "acls", "<role/>"], ["cib_modify", "nodes", "<node id='1' uname='oak'/>"]);
+    let (allowed, refused) = ([rename], [resign, rename]);
+    assert_eq!((by_fred(&allowed), by_fred(&refused)), (Ok(()), Err(Code::Eacces)));
+}
+
+#[test]
+fn a_section_must_be_unique_among_the_documents_of_a_transaction() {
+    let member = ["cib_modify", "status", "<cib><status a='1'/></cib>"];
+    assert_eq!(after_in_release_3(START, &transaction(&[member])).1.version().to_string(), "0.5.5");
+    assert_eq!(after_in_release_3(START, &transaction(&[member; 2])).0.result, Err(Code::Einval));
+}
+
+#[test]
+fn epochs_of_documents_without_a_schema() {
+    for (before, expected) in [("5", "6"), ("2x", "3"), ("x", "0")] {
+        let document = START.replace("pacemaker-3.9", "none").replace("\"5\"", &format!("'{before}'"));
+        let (_, cib) = after_in_release_3(&document, &request(Operation::Delete, "", "<configuration/>"));
+        assert_eq!(cib.attr(cib.root(), "epoch"), Some(expected));
+    }
 }
 
 #[test]

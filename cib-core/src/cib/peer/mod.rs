@@ -19,8 +19,10 @@
 mod operations;
 mod patch;
 mod perform;
+mod refused;
 mod release;
 mod sum;
+mod transaction;
 mod translate;
 mod work;
 

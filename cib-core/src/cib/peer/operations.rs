@@ -1,10 +1,11 @@
 //! The operations that modify the document.
 
+use super::sum::successor;
 use super::work::{Count, Work};
 use super::{MAY_DELETE, Release, patch};
 use crate::cib::operations::{Done, Failure, Input, failed, select_input};
 use crate::cib::section::Section;
-use crate::cib::{CallOptions, Code, Operation, Request, Version, parse_int};
+use crate::cib::{CallOptions, Code, Operation, Request, Version};
 use crate::schema;
 use crate::xml::{Document, Found, Kind, XmlNode};
 
@@ -22,7 +23,10 @@ pub(super) fn run(work: &mut Work<'_>, request: &Request) -> Done {
         Operation::Bump => work.set(work.doc().root(), "epoch", &next(work.doc(), "epoch")),
         Operation::Patch => match input() {
             Ok(input) => patch::apply(work, input)?,
-            Err(_) if work.release.is_version_3 => {}
+            Err(_) if work.release.is_version_3 => {
+                let same = work.doc().clone();
+                work.replace_root(&same, same.root());
+            }
             Err(_) => {
                 let nothing = Document::new("diff");
                 patch::apply(work, (&nothing, nothing.root()))?
@@ -38,7 +42,7 @@ pub(super) fn run(work: &mut Work<'_>, request: &Request) -> Done {
 
 /// A field of the version, raised by one.
 fn next(doc: &Document, name: &str) -> String {
-    doc.attr(doc.root(), name).and_then(parse_int).unwrap_or(0).saturating_add(1).to_string()
+    doc.attr(doc.root(), name).and_then(successor).unwrap_or(1).to_string()
 }
 
 fn is_whole(section: &str) -> bool {
@@ -300,7 +304,8 @@ pub(super) fn upgraded(release: Release, doc: &Document, request: &Request) -> R
         schema::upgrade_to(&mut upgraded, request.schema_max.as_deref().filter(is_lower).or(Some(release.schema)));
     match outcome.result {
         _ if outcome.rose() => Ok(Some(upgraded)),
-        Ok(()) | Err(Code::CibCorrupt) => Ok(None),
+        Ok(()) => Ok(None),
+        Err(Code::CibCorrupt) if !release.is_version_3 => Ok(None),
         Err(code) => Err(code),
     }
 }

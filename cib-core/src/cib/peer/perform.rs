@@ -2,13 +2,14 @@
 
 use std::borrow::Cow;
 
-use super::work::{Count, Work, is_same};
-use super::{KEEP_VERSION, Release, operations};
+use super::sum::successor;
+use super::work::{Count, Work};
+use super::{KEEP_VERSION, Release, operations, refused, transaction};
 use crate::acl::{Acl, Mode, Permissions};
 use crate::cib::editor::Editor;
 use crate::cib::operations::Done;
-use crate::cib::perform::{commit, look, track};
-use crate::cib::{CallOptions, Cib, Code, Operation, Outcome, Request, Version, parse_int};
+use crate::cib::perform::{look, track};
+use crate::cib::{CallOptions, Cib, Code, Operation, Outcome, Request, Version};
 use crate::patch::{self, versions};
 use crate::schema;
 use crate::xml::{Document, Kind};
@@ -28,7 +29,7 @@ pub(super) fn perform(release: Release, cib: &mut Cib, request: &Request) -> Out
     doc.checkpoint();
     let mut work =
         Work { editor: Editor::new(doc, index, permissions), count: Count::Nothing, release, has_sums: false };
-    work.editor.rewritten = acl.is_some().then(Vec::new);
+    work.editor.rewritten = Some(Vec::new());
     let mut still_valid = *valid;
     let (result, output) = match change(&mut work, &mut still_valid, *summed, request, acl.as_ref()) {
         Ok(()) => (Ok(()), None),
@@ -36,9 +37,15 @@ pub(super) fn perform(release: Release, cib: &mut Cib, request: &Request) -> Out
     };
     let dry = request.options.has(CallOptions::DRY_RUN);
     // The status is changed in place: what was done before a failure stays.
-    let stays = result.is_ok()
-        || (is_in_place(request) && request.operation != Operation::Replace && !dry && !work.editor.oversized);
+    let in_place = is_in_place(release, request) && !dry && !work.editor.oversized;
+    let stays = result.is_ok() || (in_place && request.operation != Operation::Replace);
     let Editor { changes, configuration, .. } = work.editor;
+    if let Some(acl) = acl.filter(|_| in_place && !stays && result == Err(Code::Eacces)) {
+        index.clear();
+        *summed = false;
+        let patch = refused::keep_permitted(doc, &acl);
+        return Outcome { result, output, changed: patch.is_some(), patch, configuration: false };
+    }
     let patch = if stays { changes.patch(&source, doc) } else { None };
     if stays && !dry {
         doc.commit();
@@ -68,17 +75,27 @@ fn without_text(request: &Request) -> Cow<'_, Request> {
     request
 }
 
-/// Whether the request changes the document itself instead of a copy, and without validation.
-fn is_in_place(request: &Request) -> bool {
+/// Whether the request changes the document itself instead of a copy.
+fn is_in_place(release: Release, request: &Request) -> bool {
+    skips_validation(request) && (!release.is_version_3 || request.section.as_deref() == Some("status"))
+}
+
+fn skips_validation(request: &Request) -> bool {
     request.operation != Operation::Patch
         && request.section.as_deref().is_some_and(|section| section.eq_ignore_ascii_case("status"))
 }
 
-fn change(work: &mut Work<'_>, valid: &mut bool, summed: bool, request: &Request, acl: Option<&Acl>) -> Done {
+pub(super) fn change(
+    work: &mut Work<'_>,
+    valid: &mut bool,
+    summed: bool,
+    request: &Request,
+    acl: Option<&Acl>,
+) -> Done {
     let before = Version::of(work.doc(), work.doc().root(), 0);
     let present = work.doc().attr(work.doc().root(), "crm_feature_set").unwrap_or_default().to_owned();
     let done = match request.operation {
-        Operation::Commit if work.release.has_transactions => transaction(work, valid, summed, request, acl),
+        Operation::Commit if work.release.has_transactions => transaction::run(work, valid, summed, request),
         _ => operations::run(work, request),
     };
     *valid &= !work.editor.beyond_status;
@@ -108,7 +125,7 @@ fn change(work: &mut Work<'_>, valid: &mut bool, summed: bool, request: &Request
     if is_older {
         return Err(Code::OldData.into());
     }
-    if !*valid && !is_in_place(request) {
+    if !*valid && !skips_validation(request) {
         if work.doc().attr(root, "validate-with").is_none() {
             work.editor.set_attr(root, "validate-with", "none");
         }
@@ -117,28 +134,6 @@ fn change(work: &mut Work<'_>, valid: &mut bool, summed: bool, request: &Request
     }
     if work.count == Count::Epoch && !request.options.has(CallOptions::NO_TRACKING) {
         track(work.editor.doc, request)?;
-    }
-    Ok(())
-}
-
-/// Each member is validated and raises the version. The transaction then raises it once more, by a comparison.
-fn transaction(work: &mut Work<'_>, valid: &mut bool, summed: bool, request: &Request, acl: Option<&Acl>) -> Done {
-    let configuration = |doc: &Document| doc.child(doc.root(), "configuration").unwrap_or(doc.root());
-    let (before, mut count) = (work.doc().fragment(configuration(work.doc())), Count::Nothing);
-    commit(request, |member| {
-        change(work, valid, summed, member, acl)?;
-        count = count.max(core::mem::replace(&mut work.count, Count::Nothing));
-        Ok(())
-    })?;
-    let (doc, root) = (work.doc(), work.doc().root());
-    work.count = match is_same(&before, before.root(), doc, configuration(doc)) {
-        true if count == Count::Nothing && is_same(doc, root, doc, root) => Count::Nothing,
-        true => Count::Update,
-        false => Count::Epoch,
-    };
-    // The comparison takes the new version for a change by the user.
-    if count != Count::Nothing {
-        work.may(root, Mode::Write);
     }
     Ok(())
 }
@@ -156,7 +151,7 @@ fn check_permissions(editor: &mut Editor<'_>, acl: &Acl) {
 
 fn number(work: &mut Work<'_>) {
     let doc = work.doc();
-    let next = |name| doc.attr(doc.root(), name).and_then(parse_int).unwrap_or(0).saturating_add(1);
+    let next = |name| doc.attr(doc.root(), name).map_or(1, |text| successor(text).unwrap_or(0));
     let (epoch, num_updates) = (next("epoch"), next("num_updates"));
     match work.count {
         Count::Nothing => {}

@@ -2,6 +2,7 @@
 
 use super::Release;
 use crate::cib::{INFINITY, score};
+use crate::rules::parse_integer;
 
 /// The new value of attribute `name`, if `value` is an increment.
 pub(super) fn sum(release: Release, name: &str, value: &str, old: Option<&str>) -> Option<String> {
@@ -9,6 +10,11 @@ pub(super) fn sum(release: Release, name: &str, value: &str, old: Option<&str>) 
     let increment = if rest.starts_with("++") { 1 } else { number(rest.strip_prefix("+=")?) };
     let old = old.map_or(0, number);
     Some(if release.is_version_3 { score::add(old, increment) } else { (old + increment).min(INFINITY) }.to_string())
+}
+
+/// A field of the version, raised by one; `None` if it does not begin with a number.
+pub(super) fn successor(text: &str) -> Option<i32> {
+    Some(i32::try_from(parse_integer(text)?).ok()?.saturating_add(1))
 }
 
 /// The score with which a text begins, or 0.

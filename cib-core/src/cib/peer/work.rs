@@ -30,10 +30,13 @@ impl Work<'_> {
         self.editor.doc
     }
 
-    /// Whether the user may do this. After the first refusal nothing more is allowed.
+    /// Whether the user may do this. In 2.1, nothing more is allowed after the first refusal.
     pub(super) fn may(&mut self, n: XmlNode, mode: Mode) -> bool {
+        let was_denied = core::mem::take(&mut self.editor.denied);
         self.editor.check(n, mode);
-        !self.editor.denied
+        let is_allowed = !self.editor.denied && (self.release.is_version_3 || !was_denied);
+        self.editor.denied |= was_denied;
+        is_allowed
     }
 
     /// Counts a change of `n` or of its children.
@@ -110,11 +113,9 @@ impl Work<'_> {
 
     /// Removes a node other than the root.
     pub(super) fn remove(&mut self, n: XmlNode) {
-        if let Some(parent) = self.doc().parent(n)
-            && self.may(n, Mode::Write)
-        {
+        if self.doc().parent(n).is_some() && self.may(n, Mode::Write) {
             if !self.editor.changes.is_created(self.doc(), n) {
-                self.notice(parent);
+                self.notice(n);
             }
             self.editor.remove(n);
         }
