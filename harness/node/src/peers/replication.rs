@@ -224,7 +224,22 @@ impl Services {
         if counts && theirs != self.digest_for_peers() {
             let (node, version) = (self.name_of(from), self.replica.cib().version());
             self.emit(Event::Warning(format!("the CIB of {node} differs at version {version}, and is replaced")));
-            self.send_copy(now, self.own_client(0), Some(node));
+            let is_ahead = |theirs: &Version| {
+                (theirs.admin_epoch, theirs.epoch) == (version.admin_epoch, version.epoch) && *theirs > version
+            };
+            match self.peers.as_ref().and_then(|peers| peers.codec.received_version).filter(is_ahead) {
+                Some(theirs) if self.runs_pacemaker(from) => self.raise_num_updates(now, theirs),
+                _ => self.send_copy(now, self.own_client(0), Some(node)),
+            }
         }
+    }
+
+    /// Pacemaker refuses a repair with a lower version than its own, so all copies first get the same, higher one. The
+    /// next comparison repairs their content ([PP-6.7]).
+    fn raise_num_updates(&mut self, now: Duration, above: Version) {
+        let mut root = Document::new("cib");
+        root.set_attr(root.root(), "num_updates", &above.num_updates.saturating_add(1).to_string());
+        let request = Request::new(Operation::Modify).input(root).from(&self.config.name, crate::services::OWN_CLIENT);
+        self.answer_managers(now, &Manager::Request(self.own_client(0), Box::new(request)));
     }
 }

@@ -74,6 +74,15 @@ impl Ash {
         ash
     }
 
+    /// Then birch's controller has left.
+    fn coordinator() -> Ash {
+        let mut ash = Ash::joined();
+        let (group, members, left) = (Group::Controllers.name(), processes(&[1]), processes(&[2]));
+        ash.take(member::Output::Group(GroupChange { to: ConnectionId(0), group, members, left, joined: Vec::new() }));
+        assert!(ash.services.is_dc());
+        ash
+    }
+
     fn group(&mut self, group: GroupName, members: &[u32], joined: &[u32]) {
         let (members, joined) = (processes(members), processes(joined));
         self.take(member::Output::Group(GroupChange { to: ConnectionId(0), group, members, left: Vec::new(), joined }));
@@ -213,10 +222,7 @@ fn an_older_copy_is_taken_only_as_a_repair() {
 /// than the coordinator did.
 #[test]
 fn a_coordinator_that_gets_its_own_document_back_calls_no_election() {
-    let mut ash = Ash::joined();
-    let (group, members, left) = (Group::Controllers.name(), processes(&[1]), processes(&[2]));
-    ash.take(member::Output::Group(GroupChange { to: ConnectionId(0), group, members, left, joined: Vec::new() }));
-    assert!(ash.services.is_dc());
+    let mut ash = Ash::coordinator();
     let mut votes_after = |attribute: &str, value: &str| {
         let mut copy = ash.services.cib().clone();
         copy.set_attr(copy.root(), attribute, value);
@@ -228,6 +234,44 @@ fn a_coordinator_that_gets_its_own_document_back_calls_no_election() {
     };
     assert!(!votes_after("cib-last-written", "Thu Jan  1 00:00:05 1970"));
     assert!(votes_after("admin_epoch", "1"));
+}
+
+#[test]
+fn a_newcomer_with_an_older_copy_gets_the_coordinators() {
+    let mut ash = Ash::coordinator();
+    (0..2).for_each(|_| ash.receive((Group::Cib, "<cib_command cib_op='cib_bump'/>")));
+    ash.sent.clear();
+    ash.group(Group::Controllers.name(), &[1, 2], &[2]);
+    let (join, epoch) = (ash.has_sent("/*[@crm_task='join_offer']/@join_id").unwrap(), ash.services.cib_version().1);
+    let request = format!(
+        "<m t='crmd' version='3.16.1' subt='request' crm_task='join_request' crm_sys_to='dc' crm_sys_from='crmd'
+         crm_host_to='ash' join_id='{join}' crm_feature_set='3.16.1'><crm_xml>
+         <generation_tuple admin_epoch='0' epoch='{}' num_updates='0'/></crm_xml></m>",
+        epoch - 1
+    );
+    ash.receive((Group::Controllers, &request));
+    assert_eq!(ash.has_sent("/*[@cib_op='cib_sync']/@cib_host"), None);
+    assert_eq!(ash.has_sent("/copy//cib/@epoch"), Some(epoch.to_string()));
+}
+
+#[test]
+fn a_pacemaker_that_has_counted_more_updates_gets_a_repair_that_it_accepts() {
+    let mut ash = Ash::coordinator();
+    ash.group(Group::Controllers.name(), &[1, 2], &[2]);
+    let epoch = ash.services.cib_version().1;
+    let mut repair_after = |ping: u8, num_updates: u32| {
+        ash.services.take_peers_timeout(NOW * 10);
+        ash.sent.clear();
+        let pong = format!(
+            "<cib-reply cib_op='ping' cib_isreplyto='ash'><cib_calldata><ping_response digest='0' cib_ping_id='{ping}'>
+             <cib_calldata><cib admin_epoch='0' epoch='{epoch}' num_updates='{num_updates}'/></cib_calldata>
+             </ping_response></cib_calldata></cib-reply>"
+        );
+        ash.receive((Group::Cib, &pong));
+        ash.has_sent("/copy//cib/@num_updates")
+    };
+    assert_eq!(repair_after(1, 500), None);
+    assert_eq!(repair_after(2, 502).unwrap(), "502");
 }
 
 #[test]

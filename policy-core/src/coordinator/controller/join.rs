@@ -108,6 +108,13 @@ impl Controller {
         let refusal = self.refusal(*from, feature_set, *generation);
         if refusal.is_none() {
             let generation = generation.expect("a request without one is refused");
+            // A coordinator that does not join again has sent no version since it last joined.
+            if self.beside_pacemaker
+                && self.my_peer().phase == JoinPhase::Confirmed
+                && self.join.best.is_none_or(|(best, _)| best <= self.generation)
+            {
+                self.join.best = Some((self.generation, self.me.id));
+            }
             // Only an accepted node may supply the CIB. On a tie the coordinator keeps its own copy.
             let better =
                 self.join.best.is_none_or(|(best, _)| best < generation || (best == generation && *from == self.me.id));

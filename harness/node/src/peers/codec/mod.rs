@@ -19,6 +19,7 @@ pub use manager::{Client, Manager};
 
 use crate::wire::Envelope;
 use bytes::Bytes;
+use cib_core::cib::Version;
 use cib_core::cib::peer::Release;
 use cib_core::xml::{Document, Limits, XmlError};
 use element::{Draft, Element};
@@ -202,6 +203,8 @@ pub struct Codec {
     pub release: Release,
     /// The feature set in the last message between controllers or voters.
     received_feature_set: Option<FeatureSet>,
+    /// The sender's version of the CIB, if the last message between managers was a [`Manager::Pong`].
+    pub(super) received_version: Option<Version>,
     /// Number of messages sent, by group.
     sent: [u32; 4],
     references: u32,
@@ -220,6 +223,7 @@ impl Codec {
             feature_set,
             release: Release::V2_1_5,
             received_feature_set: None,
+            received_version: None,
             sent: [0; 4],
             references: 0,
             fencings: fencer::Fencings::default(),
@@ -261,6 +265,8 @@ impl Codec {
         }
         match group {
             Group::Cib => {
+                let cib = doc.path(doc.root(), &["cib_calldata", "ping_response", "cib_calldata", "cib"]);
+                self.received_version = cib.map(|cib| Version::of(&doc, cib, 0));
                 manager::decode(root, &self.name).map(|decoded| decoded.map_or(Heard::Nothing, Heard::Manager))
             }
             Group::Fencers => self.decode_fencer(root, sender, to, scene),
