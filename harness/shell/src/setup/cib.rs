@@ -3,6 +3,7 @@
 use super::Problem;
 use cib_core::xml::{Document, XmlNode};
 use harness_client::NodeClient;
+use policy_core::coordinator::controller::is_present;
 
 /// All elements of a kind.
 pub(super) fn all<'d>(cib: &'d Document, kind: &'d str) -> impl Iterator<Item = XmlNode> {
@@ -23,8 +24,8 @@ pub(super) fn entry(cib: &Document, kind: &str, name: &str) -> Option<XmlNode> {
 /// Whether a node or remote host takes part in the cluster [CT-4.7].
 pub(super) fn is_online(cib: &Document, name: &str) -> bool {
     entry(cib, "node_state", name).is_some_and(|state| {
-        let there = cib.attr(state, "in_ccm").is_some_and(|since| !matches!(since, "0" | "false"));
-        there && (cib.attr(state, "remote_node").is_some() || cib.attr(state, "join") == Some("member"))
+        is_present(cib, state)
+            && (cib.attr(state, "remote_node").is_some() || cib.attr(state, "join") == Some("member"))
     })
 }
 

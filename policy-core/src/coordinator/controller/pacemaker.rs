@@ -82,3 +82,22 @@ fn host_of(doc: &Document, status: XmlNode, remote: &str) -> Option<NodeId> {
         |&state: &XmlNode| doc.find_id(state, &last).is_some_and(|n| started(n) && doc.attr(n, "rc-code") == Some("0"));
     doc.children_named(status, "node_state").filter(holds).find_map(|state| doc.id(state)?.parse().ok())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_remote_node_with_in_ccm_0_is_present_while_its_connection_runs() {
+        let check = |in_ccm: &str, operation: &str, rc: u8| {
+            let doc = Document::parse(&format!(
+                "<status><node_state id='far' remote_node='true' in_ccm='{in_ccm}'/><node_state id='1'>
+                 <lrm_rsc_op id='far_last_0' operation='{operation}' rc-code='{rc}'/></node_state></status>"
+            ))
+            .unwrap();
+            is_present(&doc, doc.child(doc.root(), "node_state").unwrap())
+        };
+        assert!(check("0", "start", 0) && check("0", "migrate_from", 0) && check("true", "stop", 0));
+        assert!(!check("0", "stop", 0) && !check("0", "start", 1) && !check("false", "start", 0));
+    }
+}
