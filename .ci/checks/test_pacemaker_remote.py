@@ -8,12 +8,15 @@ from lab.debian import Debian
 
 KEY = "/etc/pacemaker/authkey"
 THEIRS = "env PATH=/usr/sbin:/usr/bin"
+SBD = "env SBD_WATCHDOG_TIMEOUT=300 SBD_SYNC_RESOURCE_STARTUP=no SBD_MOVE_TO_ROOT_CGROUP=no"
 # It prints what XML does not allow. A start takes as long as /run/slow exists.
 AGENT = r"""#!/bin/sh
 [ $1 = meta-data ] || printf '\033[1m\377\001'
 case $1 in
   meta-data) echo '<resource-agent name="Service"><version>1.1</version><parameters>
-    <parameter name="token" private="1"><content type="string"/></parameter></parameters><actions/></resource-agent>' ;;
+    <parameter name="token" private="1"><content type="string"/></parameter></parameters>
+    <actions><action name="start" timeout="20s"/><action name="stop" timeout="20s"/>
+    <action name="monitor" timeout="20s" interval="1s"/></actions></resource-agent>' ;;
   start) echo start >>/run/calls; while [ -e /run/slow ]; do sleep 0.1; done; touch /run/service ;;
   stop) echo stop >>/run/calls; rm -f /run/service ;;
   monitor) [ -e /run/service ] || { echo "ocf-exit-reason:it has gone" >&2; exit 7; } ;;
@@ -28,6 +31,7 @@ PROMOTABLE = """primitive state ocf:pacemaker:Stateful op monitor interval=2s ro
 
 class Case(unittest.TestCase):
     lab: Debian
+    agent = AGENT
 
     def open(self, lab: Debian) -> None:
         self.lab = self.enterContext(lab)
@@ -35,7 +39,7 @@ class Case(unittest.TestCase):
             lab.unpack("pacemaker-remote")
         lab.all(f"mkdir -p /etc/pacemaker && cat >{KEY} && chmod 640 {KEY} && chgrp haclient {KEY}",
                 secrets.token_hex(256))
-        lab.agent("Service", AGENT)
+        lab.agent("Service", self.agent)
         self.conf = lab.conf([1, 2], totem="token: 5000", quorum="two_node: 1", more="system {\nsched_rr: no\n}\n")
 
     def shows(self, pattern: str, on: int = 1) -> None:
@@ -51,8 +55,8 @@ class Case(unittest.TestCase):
         self.lab.start(1, conf=self.conf)
         self.shows("Online: . n1 n2 ")
 
-    def start_host(self) -> None:
-        self.lab.daemons[3] = self.lab.spawn(3, f"{THEIRS} pacemaker-remoted -V")
+    def start_host(self, prefix: str = "") -> None:
+        self.lab.daemons[3] = self.lab.spawn(3, f"{THEIRS} {prefix} pacemaker-remoted -V")
         self.lab.until(lambda: ":3121" in self.lab.must(3, "ss -ltn"), 60, "the daemon listens")
 
     def connect(self) -> None:
@@ -193,6 +197,8 @@ class Debian13(Debian12):
 
 @group("remote")
 class BesidePacemaker(Case):
+    lab_class: type[Debian] = Lab12
+
     def test_our_coordinator(self) -> None:
         self.check(we_coordinate=True)
 
@@ -200,7 +206,7 @@ class BesidePacemaker(Case):
         self.check(we_coordinate=False)
 
     def check(self, we_coordinate: bool) -> None:
-        self.open(Lab12(3))
+        self.open(self.lab_class(3))
         lab = self.lab
         self.join_pacemaker()
         if we_coordinate:
@@ -215,6 +221,64 @@ class BesidePacemaker(Case):
         self.move_and_fail(2, 1)
         self.move_and_fail(1, 2)
         self.shut_down()
+
+    def test_long_key_leaves_the_host_to_pacemaker(self) -> None:
+        self.open(self.lab_class(3))
+        lab = self.lab
+        lab.all(f"cat >{KEY}", secrets.token_hex(2048))
+        self.start_host()
+        lab.pacemaker(2, conf=self.conf.replace("two_node: 1", "two_node: 1\nwait_for_all: 0"))
+        self.shows("Current DC: n2", on=2)
+        lab.must(2, "crm -F configure load update -", f"property stonith-enabled=false\n{CONNECTION}\n{SERVICE}\n")
+        self.shows("service\\s.*Started n3", on=2)
+        lab.start(1, conf=self.conf)
+        self.shows("Online: . n1 n2 ")
+        self.settle()
+        self.shows("n3\\s.*Started n2")
+        self.assertIn("more than 512 bytes", lab.log(1))
+        self.assertEqual(self.calls(), ["start"])
+
+        lab.all(f"truncate -s 512 {KEY} && sleep 65", seconds=90)
+        lab.daemons[1].terminate()
+        lab.daemons[1].wait(60)
+        lab.start(1, conf=self.conf)
+        self.shows("n3\\s.*Started n1")
+        self.settle()
+        self.assertEqual(self.calls(), ["start"])
+
+    def test_watchdog_fencing_needs_sbd_on_the_host(self) -> None:
+        self.open(self.lab_class(3))
+        lab, conf = self.lab, self.conf.replace("two_node", "auto_tie_breaker")
+        lab.all("mount --bind -o ro /proc/sys /proc/sys && touch /run/watchdog")
+        lab.pacemaker(2, conf=conf)
+        self.shows("Current DC: n2", on=2)
+        lab.write(1, "/etc/corosync/corosync.conf", conf)
+        lab.daemons[1] = lab.spawn(1, "env METRONOME_TEST_WATCHDOG=1 metronome node --watchdog /run/watchdog")
+        self.shows("Online: . n1 n2 ")
+        lab.daemons[2].terminate()  # it has no sbd
+        lab.daemons[2].wait(60)
+        lab.kill(2)
+        self.shows("OFFLINE: . n2 ")
+
+        self.start_host()
+        lab.spawn(3, f"{SBD} sbd -T -w /run/watchdog -p /run/sbd.pid watch")
+        lab.until(lambda: lab.succeeds(3, "test -s /run/sbd.pid"), 30, "sbd runs")
+        lab.load(f"property stonith-watchdog-timeout=600\n{CONNECTION}\n{SERVICE}\nlocation never service -inf: n1")
+        self.shows("service\\s.*Started n3")
+        lab.must(1, "crm resource stop n3")
+        self.settle()
+
+        lab.kill(3)
+        self.start_host(f"{' '.join(host.ISOLATED)} timeout 120")  # it must not see the sbd of another check
+        lab.must(1, "crm resource start n3")
+        lab.until(lambda: not lab.alive(3), 60, "the daemon has exited")
+        self.assertIn("SBD not active", lab.must(3, "cat /var/log/pacemaker/pacemaker.log"))
+        self.assertEqual(self.calls(), ["start", "stop"])
+
+
+class BesidePacemaker3(BesidePacemaker):
+    lab_class = Lab13
+    agent = AGENT.replace("printf", "true")  # Pacemaker 3.0.0 drops results with such output [PP-18.2]
 
 
 BUNDLE = """<bundle id="box"><podman image="localhost/box" replicas="2" promoted-max="1" network="host"/>

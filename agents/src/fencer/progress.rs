@@ -171,10 +171,12 @@ impl Fencer {
 
     /// Does the target have a watchdog that this operation may count on?
     fn watchdog_applies(&self, target: &str, action: &str) -> bool {
-        let restricted = self.devices.get(WATCHDOG_DEVICE).filter(|d| !d.targets.is_empty());
-        self.has_watchdog(target)
-            && matches!(action, "off" | "reboot")
-            && restricted.is_none_or(|device| device.lists(target))
+        self.has_watchdog(target) && matches!(action, "off" | "reboot") && self.watchdog_device_covers(target)
+    }
+
+    /// False if a configured watchdog device limits watchdog fencing to other nodes.
+    pub fn watchdog_device_covers(&self, target: &str) -> bool {
+        self.devices.get(WATCHDOG_DEVICE).is_none_or(|device| device.targets.is_empty() || device.lists(target))
     }
 
     /// Whether this step asks the target to self-fence with its watchdog.

@@ -1,7 +1,9 @@
 //! The cluster node's side of connections to remote hosts: turns requests of the controller into messages, and answers
 //! back.
 
-use super::remote::{FromRemote, Introduction, Later, RemoteEvent, RemoteOutput, ToRemote, Unread, decode, encode};
+use super::remote::{
+    FromRemote, Introduction, Later, RemoteEvent, RemoteOutput, ToRemote, Unread, decode, encode, pacemaker,
+};
 use super::{Event, Output, Services};
 use policy_core::coordinator::controller::{AgentKey, RemoteCommand, RemoteInput};
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,6 +33,7 @@ impl Services {
     /// in a mixed cluster leaves remote nodes, guests and bundles to Pacemaker's nodes.
     pub fn enable_pacemaker_remote(&mut self) {
         self.pacemaker_remote = true;
+        self.controller.enable_pacemaker_remote();
     }
 
     /// Handles an event of a connection to a remote host.
@@ -64,11 +67,15 @@ impl Services {
                 Ok(FromRemote::Later(named)) => {
                     match Later::decode(&named) {
                         Ok(Later::Introduction(introduction)) => {
+                            if introduction.release == pacemaker::DAEMON {
+                                self.check_watchdog_of(remote);
+                            }
                             self.remote_hosts.introduced(remote, introduction);
                         }
                         Ok(Later::ToleratedTimeout(timeout)) => self.emit(super::tolerated::event(&timeout, remote)),
                         // The driver logs it.
                         Ok(Later::Transcript(_)) => {}
+                        Ok(Later::CheckWatchdog(_)) => {}
                         Err(unread) => self.report_unreadable(remote, unread),
                     }
                     None

@@ -547,10 +547,6 @@ impl Services {
         if is_foreign && !self.is_beside_pacemaker() {
             self.attributes.handle_foreign_copy(doc);
         }
-        // The controller is replaced when the node meets Pacemaker, so it learns this with its CIB.
-        if self.pacemaker_remote {
-            self.controller.enable_pacemaker_remote();
-        }
         self.note_change(&changed, trusted);
         if changed.configuration {
             self.tracking.sent_configuration = false;

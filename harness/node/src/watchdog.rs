@@ -5,6 +5,7 @@
 //! node promises it, by the attribute [`PROMISE`] in the configuration, and only nodes that have promised are assumed
 //! to be reset. The attribute is permanent, so that it still counts for a node that stays off after a power cut.
 
+use super::remote::{Later, ToRemote};
 use super::services::Writer;
 use super::supervisor::ExitReason;
 use super::timeline::ATTENTION;
@@ -179,6 +180,20 @@ impl Services {
         };
         self.fencer.set_watchdog_nodes(self.names.values().cloned().collect());
         self.fencer.set_watchdog(now, wait.filter(|_| self.quorate && refusal.is_none()));
+    }
+
+    /// Pacemaker assumes the same of a lost remote node, though not of a guest. Its `pacemaker-remoted` is therefore
+    /// told the setting, and exits unless sbd runs there [PP-18.3].
+    pub(super) fn check_watchdog_of(&mut self, remote: &str) {
+        let (doc, (setting, timeout)) = (self.cib(), self.watchdog_setting());
+        if self.is_beside_pacemaker()
+            && setting != Setting::Off
+            && self.fencer.watchdog_device_covers(remote)
+            && doc.descendants(doc.root()).any(|n| doc.name(n) == "primitive" && doc.id(n) == Some(remote))
+        {
+            let check = Later::CheckWatchdog(timeout.to_owned());
+            self.send_to_remote(remote, &ToRemote::Later(check.encode()));
+        }
     }
 
     /// The nodes that have promised to be reset, with the time each needs.

@@ -364,7 +364,9 @@ impl<'g> Driver<'g> {
             end: None,
         };
         #[cfg(feature = "pacemaker-remote")]
-        driver.node.enable_pacemaker_remote();
+        if driver.remotes.can_reach_pacemaker_remote().await {
+            driver.node.enable_pacemaker_remote();
+        }
         driver.start_admin().map_err(DriveError::Sockets)?;
         driver.node.name_directory(&directory);
         if let Some(inputs) = &driver.beside.inputs {

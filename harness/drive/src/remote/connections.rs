@@ -66,6 +66,16 @@ impl Connections {
         }
     }
 
+    /// False if the key is of no use for TLS. A missing file may yet be installed.
+    #[cfg(feature = "pacemaker-remote")]
+    pub(crate) async fn can_reach_pacemaker_remote(&self) -> bool {
+        let Some(key) = &self.key else { return false };
+        match key.file_content().await {
+            Ok(content) => content.is_some_and(|secret| secret.len() <= super::pacemaker::LONGEST_KEY),
+            Err(_) => true,
+        }
+    }
+
     /// Carries out what the node wants for a connection. Needs a tokio runtime.
     pub(crate) fn carry_out(&mut self, remote: &str, output: RemoteOutput) {
         match output {

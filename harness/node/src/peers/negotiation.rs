@@ -84,6 +84,9 @@ impl Services {
         let leaving = self.controller.status().shutting_down;
         self.syncing = None;
         self.controller = Controller::new(self.config.identity(), now);
+        if self.pacemaker_remote {
+            self.controller.enable_pacemaker_remote();
+        }
         self.attributes = Attributes::new(self.config.id, &self.config.name, Duration::ZERO, now);
         self.controller.set_nodes(self.config.whole_cluster());
         self.controller.set_calendar(now, self.config.epoch + now, self.planning.utc_offset);

@@ -57,7 +57,8 @@ fn complaints(doc: &Document, pacemaker_remote: bool) -> Vec<String> {
         (!ids.is_empty()).then(text)
     };
     let connected = cannot(
-        "connect to Pacemaker Remote (it was built without the feature pacemaker-remote)",
+        "connect to Pacemaker Remote (its authkey had more than 512 bytes when it started, or it was built without the \
+         feature pacemaker-remote)",
         [REMOTES, GUESTS, BUNDLES].into_iter().flat_map(|xpath| values(xpath, "id")).collect(),
     );
     let old = cannot("run agents of the classes nagios and upstart", values(OF_OLD_CLASSES, "id").collect());

@@ -72,6 +72,8 @@ pub(crate) enum Later {
     Transcript(Box<Transcript>),
     /// From a host: it repeats a monitor that has timed out. The body is JSON.
     ToleratedTimeout(ToleratedTimeout),
+    /// To the client of `pacemaker-remoted` alone: the `stonith-watchdog-timeout` that its host must honour.
+    CheckWatchdog(String),
 }
 
 /// Which program is at one end of the connection between a cluster node and a remote host.
@@ -125,6 +127,7 @@ impl Later {
                 kind: "tolerated-timeout".to_owned(),
                 body: serde_json::to_vec(timeout).expect("texts and numbers"),
             },
+            Later::CheckWatchdog(timeout) => Named { kind: "check-watchdog".to_owned(), body: bytes_of(timeout) },
             Later::Transcript(transcript) => Named {
                 kind: "transcript".to_owned(),
                 body: serde_json::to_vec(transcript).expect("texts and numbers"),
@@ -146,6 +149,7 @@ impl Later {
             }
             "transcript" => serde_json::from_slice(body).map(Later::Transcript).map_err(|_| Unread::Cut),
             "tolerated-timeout" => serde_json::from_slice(body).map(Later::ToleratedTimeout).map_err(|_| Unread::Cut),
+            "check-watchdog" => field(&mut body)?.map(Later::CheckWatchdog).ok_or(Unread::Cut),
             kind => Err(Unread::Kind(kind.escape_debug().take(MAX_NAME_LEN).collect())),
         }
     }

@@ -219,7 +219,7 @@ impl RemoteExecutor {
                     self.notice(RemoteHostNotice::Served(node.clone()));
                     self.node = Some(node);
                 }
-                Ok(Later::Transcript(_) | Later::ToleratedTimeout(_)) => {}
+                Ok(Later::Transcript(_) | Later::ToleratedTimeout(_) | Later::CheckWatchdog(_)) => {}
                 Err(unread) => self.report_unreadable(unread),
             },
             ToRemote::Describe(agent) => {

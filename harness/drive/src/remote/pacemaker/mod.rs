@@ -3,6 +3,8 @@
 mod programs;
 mod tls;
 
+pub(super) use tls::LONGEST_KEY;
+
 use super::connections::{CONNECT_TIMEOUT, Reporter};
 use super::{Frame, Key};
 use crate::pacemaker::NodeHandle;

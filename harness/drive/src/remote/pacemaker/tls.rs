@@ -11,7 +11,7 @@ use tokio_openssl::SslStream;
 
 const IDENTITY: &[u8] = b"lrmd\0";
 /// The limit of OpenSSL 3.
-const LONGEST_KEY: usize = 512;
+pub(crate) const LONGEST_KEY: usize = 512;
 /// `SSL_OP_ALLOW_NO_DHE_KEX`. Pacemaker 2.1.5 accepts no key exchange on top of the pre-shared key.
 const ALLOW_NO_KEY_EXCHANGE: SslOptions = SslOptions::from_bits_retain(1 << 10);
 

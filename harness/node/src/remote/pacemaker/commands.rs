@@ -70,6 +70,10 @@ pub(super) fn poke() -> Draft {
     command("lrmd_rsc_poke", 0, &Draft::new("lrmd_rsc"))
 }
 
+pub(super) fn check_watchdog(timeout: &str) -> Draft {
+    command("lrmd_check", 0, &Draft::new("lrmd_op").with("lrmd_watchdog", timeout))
+}
+
 pub(super) fn info(id: &str) -> Draft {
     command("lrmd_rsc_info", 0, &resource(id))
 }

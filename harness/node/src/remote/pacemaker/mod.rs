@@ -13,7 +13,7 @@ mod tests;
 pub use frame::{HEADER, frame};
 pub use ipc::{FromProgram, IpcRequest, ToProgram};
 
-use super::{FromRemote, ToRemote, decode, encode};
+use super::{FromRemote, Later, ToRemote, decode, encode};
 use crate::peers::codec::Unreadable;
 use crate::peers::codec::element::Draft;
 use bytes::{Bytes, BytesMut};
@@ -129,7 +129,11 @@ impl Client {
                 self.send(commands::unregister(&resource));
             }
             ToRemote::Describe(agent) => self.describe(agent),
-            ToRemote::Later(_) => {}
+            ToRemote::Later(named) => {
+                if let Ok(Later::CheckWatchdog(timeout)) = Later::decode(&named) {
+                    self.send(commands::check_watchdog(&timeout));
+                }
+            }
         }
         self.check_limit()
     }

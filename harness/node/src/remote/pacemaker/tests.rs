@@ -144,3 +144,11 @@ fn any_output_is_read_but_frames_and_requests_are_bounded() {
     let (mut client, ping) = (Client::new("far"), encode(&ToRemote::Ping));
     assert_eq!((0..=MAX_OUTSTANDING).try_for_each(|_| client.handle_node(&ping)), Err(Error::Overloaded));
 }
+
+#[test]
+fn the_watchdog_check_awaits_no_reply() {
+    let (mut client, _) = Client::connected(true);
+    let check = ToRemote::Later(Later::CheckWatchdog("20s".to_owned()).encode());
+    assert_eq!(client.node(&check).commands, ["lrmd_check"]);
+    assert!(client.requests.is_empty());
+}
