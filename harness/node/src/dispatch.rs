@@ -56,27 +56,7 @@ impl Services {
                 self.broadcast(Envelope::Fencer(to, message));
             }
             fencer::Output::Done(verdict) => self.fencing_done(now, &verdict),
-            fencer::Output::Notify { mut record, .. } => {
-                // Pacemaker and older releases pass the name on as it was typed.
-                record.target = self.canonical_name(&record.target);
-                let outcome = translate::outcome(&record, &self.config.name);
-                // After a power cut of the whole cluster, nobody has seen a node that stays off.
-                let target = self.names.iter().find(|(_, name)| **name == record.target).map(|(&id, _)| id);
-                if let Some(id) = target {
-                    self.controller.know_node(id, &record.target);
-                }
-                if self.has_booted_since(now, &record) {
-                    // The result may concern an earlier incarnation, so it does not prove that the current one is down.
-                    // It does if the target now disappears without another message.
-                    let off = outcome.ok && outcome.action != "on";
-                    if let Some(id) = target.filter(|&id| off && id != self.config.id) {
-                        self.join_times.mark_unconfirmed(now, id, outcome.clone());
-                    }
-                    self.controller.handle_fenced_before(now, &outcome);
-                } else {
-                    self.controller.handle_fenced(now, &outcome);
-                }
-            }
+            fencer::Output::Notify { record, .. } => self.fencing_ended(now, record),
             fencer::Output::Device { run, exit } => self.executor.handle_exit(now, run, exit),
             fencer::Output::Panic { .. } => self.reset_machine(),
             fencer::Output::TimeoutUpdate { .. } => {}
@@ -93,6 +73,8 @@ impl Services {
             let reply = Reply::Fenced { ok, reason: verdict.result.reason.clone() };
             return self.outputs.push_back(Output::Reply { number, reply });
         }
+        // The next transition fences the target again, if it still has to.
+        let ok = ok && (verdict.action == "on" || !self.fencing_is_stale(&verdict.target));
         let no_device = verdict.result.status.code() == op_status::NO_FENCE_DEVICE;
         self.controller.handle_fencing_answer(now, &verdict.token, ok, no_device);
     }

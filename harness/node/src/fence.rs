@@ -1,9 +1,8 @@
 //! Gives the fencer what it needs from the configuration: devices, topology, node attributes.
 
 use super::Services;
-use agents::fencer::{A_HUMAN, Level, LevelTarget, Record};
+use agents::fencer::{Level, LevelTarget};
 use cib_core::xml::{Document, XmlNode};
-use policy_core::coordinator::controller::FencingOutcome;
 use policy_core::scheduler::fencing;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -47,51 +46,6 @@ pub(super) struct Devices {
     found: Vec<fencing::Device>,
 }
 
-/// Records when each node joined the group, to decide whether a fencing target has rebooted since it was fenced.
-#[derive(Debug, Default)]
-pub(super) struct JoinTimes {
-    /// When this node started.
-    started: Duration,
-    /// When each of the other nodes joined the group.
-    since: BTreeMap<u32, Duration>,
-    /// A member has left at some time, so this node may have been cut off.
-    saw_departure: bool,
-    /// Nodes that were back in the group before their fencing had ended, with the time of that end. They stay here
-    /// until they show that they are alive.
-    unconfirmed: BTreeMap<u32, (Duration, FencingOutcome)>,
-}
-
-impl JoinTimes {
-    pub(super) fn of(started: Duration) -> Self {
-        Self { started, ..Self::default() }
-    }
-
-    /// A fencing operation has ended after its target was back in the group. Either the target had rebooted by then, or
-    /// it was reset just now and the ring has yet to notice.
-    pub(super) fn mark_unconfirmed(&mut self, now: Duration, node: u32, outcome: FencingOutcome) {
-        self.unconfirmed.insert(node, (now, outcome));
-    }
-
-    /// A node has sent a message, so it is alive.
-    pub(super) fn mark_alive(&mut self, node: u32) {
-        self.unconfirmed.remove(&node);
-    }
-
-    /// The fencing that explains why a node is gone, if it has sent nothing since. The ring notices a reset machine
-    /// within `missed`. A node that was still there after that time had survived the fencing, and is gone for another
-    /// reason.
-    pub(super) fn reset_of(&mut self, now: Duration, node: u32, missed: Duration) -> Option<FencingOutcome> {
-        let (ended, outcome) = self.unconfirmed.remove(&node)?;
-        (now < ended + missed).then_some(outcome)
-    }
-
-    pub(super) fn note(&mut self, now: Duration, joined: &[u32], left: &[u32]) {
-        self.saw_departure |= !left.is_empty();
-        self.since.retain(|id, _| !left.contains(id));
-        self.since.extend(joined.iter().map(|&id| (id, now)));
-    }
-}
-
 impl Services {
     /// Whether no other node could run a fence device, so that this one may fence itself.
     pub(super) fn is_only_fencer(&self) -> bool {
@@ -102,30 +56,6 @@ impl Services {
     pub(super) fn detection_bound(&self) -> Duration {
         let timers = &self.config.totem.totem.timers;
         timers.token + 2 * timers.consensus
-    }
-
-    /// Whether the target of a successful fencing operation has rebooted since. A machine that boots before the ring
-    /// detects its absence receives the result of its own reset, and must not end because of it.
-    pub(super) fn has_booted_since(&self, now: Duration, record: &Record) -> bool {
-        let Some((&id, _)) = self.names.iter().find(|(_, name)| name.eq_ignore_ascii_case(&record.target)) else {
-            return false;
-        };
-        // An operation may have begun where this node could not see it, but not longer ago than its timeout. A human
-        // who confirms that a node is down refers to its current incarnation.
-        let may_have_begun_unseen_before = |time: Duration| {
-            record.delegate.as_deref().is_some_and(|by| by != A_HUMAN)
-                && !self.fencer.witnessed(&record.id)
-                && now.saturating_sub(time) < Duration::from_millis(record.timeout_ms)
-        };
-        if id != self.config.id {
-            // Only a join after the operation began can be the result of its reset. Both times are from this node's
-            // monotonic clock.
-            return self.join_times.since.get(&id).is_some_and(|&since| {
-                self.fencer.began(&record.id).is_some_and(|began| since > began) || may_have_begun_unseen_before(since)
-            });
-        }
-        // A node that was up when the operation began, or may have been cut off then, was meant to be reset and was not.
-        !self.join_times.saw_departure && may_have_begun_unseen_before(self.join_times.started)
     }
 }
 

@@ -60,6 +60,7 @@ mod event;
 mod failure_detection;
 pub mod feeder;
 mod fence;
+mod fence_results;
 mod fence_tools;
 mod foreign;
 mod histories;

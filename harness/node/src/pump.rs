@@ -40,13 +40,13 @@ impl Services {
     /// are.
     fn is_for_another_node(&mut self, output: &member::Output) -> bool {
         let member::Output::Message { group, from, ring, seq, payload, .. } = output else { return false };
-        let stamp = Message::order_for_another(payload, self.config.id).filter(|_| Group::named(group).is_none());
-        if stamp.is_some() {
-            self.note_delivery(from.0, *ring, *seq, stamp);
-            // Even a skipped message shows that its sender has survived a fencing operation.
-            self.join_times.mark_alive(from.0);
-        }
-        stamp.is_some()
+        let header = Message::order_header(payload).filter(|_| Group::named(group).is_none());
+        let Some((stamp, to)) = header.filter(|&(_, to)| to != self.config.id) else { return false };
+        self.note_delivery(from.0, *ring, *seq, Some(stamp));
+        // Even a skipped message shows that its sender has survived a fencing operation.
+        self.join_times.mark_alive(from.0);
+        self.join_times.mark_used(to);
+        true
     }
 
     /// An agent's run has ended.
@@ -245,7 +245,10 @@ impl Services {
     pub(super) fn receive(&mut self, now: Duration, from: NodeId, envelope: Envelope) {
         self.join_times.mark_alive(from);
         match envelope {
-            Envelope::Controller(to, message) => self.controller.handle_message(now, from, to, message),
+            Envelope::Controller(to, message) => {
+                self.join_times.note_message(from, to, &message);
+                self.controller.handle_message(now, from, to, message);
+            }
             Envelope::Attributes(message) => {
                 self.learn_name(now, from, &message);
                 self.attributes.handle_message(now, from, message);

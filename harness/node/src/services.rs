@@ -1,6 +1,7 @@
 //! The components of a node above its ring, and their state.
 
 use super::durable::Durable;
+use super::fence_results::JoinTimes;
 use super::inputs::{Inputs, SavedInput};
 use super::metadata_runs::MetadataRuns;
 use super::mismatches::Mismatches;
@@ -113,7 +114,7 @@ pub struct Services {
     /// Events derived from CIB changes, if the driver has enabled them.
     pub(super) changes: Option<VecDeque<CibNews>>,
     pub(super) alert_sentences: crate::journal::AlertSentences,
-    pub(super) join_times: fence::JoinTimes,
+    pub(super) join_times: JoinTimes,
     pub(super) watchdogs: watchdog::State,
     /// What may be active on this machine.
     pub(super) tracking: Tracking,
@@ -213,7 +214,7 @@ impl Services {
             saved: VecDeque::new(),
             changes: None,
             alert_sentences: Default::default(),
-            join_times: fence::JoinTimes::of(now),
+            join_times: JoinTimes::of(now),
             watchdogs: watchdog::State::default(),
             tracking: Tracking::default(),
             notices: Notices::default(),

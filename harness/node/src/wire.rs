@@ -227,24 +227,26 @@ impl Message {
         (Some(stamp), message)
     }
 
-    /// The stamp of a message that asks another node than `me` for operations. Only its beginning is read.
-    pub(super) fn order_for_another(bytes: &[u8], me: u32) -> Option<Stamp> {
+    /// The stamp and the receiver of a message that asks a node for operations. Only its beginning is read.
+    pub(super) fn order_header(bytes: &[u8]) -> Option<(Stamp, u32)> {
         let (stamp, body) = match postcard::take_from_bytes::<(Stamp, u32)>(bytes).ok()? {
             ((stamp, 0), body) => (stamp, body),
             ((stamp, FRAMED), frame) => match postcard::from_bytes(frame).ok()? {
                 Frame { format: 2, kind: "controller", body } => (stamp, body),
                 Frame { format: 2, kind: "orders", body } => {
-                    return (postcard::take_from_bytes::<u32>(body).ok()?.0 != me).then_some(stamp);
+                    return Some((stamp, postcard::take_from_bytes::<u32>(body).ok()?.0));
                 }
                 Frame { format: 2, kind: packed::KIND, body } => {
-                    return (postcard::from_bytes::<Packed<'_>>(body).ok()?.orders_for? != me).then_some(stamp);
+                    return Some((stamp, postcard::from_bytes::<Packed<'_>>(body).ok()?.orders_for?));
                 }
                 _ => return None,
             },
             _ => return None,
         };
-        let ((to, kind), _) = postcard::take_from_bytes::<(controller::Receiver, u32)>(body).ok()?;
-        (kind == INVOKE && matches!(to, controller::Receiver::Node(id) if id != me)).then_some(stamp)
+        match postcard::take_from_bytes::<(controller::Receiver, u32)>(body).ok()?.0 {
+            (controller::Receiver::Node(to), INVOKE) => Some((stamp, to)),
+            _ => None,
+        }
     }
 
     fn decode_frame(bytes: &[u8], newest: u32, layer: Layer) -> Result<Message, Unread> {

@@ -316,6 +316,22 @@ fn a_node_that_boots_quickly_stays() {
     }
 }
 
+/// The machine boots faster than its device acts. If it were fenced again for having been back, that would never end.
+#[test]
+fn a_node_that_is_back_before_its_reset_is_fenced_once() {
+    let configuration = "primitive d ocf:pacemaker:Dummy\nlocation on-n3 d inf: n3\n\
+        primitive f stonith:fence_dummy params pcmk_host_list=n3 delay=30\n";
+    for seed in 1..=4 {
+        let builder = cluster(seed, configuration)
+            .at(seconds(100), Event::Crash("n3".into()))
+            .at(seconds(105), Event::Boot("n3".into()));
+        let simulation = run(builder, 300);
+        let asked = simulation.timeline().iter().filter(|line| line.text.contains("Requesting fencing"));
+        assert_eq!(asked.count(), 1, "seed {seed}");
+        assert_eq!(active(&simulation, "d"), ["n3"]);
+    }
+}
+
 /// Nodes without a watchdog never count as reset, whatever the configuration says: the resources of a hanging node must
 /// not start elsewhere.
 #[test]

@@ -6,6 +6,7 @@
 
 pub mod codec;
 mod negotiation;
+mod rebooted;
 mod replication;
 #[cfg(test)]
 mod tests;
@@ -117,6 +118,7 @@ impl Services {
 
     /// Handles a message of one of Pacemaker's groups.
     pub(crate) fn receive_from_peer(&mut self, now: Duration, group: Group, from: NodeId, payload: &[u8]) {
+        self.join_times.mark_alive(from);
         let read =
             |codec: &mut Codec, scene: Scene<'_>| (codec.decode(group, from, payload, scene), codec.take_feature_set());
         let Some((decoded, feature_set)) = self.with_codec(now, read) else { return };
@@ -129,6 +131,7 @@ impl Services {
             self.learn_feature_set(feature_set, is_offer && from != self.config.id);
         }
         let unreadable = match decoded {
+            Ok(Heard::Part(Envelope::Controller(to, message))) if self.defers_join(now, from, to, &message) => return,
             Ok(Heard::Part(envelope)) => return self.receive(now, from, envelope),
             Ok(Heard::Manager(message)) => return self.receive_from_manager(now, from, message),
             Ok(Heard::Tool(tool)) => return self.serve_tool(now, from, &tool),

@@ -98,8 +98,8 @@ mod tests {
     #[test]
     fn orders_are_unpacked_only_by_their_node() {
         let packed = many_orders().encode_packed(STAMP, NEWEST);
-        assert_eq!([2, 99].map(|me| Message::order_for_another(&packed, me)), [None, Some(STAMP)]);
-        assert_eq!(Message::order_for_another(&results().encode_packed(STAMP, NEWEST), 99), None);
+        assert_eq!(Message::order_header(&packed), Some((STAMP, 2)));
+        assert_eq!(Message::order_header(&results().encode_packed(STAMP, NEWEST)), None);
     }
 
     #[test]

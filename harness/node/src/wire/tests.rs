@@ -50,7 +50,7 @@ fn every_kind_round_trips_in_every_format() {
 #[test]
 fn only_operations_of_other_nodes_are_left_unread() {
     let several = Message::Orders(orders()).encode(STAMP, NEWEST);
-    assert_eq!([2, 99].map(|me| Message::order_for_another(&several, me)), [None, Some(STAMP)]);
+    assert_eq!(Message::order_header(&several), Some((STAMP, 2)));
     let mut orders = 0;
     for (format, (kind, envelope)) in (OLDEST..=NEWEST).flat_map(|f| samples().into_iter().map(move |s| (f, s))) {
         let receiver = match envelope {
@@ -58,8 +58,7 @@ fn only_operations_of_other_nodes_are_left_unread() {
             _ => None,
         };
         let bytes = Message::First(envelope).encode(STAMP, format);
-        assert_eq!(Message::order_for_another(&bytes, 99), receiver.map(|_| STAMP), "{kind} in format {format}");
-        assert_eq!(receiver.and_then(|me| Message::order_for_another(&bytes, me)), None);
+        assert_eq!(Message::order_header(&bytes), receiver.map(|to| (STAMP, to)), "{kind} in format {format}");
         orders += usize::from(receiver.is_some());
     }
     assert!(orders >= 2);

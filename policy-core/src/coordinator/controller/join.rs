@@ -30,6 +30,8 @@ pub(super) struct Round {
     /// The coordinator and round of this node's last request to join, and of its last confirmation.
     pub(super) asked: Option<(NodeId, u32)>,
     pub(super) confirmed: Option<(NodeId, u32)>,
+    /// How often this node has asked again since its last confirmation.
+    pub(super) retries: u32,
 }
 
 impl Controller {
@@ -340,7 +342,7 @@ impl Controller {
     }
 
     /// Answers an offer with the version of the own CIB ([CT-4.4]).
-    pub(super) fn request_join(&mut self) {
+    pub(super) fn request_join(&mut self, now: Duration) {
         let Some(message) = self.message.clone() else { return };
         let (from, Message::JoinOffer { join, dc_leaving, .. }) = &*message else { return };
         if !self.set_dc(*from) {
@@ -350,6 +352,7 @@ impl Controller {
         self.timers.remove(&super::Timer::Dc);
         self.timers.remove(&super::Timer::AskDc);
         self.join.asked = Some((*from, *join));
+        self.start_join_retry(now);
         let request = Message::JoinRequest {
             join: *join,
             feature_set: self.features_to_join(),
@@ -391,6 +394,8 @@ impl Controller {
         self.write_results();
         let node_state = self.my_node_state();
         self.join.confirmed = self.join.asked;
+        self.join.retries = 0;
+        self.timers.remove(&super::Timer::JoinRetry);
         self.send(Receiver::Node(*from), Message::JoinConfirm { join: *join, node_state });
         self.since_confirmed.begin(!self.is_dc);
         if !std::mem::replace(&mut self.joined_before, true) && !self.shutting_down {

@@ -111,6 +111,7 @@ use transitions::ActionRef;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Timer {
     AskDc,
+    JoinRetry,
     Dc,
     Integration,
     Finalization,
@@ -396,6 +397,7 @@ impl Controller {
                 self.dc = None;
                 self.send(Receiver::Dc, Message::JoinAnnounce);
             }
+            Timer::JoinRetry => self.retry_join(now),
             Timer::Dc => {
                 self.dc_loops += 1;
                 if self.dc_loops > 5 {

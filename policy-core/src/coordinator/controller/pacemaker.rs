@@ -1,13 +1,18 @@
 //! What a controller does differently while Pacemaker's controllers are its peers ([PP-10]).
 
+use super::fsa::{Act, Input};
 use super::record::{is_below, op_status};
-use super::{Controller, FeatureSet, NodeId, Operation, RemoteNode, Report, State};
+use super::{Controller, FeatureSet, Message, NodeId, Operation, Receiver, RemoteNode, Report, State, Timer};
 use cib_core::rules::is_true;
 use cib_core::xml::{Document, XmlNode};
 use std::time::Duration;
 
 /// The first feature set in which `in_ccm` and `crmd` are times ([CT-4.7]).
 const TIMES_SINCE: &str = "3.18.0";
+
+/// The first wait for the result of a join. It doubles with each retry, so that a slow join is not restarted forever.
+const JOIN_RETRY: Duration = Duration::from_secs(5);
+const MAX_JOIN_RETRY: Duration = Duration::from_secs(160);
 
 impl Controller {
     /// Makes this controller a peer of Pacemaker's, or, with `false`, of Metronome's alone. It announces `feature_set`
@@ -25,6 +30,32 @@ impl Controller {
     /// Declares that the driver can connect to `pacemaker-remoted`, which the remote nodes of a mixed cluster run.
     pub fn enable_pacemaker_remote(&mut self) {
         self.pacemaker_remote = true;
+    }
+
+    /// Makes this member join again, because its coordinator is about to drop its join ([PP-8.9]).
+    pub fn restart_join(&mut self, now: Duration) {
+        if matches!(self.state, State::Pending | State::NotDc) {
+            (self.join.asked, self.join.retries) = (None, 0);
+            self.append(Input::Pending);
+            self.acts.insert(Act::AskDc);
+            self.run(now);
+        }
+    }
+
+    /// A Pacemaker coordinator may drop a request to join without an answer ([PP-8.9]).
+    pub(super) fn start_join_retry(&mut self, now: Duration) {
+        if self.beside_pacemaker && !self.is_dc {
+            let wait = JOIN_RETRY.saturating_mul(2u32.saturating_pow(self.join.retries));
+            self.start_timer(Timer::JoinRetry, now, wait.min(MAX_JOIN_RETRY));
+        }
+    }
+
+    pub(super) fn retry_join(&mut self, now: Duration) {
+        if self.state == State::Pending && self.dc.is_some() {
+            self.join.retries = self.join.retries.saturating_add(1);
+            self.send(Receiver::Dc, Message::JoinAnnounce);
+            self.start_join_retry(now);
+        }
     }
 
     /// The value of `in_ccm` or `crmd` for a node that is there since this second, or 0 if it is not. `words` are those

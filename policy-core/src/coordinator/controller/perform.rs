@@ -34,7 +34,7 @@ impl Controller {
                 self.append(Input::Terminate);
             }
             Act::TakeResult => self.handle_join_result(now),
-            Act::Request => self.request_join(),
+            Act::Request => self.request_join(now),
             Act::AskShutdown => {
                 self.shutting_down = true;
                 self.send(Receiver::All, Message::ShutdownRequest);

@@ -1,5 +1,7 @@
 //! Tests the node `ash`, with the test acting as the Pacemaker node `birch`.
 
+mod rebooted;
+
 use super::codec::{Group, framed, unframed};
 use crate::ring::Parcel;
 use crate::{Event, Node, NodeConfig, Output, Persist, Services, Stored, Wish};
@@ -32,6 +34,7 @@ struct Ash {
     sent: Vec<Document>,
     warnings: Vec<String>,
     exit: Option<u8>,
+    now: Duration,
 }
 
 fn processes(nodes: &[u32]) -> Vec<Address> {
@@ -40,7 +43,7 @@ fn processes(nodes: &[u32]) -> Vec<Address> {
 
 /// The sample that contains this.
 fn sample(part: &str) -> (Group, &'static str) {
-    let line = include_str!("codec/samples.txt").lines().find(|line| line.contains(part)).unwrap();
+    let line = include_str!("../codec/samples.txt").lines().find(|line| line.contains(part)).unwrap();
     let (group, text) = line.split_once(' ').unwrap();
     (Group::named(&GroupName::new(format!("{group}\0")).unwrap()).unwrap(), text)
 }
@@ -52,7 +55,7 @@ impl Ash {
         config.initial_cib = Some(OWN.to_owned());
         let stored = Stored::read(|name| Some(files[name].clone().into()), files.keys().map(|name| (name.as_str(), 1)));
         let (_, services) = Node::new(config, stored, Duration::ZERO).unwrap().into_parts();
-        let mut ash = Ash { services, files, sent: Vec::new(), warnings: Vec::new(), exit: None };
+        let mut ash = Ash { services, files, sent: Vec::new(), warnings: Vec::new(), exit: None, now: NOW };
         let members = vec![NodeId(1), NodeId(2)];
         let (kind, left, joined) = (ConfigurationKind::Regular, Vec::new(), Vec::new());
         ash.take(member::Output::Configuration(ConfigurationChange {
@@ -112,12 +115,24 @@ impl Ash {
         });
     }
 
-    /// Gives it an input, stores what it writes, and returns its messages to it.
     fn take(&mut self, output: member::Output) {
-        self.services.handle_ring(NOW, output);
+        self.services.handle_ring(self.now, output);
+        self.drain();
+    }
+
+    fn wait(&mut self, seconds: u32) {
+        for _ in 0..seconds {
+            self.now += Duration::from_secs(1);
+            self.services.handle_timeout(self.now);
+            self.drain();
+        }
+    }
+
+    /// Stores what it writes, and returns its messages to it.
+    fn drain(&mut self) {
         while let Some(steps) = self.services.poll_write() {
             steps.into_iter().for_each(|step| self.store(step));
-            self.services.handle_stored(NOW);
+            self.services.handle_stored(self.now);
         }
         while let Some(output) = self.services.outputs.pop_front() {
             match output {
