@@ -4,13 +4,14 @@
 //! ([PP-8.9]). So nothing may run here before that result, and the node must ask to join again after it.
 
 use crate::Services;
+use crate::wire::Envelope;
 use agents::fencer::Record;
 use policy_core::coordinator::controller::{Message, NodeId, Receiver};
 use std::time::Duration;
 
 impl Services {
-    /// Whether a controller's message is dropped, because it would complete this node's join too early. The controller
-    /// retries.
+    /// Sends what must precede the answer to an offer. Returns whether the message is dropped, because it would
+    /// complete this node's join too early; the controller then retries.
     pub(super) fn defers_join(&mut self, now: Duration, from: NodeId, to: Receiver, message: &Message) -> bool {
         if to != Receiver::Node(self.config.id) || !self.runs_pacemaker(from) {
             return false;
@@ -18,6 +19,10 @@ impl Services {
         if matches!(message, Message::JoinOffer { .. }) {
             // The answers name the pending operations. They take one round trip, and the join takes two more.
             self.fencer.synchronize(now);
+            if self.controller.status().join_asked.is_none() {
+                // Otherwise the coordinator may ask a node that has left for the CIB ([PP-4.10]).
+                self.send_to_peers(now, &Envelope::Controller(Receiver::Dc, Message::JoinAnnounce));
+            }
         }
         matches!(message, Message::JoinResult { accepted: true, .. })
             && self.fencer.history().into_iter().any(|record| self.awaits_result(now, record))

@@ -91,3 +91,11 @@ fn a_node_that_has_joined_before_the_result_joins_again() {
     assert_eq!(ash.count("join_announce"), 1);
     assert!(ash.confirms_join() && ash.exit.is_none());
 }
+
+#[test]
+fn only_the_first_request_follows_an_announcement() {
+    let mut ash = Ash::joining();
+    ash.receive(sample("join_offer"));
+    let tasks = ash.sent.iter().filter_map(|doc| doc.attr(doc.root(), "crm_task")?.strip_prefix("join_"));
+    assert_eq!(tasks.collect::<Vec<_>>(), ["announce", "request", "request"]);
+}
