@@ -181,7 +181,11 @@ impl Loop {
                 break;
             }
         }
-        self.ring.behind(self.events.front().map(|(since, _)| *since));
+        let oldest = self.events.front().map(|(since, _)| *since);
+        if let Some(since) = oldest {
+            self.core.services.handle_backlog(self.core.clock.now(), since);
+        }
+        self.ring.behind(oldest);
     }
 
     fn handle_event(&mut self, now: Duration, event: RingEvent) {

@@ -3,6 +3,10 @@
 use super::storage::{Site, leave};
 use super::*;
 use harness::fleet::{Replicated, StateFault, Trouble};
+use std::sync::atomic::{AtomicU64, Ordering};
+
+/// The count of [`Release::Slow`]. Reading it through the fleet would slow the sender down.
+static SLOW_COUNT: AtomicU64 = AtomicU64::new(0);
 
 /// Counts commands. Releases of the program differ in what they do with the command `new`.
 struct Count(u64, Release);
@@ -21,7 +25,10 @@ impl State for Count {
             Release::Refuses if command == "new" => return Err("unknown".into()),
             // Without the panic hook, which would take this for a failure of some test.
             Release::Panics if command == "new" => std::panic::resume_unwind(Box::new("a bug")),
-            Release::Slow => std::thread::sleep(Duration::from_millis(50)),
+            Release::Slow => {
+                SLOW_COUNT.store(self.0, Ordering::Relaxed);
+                std::thread::sleep(Duration::from_millis(50));
+            }
             _ => {}
         }
         self.0 += 1;
@@ -120,12 +127,16 @@ pub(super) fn senders_wait_for_a_member_that_falls_behind() {
     unless_starved(async || {
         let [n1, n2, _n3] = three().await;
         let (slow, quick) = (register(&n1, Release::Slow).await, register(&n2, Release::Accepts).await);
+        let mut backlog = 0;
         // Four times as fast as it applies them.
-        for _ in 0..300 {
+        for sent in 0..300u64 {
             quick.command("old").await.in_time().done().unwrap();
+            backlog = backlog.max(sent.saturating_sub(SLOW_COUNT.load(Ordering::Relaxed)));
             tokio::time::sleep(Duration::from_millis(12)).await;
         }
         let applied = slow.read(|count| count.0).await.unwrap();
         deadline(applied > 200, &format!("only {applied} of 300 commands are applied"));
+        println!("the largest backlog was {backlog} commands");
+        deadline(Duration::from_millis(50 * backlog) < LONG, "the member has fallen behind by a whole lease");
     });
 }

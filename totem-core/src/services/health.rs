@@ -3,13 +3,12 @@
 use super::extension::Extension;
 use super::replica::link;
 use super::{ClusterId, Defect, Primary, Refusal, Services};
-use crate::ring::Visit;
 use crate::wire::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use thiserror::Error;
 
-/// A member is lagging if it handles a token this fraction of a lease after its arrival.
+/// A member is lagging if it handles a token or a message this fraction of a lease after its arrival.
 const BEHIND: u32 = 8;
 
 /// Why a user's state has stopped at this member, until it is restarted.
@@ -132,9 +131,16 @@ impl Services {
         self.restart_session(link(0, &self.run.to_le_bytes()) as u64);
     }
 
+    /// For a driver that queues the member's outputs: the oldest one has been waiting since `since`. Token visits alone
+    /// show a backlog late, because the token is held while the fast path carries the commands. [SV-20.3]
+    pub fn handle_backlog(&mut self, now: Duration, since: Duration) {
+        self.enter(now);
+        self.note_delay(since);
+    }
+
     /// A member that falls further and further behind could never use its lease, so the senders wait for it.
-    pub(super) fn note_delay(&mut self, visit: Visit) {
-        let (delay, lease) = (self.now.saturating_sub(visit.at), self.config.timing.length);
+    pub(super) fn note_delay(&mut self, arrival: Duration) {
+        let (delay, lease) = (self.now.saturating_sub(arrival), self.config.timing.length);
         if delay > lease / BEHIND && self.replica.copies.has_live() {
             self.faults.slow |= delay > lease;
             if self.is_open() && self.faults.behind.insert(self.me) {

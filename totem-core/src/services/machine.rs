@@ -579,7 +579,7 @@ impl Services {
 
     fn on_visit(&mut self, visit: Visit) {
         let Some(fresh) = self.lease.visit(visit) else { return };
-        self.note_delay(fresh);
+        self.note_delay(fresh.at);
         self.send_pending();
         self.report_stored();
         // A token alone proves nothing: a minority has one, too. Only a token of the primary view's own ring shows that
