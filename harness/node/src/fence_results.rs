@@ -38,6 +38,10 @@ impl JoinTimes {
         Self { started, ..Self::default() }
     }
 
+    pub(super) fn uptime(&self, now: Duration) -> Duration {
+        now.saturating_sub(self.started)
+    }
+
     /// A fencing operation has ended after its target was back in the group. Either the target had rebooted by then, or
     /// it was reset just now and the ring has yet to notice.
     fn mark_unconfirmed(&mut self, now: Duration, node: u32, outcome: FencingOutcome) {

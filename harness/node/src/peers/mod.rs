@@ -36,6 +36,7 @@ pub(crate) struct Peers {
     /// Whether the feature set that it claims is another coordinator's. Until then it is the lowest one heard.
     offered: bool,
     replication: replication::Replication,
+    rebooted: rebooted::Rebooted,
     /// The last warnings about unsupported configuration.
     unsupported: Vec<String>,
 }
@@ -135,6 +136,8 @@ impl Services {
             Ok(Heard::Part(envelope)) => return self.receive(now, from, envelope),
             Ok(Heard::Manager(message)) => return self.receive_from_manager(now, from, message),
             Ok(Heard::Tool(tool)) => return self.serve_tool(now, from, &tool),
+            Ok(Heard::FencerPing(reply)) => return self.answer_fencer_ping(now, reply),
+            Ok(Heard::FencerPong) => return self.note_fencing_history(),
             Ok(Heard::Nothing) => return,
             Ok(Heard::Refused(why, refusal)) => {
                 self.send_to(group, refusal);

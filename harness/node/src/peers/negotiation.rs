@@ -56,6 +56,7 @@ impl Services {
             processes: Default::default(),
             offered: false,
             replication: Default::default(),
+            rebooted: Default::default(),
             unsupported: Vec::new(),
         }));
         self.controller.handle_formats(controller::Formats::default());

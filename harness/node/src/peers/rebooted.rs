@@ -3,29 +3,86 @@
 //! A Pacemaker coordinator applies the result to the running node: it drops its join and deletes its history
 //! ([PP-8.9]). So nothing may run here before that result, and the node must ask to join again after it.
 
+use super::codec::{DEFAULT_FENCING_TIMEOUT_MS, Group};
 use crate::Services;
 use crate::wire::Envelope;
 use agents::fencer::Record;
+use bytes::Bytes;
 use policy_core::coordinator::controller::{Message, NodeId, Receiver};
 use std::time::Duration;
+
+/// What this node knows about the fencing of its earlier incarnations.
+#[derive(Debug, Default)]
+pub(super) struct Rebooted {
+    /// A coordinator's fencer has sent all operations that this node lacked.
+    has_history: bool,
+    /// The coordinator has deleted this node's attributes from the CIB, while the attribute managers keep them.
+    lost_attributes: bool,
+}
 
 impl Services {
     /// Sends what must precede the answer to an offer. Returns whether the message is dropped, because it would
     /// complete this node's join too early; the controller then retries.
     pub(super) fn defers_join(&mut self, now: Duration, from: NodeId, to: Receiver, message: &Message) -> bool {
-        if to != Receiver::Node(self.config.id) || !self.runs_pacemaker(from) {
+        if to != Receiver::Node(self.config.id) {
             return false;
         }
-        if matches!(message, Message::JoinOffer { .. }) {
-            // The answers name the pending operations. They take one round trip, and the join takes two more.
-            self.fencer.synchronize(now);
-            if self.controller.status().join_asked.is_none() {
-                // Otherwise the coordinator may ask a node that has left for the CIB ([PP-4.10]).
-                self.send_to_peers(now, &Envelope::Controller(Receiver::Dc, Message::JoinAnnounce));
+        match message {
+            Message::JoinOffer { .. } if self.runs_pacemaker(from) => {
+                self.request_fencing_history(now, from);
+                if self.controller.status().join_asked.is_none() {
+                    // Otherwise the coordinator may ask a node that has left for the CIB ([PP-4.10]).
+                    self.send_to_peers(now, &Envelope::Controller(Receiver::Dc, Message::JoinAnnounce));
+                }
+            }
+            Message::JoinResult { accepted: true, join, .. } => {
+                if self.runs_pacemaker(from) && self.fencing_may_be_pending(now) {
+                    return true;
+                }
+                if self.controller.status().join_asked == Some((from, *join))
+                    && self.rebooted().is_some_and(|rebooted| std::mem::take(&mut rebooted.lost_attributes))
+                {
+                    self.attributes.call_election(now);
+                }
+            }
+            _ => {}
+        }
+        false
+    }
+
+    fn rebooted(&mut self) -> Option<&mut Rebooted> {
+        self.peers.as_mut().map(|peers| &mut peers.rebooted)
+    }
+
+    /// A fencer sends its history only if it has something to add, so a ping follows the request.
+    fn request_fencing_history(&mut self, now: Duration, coordinator: NodeId) {
+        self.fencer.synchronize(now);
+        if self.awaits_history(now) {
+            let to = self.name_of(coordinator);
+            while self.pass(now) {}
+            if let Some(ping) = self.with_codec(now, |codec, scene| codec.encode_fencer_ping(&to, scene)) {
+                self.send_to(Group::Fencers, ping);
             }
         }
-        matches!(message, Message::JoinResult { accepted: true, .. })
-            && self.fencer.history().into_iter().any(|record| self.awaits_result(now, record))
+    }
+
+    pub(super) fn answer_fencer_ping(&mut self, now: Duration, reply: Bytes) {
+        while self.pass(now) {}
+        self.send_to(Group::Fencers, reply);
+    }
+
+    pub(super) fn note_fencing_history(&mut self) {
+        self.rebooted().into_iter().for_each(|rebooted| rebooted.has_history = true);
+    }
+
+    fn fencing_may_be_pending(&self, now: Duration) -> bool {
+        self.awaits_history(now) || self.fencer.history().into_iter().any(|record| self.awaits_result(now, record))
+    }
+
+    /// After the default timeout, no entry of the history would defer the join.
+    fn awaits_history(&self, now: Duration) -> bool {
+        self.peers.as_ref().is_some_and(|peers| !peers.rebooted.has_history)
+            && self.join_times.uptime(now) < Duration::from_millis(DEFAULT_FENCING_TIMEOUT_MS)
     }
 
     fn awaits_result(&self, now: Duration, record: &Record) -> bool {
@@ -41,6 +98,7 @@ impl Services {
     /// coordinator waits for the probes of a pending node, but would start the services of a departed one elsewhere.
     pub(crate) fn rejoin_after_fencing(&mut self, now: Duration) {
         if self.controller.status().dc.is_some_and(|dc| self.runs_pacemaker(dc)) {
+            self.rebooted().into_iter().for_each(|rebooted| rebooted.lost_attributes = true);
             self.controller.restart_join(now);
         }
     }

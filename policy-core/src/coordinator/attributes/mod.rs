@@ -253,6 +253,15 @@ impl Attributes {
 
     // --- election of the writer ([CT-8.7]) ---------------------------------------------------------------------------
 
+    /// Has the writer elected again. The winner writes all attributes, also if it is a Pacemaker, which takes no
+    /// [`Request::Refresh`] from its peers ([PP-7.10]).
+    pub fn call_election(&mut self, now: Duration) {
+        if !self.shutting_down {
+            self.writer = None;
+            self.vote(now);
+        }
+    }
+
     fn vote(&mut self, now: Duration) {
         if self.nodes.get(&self.me).is_some_and(|n| n.active) {
             self.answers.clear();

@@ -8,6 +8,7 @@ use agents::fencer::{
     WATCHDOG_DEVICE,
 };
 use agents::standard::{ExecutionStatus, ExitStatus};
+use bytes::Bytes;
 use std::collections::VecDeque;
 
 /// Call options ([CT-9.15]).
@@ -19,7 +20,7 @@ const BROADCAST: u32 = 1 << 20;
 /// In the flags of an offered device: it can turn a node on.
 const SUPPORTS_ON: u32 = 1 << 5;
 /// The timeout of an operation whose beginning was not heard here: the default of `stonith-timeout`.
-const DEFAULT_TIMEOUT_MS: u64 = 60_000;
+pub(in crate::peers) const DEFAULT_TIMEOUT_MS: u64 = 60_000;
 /// How many operations are remembered.
 const MAX_OPERATIONS: usize = 500;
 
@@ -176,6 +177,14 @@ impl Codec {
         Outgoing::to(to, text)
     }
 
+    /// The protocol has no ping, but a query of the history changes nothing and always gets a reply ([PP-8.7]).
+    pub(in crate::peers) fn encode_fencer_ping(&mut self, to: &str, scene: Scene<'_>) -> Bytes {
+        let caller = Fencing { client: self.name.clone(), ..self.fencing(&OperationId(self.client.clone())) };
+        let query = Draft::new("query").with("st_target", &self.name);
+        let text = caller.command("st_fence_history").payload("st_calldata", &query.0);
+        self.frame(Group::Fencers, Outgoing::to(Some(to), text), scene)
+    }
+
     pub(super) fn decode_fencer(
         &mut self,
         root: Element<'_>,
@@ -188,6 +197,10 @@ impl Codec {
         let message = match (root.name() == "st-reply", operation) {
             (false, "poke" | "st_timeout_update" | "rm_node_cache") => return Ok(Heard::Nothing),
             (false, "st_query" | "st_fence" | "st_relay") => self.decode_request(root, operation, sender)?,
+            (false, "st_fence_history") if root.number::<u32>("st_callopt") == Ok(0) => {
+                return Ok(Heard::FencerPing(self.encode_reply(root, sender, &FenceResult::ok(), scene)));
+            }
+            (true, "st_fence_history") => return Ok(Heard::FencerPong),
             (false, "st_fence_history") => decode_history(root)?,
             (true, "st_query") => {
                 let offers = root.payload("st_calldata").into_iter().flat_map(Element::children);
@@ -204,14 +217,19 @@ impl Codec {
             (true, _) => return Ok(Heard::Nothing),
             (false, _) => {
                 let why = Unreadable::task(operation);
-                let client_id = root.owned("st_clientid").unwrap_or_default();
-                let caller = Fencing { client_id, call: root.number("st_callid").unwrap_or(0), ..Fencing::default() };
                 let refusal = FenceResult::failed(76, ExecutionStatus::Invalid, why.to_string());
-                let outgoing = Outgoing::to(Some(sender), caller.reply(operation, &refusal));
-                return Ok(Heard::Refused(why, self.frame(Group::Fencers, outgoing, scene)));
+                return Ok(Heard::Refused(why, self.encode_reply(root, sender, &refusal, scene)));
             }
         };
         Ok(Heard::Part(Envelope::Fencer(to.map(|_| self.name.clone()), message)))
+    }
+
+    /// The reply to a request that belongs to no operation.
+    fn encode_reply(&mut self, request: Element<'_>, sender: &str, result: &FenceResult, scene: Scene<'_>) -> Bytes {
+        let client_id = request.owned("st_clientid").unwrap_or_default();
+        let caller = Fencing { client_id, call: request.number("st_callid").unwrap_or(0), ..Fencing::default() };
+        let reply = caller.reply(request.attr("st_op").unwrap_or_default(), result);
+        self.frame(Group::Fencers, Outgoing::to(Some(sender), reply), scene)
     }
 
     fn decode_request(&mut self, root: Element<'_>, operation: &str, sender: &str) -> Result<Message, Unreadable> {

@@ -14,6 +14,7 @@ mod manager;
 mod tests;
 
 pub use controller::{Asked, Tool};
+pub(super) use fencer::DEFAULT_TIMEOUT_MS as DEFAULT_FENCING_TIMEOUT_MS;
 pub use fencer::with_result;
 pub use manager::{Client, Manager};
 
@@ -173,6 +174,10 @@ pub enum Heard {
     Refused(Unreadable, Bytes),
     /// It is for another node, or needs no reaction.
     Nothing,
+    /// Another node waits until this fencer has handled its earlier messages. These bytes are the reply.
+    FencerPing(Bytes),
+    /// The sender's fencer has handled this node's messages up to its ping.
+    FencerPong,
 }
 
 /// A message before it is framed.

@@ -61,7 +61,7 @@ impl RoundTrip {
         let frames = match &decoded {
             Heard::Part(envelope) => self.codec.encode(envelope, scene).1,
             Heard::Manager(message) => vec![self.codec.encode_manager(message, scene).unwrap()],
-            Heard::Tool(_) | Heard::Nothing => Vec::new(),
+            Heard::Tool(_) | Heard::FencerPing(_) | Heard::FencerPong | Heard::Nothing => Vec::new(),
             Heard::Refused(why, _) => panic!("{why}: {text}"),
         };
         let texts: Vec<Vec<u8>> = frames.iter().map(|frame| Frame::decode(frame).unwrap().text.into()).collect();
@@ -95,8 +95,9 @@ fn every_sample_round_trips_with_all_its_fields() {
         let to = (text.contains("_host_to=") || text.contains("cib_host=")).then_some("ash");
         let outgoing = round_trip.again(group_of(group), "birch", to, text);
         let is_of_tool = text.contains(r#"crm_task="lrm_fail""#) || text.contains(r#"crm_task="ping""#);
-        assert_eq!(outgoing.is_empty(), is_of_tool, "{text}");
-        assert!(is_of_tool || lost(text, &outgoing).is_empty(), "{:?} of {text}", lost(text, &outgoing));
+        let is_fencer_ping = text.contains("st_fence_history") && !text.contains("broadcast");
+        assert_eq!(outgoing.is_empty(), is_of_tool || is_fencer_ping, "{text}");
+        assert!(outgoing.is_empty() || lost(text, &outgoing).is_empty(), "{:?} of {text}", lost(text, &outgoing));
     }
 }
 

@@ -24,6 +24,8 @@ const OWN: &str = r#"<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1
     num_updates="0"><configuration><crm_config/><nodes/>
     <resources><primitive id="mine" class="ocf" provider="pacemaker"
         type="Dummy"/></resources><constraints/></configuration><status/></cib>"#;
+/// Selects the sample of a fencer's reply to a ping.
+const PONG: &str = r#"<st-reply t="stonith-ng" st_op="st_fence_history""#;
 const RING: RingId = RingId { rep: NodeId(1), seq: 8 };
 const NOW: Duration = Duration::from_secs(1);
 
@@ -73,7 +75,7 @@ impl Ash {
     fn joined() -> Ash {
         let mut ash = Ash::start(BTreeMap::new());
         ash.meet();
-        ["join_offer", "<copy", "join_ack_nack"].into_iter().for_each(|part| ash.receive(sample(part)));
+        ["join_offer", PONG, "<copy", "join_ack_nack"].into_iter().for_each(|part| ash.receive(sample(part)));
         ash
     }
 

@@ -4,10 +4,17 @@ use super::*;
 
 impl Ash {
     /// It has answered birch's offer.
-    fn joining() -> Ash {
+    fn offered() -> Ash {
         let mut ash = Ash::start(BTreeMap::new());
         ash.meet();
         ["join_offer", "<copy"].into_iter().for_each(|part| ash.receive(sample(part)));
+        ash
+    }
+
+    /// Then birch's fencer has answered.
+    fn joining() -> Ash {
+        let mut ash = Ash::offered();
+        ash.receive(sample(PONG));
         ash
     }
 
@@ -54,9 +61,47 @@ fn an_unanswered_join_is_retried_with_backoff() {
 }
 
 #[test]
+fn the_join_waits_for_the_history() {
+    let mut ash = Ash::offered();
+    let options = ash.sent.iter().filter_map(|doc| doc.attr(doc.root(), "st_callopt"));
+    assert!(options.collect::<Vec<_>>().ends_with(&["1048592", "0"]), "the ping follows the request");
+    assert!(!ash.confirms_join());
+    ash.receive(sample(PONG));
+    assert!(ash.confirms_join());
+}
+
+#[test]
+fn a_silent_fencer_defers_the_join_only_for_the_default_timeout() {
+    let mut ash = Ash::offered();
+    ash.wait(58);
+    assert!(!ash.confirms_join());
+    ash.wait(1);
+    assert!(ash.confirms_join());
+}
+
+#[test]
+fn a_ping_gets_a_reply() {
+    let mut ash = Ash::joined();
+    ash.receive(sample("<query st_target"));
+    assert_eq!(ash.has_sent("/st-reply[@st_op='st_fence_history']/@st_rc").as_deref(), Some("0"));
+}
+
+#[test]
+fn the_first_join_after_the_result_has_the_attribute_writer_elected() {
+    let mut ash = Ash::joined();
+    ash.learn_of_own_fencing();
+    ash.sent.clear();
+    ash.receive(sample("join_ack_nack"));
+    assert_eq!(ash.count("vote"), 0, "the coordinator may not have deleted the attributes yet");
+    for votes in [1, 0] {
+        ["join_offer", "join_ack_nack"].into_iter().for_each(|part| ash.receive(sample(part)));
+        assert_eq!(ash.count("vote"), votes);
+    }
+}
+
+#[test]
 fn the_join_waits_for_the_result() {
     let mut ash = Ash::joining();
-    assert!(ash.has_sent("/*[@st_op='st_fence_history']/@st_op").is_some());
     ash.learn_of_pending("reboot", "ash", "birch");
     assert!(!ash.confirms_join());
     ash.learn_of_own_fencing();
