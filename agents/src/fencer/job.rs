@@ -43,6 +43,8 @@ pub(super) struct Job {
     first_start: Option<Duration>,
     tries: u64,
     expired: bool,
+    /// A node has joined since its first start, so the target may be back, and later requests need their own run.
+    saw_join: bool,
     call: Option<Call>,
 }
 
@@ -97,6 +99,7 @@ impl Fencer {
             first_start: None,
             tries: 0,
             expired: false,
+            saw_join: false,
             call: None,
         };
         self.jobs.insert(id, job);
@@ -272,7 +275,7 @@ impl Fencer {
             }
             Goal::Tool(number) => self.found.push_back((*number, Found::Result(result))),
             Goal::Fence(execution) => {
-                let merged = if result.is_ok() { self.merge_waiting(&job) } else { Vec::new() };
+                let merged = if result.is_ok() && !job.saw_join { self.merge_waiting(&job) } else { Vec::new() };
                 self.part_done(now, *execution, &job.device, result.clone());
                 for execution in merged {
                     self.part_done(now, execution, &job.device, result.clone());
@@ -280,6 +283,10 @@ impl Fencer {
             }
         }
         self.pump(now, &job.device);
+    }
+
+    pub(super) fn note_join(&mut self) {
+        self.jobs.values_mut().for_each(|job| job.saw_join = job.first_start.is_some());
     }
 
     /// Removes identical queued requests of other clients, which share this success [CT-9.6].

@@ -197,7 +197,11 @@ impl Fencer {
         self.peers.insert(self.options.node.clone());
         self.relays_lost(now);
         self.owners_lost(now);
-        self.follow_targets(now, self.peers.iter().any(|peer| !before.contains(peer)));
+        let has_grown = self.peers.iter().any(|peer| !before.contains(peer));
+        if has_grown {
+            self.note_join();
+        }
+        self.follow_targets(now, has_grown);
         let querying: Vec<_> =
             self.operations.iter().filter(|(_, o)| o.is_querying()).map(|(id, _)| id.clone()).collect();
         for id in querying {

@@ -6,7 +6,7 @@ use super::timeline::ATTENTION;
 use super::wire::Envelope;
 use super::{Event, Output, Reply, Services, request, translate};
 use agents::{executor, fencer};
-use policy_core::coordinator::controller::{self, op_status};
+use policy_core::coordinator::controller;
 use std::time::Duration;
 
 impl Services {
@@ -68,14 +68,10 @@ impl Services {
         if self.ended_for_tool(verdict) {
             return;
         }
-        let ok = verdict.result.is_ok();
         if let Some(number) = request::number_of(&verdict.token) {
-            let reply = Reply::Fenced { ok, reason: verdict.result.reason.clone() };
+            let reply = Reply::Fenced { ok: verdict.result.is_ok(), reason: verdict.result.reason.clone() };
             return self.outputs.push_back(Output::Reply { number, reply });
         }
-        // The next transition fences the target again, if it still has to.
-        let ok = ok && (verdict.action == "on" || !self.fencing_is_stale(&verdict.target));
-        let no_device = verdict.result.status.code() == op_status::NO_FENCE_DEVICE;
-        self.controller.handle_fencing_answer(now, &verdict.token, ok, no_device);
+        self.answer_transition(now, verdict);
     }
 }

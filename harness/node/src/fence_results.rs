@@ -3,8 +3,8 @@
 //! Success means that the target was off at some time during the operation. It may be back before the result.
 
 use super::{Services, translate};
-use agents::fencer::{A_HUMAN, Record};
-use policy_core::coordinator::controller::{FencingOutcome, Message, Receiver};
+use agents::fencer::{A_HUMAN, Record, Verdict};
+use policy_core::coordinator::controller::{FencingOutcome, Message, Receiver, op_status};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -20,9 +20,11 @@ pub(super) struct JoinTimes {
     last_reset: BTreeMap<u32, Reset>,
     /// A member has left at some time, so this node may have been cut off.
     saw_departure: bool,
-    /// Nodes that were back in the group before their fencing had ended, with the time of that end. They stay here
-    /// until they show that they are alive.
+    /// Nodes that were back in the group before their fencing had ended, with the time by which the ring would have
+    /// noticed their reset. They stay here until they show that they are alive, or are asked for an operation.
     unconfirmed: BTreeMap<u32, (Duration, FencingOutcome)>,
+    /// Answers for this node's transitions, which wait while their targets are unconfirmed.
+    deferred: Vec<(u32, Verdict)>,
 }
 
 /// A successful fencing operation.
@@ -44,8 +46,22 @@ impl JoinTimes {
 
     /// A fencing operation has ended after its target was back in the group. Either the target had rebooted by then, or
     /// it was reset just now and the ring has yet to notice.
-    fn mark_unconfirmed(&mut self, now: Duration, node: u32, outcome: FencingOutcome) {
-        self.unconfirmed.insert(node, (now, outcome));
+    fn mark_unconfirmed(&mut self, node: u32, deadline: Duration, outcome: FencingOutcome) {
+        self.unconfirmed.insert(node, (deadline, outcome));
+    }
+
+    fn is_unconfirmed(&self, now: Duration, node: u32) -> bool {
+        self.unconfirmed.get(&node).is_some_and(|(deadline, _)| now < *deadline)
+    }
+
+    pub(super) fn poll_timeout(&self) -> Option<Duration> {
+        self.deferred.iter().filter_map(|(node, _)| self.unconfirmed.get(node)).map(|(deadline, _)| *deadline).min()
+    }
+
+    /// The next deferred answer whose wait is over.
+    pub(super) fn poll_verdict(&mut self, now: Duration) -> Option<Verdict> {
+        let ready = self.deferred.iter().position(|&(node, _)| !self.is_unconfirmed(now, node))?;
+        Some(self.deferred.remove(ready).1)
     }
 
     /// Notes which node may run operations. A coordinator sends itself no requests for them.
@@ -61,6 +77,7 @@ impl JoinTimes {
     pub(super) fn mark_used(&mut self, node: u32) {
         if let Some(&since) = self.since.get(&node) {
             self.used.insert(node, since);
+            self.unconfirmed.remove(&node);
             self.last_reset.entry(node).and_modify(|reset| reset.is_stale = true);
         }
     }
@@ -70,12 +87,11 @@ impl JoinTimes {
         self.unconfirmed.remove(&node);
     }
 
-    /// The fencing that explains why a node is gone, if it has sent nothing since. The ring notices a reset machine
-    /// within `missed`. A node that was still there after that time had survived the fencing, and is gone for another
-    /// reason.
-    pub(super) fn reset_of(&mut self, now: Duration, node: u32, missed: Duration) -> Option<FencingOutcome> {
-        let (ended, outcome) = self.unconfirmed.remove(&node)?;
-        (now < ended + missed).then_some(outcome)
+    /// The fencing that explains why a node is gone, if it is unconfirmed. A node that was still there at the deadline
+    /// had survived the fencing, and is gone for another reason.
+    pub(super) fn reset_of(&mut self, now: Duration, node: u32) -> Option<FencingOutcome> {
+        let (deadline, outcome) = self.unconfirmed.remove(&node)?;
+        (now < deadline).then_some(outcome)
     }
 
     pub(super) fn note(&mut self, now: Duration, joined: &[u32], left: &[u32]) {
@@ -115,6 +131,8 @@ impl Services {
         let is_stale = match times.last_reset.get(&id) {
             // Operations that overlap may share one run of the agent ([CT-9.6]).
             Some(last) if began_before(&last.reported) => last.is_stale,
+            // This node was absent when it began, and cannot know what the target did in that time.
+            _ if off && is_by_device(&record) && !self.fencer.witnessed(&record.id) => true,
             _ => times.used.get(&id).is_some_and(began_before),
         };
         if off {
@@ -125,13 +143,26 @@ impl Services {
         }
         if off && !is_stale {
             // Nothing was started there since the reset, so the result counts if the target now disappears.
-            self.join_times.mark_unconfirmed(now, id, outcome.clone());
+            self.join_times.mark_unconfirmed(id, now + self.detection_bound(), outcome.clone());
         }
         self.controller.handle_fenced_before(now, &outcome);
     }
 
+    /// Lets the transition that has asked for a fencing continue. It waits while the target is unconfirmed: requests for
+    /// operations there would void the result, and a machine that boots quickly would be fenced repeatedly.
+    pub(super) fn answer_transition(&mut self, now: Duration, verdict: &Verdict) {
+        let waits = |&&id: &&u32| self.join_times.is_unconfirmed(now, id) && self.name_of(id) == verdict.target;
+        if let Some(&id) = self.join_times.unconfirmed.keys().find(waits) {
+            return self.join_times.deferred.push((id, verdict.clone()));
+        }
+        // The next transition fences the target again, if it still has to.
+        let ok = verdict.result.is_ok() && (verdict.action == "on" || !self.fencing_is_stale(&verdict.target));
+        let no_device = verdict.result.status.code() == op_status::NO_FENCE_DEVICE;
+        self.controller.handle_fencing_answer(now, &verdict.token, ok, no_device);
+    }
+
     /// Whether a node may have started resources since its last fencing.
-    pub(super) fn fencing_is_stale(&self, target: &str) -> bool {
+    fn fencing_is_stale(&self, target: &str) -> bool {
         self.join_times.last_reset.iter().any(|(&id, reset)| reset.is_stale && self.name_of(id) == target)
     }
 

@@ -142,6 +142,10 @@ impl Services {
             busy = true;
             self.on_fencer(now, output);
         }
+        while let Some(verdict) = self.join_times.poll_verdict(now) {
+            busy = true;
+            self.answer_transition(now, &verdict);
+        }
         busy
     }
 
@@ -407,9 +411,8 @@ impl Services {
     }
 
     pub(super) fn note_join_times(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
-        let missed = self.detection_bound();
         for &node in left {
-            if let Some(outcome) = self.join_times.reset_of(now, node, missed) {
+            if let Some(outcome) = self.join_times.reset_of(now, node) {
                 self.controller.handle_reset(now, &outcome);
             }
         }

@@ -365,6 +365,7 @@ impl Services {
             self.attributes.poll_timeout(),
             self.executor.poll_timeout(),
             self.fencer.poll_timeout(),
+            self.join_times.poll_timeout(),
             self.runs.poll_timeout(),
             self.notices.poll_timeout(),
             self.durable.poll_timeout(),

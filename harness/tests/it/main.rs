@@ -21,6 +21,8 @@ mod elements;
 mod fleet_services;
 mod generated_clusters;
 mod journal_transcripts;
+#[cfg(feature = "sim")]
+mod late_fencing;
 #[cfg(feature = "shell")]
 mod local_time;
 #[cfg(feature = "shell")]
