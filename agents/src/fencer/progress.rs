@@ -154,6 +154,11 @@ impl Fencer {
         let reason = format!("Peer {peer} did not return fencing result within timeout");
         owned.failure = Some(FenceResult::failed(1, ExecutionStatus::Timeout, reason));
         self.disarm(id, |timer| matches!(timer, Timer::Peer(_)));
+        // An order without time left would reset the target unreported, and make the next operation wait for the device.
+        let total = Timer::Total(id.clone());
+        if self.timers.iter().take_while(|(at, _)| *at <= now).any(|(_, timer)| *timer == total) {
+            return;
+        }
         // Another peer may offer the same device. Otherwise the next level is tried.
         self.advance(now, id);
     }

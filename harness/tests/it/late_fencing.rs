@@ -59,6 +59,18 @@ fn a_node_that_is_cut_off_in_its_first_start_is_fenced_again() {
     }
 }
 
+/// An order that outlived its operation would delay the next one past its timeout, and so on.
+#[test]
+fn the_loss_of_the_executor_does_not_start_a_series_of_resets() {
+    for seed in 1..=4 {
+        let crash = |node: &str| Event::Crash(node.into());
+        let simulation =
+            run(seed, cluster(seed, "n4", true).at(seconds(100), crash("n3")).at(seconds(125), crash("n4")));
+        let resets = simulation.timeline().iter().filter(|line| line.text == "loses power");
+        assert_eq!(resets.filter(|line| line.node.as_deref() == Some("n3")).count(), 1, "seed {seed}");
+    }
+}
+
 /// n3 is cut off around the result, while the owner, the executor and the coordinator may come and go.
 fn random_faults(seed: u64) -> Builder {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
