@@ -92,6 +92,23 @@ impl Fencer {
         }
     }
 
+    /// Drops the orders of a failed operation that still wait for a device. They would reset the target unreported,
+    /// perhaps after its return, and delay the next operation.
+    pub(super) fn cancel_waiting_orders(&mut self, operation: &OperationId) {
+        for device in self.devices.values_mut() {
+            device.queue.retain(|job| {
+                let Some(&Goal::Fence(id)) = self.jobs.get(job).map(|job| &job.goal) else { return true };
+                let order = self.executions.get(&id).map(|execution| &execution.order);
+                let is_cancelled = order.is_some_and(|order| order.id == *operation && order.action != "on");
+                if is_cancelled {
+                    self.jobs.remove(job);
+                    self.executions.remove(&id);
+                }
+                !is_cancelled
+            });
+        }
+    }
+
     fn conclude_execution(&mut self, id: u64, result: FenceResult) {
         let Some(execution) = self.executions.remove(&id) else { return };
         let operation: OperationId = execution.order.id;

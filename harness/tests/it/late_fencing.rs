@@ -109,7 +109,8 @@ fn random_faults(seed: u64) -> Builder {
 #[test]
 fn the_service_runs_once_whoever_sees_the_result() {
     let seeds = std::env::var("LATE_FENCING_SEEDS").map_or(60, |text| text.parse().unwrap());
-    for seed in 0..seeds {
+    // In seed 1740, several operations time out while they wait for the device.
+    for seed in [1740].into_iter().chain(0..seeds) {
         let simulation = run(seed, random_faults(seed));
         let running = simulation.world().instances().filter(|instance| instance.resource == "app");
         assert_eq!(running.count(), 1, "seed {seed}: {}", simulation.status_text());
