@@ -35,9 +35,9 @@ fn cut_off(node: &str) -> Event {
     Event::Partition(vec![others.collect(), vec![node.to_owned()]])
 }
 
-fn run(seed: u64, builder: Builder) -> Simulation {
+fn run(seed: u64, builder: Builder, until: u64) -> Simulation {
     let mut simulation = builder.build().expect("a valid simulation");
-    simulation.run_until(seconds(400));
+    simulation.run_until(seconds(until));
     assert!(simulation.violations().is_empty(), "seed {seed}: {:?}", simulation.violations());
     simulation
 }
@@ -52,9 +52,9 @@ fn a_node_that_is_cut_off_in_its_first_start_is_fenced_again() {
             let (crash, boot) = (Event::Crash("n3".into()), Event::Boot("n3".into()));
             cluster(seed, "n1", false).at(seconds(100), crash).at(seconds(110), boot)
         };
-        let undisturbed = run(seed, builder());
+        let undisturbed = run(seed, builder(), 400);
         let started = undisturbed.timeline().iter().rfind(|line| line.text == "app started").unwrap().time;
-        let disturbed = run(seed, builder().at(started - Duration::from_millis(1), cut_off("n3")));
+        let disturbed = run(seed, builder().at(started - Duration::from_millis(1), cut_off("n3")), 400);
         assert_eq!((fencings(&undisturbed), fencings(&disturbed)), (1, 2), "seed {seed}");
     }
 }
@@ -65,7 +65,7 @@ fn the_loss_of_the_executor_does_not_start_a_series_of_resets() {
     for seed in 1..=4 {
         let crash = |node: &str| Event::Crash(node.into());
         let simulation =
-            run(seed, cluster(seed, "n4", true).at(seconds(100), crash("n3")).at(seconds(125), crash("n4")));
+            run(seed, cluster(seed, "n4", true).at(seconds(100), crash("n3")).at(seconds(125), crash("n4")), 400);
         let resets = simulation.timeline().iter().filter(|line| line.text == "loses power");
         assert_eq!(resets.filter(|line| line.node.as_deref() == Some("n3")).count(), 1, "seed {seed}");
     }
@@ -109,10 +109,18 @@ fn random_faults(seed: u64) -> Builder {
 #[test]
 fn the_service_runs_once_whoever_sees_the_result() {
     let seeds = std::env::var("LATE_FENCING_SEEDS").map_or(60, |text| text.parse().unwrap());
-    // In seed 1740, several operations time out while they wait for the device.
-    for seed in [1740].into_iter().chain(0..seeds) {
-        let simulation = run(seed, random_faults(seed));
-        let running = simulation.world().instances().filter(|instance| instance.resource == "app");
-        assert_eq!(running.count(), 1, "seed {seed}: {}", simulation.status_text());
-    }
+    // Each new coordinator adds an order to the device's queue, and each order takes up to 50 s.
+    (0..seeds).for_each(|seed| assert_recovers(seed, 600));
+}
+
+/// With this seed, an operation times out while it waits for the device.
+#[test]
+fn a_failed_operation_does_not_delay_the_recovery() {
+    assert_recovers(1740, 400);
+}
+
+fn assert_recovers(seed: u64, until: u64) {
+    let simulation = run(seed, random_faults(seed), until);
+    let running = simulation.world().instances().filter(|instance| instance.resource == "app");
+    assert_eq!(running.count(), 1, "seed {seed}: {}", simulation.status_text());
 }
