@@ -321,8 +321,10 @@ impl Controller {
         let Some(known) = self.lrm(remote).and_then(|lrm| lrm.operations.get(&call)) else { return };
         let removal_asked = known.is_awaited();
         let operation = Arc::clone(&known.operation);
-        // The scheduler orders the results of one call by their times, and the clock may have been set back.
-        if operation.interval_ms > 0 && report.changed < known.report.changed {
+        // The scheduler orders the results of one call by their times. Two may fall into one second, and the clock may
+        // have been set back.
+        let is_tie = report.changed > 0 && report.changed == known.report.changed && !known.awaits_result();
+        if operation.interval_ms > 0 && (is_tie || report.changed < known.report.changed) {
             report.changed = known.report.changed.saturating_add(1);
         }
         if report.op_status == op_status::ERROR && matches!(report.rc, 7 | 8 | 190 | 191) {

@@ -214,6 +214,22 @@ fn a_failed_monitor_is_counted_once_and_keeps_its_good_result() {
     assert_eq!(cluster.host_of("d"), host, "recovered in place");
 }
 
+/// With equal times, the scheduler would order the two entries by their places in the document.
+#[test]
+fn a_failure_in_the_second_of_the_last_good_result_is_recovered() {
+    let mut cluster = Cluster::new(DUMMY).up(2);
+    let host = cluster.host_of("d");
+    for failures in 1..=3 {
+        let changed = cluster.value("//lrm_rsc_op[@id='d_monitor_10000']", "last-rc-change").unwrap().parse().unwrap();
+        let call = cluster.value("//lrm_rsc_op[@id='d_monitor_10000']", "call-id").unwrap().parse().unwrap();
+        cluster.empty(&format!("n{host}"));
+        let report = policy_core::coordinator::controller::Report { rc: 7, changed, ..Default::default() };
+        cluster.with(host, |c, now| c.handle_report(now, call, report));
+        cluster.pass(10);
+        assert_eq!(cluster.runs_on("d").len(), 1, "after {failures} failures");
+    }
+}
+
 /// [CT-12.7] E5 with the option, E7
 #[test]
 fn starts_count_one_by_one_if_they_are_not_fatal_and_probes_never() {
