@@ -289,6 +289,13 @@ impl Fencer {
         self.jobs.values_mut().for_each(|job| job.saw_join = job.first_start.is_some());
     }
 
+    /// A remote host was connected, so an agent that runs for it may have reset it already. Later requests do not share
+    /// that run.
+    pub fn handle_remote_connected(&mut self, name: &str) {
+        let is_for_it = |job: &&mut Job| job.target.as_ref().is_some_and(|target| target.eq_ignore_ascii_case(name));
+        self.jobs.values_mut().filter(is_for_it).for_each(|job| job.saw_join = job.first_start.is_some());
+    }
+
     /// Removes identical queued requests of other clients, which share this success [CT-9.6].
     fn merge_waiting(&mut self, done: &Job) -> Vec<u64> {
         let Some(device) = self.devices.get_mut(&done.device) else { return Vec::new() };

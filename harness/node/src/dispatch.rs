@@ -12,6 +12,7 @@ use std::time::Duration;
 impl Services {
     pub(super) fn execute(&mut self, now: Duration, operation: &controller::Operation) {
         if let Some(remote) = &operation.remote {
+            self.join_times.mark_remote_used(now, remote, self.config.id);
             return self.send_to_remote(remote, &ToRemote::Execute(Box::new(operation.clone())));
         }
         if let Err(error) = self.executor.request(now, translate::operation(operation)) {

@@ -2,6 +2,7 @@
 //!
 //! Success means that the target was off at some time during the operation. It may be back before the result.
 
+use super::fence_target::Target;
 use super::{Services, translate};
 use agents::fencer::{A_HUMAN, Record, Verdict};
 use policy_core::coordinator::controller::{FencingOutcome, Message, Receiver, op_status};
@@ -13,11 +14,8 @@ use std::time::Duration;
 pub(super) struct JoinTimes {
     /// When this node started.
     started: Duration,
-    /// When each of the other nodes joined the group.
-    since: BTreeMap<u32, Duration>,
-    /// The same for the last incarnation of each node that may have started resources. Entries outlast a departure.
-    used: BTreeMap<u32, Duration>,
-    last_reset: BTreeMap<u32, Reset>,
+    members: BTreeMap<u32, Target>,
+    remotes: BTreeMap<String, Remote>,
     /// A member has left at some time, so this node may have been cut off.
     saw_departure: bool,
     /// Nodes that were back in the group before their fencing had ended, with the time by which the ring would have
@@ -27,12 +25,12 @@ pub(super) struct JoinTimes {
     deferred: Vec<(u32, Verdict)>,
 }
 
-/// A successful fencing operation.
-#[derive(Debug)]
-struct Reset {
-    reported: Duration,
-    /// Whether the target may have started resources since it was off.
-    is_stale: bool,
+/// A remote host or guest. Each new connection may reach a new incarnation.
+#[derive(Debug, Default)]
+struct Remote {
+    target: Target,
+    /// The member that made the last connection.
+    holder: Option<u32>,
 }
 
 impl JoinTimes {
@@ -73,12 +71,30 @@ impl JoinTimes {
         }
     }
 
-    /// A node may run operations. A coordinator requests none while it fences the node, so fencing cannot loop.
+    /// A node may run operations.
     pub(super) fn mark_used(&mut self, node: u32) {
-        if let Some(&since) = self.since.get(&node) {
-            self.used.insert(node, since);
+        if let Some(target) = self.members.get_mut(&node) {
+            target.mark_used();
             self.unconfirmed.remove(&node);
-            self.last_reset.entry(node).and_modify(|reset| reset.is_stale = true);
+        }
+    }
+
+    /// A remote host may run operations, which go through `holder`.
+    pub(super) fn mark_remote_used(&mut self, now: Duration, name: &str, holder: u32) {
+        let remote = self.remotes.entry(name.to_owned()).or_default();
+        // Pacemaker does not announce a connection that it has taken over.
+        if remote.holder.replace(holder) != Some(holder) {
+            remote.target.since = Some(now);
+        }
+        remote.target.mark_used();
+    }
+
+    /// Notes whether a message of this node's controller requests an operation on a remote host.
+    pub(super) fn note_request(&mut self, now: Duration, to: Receiver, message: &Message) {
+        if let (Message::Invoke { action, .. }, Receiver::Node(holder)) = (message, to)
+            && let (Some(place), Some(_)) = (&action.element.node, &action.element.router)
+        {
+            self.mark_remote_used(now, &place.name, holder);
         }
     }
 
@@ -96,23 +112,33 @@ impl JoinTimes {
 
     pub(super) fn note(&mut self, now: Duration, joined: &[u32], left: &[u32]) {
         self.saw_departure |= !left.is_empty();
-        self.since.retain(|id, _| !left.contains(id));
-        self.since.extend(joined.iter().map(|&id| (id, now)));
+        for (nodes, since) in [(left, None), (joined, Some(now))] {
+            for &id in nodes {
+                self.members.entry(id).or_default().since = since;
+            }
+        }
     }
 }
 
 impl Services {
+    /// A member has connected to a remote host.
+    pub(super) fn note_connection(&mut self, now: Duration, name: &str, holder: u32) {
+        let remote = self.join_times.remotes.entry(name.to_owned()).or_default();
+        (remote.target.since, remote.holder) = (Some(now), Some(holder));
+        self.fencer.handle_remote_connected(name);
+    }
+
     /// Passes the result of an operation to the controller.
     pub(super) fn fencing_ended(&mut self, now: Duration, mut record: Record) {
         // Pacemaker and older releases pass the name on as it was typed.
         record.target = self.canonical_name(&record.target);
         let outcome = translate::outcome(&record, &self.config.name);
-        let Some((&id, _)) = self.names.iter().find(|(_, name)| **name == record.target) else {
-            return self.controller.handle_fenced(now, &outcome);
+        let Some(id) = self.member_named(&record.target) else {
+            return self.remote_fencing_ended(now, &record, &outcome);
         };
         // After a power cut of the whole cluster, nobody has seen a node that stays off.
         self.controller.know_node(id, &record.target);
-        let off = outcome.ok && outcome.action != "on";
+        let off = was_off(&outcome);
         if id == self.config.id {
             // A node that was up when the operation began, or may have been cut off then, was meant to be reset and was
             // not. Any other receives the result of its own reset, and must not end because of it.
@@ -125,19 +151,10 @@ impl Services {
             }
             return;
         }
-        let began_before = |time: &Duration| self.began_before(now, &record, *time);
-        let times = &self.join_times;
-        let is_back = times.since.get(&id).is_some_and(began_before);
-        let is_stale = match times.last_reset.get(&id) {
-            // Operations that overlap may share one run of the agent ([CT-9.6]).
-            Some(last) if began_before(&last.reported) => last.is_stale,
-            // This node was absent when it began, and cannot know what the target did in that time.
-            _ if off && is_by_device(&record) && !self.fencer.witnessed(&record.id) => true,
-            _ => times.used.get(&id).is_some_and(began_before),
-        };
-        if off {
-            self.join_times.last_reset.insert(id, Reset { reported: now, is_stale });
-        }
+        let mut target = self.join_times.members.remove(&id).unwrap_or_default();
+        let is_back = target.since.is_some_and(|since| self.began_before(now, &record, since));
+        let is_stale = off && self.note_reset(now, &record, &mut target, None);
+        self.join_times.members.insert(id, target);
         if !is_back && !is_stale {
             return self.controller.handle_fenced(now, &outcome);
         }
@@ -146,6 +163,36 @@ impl Services {
             self.join_times.mark_unconfirmed(id, now + self.detection_bound(), outcome.clone());
         }
         self.controller.handle_fenced_before(now, &outcome);
+    }
+
+    /// Only the coordinator, which records the result, and the holder, which drops the connection, know what is
+    /// requested of a remote host. A new coordinator does not know what its predecessor has requested.
+    fn remote_fencing_ended(&mut self, now: Duration, record: &Record, outcome: &FencingOutcome) {
+        if was_off(outcome) {
+            let mut remote = self.join_times.remotes.remove(&record.target).unwrap_or_default();
+            let is_stale = self.note_reset(now, record, &mut remote.target, self.controller.dc_since());
+            self.join_times.remotes.insert(record.target.clone(), remote);
+            if is_stale {
+                return self.controller.handle_fenced_before(now, outcome);
+            }
+        }
+        self.controller.handle_fenced(now, outcome);
+    }
+
+    /// Records a successful operation, and returns whether its result is stale. Before `informed_since`, the target may
+    /// have started resources without this node noticing.
+    fn note_reset(
+        &self,
+        now: Duration,
+        record: &Record,
+        target: &mut Target,
+        informed_since: Option<Duration>,
+    ) -> bool {
+        let began_before = |time| self.began_before(now, record, time);
+        let missed_request = is_by_device(record) && !self.fencer.witnessed(&record.id);
+        let is_stale = target.is_stale(began_before, missed_request, informed_since);
+        target.note_reset(now, is_stale);
+        is_stale
     }
 
     /// Lets the transition that has asked for a fencing continue. It waits while the target is unconfirmed: requests for
@@ -163,7 +210,15 @@ impl Services {
 
     /// Whether a node may have started resources since its last fencing.
     fn fencing_is_stale(&self, target: &str) -> bool {
-        self.join_times.last_reset.iter().any(|(&id, reset)| reset.is_stale && self.name_of(id) == target)
+        let JoinTimes { members, remotes, .. } = &self.join_times;
+        match self.member_named(target) {
+            Some(id) => members.get(&id).is_some_and(Target::last_reset_is_stale),
+            None => remotes.get(target).is_some_and(|remote| remote.target.last_reset_is_stale()),
+        }
+    }
+
+    fn member_named(&self, target: &str) -> Option<u32> {
+        self.names.iter().find(|(_, name)| *name == target).map(|(&id, _)| id)
     }
 
     /// Whether an operation may have begun before this time of the node's monotonic clock.
@@ -186,4 +241,8 @@ impl Services {
 /// A human who confirms that a node is down refers to its current incarnation.
 fn is_by_device(record: &Record) -> bool {
     record.delegate.as_deref().is_some_and(|by| by != A_HUMAN)
+}
+
+fn was_off(outcome: &FencingOutcome) -> bool {
+    outcome.ok && outcome.action != "on"
 }

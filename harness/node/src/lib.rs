@@ -61,6 +61,7 @@ mod failure_detection;
 pub mod feeder;
 mod fence;
 mod fence_results;
+mod fence_target;
 mod fence_tools;
 mod foreign;
 mod histories;

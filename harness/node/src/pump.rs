@@ -16,7 +16,7 @@ use cib_core::patch;
 use cib_core::replica::{self, MemberId, MessageError, Phase};
 use policy_core::coordinator::attributes::{self, Update};
 use policy_core::coordinator::controller::{
-    self, ChangeKind, CibChange, CibWrite, NodeId, Receiver, Report, View, op_status,
+    self, ChangeKind, CibChange, CibWrite, NodeId, Receiver, RemoteNode, Report, View, op_status,
 };
 use std::time::Duration;
 use totem_core::config::Value;
@@ -251,6 +251,9 @@ impl Services {
         match envelope {
             Envelope::Controller(to, message) => {
                 self.join_times.note_message(from, to, &message);
+                if let controller::Message::RemoteState(RemoteNode { name, member: true, .. }) = &message {
+                    self.note_connection(now, name, from);
+                }
                 self.controller.handle_message(now, from, to, message);
             }
             Envelope::Attributes(message) => {
@@ -587,7 +590,10 @@ impl Services {
 
     fn on_controller(&mut self, now: Duration, output: controller::Output) {
         match output {
-            controller::Output::Send { to, message } => self.send_for_controller(to, message),
+            controller::Output::Send { to, message } => {
+                self.join_times.note_request(now, to, &message);
+                self.send_for_controller(to, message);
+            }
             controller::Output::Write { call, writes } => self.write_cib(now, Writer::Controller(call), &writes),
             controller::Output::SyncCib { call, holder } if self.is_beside_pacemaker() => {
                 self.broadcast_copy(now, call, holder)

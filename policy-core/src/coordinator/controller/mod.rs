@@ -166,6 +166,8 @@ pub struct Controller {
     elector: Elector,
     answers: Answers,
     is_dc: bool,
+    /// When this node last won an election.
+    elected: Duration,
     dc: Option<NodeId>,
     dc_loops: u32,
     shutting_down: bool,
@@ -259,6 +261,7 @@ impl Controller {
             elector: Elector::new(Duration::from_secs(120)),
             answers: Answers::default(),
             is_dc: false,
+            elected: Duration::ZERO,
             dc: None,
             dc_loops: 0,
             shutting_down: false,
@@ -331,6 +334,12 @@ impl Controller {
     /// Whether this node coordinates.
     pub fn is_dc(&self) -> bool {
         self.is_dc
+    }
+
+    /// When this node was last elected, if it coordinates.
+    #[must_use]
+    pub fn dc_since(&self) -> Option<Duration> {
+        self.is_dc.then_some(self.elected)
     }
 
     /// State of the machine.

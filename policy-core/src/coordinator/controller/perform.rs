@@ -47,7 +47,7 @@ impl Controller {
                     self.send(Receiver::Dc, Message::JoinAnnounce);
                 }
             }
-            Act::Takeover => self.take_over(),
+            Act::Takeover => self.take_over(now),
             Act::StartTransition => {
                 self.drop_action_timers();
                 self.transitions = Transitions::default();
@@ -147,8 +147,9 @@ impl Controller {
         self.acts.insert(Act::CheckElection);
     }
 
-    fn take_over(&mut self) {
+    fn take_over(&mut self, now: Duration) {
         self.is_dc = true;
+        self.elected = now;
         self.repetitions.forget();
         self.elector.reset();
         for (target, name) in std::mem::take(&mut self.fencing.cleanup) {
