@@ -27,12 +27,14 @@ pub(super) struct Accumulated {
     pub(super) last_failure: Option<EntryIx>,
     /// The most severe response that was not cleared.
     pub(super) on_fail: OnFail,
+    /// Whether the entries of this history can expire.
+    may_expire: bool,
 }
 
 impl Accumulated {
     /// Nothing yet.
-    pub(super) fn new() -> Self {
-        Self { last_failure: None, on_fail: OnFail::Ignore }
+    pub(super) fn new(may_expire: bool) -> Self {
+        Self { last_failure: None, on_fail: OnFail::Ignore, may_expire }
     }
 }
 
@@ -59,7 +61,7 @@ impl Case {
 /// Evaluates one entry [ST-10.1].
 pub(super) fn unpack(m: &mut Model, r: ResourceIx, node: NodeIx, entry: EntryIx, accumulated: &mut Accumulated) {
     let Some(mut case) = case(m, r, node, entry) else { return };
-    case.expired = is_expired(m, &case);
+    case.expired = accumulated.may_expire && is_expired(m, &case);
     let old_rc = case.rc;
     remap(m, &mut case, accumulated);
     if case.expired && !still_counts(m, &case, old_rc) {

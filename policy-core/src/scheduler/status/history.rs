@@ -24,7 +24,7 @@ pub(super) fn unpack(m: &mut Model, status: &mut Status<'_>, history: HistoryIx,
     }
     let saved = std::mem::replace(&mut m[r].role, Role::Unknown);
     let sorted = order::sorted(m, history);
-    let mut accumulated = entry::Accumulated::new();
+    let mut accumulated = entry::Accumulated::new(!(m.strict.enabled && is_broken_connection(m, r, &sorted)));
     for &e in &sorted {
         entry::unpack(m, r, node, e, &mut accumulated);
     }
@@ -33,6 +33,17 @@ pub(super) fn unpack(m: &mut Model, status: &mut Status<'_>, history: HistoryIx,
     apply_target_role(m, r);
     m[r].role = m[r].role.max(saved);
     Some(r)
+}
+
+/// Whether this is a connection whose monitor has failed, and that has yet to be stopped. If the failure expired, the
+/// connection would count as working, operations over it would fail, and its host would be fenced again.
+fn is_broken_connection(m: &Model, r: ResourceIx, sorted: &[EntryIx]) -> bool {
+    let is_failed_monitor = |&e: &EntryIx| {
+        m[e].interval_ms > 0 && m[e].status != Some(entry::status::PENDING) && m[e].rc != Some(m[e].expected)
+    };
+    m[r].is(ResourceFlags::REMOTE_CONNECTION)
+        && m[r].is(ResourceFlags::MANAGED)
+        && active_range(m, sorted).iter().any(is_failed_monitor)
 }
 
 /// [ST-14], first half: a lock recorded in history.
