@@ -16,6 +16,8 @@ pub(super) struct JoinTimes {
     started: Duration,
     members: BTreeMap<u32, Target>,
     remotes: BTreeMap<String, Remote>,
+    /// When this node last gained quorum. It has not seen what another partition did until then.
+    quorate_since: Option<Duration>,
     /// A member has left at some time, so this node may have been cut off.
     saw_departure: bool,
     /// Nodes that were back in the group before their fencing had ended, with the time by which the ring would have
@@ -110,6 +112,10 @@ impl JoinTimes {
         (now < deadline).then_some(outcome)
     }
 
+    pub(super) fn note_quorum(&mut self, now: Duration) {
+        self.quorate_since = Some(now);
+    }
+
     pub(super) fn note(&mut self, now: Duration, joined: &[u32], left: &[u32]) {
         self.saw_departure |= !left.is_empty();
         for (nodes, since) in [(left, None), (joined, Some(now))] {
@@ -190,7 +196,7 @@ impl Services {
     ) -> bool {
         let began_before = |time| self.began_before(now, record, time);
         let missed_request = is_by_device(record) && !self.fencer.witnessed(&record.id);
-        let is_stale = target.is_stale(began_before, missed_request, informed_since);
+        let is_stale = target.is_stale(began_before, missed_request, informed_since.max(self.join_times.quorate_since));
         target.note_reset(now, is_stale);
         is_stale
     }

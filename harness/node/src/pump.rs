@@ -311,6 +311,10 @@ impl Services {
         }
         let changed = self.quorate != quorate;
         self.quorate = quorate;
+        // A node that fences without quorum would otherwise void each result when its target boots.
+        if changed && quorate && !self.controller.options().ignores_quorum {
+            self.join_times.note_quorum(now);
+        }
         self.quorum_of_cib(now);
         if changed {
             self.rely_on_watchdogs(now);
