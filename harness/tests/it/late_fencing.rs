@@ -1,7 +1,7 @@
-//! A fence agent resets n3 at once and ends 40 s later, when n3 is back. [CT-9.12]
+//! A fence agent resets n3 or the remote host rem at once, and ends 40 s later, when that is back. [CT-9.12]
 //!
-//! The model acts when the agent ends. So its first run, which begins while n3 is off, does nothing, and a boot stands
-//! for its reset.
+//! The model acts when the agent ends. So its first run, which begins while the target is off, does nothing, and a boot
+//! stands for its reset.
 
 use harness::sim::scenario::{AgentFault, Event};
 use harness::sim::{Builder, Simulation};
@@ -25,14 +25,56 @@ fn cluster(seed: u64, executor: &str, reports: bool) -> Builder {
          location others-first others -inf: n3\n\
          op_defaults record-pending={reports}\nproperty no-quorum-policy=freeze enable-startup-probes={reports}\n"
     );
+    with_slow_switch(seed, &configuration)
+}
+
+/// `options` are parameters and meta attributes of the connection.
+fn remote_cluster(seed: u64, executor: &str, holder: &str, options: &str) -> Builder {
+    let configuration = format!(
+        "primitive app ocf:pacemaker:Dummy\nlocation app-first app inf: rem\n\
+         primitive rem ocf:pacemaker:remote params server=rem {options} op monitor interval=2s timeout=5s\n\
+         location rem-first rem 100: {holder}\n\
+         primitive switch stonith:fence_dummy params pcmk_host_list=rem delay=40\n\
+         location switch-first switch inf: {executor}\n\
+         primitive others stonith:fence_dummy params pcmk_host_list=n1,n2,n3,n4,n5\n"
+    );
+    with_slow_switch(seed, &configuration).remote("rem")
+}
+
+fn with_slow_switch(seed: u64, configuration: &str) -> Builder {
     let (resource, action) = ("switch".into(), Some("reboot".into()));
     let lies = Event::Agent { resource, action, fault: AgentFault::Lies, node: None, times: Some(1) };
-    Simulation::builder(seed).nodes(&NODES).totem("token", "1000").configure(&configuration).at(seconds(98), lies)
+    Simulation::builder(seed).nodes(&NODES).totem("token", "1000").configure(configuration).at(seconds(98), lies)
 }
 
 fn cut_off(node: &str) -> Event {
     let others = NODES.into_iter().filter(|other| *other != node).map(str::to_owned);
     Event::Partition(vec![others.collect(), vec![node.to_owned()]])
+}
+
+fn crm(line: &str) -> Event {
+    Event::Crm(line.into())
+}
+
+fn restart(node: &str, stop: u64, boot: u64) -> [(u64, Event); 2] {
+    [(stop, Event::Stop(node.into())), (boot, Event::Boot(node.into()))]
+}
+
+fn with_events(builder: Builder, events: impl IntoIterator<Item = (u64, Event)>) -> Builder {
+    events.into_iter().fold(builder, |builder, (at, event)| builder.at(seconds(at), event))
+}
+
+fn count(simulation: &Simulation, text: &str) -> usize {
+    simulation.timeline().iter().filter(|line| line.text.contains(text)).count()
+}
+
+fn hosts_of_app(simulation: &Simulation) -> Vec<String> {
+    let running = simulation.world().instances().filter(|instance| instance.resource == "app");
+    running.map(|instance| instance.node.to_string()).collect()
+}
+
+fn seeds() -> std::ops::Range<u64> {
+    0..std::env::var("LATE_FENCING_SEEDS").map_or(60, |text| text.parse().unwrap())
 }
 
 fn run(seed: u64, builder: Builder, until: u64) -> Simulation {
@@ -44,9 +86,7 @@ fn run(seed: u64, builder: Builder, until: u64) -> Simulation {
 
 #[test]
 fn a_node_that_is_cut_off_in_its_first_start_is_fenced_again() {
-    let fencings = |simulation: &Simulation| {
-        simulation.timeline().iter().filter(|line| line.text.contains("Requesting fencing")).count()
-    };
+    let fencings = |simulation: &Simulation| count(simulation, "Requesting fencing");
     for seed in 1..=4 {
         let builder = || {
             let (crash, boot) = (Event::Crash("n3".into()), Event::Boot("n3".into()));
@@ -75,8 +115,7 @@ fn the_loss_of_the_executor_does_not_start_a_series_of_resets() {
 fn random_faults(seed: u64) -> Builder {
     let mut rng = ChaCha8Rng::seed_from_u64(seed);
     let other = |rng: &mut ChaCha8Rng| ["n1", "n2", "n4", "n5"][rng.random_range(0..4)];
-    let restart = |node: &str, stop, boot| [(stop, Event::Stop(node.into())), (boot, Event::Boot(node.into()))];
-    let by_hand = || Event::Crm("node fence n3".into());
+    let by_hand = || crm("node fence n3");
     let mut events = Vec::new();
     if rng.random_bool(0.3) {
         // n5 is absent at the request. As the oldest node, it coordinates when it returns.
@@ -102,15 +141,13 @@ fn random_faults(seed: u64) -> Builder {
             _ => events.push((begin, by_hand())),
         }
     }
-    let builder = cluster(seed, other(&mut rng), rng.random_bool(0.5));
-    events.into_iter().fold(builder, |builder, (at, event)| builder.at(seconds(at), event))
+    with_events(cluster(seed, other(&mut rng), rng.random_bool(0.5)), events)
 }
 
 #[test]
 fn the_service_runs_once_whoever_sees_the_result() {
-    let seeds = std::env::var("LATE_FENCING_SEEDS").map_or(60, |text| text.parse().unwrap());
     // Each new coordinator adds an order to the device's queue, and each order takes up to 50 s.
-    (0..seeds).for_each(|seed| assert_recovers(seed, 600));
+    seeds().for_each(|seed| assert_recovers(seed, 600));
 }
 
 /// With this seed, an operation times out while it waits for the device.
@@ -121,6 +158,101 @@ fn a_failed_operation_does_not_delay_the_recovery() {
 
 fn assert_recovers(seed: u64, until: u64) {
     let simulation = run(seed, random_faults(seed), until);
-    let running = simulation.world().instances().filter(|instance| instance.resource == "app");
-    assert_eq!(running.count(), 1, "seed {seed}: {}", simulation.status_text());
+    assert_eq!(hosts_of_app(&simulation).len(), 1, "seed {seed}: {}", simulation.status_text());
+}
+
+/// n1 fences on its own, while the majority uses n3. As the oldest node, it coordinates after the merge.
+#[test]
+fn a_request_from_a_partition_without_quorum_does_not_count_after_the_merge() {
+    for seed in 1..=4 {
+        let mut events = vec![(33, cut_off("n1")), (100, crm("node fence n3"))];
+        for (node, stop, boot) in [("n1", 30, 35), ("n2", 45, 50), ("n4", 60, 65), ("n5", 75, 80), ("n3", 90, 105)] {
+            events.extend(restart(node, stop, boot));
+        }
+        events.extend([(120, Event::Heal), (120, cut_off("n3"))]);
+        let simulation = run(seed, with_events(cluster(seed, "n1", true), events), 300);
+        assert_eq!((count(&simulation, "loses power"), hosts_of_app(&simulation).len()), (1, 1), "seed {seed}");
+    }
+}
+
+/// rem is fenced by hand while its connection is stopped, which is started again at `start`.
+fn fenced_while_disconnected(start: u64) -> Vec<(u64, Event)> {
+    vec![
+        (80, crm("resource stop rem")),
+        (90, Event::Crash("rem".into())),
+        (100, crm("node fence rem")),
+        (102, Event::Boot("rem".into())),
+        (start, crm("resource start rem")),
+    ]
+}
+
+#[test]
+fn a_remote_host_that_is_in_use_again_keeps_its_service() {
+    for (seed, holder) in (1..).zip(NODES) {
+        let builder = remote_cluster(seed, "n1", holder, "reconnect_interval=60s");
+        let simulation = run(seed, with_events(builder, fenced_while_disconnected(120)), 300);
+        assert_eq!(hosts_of_app(&simulation), ["rem"], "seed {seed}");
+        assert_eq!(count(&simulation, "Requesting fencing"), 0, "seed {seed}");
+    }
+}
+
+/// The owner of the first operation may leave while its agent runs. A second one must not share that run.
+#[test]
+fn a_remote_host_that_is_lost_again_before_the_result_is_fenced_again() {
+    for (seed, leaving) in (1..=4).flat_map(|seed| NODES[..4].iter().map(move |&node| (seed, node))) {
+        let mut events = fenced_while_disconnected(120);
+        events.extend([(115, Event::Stop(leaving.into())), (125, Event::Stop("rem".into()))]);
+        let builder = remote_cluster(seed, "n5", "n5", "reconnect_interval=600s");
+        let simulation = run(seed, with_events(builder, events), 400);
+        assert!(count(&simulation, "rem loses power") > 0, "seed {seed}, {leaving}");
+        assert_eq!(hosts_of_app(&simulation).len(), 1, "seed {seed}, {leaving}");
+    }
+}
+
+/// With the last two, a failure of the connection expires before fencing ends.
+const CONNECTIONS: [&str; 4] = ["", "reconnect_interval=60s", "reconnect_interval=10s", "meta failure-timeout=10s"];
+
+#[test]
+fn a_lost_remote_host_is_fenced_once_even_if_its_failure_expires_meanwhile() {
+    for (seed, options) in (1..).zip(CONNECTIONS) {
+        // The change aborts the transition, so the connection is not stopped in it.
+        let change = (130, crm("configure property batch-limit=30"));
+        let events = [(99, Event::Crash("rem".into())), (110, Event::Boot("rem".into())), change];
+        let simulation = run(seed, with_events(remote_cluster(seed, "n1", "n2", options), events), 500);
+        assert_eq!(count(&simulation, "Requesting fencing"), 1, "{options}");
+        assert_eq!(hosts_of_app(&simulation), ["rem"], "{options}");
+    }
+}
+
+/// rem may be lost around the result, while the owner, the executor, the holder and the coordinator may come and go.
+fn random_remote_faults(seed: u64) -> Builder {
+    let mut rng = ChaCha8Rng::seed_from_u64(seed);
+    let any = |rng: &mut ChaCha8Rng| NODES[rng.random_range(0..NODES.len())];
+    let mut events = fenced_while_disconnected(rng.random_range(95..148));
+    match (rng.random_range(0..3), rng.random_range(125..155)) {
+        (0, at) => events.extend(restart("rem", at, 260)),
+        (1, at) => events.push((at, Event::Pause("rem".into(), seconds(rng.random_range(10..60))))),
+        _ => {}
+    }
+    for _ in 0..rng.random_range(0..=2) {
+        let (node, begin) = (any(&mut rng), rng.random_range(110..150));
+        let end = begin + rng.random_range(1..20);
+        match rng.random_range(0..5) {
+            0 => events.extend(restart(node, begin, end)),
+            1 => events.push((begin, Event::Crash(node.into()))),
+            2 => events.extend([(begin, cut_off(node)), (end, Event::Heal)]),
+            3 => events.push((begin, Event::Standby(node.into()))),
+            _ => events.push((begin, crm("node fence rem"))),
+        }
+    }
+    let options = CONNECTIONS[rng.random_range(0..CONNECTIONS.len())];
+    with_events(remote_cluster(seed, any(&mut rng), any(&mut rng), options), events)
+}
+
+#[test]
+fn the_service_of_a_remote_host_runs_once_whoever_sees_the_result() {
+    for seed in seeds() {
+        let simulation = run(seed, random_remote_faults(seed), 600);
+        assert_eq!(hosts_of_app(&simulation).len(), 1, "seed {seed}: {}", simulation.status_text());
+    }
 }
