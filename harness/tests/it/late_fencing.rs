@@ -4,7 +4,9 @@
 //! stands for its reset.
 
 use harness::sim::scenario::{AgentFault, Event};
+use harness::sim::tools::{Progress, Tool};
 use harness::sim::{Builder, Simulation};
+use harness_node::{Asker, Request, Services, ServicesOutput};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use std::time::Duration;
@@ -31,7 +33,7 @@ fn cluster(seed: u64, executor: &str, reports: bool) -> Builder {
 /// `options` are parameters and meta attributes of the connection.
 fn remote_cluster(seed: u64, executor: &str, holder: &str, options: &str) -> Builder {
     let configuration = format!(
-        "primitive app ocf:pacemaker:Dummy\nlocation app-first app inf: rem\n\
+        "primitive app ocf:pacemaker:Dummy op monitor interval=10s\nlocation app-first app inf: rem\n\
          primitive rem ocf:pacemaker:remote params server=rem {options} op monitor interval=2s timeout=5s\n\
          location rem-first rem 100: {holder}\n\
          primitive switch stonith:fence_dummy params pcmk_host_list=rem delay=40\n\
@@ -209,15 +211,43 @@ fn a_remote_host_that_is_lost_again_before_the_result_is_fenced_again() {
     }
 }
 
+/// Requests the fencing of rem on a chosen node; `crm` runs on the coordinator.
+struct FenceRemote;
+
+impl Tool for FenceRemote {
+    fn resume(&mut self, node: Option<&mut Services>, now: Duration, _: Duration) -> Progress {
+        let request = Request::Fence { number: 0, target: "rem".into(), action: "reboot".into() };
+        node.unwrap().request_by(now, Asker::default(), request).unwrap();
+        Progress::Exited(0, String::new())
+    }
+
+    fn handle_output(&mut self, _: &ServicesOutput) {}
+}
+
+/// Only the first coordinator and n5, which is too young to succeed it, know that rem was used.
+#[test]
+fn a_new_coordinator_assumes_that_the_remote_host_was_used() {
+    for (seed, leaving) in (1..=2).flat_map(|seed| NODES[..4].iter().map(move |&node| (seed, node))) {
+        let mut events = fenced_while_disconnected(115);
+        events.retain(|(_, event)| *event != crm("node fence rem"));
+        events.extend(restart("n5", 30, 40));
+        events.extend([(120, Event::Stop(leaving.into())), (130, Event::Stop("rem".into()))]);
+        let builder = remote_cluster(seed, "n5", "n5", "reconnect_interval=600s");
+        let mut simulation = run(seed, with_events(builder, events), 100);
+        assert!(simulation.start_tool("n5", Box::new(FenceRemote)));
+        simulation.run_until(seconds(400));
+        assert!(simulation.violations().is_empty(), "seed {seed}, {leaving}: {:?}", simulation.violations());
+        assert_eq!((count(&simulation, "rem loses power"), hosts_of_app(&simulation).len()), (1, 1), "{leaving}");
+    }
+}
+
 /// With the last two, a failure of the connection expires before fencing ends.
 const CONNECTIONS: [&str; 4] = ["", "reconnect_interval=60s", "reconnect_interval=10s", "meta failure-timeout=10s"];
 
 #[test]
 fn a_lost_remote_host_is_fenced_once_even_if_its_failure_expires_meanwhile() {
     for (seed, options) in (1..).zip(CONNECTIONS) {
-        // The change aborts the transition, so the connection is not stopped in it.
-        let change = (130, crm("configure property batch-limit=30"));
-        let events = [(99, Event::Crash("rem".into())), (110, Event::Boot("rem".into())), change];
+        let events = [(99, Event::Crash("rem".into())), (110, Event::Boot("rem".into()))];
         let simulation = run(seed, with_events(remote_cluster(seed, "n1", "n2", options), events), 500);
         assert_eq!(count(&simulation, "Requesting fencing"), 1, "{options}");
         assert_eq!(hosts_of_app(&simulation), ["rem"], "{options}");
