@@ -1,7 +1,7 @@
 //! Reactions to changes of the CIB, above all for the current transition ([CT-5.12]).
 
 use super::coordinate::Abort;
-use super::{Controller, Generation, Membership, NodeId, Output, Peer, State};
+use super::{Controller, Expected, Generation, Membership, NodeId, Output, Peer, State};
 use crate::coordinator::attributes::Request;
 use crate::coordinator::transition::{Completion, INFINITY};
 use cib_core::cib::screen::is_down;
@@ -142,12 +142,18 @@ impl Controller {
         self.run(now);
     }
 
-    /// Records for which nodes the CIB has an expected state.
+    /// Records for which nodes the CIB has an expected state. Members are remembered, because a copy without status may
+    /// replace this one.
     fn note_expectations(&mut self, doc: &Document) {
         let status = doc.child(doc.root(), "status");
         let states = status.into_iter().flat_map(|s| doc.children_named(s, "node_state"));
-        let recorded = states.filter(|&n| doc.attr(n, "expected").is_some());
-        self.expectations = recorded.filter_map(|n| doc.id(n)?.parse().ok()).collect();
+        self.expectations.clear();
+        for (id, expected) in states.filter_map(|n| Some((doc.id(n)?.parse().ok()?, doc.attr(n, "expected")?))) {
+            self.expectations.insert(id);
+            if expected == Expected::Member.as_str() {
+                self.arrived.insert(id);
+            }
+        }
     }
 
     /// A node that is a member according to the CIB, but that this node has never seen, is lost, and the coordinator
@@ -165,6 +171,7 @@ impl Controller {
             let away = |name| doc.attr(state, name).is_none_or(|value| matches!(value, "0" | "false" | "offline"));
             if self.peers.named(name).is_none() && !(away("in_ccm") && away("crmd")) {
                 self.peers.learn(id, name).state = Some(Membership::Lost);
+                self.arrived.insert(id);
             }
         }
         // At the end of a join, all nodes are written anyway.

@@ -187,7 +187,7 @@ pub struct Controller {
     migrations: migration::Migrations,
     /// Nodes that have joined since this partition last had quorum.
     joined_inquorate: BTreeSet<NodeId>,
-    /// Nodes whose controller has ever been in the group.
+    /// Nodes whose controller has ever been in the group, or that any CIB has shown as members.
     arrived: BTreeSet<NodeId>,
     quorate: bool,
     had_quorum: bool,

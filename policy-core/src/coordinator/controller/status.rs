@@ -199,8 +199,8 @@ impl Controller {
     }
 
     /// The expected state to write for a node. If it was lost before this node became coordinator, only the
-    /// synchronised CIB may know ([CT-7.7]). If that has nothing either, the node is down ([CT-4.3]), unless its
-    /// controller was seen: then it may run resources, and with `two_node` it has quorum, too.
+    /// synchronised CIB may know ([CT-7.7]). If that has nothing either, the node is down ([CT-4.3]), unless it is
+    /// known as a member: then it may run resources, and with `two_node` it has quorum, too.
     fn expectation(&self, peer: &Peer) -> Option<Expected> {
         let unknown = peer.state == Some(Membership::Lost) && !self.expectations.contains(&peer.id);
         let assumed = if self.arrived.contains(&peer.id) { Expected::Member } else { Expected::Down };

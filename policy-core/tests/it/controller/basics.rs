@@ -229,3 +229,23 @@ fn a_member_that_was_never_seen_is_lost() {
         assert_eq!(cluster.runs_on("d").len(), 1);
     }
 }
+
+/// A node whose controller was never seen may run resources if the CIB has shown it as a member, even one that was
+/// shutting down. The loss of that entry does not stop them.
+#[test]
+fn a_member_known_only_from_the_cib_is_not_down_once_its_state_is_gone() {
+    for (is_in_ring, expected) in [(false, "member"), (false, "down"), (true, "member")] {
+        let mut cluster = Cluster::new(DUMMY).up(2);
+        if is_in_ring {
+            cluster.member_without_controller(5);
+        }
+        let state = format!(r#"<node_state id="5" uname="n5" in_ccm="100" crmd="100" expected="{expected}"/>"#);
+        cluster.change(CibWrite::Merge { xml: format!("<status>{state}</status>") });
+        cluster.machine_leaves(5);
+        cluster.change(CibWrite::Delete { xpath: "//node_state[@id='5']".into() });
+        cluster.view();
+        cluster.pass(10);
+        let written = cluster.value("//node_state[@id='5']", "expected");
+        assert_eq!(written.as_deref(), Some("member"), "{is_in_ring}, {expected}");
+    }
+}
