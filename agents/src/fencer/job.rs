@@ -72,8 +72,11 @@ impl Fencer {
         let id = self.number();
         let Some(entry) = self.devices.get_mut(device) else { return };
         let full = entry.queue.len() >= QUEUE_LIMIT;
-        if !full {
-            entry.queue.push_back(id);
+        match goal {
+            _ if full => {}
+            // Behind several fencings, the coordinator would consider the device's start, or its next stop, lost.
+            Goal::Monitor(_) => entry.queue.push_front(id),
+            _ => entry.queue.push_back(id),
         }
         let delay = match (delay_ms, target, action) {
             (Some(requested), Some(target), "off" | "reboot") => {

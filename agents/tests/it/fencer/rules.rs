@@ -1,6 +1,7 @@
 //! Timeouts, retries, watchdogs, and who may fence whom [CT-9.5] to [CT-9.8].
 
 use super::cluster::{Agent, Cluster, START};
+use agents::executor::{DeviceAction, DeviceCall};
 use agents::fencer::Request;
 use agents::standard::{Parameters, RunId};
 use core::time::Duration;
@@ -75,23 +76,26 @@ fn a_request_to_fence_oneself_is_owned_by_another() {
     assert_eq!(c.fencers["n3"].history()[0].origin, "n1");
 }
 
-#[test]
-fn verified_devices_are_chosen_first() {
-    use agents::executor::{DeviceAction, DeviceCall};
-    let mut c = Cluster::new(&["n1", "n2", "n3"]);
-    c.device("n1", "a", "fence_dummy", Agent::Pass, &[]);
-    c.device("n2", "b", "fence_dummy", Agent::Pass, &[]);
+fn start_device(c: &mut Cluster, node: &str, id: &str) {
     let parameters: Parameters = [("pcmk_host_list".to_owned(), "n3 n4".to_owned())].into();
     let call = DeviceCall {
         run: RunId(1),
-        device: "b".into(),
+        device: id.into(),
         agent: "fence_dummy".into(),
         action: DeviceAction::Start,
         timeout_s: 5,
         parameters: parameters.into(),
     };
     let now = c.now;
-    c.fencers.get_mut("n2").unwrap().handle_device_call(now, call);
+    c.fencers.get_mut(node).unwrap().handle_device_call(now, call);
+}
+
+#[test]
+fn verified_devices_are_chosen_first() {
+    let mut c = Cluster::new(&["n1", "n2", "n3"]);
+    c.device("n1", "a", "fence_dummy", Agent::Pass, &[]);
+    c.device("n2", "b", "fence_dummy", Agent::Pass, &[]);
+    start_device(&mut c, "n2", "b");
     assert!(c.fence("off", 20));
     assert_eq!(c.ran(), ["b monitor", "b off"]);
 }
@@ -213,4 +217,17 @@ fn an_agent_without_meta_data_is_asked_to_reboot_before_it_switches_off() {
         c.run(Duration::from_secs(60));
         assert_eq!(c.ran.iter().map(|run| run.action.as_str()).collect::<Vec<_>>(), asked);
     }
+}
+
+#[test]
+fn the_start_of_a_device_waits_only_for_its_running_action() {
+    let mut c = Cluster::new(&["n1", "n2"]);
+    c.device("n1", "a", "fence_dummy", Agent::Pass, &[]);
+    c.run(Duration::from_secs(1));
+    c.request("n1", Request::new("x", "n3", "off", 20));
+    c.request("n1", Request::new("x", "n4", "reboot", 20));
+    c.drain();
+    start_device(&mut c, "n1", "a");
+    c.run(Duration::from_secs(5));
+    assert_eq!(c.ran(), ["a off", "a monitor", "a reboot"]);
 }
