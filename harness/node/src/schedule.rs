@@ -16,6 +16,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+const IGNORED_QUORUM: &str = "with no-quorum-policy=ignore and more than two nodes, a service may run twice in a split \
+    network although fencing is enabled. Set no-quorum-policy=stop, or stonith-action=off";
+
 /// Whether an action cancels an operation that has long ended: only its failure is left in the history. Like
 /// Pacemaker's scheduler, ours orders that each time as long as the resource is not managed.
 fn is_over(cib: &Document, element: &policy_core::scheduler::graph::Element) -> bool {
@@ -104,6 +107,7 @@ pub(super) fn plan(
         () if graph.steps.iter().any(|s| s.action.element.operation == "stonith") => Series::Warned,
         () => Series::Plain,
     };
+    let warnings = safeguards.reasons().chain(model.fenced_nodes_may_rejoin_unseen().then_some(IGNORED_QUORUM));
     let wrong = model.messages.into_iter().filter(|message| matches!(message.level, Level::ConfigError | Level::Error));
     Ok(Plan {
         number: request.transition,
@@ -113,7 +117,7 @@ pub(super) fn plan(
         clock: options.clock,
         expires,
         series,
-        complaints: wrong.map(|message| message.text).chain(safeguards.reasons().map(str::to_owned)).collect(),
+        complaints: wrong.map(|message| message.text).chain(warnings.map(str::to_owned)).collect(),
         safeguards,
     })
 }

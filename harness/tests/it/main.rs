@@ -20,6 +20,8 @@ mod elements;
 #[cfg(all(feature = "drive", feature = "sim"))]
 mod fleet_services;
 mod generated_clusters;
+#[cfg(feature = "sim")]
+mod ignored_quorum;
 mod journal_transcripts;
 #[cfg(feature = "sim")]
 mod late_fencing;

@@ -63,6 +63,9 @@ impl<'a> View<'a> {
         } else if !m.options.startup_fencing {
             Cause::new("unseen nodes are not fenced (startup-fencing=false)")
                 .with([Fix::Option("startup-fencing", "true")])
+        } else if m.fenced_nodes_may_rejoin_unseen() {
+            Cause::new("a fenced node reboots, and rejoins the other partition (no-quorum-policy=ignore)")
+                .with([Fix::Option("no-quorum-policy", "stop")])
         } else {
             Cause::new(format!("it {seen}, although fencing is enabled"))
         }

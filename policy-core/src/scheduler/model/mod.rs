@@ -457,6 +457,16 @@ impl Model {
         let resource = action.resource.map_or("", |r| self.text(self[r].id));
         action.key.text(resource, &self.symbols)
     }
+
+    /// Whether both sides of a partition fence, and a node that one side has reset can rejoin the other. The first side
+    /// then considers it down while it runs resources. With two members, it has nobody to rejoin.
+    #[must_use]
+    pub fn fenced_nodes_may_rejoin_unseen(&self) -> bool {
+        self.options.fencing_enabled
+            && self.options.no_quorum_policy == QuorumPolicy::Ignore
+            && self.text(self.options.fencing_action).eq_ignore_ascii_case("reboot")
+            && self.nodes.iter().filter(|node| !node.is_remote_type()).count() > 2
+    }
 }
 
 macro_rules! arena {
