@@ -17,9 +17,11 @@ pub mod history;
 mod instances;
 mod node;
 pub mod playground;
+mod quorum;
 pub mod resource_agents;
 
 pub use cleanup::cleanup_requests;
 pub use fencing::{fencing_event, fencing_history};
 pub use instances::{Instance, instances};
 pub use node::{CibResponse, ClientError, NodeClient, xpath_literal};
+pub use quorum::ignores_majority;

@@ -16,7 +16,7 @@ use cib_core::xml::{Document, XmlNode};
 use harness_client::clock::local_now;
 use harness_client::history::{is_secret, without_secrets};
 use harness_client::resource_agents::SystemAgents;
-use harness_client::{cleanup_requests, instances};
+use harness_client::{cleanup_requests, ignores_majority, instances};
 use harness_drive::cluster::Request;
 use maud::{Markup, html};
 use std::collections::{BTreeMap, BTreeSet};
@@ -170,6 +170,9 @@ impl Draft {
             if fences(&old, name) && !fences(&new, name) {
                 self.doubts.push(t!(warning));
             }
+        }
+        if ignores_majority(&self.after) && !ignores_majority(before) {
+            self.doubts.push(t!("quorum-ignored"));
         }
         let found = agents.map(|agents| doubts(before, &self.after, agents)).unwrap_or_default();
         self.doubts.extend(found.into_iter().map(|doubt| html! { span lang="en" { (doubt) } }));

@@ -6,6 +6,7 @@ use cib_core::xml::Document;
 
 use super::session::Session;
 use harness_client::clock::local_now;
+use harness_client::ignores_majority;
 use harness_shell::internal::checker::{self, Verdict};
 
 /// The warning in the words of crmsh [SH-9.1].
@@ -25,6 +26,9 @@ const DEPRECATED_BEFORE: [&str; 3] =
 
 /// The beginning of the message that they replace.
 const NO_FENCING_DEVICES: &str = "Resource start-up disabled since no fencing resources have been defined";
+
+pub(super) const IGNORED_QUORUM: &str = "no-quorum-policy=ignore with three or more nodes: in a split network a service \
+    may run twice, even with fencing, unless fenced nodes stay off. Use no-quorum-policy=stop";
 
 impl Session {
     /// Commits the working copy. With `replace`, it overwrites changes of others since the copy was read.
@@ -77,6 +81,9 @@ impl Session {
             eprintln!("{text}");
             self.error("could not patch cib (rc=78)");
             return false;
+        }
+        if ignores_majority(&after) && !ignores_majority(before) {
+            self.warn(IGNORED_QUORUM);
         }
         self.refresh_copy().is_some() && (!self.options.is_true("core.wait") || super::live::wait(self))
     }

@@ -143,6 +143,9 @@ pub(super) fn default_timeouts(session: &mut Session, arguments: &[String]) -> b
 }
 
 pub(super) fn verify(session: &mut Session, _arguments: &[String]) -> bool {
+    if harness_client::ignores_majority(session.copy().document()) {
+        session.warn(super::commit::IGNORED_QUORUM);
+    }
     let all = session.copy().objects();
     session.verify(all)
 }

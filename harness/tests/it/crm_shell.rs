@@ -402,3 +402,23 @@ fn a_restart_without_a_cluster_changes_nothing() {
     assert!(!shell.batch("resource restart A\n").1);
     assert!(!shell.out(&["crm", "configure", "show"]).contains("target-role"));
 }
+
+#[test]
+fn ignoring_quorum_gets_a_warning_from_three_members_on() {
+    let shell = Shell::new();
+    for (line, warns) in [
+        ("property no-quorum-policy=ignore", false),
+        ("node far:remote", false),
+        ("node n3", true),
+        ("verify", true),
+        ("property no-quorum-policy=stop", false),
+        ("verify", false),
+        ("property no-quorum-policy=ignore", true),
+    ] {
+        let output = shell.metronome(&Vec::from_iter(["crm", "configure"].into_iter().chain(line.split(' '))));
+        // `verify` also looks for the agents, which need not be installed.
+        assert!(output.status.success() || line == "verify", "{line}: {output:?}");
+        let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert_eq!(printed.matches("a service may run twice").count(), usize::from(warns), "{line}: {printed}");
+    }
+}

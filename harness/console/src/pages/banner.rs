@@ -49,6 +49,7 @@ pub(super) fn banner(visit: &Context<'_>, snapshot: &Snapshot) -> Markup {
         div.verdict.(mark.class()) #verdict role="status" {
             h1 { (mark.with(sentence)) }
             @if let Some(advice) = advice { p { (t!(advice)) } }
+            @if harness_client::ignores_majority(&snapshot.cib) { p { (t!("quorum-ignored")) } }
             @for node in &state.nodes {
                 @if let Some(why) = node.disk_failure() {
                     p { (parts::node(&node.name)) ": " span lang="en" { (why) } }

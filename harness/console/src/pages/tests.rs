@@ -51,7 +51,11 @@ impl Source for Fixed {
 }
 
 fn site() -> (Site, Arc<Fixed>) {
-    let cib = Document::parse(&CIB.replace("EVIL", &EVIL.replace('<', "&lt;"))).unwrap();
+    site_of(CIB)
+}
+
+fn site_of(cib: &str) -> (Site, Arc<Fixed>) {
+    let cib = Document::parse(&cib.replace("EVIL", &EVIL.replace('<', "&lt;"))).unwrap();
     let online = vec!["n1".to_owned(), "n2".to_owned()];
     let view = NodeReport { name: "n1".to_owned(), quorate: true, idle: true, online, ..NodeReport::default() };
     let mut failed = Entry::new("n1", Kind::Resource, EVIL).about("web");
@@ -139,4 +143,16 @@ fn stale_data_is_marked() {
     }
     let page = get(&site, "/").body;
     assert!(page.contains("the node has gone") && page.contains("not known") && page.contains(">web<"), "{page}");
+}
+
+#[test]
+fn ignoring_quorum_gets_a_warning_from_three_nodes_on() {
+    let warns = |cib: &str, path| get(&site_of(cib).0, path).body.contains("a service may run twice");
+    let three = CIB.replace("</nodes>", r#"<node id="3" uname="n3"/></nodes>"#);
+    for (cib, expected) in [(CIB, false), (&three, true)] {
+        assert!(!warns(cib, "/"));
+        assert_eq!(warns(cib, "/change?do=configure+property+no-quorum-policy%3Dignore"), expected);
+        let ignoring = cib.replace(r#""cluster-name" value="EVIL""#, r#""no-quorum-policy" value="ignore""#);
+        assert_eq!(warns(&ignoring, "/"), expected);
+    }
 }
