@@ -6,7 +6,7 @@ usage: crm_simulate_fuzz.py fuzz SEED COUNT OUT     mutate inputs of the corpus,
        crm_simulate_fuzz.py reduce FILE             remove what a difference does not need
        crm_simulate_fuzz.py sum LOG ...             totals per output
 
-METRONOME_CORPUS names the corpus folder (default ../shared/corpus/scheduler), METRONOME the program (default
+METRONOME_CORPUS names the folder of the corpora (default ../shared/corpus), METRONOME the program (default
 target/release/metronome). Inputs are translated for the older program: names of options, schema, feature set, roles, times
 of membership. Each output is 0 equal, 1 equal but for ids, order and renamed words, 2 different. What is known to differ
 between the releases and is left in the logs: rounds of the first pass over clone instances, scores merged through
@@ -17,7 +17,7 @@ and without on_node, serialised fencing, keys of notifications of stops that fen
 import sys, os, random, subprocess, tempfile, re, pathlib, json, copy, hashlib, time
 import xml.etree.ElementTree as ET
 from crm_simulate_mutations import OPT, R, mutate, uid
-CORPUS = pathlib.Path(os.environ.get("METRONOME_CORPUS", "../shared/corpus/scheduler"))
+CORPUS = pathlib.Path(os.environ.get("METRONOME_CORPUS", "../shared/corpus")) / "scheduler"
 OURS = [os.environ.get("METRONOME", "target/release/metronome"), "crm_simulate"]
 THEIRS = ["crm_simulate"]
 

@@ -81,10 +81,8 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "needs root"]
     async fn priority_is_not_inherited() {
-        if !rustix::process::geteuid().is_root() {
-            return eprintln!("skipped: only root may lower a nice value");
-        }
         let (sender, told) = mpsc::channel();
         let runtime = Handle::current();
         let nice = move || {

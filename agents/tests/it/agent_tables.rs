@@ -8,17 +8,6 @@ use serde_json::{Value, json};
 use std::fs;
 use std::path::PathBuf;
 
-fn corpus() -> Option<PathBuf> {
-    let dir = std::env::var_os("METRONOME_CORPUS")
-        .map_or_else(|| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../shared/corpus")), PathBuf::from);
-    let dir = dir.join("agents");
-    if dir.is_dir() {
-        return Some(dir);
-    }
-    println!("skipped: no corpus at {}", dir.display());
-    None
-}
-
 fn name_of(table: &Value) -> AgentName {
     let text = |field: &str| table[field].as_str();
     AgentName::new(text("class").expect("class"), text("provider"), text("type").expect("type"))
@@ -111,8 +100,9 @@ fn differences(at: &str, ours: &Value, theirs: &Value, found: &mut Vec<String>) 
 }
 
 #[tokio::test]
+#[ignore = "needs corpus:agents ocf:heartbeat:Dummy"]
 async fn installed_agents_say_what_their_tables_say() {
-    let Some(dir) = corpus() else { return };
+    let dir = testkit::corpus("agents");
     let places = Places::default();
     let (mut compared, mut absent, mut other_version) = (0, Vec::new(), Vec::new());
     let mut wrong = Vec::new();
@@ -133,14 +123,7 @@ async fn installed_agents_say_what_their_tables_say() {
             continue;
         }
         // Fence agents as they print it themselves, before the cluster's changes.
-        let text = match places.metadata(&agent).await {
-            Ok(text) => text,
-            Err(error) => {
-                println!("skipped: {error}");
-                absent.push(agent.to_string());
-                continue;
-            }
-        };
+        let text = places.metadata(&agent).await.unwrap_or_else(|error| panic!("{agent}: {error}"));
         let metadata = Metadata::parse(&text).expect("well formed");
         let (mut ours, mut theirs) = (facts(&metadata), expected(&table));
         if agent.standard == Standard::Stonith {
@@ -160,5 +143,6 @@ async fn installed_agents_say_what_their_tables_say() {
         wrong.extend(found);
     }
     println!("compared: {compared}; another version: {}; not installed: {}", other_version.len(), absent.join(" "));
+    assert!(compared > 0, "no agent is installed");
     assert!(wrong.is_empty(), "{} differences:\n{}", wrong.len(), wrong.join("\n"));
 }

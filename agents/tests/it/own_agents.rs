@@ -214,9 +214,19 @@ async fn secrets_come_from_their_files() {
     assert_eq!(report.parameters["passwd"], "lrm://", "nobody is told the secret");
 }
 
-/// One run of an alert agent per request, in parallel, as the user that is named for them.
 #[tokio::test]
 async fn alerts_run_with_their_environment() {
+    check_alerts().await;
+}
+
+#[tokio::test]
+#[ignore = "needs root"]
+async fn alerts_run_as_their_user_without_supplementary_groups() {
+    assert_eq!(check_alerts().await, ("nobody".to_owned(), run_text("id", &["-g", "nobody"])));
+}
+
+/// Checks that an alert agent runs once per request, in parallel. Returns the user and the groups that it had.
+async fn check_alerts() -> (String, String) {
     use agents::standard::alert::{AlertEvent, AlertTarget, Moment};
     let dir = TempDir::new().unwrap();
     fs::set_permissions(dir.path(), fs::Permissions::from_mode(0o777)).unwrap();
@@ -276,12 +286,7 @@ async fn alerts_run_with_their_environment() {
         "own=x y",
     ];
     assert_eq!(said, expected);
-    if run_text("id", &["-u"]) == "0" {
-        assert_eq!(said_user, user);
-        assert_eq!(groups, run_text("id", &["-g", user]), "no supplementary groups");
-    } else {
-        println!("skipped: not root: alert agents run as {said_user}");
-    }
+    (said_user.to_owned(), groups.to_owned())
 }
 
 fn run_text(program: &str, arguments: &[&str]) -> String {

@@ -1,6 +1,6 @@
 //! Compares the lists and descriptions of installed agents with the output of crmsh's `crm ra`.
 //!
-//! Without `crm` it prints that it is skipped. Starting `crm` takes a while, so only every 40th agent is asked for;
+//! Starting `crm` takes a while, so only every 40th agent is asked for;
 //! `METRONOME_RA_EVERY=1` asks for all.
 use agents::process::{Listing, Places};
 use agents::standard::{AgentName, Metadata, Standard, info};
@@ -51,11 +51,9 @@ fn comparable(text: &str, name: &str) -> String {
 }
 
 #[tokio::test]
+#[ignore = "needs crm"]
 async fn every_agent_is_described_as_by_crmsh() {
-    let Some(classes) = crm(&["ra", "classes"]) else {
-        println!("skipped: no crm here");
-        return;
-    };
+    let classes = crm(&["ra", "classes"]).expect("crm is installed");
     let places = Places::default();
     let listing = Listing::new(&places);
     let providers: Vec<&str> =

@@ -1,18 +1,14 @@
 //! Installed agents run by the executor, with the recorded results of the specification [RA-15].
-//!
-//! An agent that is not installed is printed as skipped; with `METRONOME_REQUIRE_AGENTS` set it is a failure.
-use crate::common::{Local, installed, op, parameters};
+use crate::common::{Local, op, parameters};
 use agents::process::{Places, run_once};
 use agents::standard::{AgentName, Call, Exit, RunId, Standard};
 use std::time::Duration;
 use tempfile::TempDir;
 
 #[tokio::test]
+#[ignore = "needs ocf:pacemaker:Dummy"]
 async fn pacemaker_dummy() {
     let agent = AgentName::ocf("pacemaker", "Dummy");
-    if !installed(&agent) {
-        return;
-    }
     let dir = TempDir::new().unwrap();
     let state = dir.path().join("Dummy.state").display().to_string();
     let mut local = Local::new(Places::default());
@@ -41,11 +37,9 @@ async fn pacemaker_dummy() {
 }
 
 #[tokio::test]
+#[ignore = "needs ocf:pacemaker:Stateful"]
 async fn pacemaker_stateful() {
     let agent = AgentName::ocf("pacemaker", "Stateful");
-    if !installed(&agent) {
-        return;
-    }
     let dir = TempDir::new().unwrap();
     let state = dir.path().join("Stateful.state").display().to_string();
     let mut local = Local::new(Places::default());
@@ -77,15 +71,10 @@ async fn pacemaker_stateful() {
 
 /// Needs a network namespace of its own, with 10.9.8.1/24 on an interface: `.ci/agents` makes one.
 #[tokio::test]
+#[ignore = "needs netns ocf:heartbeat:IPaddr2"]
 async fn heartbeat_ipaddr2() {
     let agent = AgentName::ocf("heartbeat", "IPaddr2");
-    if !installed(&agent) {
-        return;
-    }
-    if std::env::var_os("METRONOME_NETNS").is_none() {
-        println!("skipped: no network namespace of the test's own (METRONOME_NETNS)");
-        return;
-    }
+    assert!(std::env::var_os("METRONOME_NETNS").is_some(), "this test changes addresses: run it with .ci/agents");
     let mut local = Local::new(Places::default());
     let given = [("ip", "10.9.8.77"), ("arp_count", "1")];
     let mut seen = Vec::new();
@@ -123,10 +112,8 @@ async fn fence(places: &Places, agent: &str, action: &str, given: &[(&str, &str)
 }
 
 #[tokio::test]
+#[ignore = "needs fence_dummy"]
 async fn pacemaker_fence_dummy() {
-    if !installed(&AgentName::plain(Standard::Stonith, "fence_dummy")) {
-        return;
-    }
     let dir = TempDir::new().unwrap();
     let file = dir.path().join("status").display().to_string();
     let places = Places::default();

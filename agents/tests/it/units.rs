@@ -1,7 +1,4 @@
 //! Units over a real bus: a `dbus-daemon` of the test's own, with a service manager of the test's own on it [RA-15.4].
-//!
-//! Without `dbus-daemon` these tests print that they are skipped; with `METRONOME_REQUIRE_AGENTS` set that is a
-//! failure.
 use crate::common::{Local, own_places, script};
 use agents::executor::{Operation, Report};
 use agents::process::Places;
@@ -30,7 +27,7 @@ struct Daemon {
 }
 
 impl Daemon {
-    fn start(dir: &Path) -> Option<Self> {
+    fn start(dir: &Path) -> Self {
         let config = dir.join("bus.conf");
         let text = format!(
             "<busconfig><type>session</type><listen>unix:path={}/bus</listen><auth>EXTERNAL</auth><policy \
@@ -41,14 +38,10 @@ impl Daemon {
         fs::write(&config, text).expect("written");
         let mut command = Command::new("dbus-daemon");
         command.arg(format!("--config-file={}", config.display())).args(["--nofork", "--print-address=1"]);
-        let Ok(mut child) = command.stdout(Stdio::piped()).spawn() else {
-            assert!(std::env::var_os("METRONOME_REQUIRE_AGENTS").is_none(), "dbus-daemon is required here");
-            println!("skipped: no dbus-daemon here");
-            return None;
-        };
+        let mut child = command.stdout(Stdio::piped()).spawn().expect("dbus-daemon is installed");
         let mut address = String::new();
         BufReader::new(child.stdout.take().expect("a pipe")).read_line(&mut address).expect("its address");
-        Some(Self { child, address: address.trim().to_owned() })
+        Self { child, address: address.trim().to_owned() }
     }
 }
 
@@ -235,16 +228,16 @@ struct Fixture {
 }
 
 impl Fixture {
-    async fn new() -> Option<Self> {
+    async fn new() -> Self {
         let dir = TempDir::new().unwrap();
-        let daemon = Daemon::start(dir.path())?;
+        let daemon = Daemon::start(dir.path());
         let manager = Manager::default();
         let served = manager.clone().serve(daemon.address.clone()).await;
         // Without this daemon's GUID, so that another daemon can replace it.
         let bus = format!("unix:path={}/bus", dir.path().display());
         let places = Places { bus: Some(bus), ..own_places(&dir) };
         let local = Local::new(places.clone());
-        Some(Self { dir, daemon, manager, served, local, places })
+        Self { dir, daemon, manager, served, local, places }
     }
 
     async fn run(&mut self, unit: &str, action: &str) -> Report {
@@ -273,8 +266,9 @@ fn ended(report: &Report) -> (u8, ExecutionStatus, Option<&str>) {
 }
 
 #[tokio::test]
+#[ignore = "needs dbus-daemon"]
 async fn starting_and_stopping_wait_for_their_jobs() {
-    let Some(mut fixture) = Fixture::new().await else { return };
+    let mut fixture = Fixture::new().await;
     let report = fixture.run("httpd", "start").await;
     assert_eq!(ended(&report), (0, ExecutionStatus::Done, None));
     let calls = [
@@ -319,8 +313,9 @@ async fn starting_and_stopping_wait_for_their_jobs() {
 }
 
 #[tokio::test]
+#[ignore = "needs dbus-daemon"]
 async fn a_failed_start_is_reported() {
-    let Some(mut fixture) = Fixture::new().await else { return };
+    let mut fixture = Fixture::new().await;
     fixture.manager.with(|script| script.conditions = vec!["web.service"]);
     let report = fixture.run("web", "start").await;
     let reason =
@@ -339,23 +334,26 @@ async fn a_failed_start_is_reported() {
 }
 
 #[tokio::test]
+#[ignore = "needs dbus-daemon"]
 async fn many_other_jobs_delay_no_start() {
-    let Some(mut fixture) = Fixture::new().await else { return };
+    let mut fixture = Fixture::new().await;
     fixture.manager.with(|script| script.other_jobs = 500);
     assert_eq!(ended(&fixture.run("web", "start").await), (0, ExecutionStatus::Done, None));
 }
 
 #[tokio::test]
+#[ignore = "needs dbus-daemon"]
 async fn a_job_is_known_by_its_path_even_if_the_unit_has_another_name() {
-    let Some(mut fixture) = Fixture::new().await else { return };
+    let mut fixture = Fixture::new().await;
     fixture.manager.with(|script| script.jobs.insert("mysql.service".into(), "dependency"));
     let reason = "systemd start job for mysql.service failed with result 'dependency'";
     assert_eq!(ended(&fixture.run("mysql", "start").await), (1, ExecutionStatus::Error, Some(reason)));
 }
 
 #[tokio::test]
+#[ignore = "needs dbus-daemon"]
 async fn a_manager_that_executes_itself_anew_fails_no_job() {
-    let Some(mut fixture) = Fixture::new().await else { return };
+    let mut fixture = Fixture::new().await;
     fixture.manager.with(|script| script.jobs.insert("db.service".into(), "lost"));
     fixture.fails("StartUnit", "db.service", "DBus.Error.ServiceUnknown", "");
     let manager = fixture.manager.clone();
@@ -369,8 +367,9 @@ async fn a_manager_that_executes_itself_anew_fails_no_job() {
 }
 
 #[tokio::test]
+#[ignore = "needs dbus-daemon"]
 async fn a_unit_with_a_queued_job_or_an_unknown_state_is_not_stopped() {
-    let Some(mut fixture) = Fixture::new().await else { return };
+    let mut fixture = Fixture::new().await;
     fixture.manager.with(|script| script.jobs.insert("db.service".into(), "never"));
     assert_eq!(fixture.local.run(operation("db", "monitor").timeout_ms(1000)).await.rc.0, 1);
     fixture.fails("Get", "web.service", "DBus.Error.NoReply", "Remote peer disconnected");
@@ -378,8 +377,9 @@ async fn a_unit_with_a_queued_job_or_an_unknown_state_is_not_stopped() {
 }
 
 #[tokio::test]
+#[ignore = "needs dbus-daemon"]
 async fn a_job_that_never_ends_is_given_up() {
-    let Some(mut fixture) = Fixture::new().await else { return };
+    let mut fixture = Fixture::new().await;
     fixture.manager.with(|script| script.jobs.insert("slow.service".into(), "never"));
     let report = fixture.local.run(operation("slow", "start").timeout_ms(1500)).await;
     let reason = "start action for systemd unit slow did not complete in time";
@@ -394,8 +394,9 @@ async fn a_job_that_never_ends_is_given_up() {
 }
 
 #[tokio::test]
+#[ignore = "needs dbus-daemon"]
 async fn monitors_by_state() {
-    let Some(mut fixture) = Fixture::new().await else { return };
+    let mut fixture = Fixture::new().await;
     for (state, expected) in [
         ("active", (0, ExecutionStatus::Done, None)),
         ("reloading", (0, ExecutionStatus::Done, None)),
@@ -425,8 +426,9 @@ async fn monitors_by_state() {
 }
 
 #[tokio::test]
+#[ignore = "needs dbus-daemon"]
 async fn names_and_errors() {
-    let Some(mut fixture) = Fixture::new().await else { return };
+    let mut fixture = Fixture::new().await;
     let unknown = "systemd1.NoSuchUnit";
     fixture.fails("StartUnit", "x.service", unknown, "");
     fixture.fails("StopUnit", "x.service", unknown, "");
@@ -458,8 +460,9 @@ async fn names_and_errors() {
 }
 
 #[tokio::test]
+#[ignore = "needs dbus-daemon"]
 async fn services_are_scripts_or_units() {
-    let Some(mut fixture) = Fixture::new().await else { return };
+    let mut fixture = Fixture::new().await;
     script(&fixture.dir.path().join("init.d/both"), "#!/bin/sh\nexit 3\n");
     fixture.states("both.service", &["active"]);
     fixture.states("masked.service", &["active"]);
@@ -478,8 +481,9 @@ async fn services_are_scripts_or_units() {
 }
 
 #[tokio::test]
+#[ignore = "needs dbus-daemon"]
 async fn without_a_bus_it_says_so_and_with_one_again_it_works() {
-    let Some(mut fixture) = Fixture::new().await else { return };
+    let mut fixture = Fixture::new().await;
     fixture.states("db.service", &["active"]);
     assert_eq!(fixture.run("db", "monitor").await.rc.0, 0);
     let dir = fixture.dir.path().to_owned();
@@ -496,7 +500,7 @@ async fn without_a_bus_it_says_so_and_with_one_again_it_works() {
     assert_eq!(ended(&report), (1, ExecutionStatus::Error, Some("No DBus connection")));
     let units = Units::new(fixture.places.bus.clone(), fixture.places.override_dir.clone());
     assert!(units.list().await.is_empty() && !units.exists("db").await);
-    fixture.daemon = Daemon::start(&dir).expect("it was there before");
+    fixture.daemon = Daemon::start(&dir);
     fixture.served = fixture.manager.clone().serve(fixture.daemon.address.clone()).await;
     assert_eq!(fixture.run("db", "monitor").await.rc.0, 0, "the same executor, another connection");
 }

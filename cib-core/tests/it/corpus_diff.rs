@@ -13,8 +13,9 @@ fn pretty(patch: Option<&Patch>) -> String {
 }
 
 #[test]
+#[ignore = "needs corpus:cib"]
 fn diff_corpus() {
-    let Some(group) = Group::open("cib/diff") else { return };
+    let group = Group::open("cib/diff");
     let names = ["patch", "cpatch", "upatch", "digest", "text", "apply", "capply"];
     let mut tally = Tally::new(&names);
     for case in group.cases() {

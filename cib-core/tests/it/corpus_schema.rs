@@ -5,8 +5,9 @@ use cib_core::cib::{Cib, Holder, Operation, Request};
 use cib_core::schema;
 
 #[test]
+#[ignore = "needs corpus:cib"]
 fn schema_corpus() {
-    let Some(group) = Group::open("cib/schema") else { return };
+    let group = Group::open("cib/schema");
     let mut tally = Tally::new(&["validate", "upgrade"]);
     for case in group.cases() {
         let Some(text) = group.read(&format!("{case}.in.xml")) else { continue };

@@ -1,6 +1,4 @@
 //! The corpus of the crm language: text to CIB, and CIB to text.
-//!
-//! The cases are looked for in `$METRONOME_CORPUS/crmsh` or `../shared/corpus/crmsh`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -37,17 +35,6 @@ impl Agents for CorpusAgents {
             |name: &str| AgentAction { name: name.to_owned(), advised: vec![("timeout".to_owned(), "20s".to_owned())] };
         Some(AgentMetaData { parameters, actions: vec![action("start"), action("stop"), action("monitor")] })
     }
-}
-
-fn corpus() -> Option<PathBuf> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let corpus = std::env::var_os("METRONOME_CORPUS").map_or_else(|| root.join("../shared/corpus"), PathBuf::from);
-    let corpus = corpus.join("crmsh");
-    if corpus.join("cases.tsv").is_file() {
-        return Some(corpus);
-    }
-    println!("skipped: no corpus at {}", corpus.display());
-    None
 }
 
 struct Case {
@@ -89,8 +76,9 @@ fn open(doc: &Document) -> Configuration<'static> {
 
 /// Text to CIB: the configuration after loading the text; the exit status; for what the text of the session shows.
 #[test]
+#[ignore = "needs corpus:crmsh"]
 fn text_to_cib() {
-    let Some(corpus) = corpus() else { return };
+    let corpus = testkit::corpus("crmsh");
     let cases = cases(&corpus, &["load", "parse"]);
     let mut failed = Vec::new();
     for case in &cases {
@@ -127,8 +115,9 @@ fn with_end_mark(text: &str) -> String {
 
 /// CIB to text: what `show` prints of the configuration of every case, whatever made it.
 #[test]
+#[ignore = "needs corpus:crmsh"]
 fn cib_to_text() {
-    let Some(corpus) = corpus() else { return };
+    let corpus = testkit::corpus("crmsh");
     let cases = cases(&corpus, &["load", "parse", "script", "script-ask"]);
     let mut failed = Vec::new();
     for case in &cases {

@@ -168,9 +168,10 @@ fn random_merges_follow_the_schema() {
 }
 
 #[test]
+#[ignore = "needs crm_verify"]
 fn crm_verify_accepts_the_merge_of_what_it_accepts() {
     let verify = |doc: &Document| Command::new("crm_verify").args(["-V", "--xml-text", &doc.write()]).output();
-    let Ok(base) = verify(&parse(BASE)) else { return println!("skipped: crm_verify is not installed") };
+    let base = verify(&parse(BASE)).expect("crm_verify is installed");
     assert!(base.status.success(), "{base:?}");
     let mut compared = 0;
     for (seed, [ours, theirs]) in random_sides(20) {

@@ -19,10 +19,10 @@ fn text(path: &Path) -> &str {
 }
 
 #[test]
+#[ignore = "needs crm_diff cibadmin"]
 fn pacemaker_tools_agree() {
-    if run("crm_diff", &["--version"]).is_none() || run("cibadmin", &["--version"]).is_none() {
-        println!("skipped: crm_diff and cibadmin are not installed");
-        return;
+    for tool in ["crm_diff", "cibadmin"] {
+        assert!(run(tool, &["--version"]).is_some(), "{tool} is not installed");
     }
     let pairs: u64 = std::env::var("METRONOME_PAIRS").ok().and_then(|n| n.parse().ok()).unwrap_or(25);
     let first: u64 = std::env::var("METRONOME_FIRST").ok().and_then(|n| n.parse().ok()).unwrap_or(0);

@@ -3,8 +3,6 @@
 use cib_core::cib::{CallOptions, Cib, Code, Holder, Operation, Outcome, Request, peer};
 use cib_core::xml::Document;
 
-use crate::corpus::Group;
-
 const START: &str = r#"<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.9"
   epoch="5" num_updates="3" admin_epoch="0"><configuration>
   <crm_config><cluster_property_set id="o"><nvpair id="acl" name="enable-acl" value="true"/></cluster_property_set>
@@ -260,7 +258,7 @@ fn requests_keep_to_what_peers_know() {
 /// Replays all messages that the first node of a real cluster received, and compares the digests that it reported.
 #[test]
 fn a_replayed_recording_has_the_recorded_digests() {
-    let Some(recording) = Group::open("pacemaker-talk").and_then(|group| group.read("life.txt")) else { return };
+    let recording = std::fs::read_to_string(testkit::data("pacemaker-talk/life.txt")).unwrap();
     let (mut cib, mut requests, mut digests) = (Cib::empty_as_peer(), 0, 0);
     let lines: Vec<&str> = recording.lines().collect();
     for pair in lines.windows(2).filter(|pair| pair[0].split_whitespace().nth(1) == Some("cib")) {

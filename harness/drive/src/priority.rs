@@ -121,10 +121,8 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root"]
     fn worker_threads_drop_the_raised_priority() {
-        if !rustix::process::geteuid().is_root() {
-            return eprintln!("skipped: only root may raise priorities");
-        }
         let asked = config("sched_rr: no\npriority: -5");
         let seen = thread::spawn(move || {
             assert_eq!(of_process(&asked), None);

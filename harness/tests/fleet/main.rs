@@ -567,7 +567,9 @@ fn example_path(name: &str) -> PathBuf {
     let mut path: PathBuf = std::env::current_exe().unwrap();
     path.pop();
     path.pop();
-    path.join("examples").join(name)
+    path.extend(["examples", name]);
+    assert!(path.exists(), "first run: cargo build -p harness --profile test --example {name}");
+    path
 }
 
 fn example(name: &str, arguments: &[&str]) -> Example {

@@ -1,6 +1,4 @@
 //! The corpus of the `crm` shell: runs the program for every case with commands, on a CIB in a file.
-//!
-//! The cases are looked for in `$METRONOME_CORPUS/crmsh` or `../shared/corpus/crmsh`.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -8,21 +6,6 @@ use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use cib_core::xml::{Document, XmlNode};
-
-fn corpus() -> Option<PathBuf> {
-    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
-    let corpus = std::env::var_os("METRONOME_CORPUS").map_or_else(|| root.join("../shared/corpus"), PathBuf::from);
-    let corpus = corpus.join("crmsh");
-    if !corpus.join("cases.tsv").is_file() {
-        println!("skipped: no corpus at {}", corpus.display());
-        return None;
-    }
-    if !Path::new("/usr/lib/ocf/resource.d/heartbeat/Dummy").is_file() {
-        println!("skipped: the resource agents that the cases use are not installed");
-        return None;
-    }
-    Some(corpus)
-}
 
 fn equal(a: &Document, x: XmlNode, b: &Document, y: XmlNode) -> bool {
     let attributes = |doc: &Document, node| -> BTreeMap<String, String> {
@@ -101,8 +84,9 @@ fn differences(corpus: &Path, name: &str, mode: &str, base: &str, exit: &str) ->
 }
 
 #[test]
+#[ignore = "needs corpus:crmsh ocf:heartbeat:Dummy"]
 fn the_shell_leaves_the_same_configuration_and_status() {
-    let Some(corpus) = corpus() else { return };
+    let corpus = testkit::corpus("crmsh");
     let table = fs::read_to_string(corpus.join("cases.tsv")).expect("cases.tsv");
     let mut count = 0;
     let mut unequal: BTreeMap<&str, Vec<String>> = BTreeMap::new();

@@ -1,7 +1,6 @@
 //! Sessions and listings as in tutorials: from the first option to the last constraint, with remarks after the
 //! commands, and listings that are loaded unchanged.
 
-use std::path::Path;
 use std::process::{Command, Stdio};
 
 const CIB: &str = r#"<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.9" admin_epoch="0" epoch="1"
@@ -12,15 +11,10 @@ const CIB: &str = r#"<cib crm_feature_set="3.16.1" validate-with="pacemaker-3.9"
 struct Shell(tempfile::TempDir);
 
 impl Shell {
-    /// `None` where the agents of the tutorials are not installed.
-    fn new() -> Option<Shell> {
-        if !Path::new("/usr/lib/ocf/resource.d/heartbeat/IPaddr").exists() {
-            println!("skipped: no resource agents on this machine");
-            return None;
-        }
+    fn new() -> Shell {
         let folder = tempfile::tempdir().expect("a folder");
         std::fs::write(folder.path().join("cib.xml"), CIB).expect("a file");
-        Some(Shell(folder))
+        Shell(folder)
     }
 
     fn crm(&self, words: &[&str]) -> (String, bool) {
@@ -58,8 +52,9 @@ impl Shell {
 }
 
 #[test]
+#[ignore = "needs ocf:heartbeat:IPaddr"]
 fn a_web_service_grows_command_by_command() {
-    let Some(shell) = Shell::new() else { return };
+    let shell = Shell::new();
     for words in [["property", "stonith-enabled=false"], ["property", "no-quorum-policy=ignore"]] {
         let (text, fine) = shell.crm(&[&["configure"], &words[..]].concat());
         assert!(fine, "{text}");
@@ -106,8 +101,9 @@ fn a_web_service_grows_command_by_command() {
 }
 
 #[test]
+#[ignore = "needs ocf:heartbeat:IPaddr"]
 fn a_replicated_disk_has_one_master() {
-    let Some(shell) = Shell::new() else { return };
+    let shell = Shell::new();
     shell.session(
         "configure\nproperty stonith-enabled=false\n\
          primitive store ocf:pacemaker:Stateful op monitor role=Master interval=25s timeout=20s op monitor role=Slave \
@@ -123,8 +119,9 @@ fn a_replicated_disk_has_one_master() {
 }
 
 #[test]
+#[ignore = "needs ocf:heartbeat:IPaddr"]
 fn listings_are_loaded_as_printed() {
-    let Some(shell) = Shell::new() else { return };
+    let shell = Shell::new();
     // From crmsh 1.2 with Corosync 1, with remarks.
     shell.load(
         "node left.lab\nnode right.lab        #two machines\n\

@@ -51,11 +51,9 @@ impl Draw {
 }
 
 #[test]
+#[ignore = "needs iso8601"]
 fn dates_durations_and_sums_match_pacemaker() {
-    if run("iso8601", &["--version"]).is_none() {
-        println!("skipped: iso8601 is not installed");
-        return;
-    }
+    assert!(run("iso8601", &["--version"]).is_some(), "iso8601 is not installed");
     let own = env!("CARGO_BIN_EXE_metronome");
     let mut draw = Draw(7);
     let shapes = ["", "-L", "-O", "-W", "-s", "-S"];

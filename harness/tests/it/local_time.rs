@@ -1,7 +1,6 @@
 //! Hours in rules are those of the machine's time zone, even when summer time begins or ends. The expected hours are
 //! those of Pacemaker's `crm_simulate` (2.1.5).
 
-use std::path::Path;
 use std::process::Command;
 
 /// The hours of these for which a rule with that hour passes at an epoch second in Berlin.
@@ -34,11 +33,8 @@ fn hours(at: i64, among: std::ops::RangeInclusive<u32>) -> Vec<u32> {
 }
 
 #[test]
+#[ignore = "needs /usr/share/zoneinfo/Europe/Berlin"]
 fn an_hour_may_come_twice_or_never() {
-    if !Path::new("/usr/share/zoneinfo/Europe/Berlin").exists() {
-        println!("skipped: no time zones here");
-        return;
-    }
     assert_eq!(hours(1_705_320_000, 11..=15), [13], "12:00 UTC in winter");
     assert_eq!(hours(1_721_044_800, 11..=15), [14], "12:00 UTC in summer");
     assert_eq!((hours(1_792_888_200, 1..=3), hours(1_792_891_800, 1..=3)), (vec![2], vec![2]), "2026-10-25");

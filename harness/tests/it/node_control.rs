@@ -239,10 +239,8 @@ primitive t ocf:demo:Thing params file=/nowhere meta target-role=Stopped
 /// [CT-6.7], [CT-6.8]: a user other than root has the rights from the configuration, even if the request names somebody
 /// else.
 #[test]
+#[ignore = "needs root"]
 fn a_node_authenticates_its_caller() {
-    if !rustix::process::geteuid().is_root() {
-        return println!("skipped: a_node_knows_who_asks needs root, to be somebody else for a while");
-    }
     let folder = tempfile::tempdir().unwrap();
     let running = Running::start(folder.path());
     wait("rest", || running.status().idle);

@@ -5,7 +5,6 @@ use cib_core::xml::{Document, Limits};
 use policy_core::display::report::{Display, Monitor, Report, monitor};
 use policy_core::scheduler::model::Model;
 use policy_core::{Options, prepare};
-use std::path::Path;
 
 /// All output of `crm_mon`, as text and as XML.
 fn shown(cib: Document) -> Option<Vec<String>> {
@@ -23,10 +22,9 @@ fn shown(cib: Document) -> Option<Vec<String>> {
 }
 
 #[test]
+#[ignore = "needs corpus:scheduler"]
 fn every_cluster_of_the_corpus_looks_the_same() {
-    let corpus = std::env::var("METRONOME_CORPUS").unwrap_or_else(|_| "../../shared/corpus".to_owned());
-    let folder = Path::new(&corpus).join("scheduler/xml");
-    let Ok(files) = std::fs::read_dir(&folder) else { return println!("skipped: no corpus at {}", folder.display()) };
+    let files = std::fs::read_dir(testkit::corpus("scheduler/xml")).unwrap();
     let request = Request { options: CallOptions::BRIEF, ..Request::new(Operation::Query) };
     let mut shortened = 0;
     for file in files.flatten().map(|file| file.path()) {

@@ -6,7 +6,6 @@ use policy_core::display::simulate;
 use policy_core::scheduler::graph;
 use policy_core::scheduler::model::{Model, Wants};
 use policy_core::{Options, schedule};
-use std::path::Path;
 
 /// A deterministic pseudo-random number generator.
 struct Numbers(u64);
@@ -218,13 +217,9 @@ fn absurd_numbers_of_instances_are_refused() {
 
 /// Every case of the corpus, changed a little. `METRONOME_ROUNDS` says how often.
 #[test]
+#[ignore = "needs corpus:scheduler"]
 fn mutated_corpus_does_not_panic() {
-    let corpus = std::env::var("METRONOME_CORPUS").unwrap_or_else(|_| "../../shared/corpus".to_owned());
-    let folder = Path::new(&corpus).join("scheduler/xml");
-    let Ok(files) = std::fs::read_dir(&folder) else {
-        println!("skipped: no corpus at {}", folder.display());
-        return;
-    };
+    let files = std::fs::read_dir(testkit::corpus("scheduler/xml")).unwrap();
     let rounds = std::env::var("METRONOME_ROUNDS").ok().and_then(|r| r.parse().ok()).unwrap_or(1);
     let mut files: Vec<_> = files.flatten().map(|f| f.path()).collect();
     files.sort();

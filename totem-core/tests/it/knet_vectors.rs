@@ -1,22 +1,10 @@
 //! The link layer against packets of Corosync.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 
 use bytes::Bytes;
 use totem_core::config::{Cipher, Crypto, Hash};
 use totem_core::link::{Body, Packet, Protection};
-
-fn corpus() -> Option<PathBuf> {
-    let root = std::env::var_os("METRONOME_CORPUS")
-        .map_or_else(|| PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../shared/corpus"), PathBuf::from);
-    let folder = root.join("knet");
-    if !folder.is_dir() {
-        println!("skipped: no corpus at {}", folder.display());
-        return None;
-    }
-    Some(folder)
-}
 
 fn unhex(text: &str) -> Bytes {
     (0..text.len() / 2).map(|i| u8::from_str_radix(&text[2 * i..2 * i + 2], 16).unwrap()).collect::<Vec<_>>().into()
@@ -29,7 +17,7 @@ fn lines(folder: &std::path::Path, name: &str) -> Vec<Vec<String>> {
 
 #[test]
 fn clear_packets_of_corosync_reencode() {
-    let Some(folder) = corpus() else { return };
+    let folder = testkit::data("knet");
     let mut seen: BTreeMap<String, u32> = BTreeMap::new();
     for name in ["plain", "two-links", "restart", "mtu-blackhole", "compressed"] {
         for words in lines(&folder, name) {
@@ -54,7 +42,7 @@ fn clear_packets_of_corosync_reencode() {
 
 #[test]
 fn protected_packets_of_corosync_open_seal_and_refuse_changes() {
-    let Some(folder) = corpus() else { return };
+    let folder = testkit::data("knet");
     let keys = std::fs::read_to_string(folder.join("keys.txt")).unwrap();
     let key = |name: &str| unhex(keys.lines().find_map(|l| l.strip_prefix(name)).unwrap().trim());
     let mut opened = 0;

@@ -2,7 +2,6 @@
 //! same bytes apart from padding, and a replay leads to the states that the real tools printed [QG-17].
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -11,18 +10,6 @@ use totem_core::quorum::{Options, Roster, VoteQuorum};
 use totem_core::sync::{Service, ServiceMessage, SyncPhase};
 use totem_core::wire::{ByteOrder, NodeId, RingId};
 use totem_core::{config, groups, quorum};
-
-fn corpus() -> Option<PathBuf> {
-    let root = std::env::var_os("METRONOME_CORPUS")
-        .map(PathBuf::from)
-        .unwrap_or_else(|| PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../shared/corpus"));
-    let folder = root.join("corosync");
-    if folder.is_dir() {
-        return Some(folder);
-    }
-    println!("skipped: no corpus at {}", folder.display());
-    None
-}
 
 /// One captured message.
 struct Captured {
@@ -128,7 +115,7 @@ fn without_padding(kind: &str, data: &[u8]) -> Vec<u8> {
 
 #[test]
 fn every_message_of_corosync_decodes_and_reencodes() {
-    let Some(folder) = corpus() else { return };
+    let folder = testkit::data("corosync");
     let mut seen: BTreeMap<String, u32> = BTreeMap::new();
     for file in FILES {
         for captured in read(&folder, file) {
@@ -308,7 +295,7 @@ fn printed(folder: &std::path::Path, heading: &str, nth: usize) -> (u32, u32, u3
 
 #[test]
 fn replay_of_a_partition_reaches_the_state_that_the_real_tool_printed() {
-    let Some(folder) = corpus() else { return };
+    let folder = testkit::data("corosync");
     let all = read(&folder, "partition-merge");
     let mut replay = Replay::new(1, "provider: corosync_votequorum", 3);
     for captured in all.iter().take_while(|c| c.fields["ring"] != "1.15") {
@@ -319,7 +306,7 @@ fn replay_of_a_partition_reaches_the_state_that_the_real_tool_printed() {
 
 #[test]
 fn replay_of_a_reconfiguration_follows_expected_votes_and_votes() {
-    let Some(folder) = corpus() else { return };
+    let folder = testkit::data("corosync");
     let all = read(&folder, "form-reconfigure-kill");
     let mut replay = Replay::new(1, "provider: corosync_votequorum", 3);
     let mut states = Vec::new();
@@ -337,7 +324,7 @@ fn replay_of_a_reconfiguration_follows_expected_votes_and_votes() {
 
 #[test]
 fn replay_around_a_device_reaches_the_states_that_the_real_tool_printed() {
-    let Some(folder) = corpus() else { return };
+    let folder = testkit::data("corosync");
     let all = read(&folder, "quorum-device");
     let mut replay = Replay::new(1, "provider: corosync_votequorum\ndevice {\nmodel: net\n}", 2);
     let series = |nth| printed(&folder, "series: quorumtool -s around a quorum device", nth);
@@ -360,7 +347,7 @@ fn replay_around_a_device_reaches_the_states_that_the_real_tool_printed() {
 
 #[test]
 fn replay_of_waiting_and_an_orderly_leave() {
-    let Some(folder) = corpus() else { return };
+    let folder = testkit::data("corosync");
     let all = read(&folder, "wait-for-all-downscale");
     let mut replay = Replay::new(1, "provider: corosync_votequorum\nwait_for_all: 1\nallow_downscale: 1", 2);
     let mut last = BTreeMap::new();

@@ -2,21 +2,9 @@
 
 use bytes::Bytes;
 use std::fmt::Write as _;
-use std::path::PathBuf;
 use totem_core::wire::{
     Body, ByteOrder, Datagram, ENCAPSULATED, Executive, GROUP_SYNC, GroupHeader, Multicast, NodeId, Packed, SyncMessage,
 };
-
-fn corpus(part: &str) -> Option<PathBuf> {
-    let root = std::env::var_os("METRONOME_CORPUS")
-        .map_or_else(|| PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../shared/corpus"), PathBuf::from);
-    let dir = root.join(part);
-    if dir.is_dir() {
-        return Some(dir);
-    }
-    println!("skipped: no corpus at {}", dir.display());
-    None
-}
 
 fn unhex(text: &str) -> Bytes {
     (0..text.len() / 2).map(|i| u8::from_str_radix(&text[2 * i..2 * i + 2], 16).unwrap()).collect()
@@ -168,7 +156,7 @@ fn sync(out: &mut String, data: &Bytes, order: ByteOrder) {
 
 #[test]
 fn captured_packets() {
-    let Some(dir) = corpus("totem") else { return };
+    let dir = testkit::data("totem");
     let mut files: Vec<_> = std::fs::read_dir(dir)
         .unwrap()
         .map(|e| e.unwrap().path())

@@ -100,15 +100,6 @@ pub(crate) fn own_agent(dir: &TempDir, body: &str) -> AgentName {
     AgentName::ocf("own", "A")
 }
 
-pub(crate) fn installed(agent: &AgentName) -> bool {
-    let found = matches!(Places::default().find(agent), agents::process::Found::Program(_));
-    if !found {
-        assert!(std::env::var_os("METRONOME_REQUIRE_AGENTS").is_none(), "{agent} is required here, and not installed");
-        println!("skipped: {agent} is not installed");
-    }
-    found
-}
-
 pub(crate) fn op(agent: &AgentName, id: &str, action: &str, given: &[(&str, &str)]) -> Operation {
     Operation::new(id, agent.clone(), action).timeout_ms(20_000).parameters(parameters(given))
 }

@@ -1,4 +1,4 @@
-//! Finding the corpus, and counting what is equal.
+//! Reading the corpus, and counting what is equal.
 #![allow(dead_code, unreachable_pub)]
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,18 +11,8 @@ pub struct Group {
 }
 
 impl Group {
-    /// The directory, if there is a corpus on this machine; says so where there is none.
-    pub fn open(name: &str) -> Option<Group> {
-        let root = match std::env::var_os("METRONOME_CORPUS") {
-            Some(root) => PathBuf::from(root),
-            None => PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../shared/corpus"),
-        };
-        let dir = root.join(name);
-        if !dir.is_dir() {
-            println!("skipped: no corpus at {}", dir.display());
-            return None;
-        }
-        Some(Group { dir })
+    pub fn open(name: &str) -> Group {
+        Group { dir: testkit::corpus(name) }
     }
 
     /// The names of the cases: what stands before the first dot of file names.

@@ -107,11 +107,9 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root"]
     fn loopback_answers_if_icmp_is_permitted() {
         let here: IpAddr = "127.0.0.1".parse().unwrap();
-        match ask(&[here], Duration::from_secs(2)) {
-            Ok(answered) => assert_eq!(answered, [here]),
-            Err(error) => println!("skipped: no ICMP socket here: {error}"),
-        }
+        assert_eq!(ask(&[here], Duration::from_secs(2)).unwrap(), [here]);
     }
 }

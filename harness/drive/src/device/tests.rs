@@ -121,10 +121,8 @@ fn a_shared_disk_votes_for_a_node_that_is_alone() {
 }
 
 #[test]
+#[ignore = "needs root"]
 fn a_ping_target_votes_for_a_node_that_reaches_it() {
-    if super::ping::ask(&["127.0.0.1".parse().unwrap()], Duration::from_millis(500)).is_err() {
-        return println!("skipped: no ICMP socket here");
-    }
     let keys = "model: ping\nping {\naddress: 127.0.0.1\ninterval: 1000\n}\n";
     let (quorate, log) = runs_alone(&config(keys), LONG, |quorate, _| quorate);
     assert!(quorate, "{log:?}");

@@ -3,25 +3,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use cib_core::schema;
 use cib_core::xml::{Document, Limits};
 
 use super::tool::{Finished, Surroundings};
-
-fn corpus(group: &str) -> Option<PathBuf> {
-    let root = match std::env::var_os("METRONOME_CORPUS") {
-        Some(root) => PathBuf::from(root),
-        None => PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../../shared/corpus"),
-    };
-    let dir = root.join("cib").join(group);
-    if !dir.is_dir() {
-        println!("skipped: no corpus at {}", dir.display());
-        return None;
-    }
-    Some(dir)
-}
 
 fn run(program: &str, args: &[String], around: &Surroundings) -> Finished {
     match program {
@@ -96,7 +83,7 @@ fn found(dir: &Path, name: &str, work: &Path, before: &str) -> Case {
 }
 
 fn group(group: &str) {
-    let Some(dir) = corpus(group) else { return };
+    let dir = testkit::corpus("cib").join(group);
     let temporary = tempfile::tempdir().expect("a temporary directory");
     let work = temporary.path().join("cib.xml");
     let names: BTreeSet<String> = fs::read_dir(&dir)
@@ -133,16 +120,19 @@ fn group(group: &str) {
 }
 
 #[test]
-fn operations() {
+#[ignore = "needs corpus:cib"]
+fn recorded_operations() {
     group("op");
 }
 
 #[test]
-fn access_control() {
+#[ignore = "needs corpus:cib"]
+fn recorded_access_control() {
     group("acl");
 }
 
 #[test]
-fn schemas() {
+#[ignore = "needs corpus:cib"]
+fn recorded_schemas() {
     group("schema");
 }

@@ -1,8 +1,6 @@
 //! Compares the tools' output with that of Corosync's. Each section is read into a report, which must print the same
 //! section again, byte for byte.
 
-use std::path::PathBuf;
-
 use totem_core::config::Value;
 
 use super::{cfgtool, cmapctl, cpgtool, quorumtool};
@@ -10,15 +8,8 @@ use harness_drive::control::{
     GroupRow, LinkReport, LinkRow, NodeRow, QuorumReport, QuorumRow, TypedValue, VoteReport, to_hex,
 };
 
-fn outputs() -> Option<String> {
-    let root = std::env::var_os("METRONOME_CORPUS")
-        .map_or_else(|| PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("../../../shared/corpus"), PathBuf::from);
-    let file = root.join("corosync/tool-outputs.txt");
-    let text = std::fs::read_to_string(&file).ok();
-    if text.is_none() {
-        println!("skipped: no corpus at {}", file.display());
-    }
-    text
+fn outputs() -> String {
+    std::fs::read_to_string(testkit::data("corosync/tool-outputs.txt")).unwrap()
 }
 
 /// Reads a printed status. Returns the report and the date.
@@ -75,7 +66,7 @@ fn read_status(block: &str) -> (QuorumReport, String) {
 
 #[test]
 fn every_status_of_the_real_quorum_tool_prints_again() {
-    let Some(text) = outputs() else { return };
+    let text = outputs();
     let mut seen = 0;
     for part in text.split("Quorum information\n").skip(1) {
         let end = part.find("exit=").unwrap();
@@ -98,7 +89,7 @@ fn section<'a>(text: &'a str, heading: &str) -> &'a str {
 
 #[test]
 fn every_table_of_the_real_group_tool_prints_again() {
-    let Some(text) = outputs() else { return };
+    let text = outputs();
     let row = |group: &[u8], pid, node: u32| GroupRow {
         group: to_hex(group),
         pid,
@@ -159,7 +150,7 @@ fn knet(connected: bool) -> LinkReport {
 
 #[test]
 fn links_and_nodes_print_as_the_real_configuration_tool_shows_them() {
-    let Some(text) = outputs() else { return };
+    let text = outputs();
     let report = udpu();
     let all = format!("{}{}{}", cfgtool::links(&report, false), cfgtool::links(&report, true), cfgtool::nodes(&report));
     assert!(text.contains(&all), "{all}");
@@ -178,7 +169,7 @@ fn links_and_nodes_print_as_the_real_configuration_tool_shows_them() {
 
 #[test]
 fn every_key_of_the_real_key_tool_prints_again() {
-    let Some(text) = outputs() else { return };
+    let text = outputs();
     let listing = text.split("### corosync-cmapctl  (all keys").nth(1).unwrap();
     let mut seen = 0;
     for line in listing.lines().skip(1).take_while(|l| !l.is_empty()) {
@@ -195,7 +186,7 @@ fn every_key_of_the_real_key_tool_prints_again() {
 
 #[test]
 fn the_view_of_a_node_has_the_keys_of_a_real_one() {
-    let Some(text) = outputs() else { return };
+    let text = outputs();
     let conf = "totem {\nversion: 2\ncluster_name: qg\n\
         transport: udpu\ntoken: 1000\n}\n\
         quorum {\nprovider: corosync_votequorum\n\

@@ -149,7 +149,8 @@ mod tests {
 
     #[test]
     fn a_folder_protects_the_copy_as_it_does_the_original() {
-        let root = tempfile::tempdir().unwrap();
+        // Other users must be able to reach it, and `TMPDIR` may be private.
+        let root = tempfile::tempdir_in("/tmp").unwrap();
         let (folder, path) = (root.path().join("keys"), root.path().join("keys/key"));
         let set_mode = |path: &Path, mode| fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
         let modes = || [&folder, &path].map(|path| Access::of(path).unwrap().mode);
@@ -162,9 +163,6 @@ mod tests {
         fs::remove_dir_all(&folder).unwrap();
         assert_eq!((file.clone().install(&path).unwrap(), modes()), (None, [0o710, 0o644]));
         set_mode(&folder, 0o755);
-        if File::read(&path).unwrap().enclosed {
-            return println!("skipped the open folder: the temporary directory is closed to other users");
-        }
         assert_eq!((file.install(&path).unwrap().is_some(), modes()), (true, [0o755, 0o600]));
     }
 }

@@ -1,7 +1,6 @@
 use super::*;
 use cib_core::cib::{Cib, peer};
 use std::collections::BTreeMap;
-use std::path::PathBuf;
 
 /// Attributes that are free text, count messages, or that Metronome sets to its own values.
 const FREE: [&str; 27] = [
@@ -101,15 +100,9 @@ fn every_sample_round_trips_with_all_its_fields() {
     }
 }
 
-/// The names of the attributes that a round trip of a recording loses; `None` without the corpus.
-fn lost_from_recording(name: &str, nodes: [&str; 3], release: Release) -> Option<Vec<String>> {
-    let corpus = std::env::var_os("METRONOME_CORPUS")
-        .map_or_else(|| PathBuf::from(concat!(env!("CARGO_MANIFEST_DIR"), "/../../../shared/corpus")), PathBuf::from);
-    let file = corpus.join("pacemaker-talk").join(name);
-    let Ok(recording) = std::fs::read_to_string(&file) else {
-        println!("skipped: no recording at {}", file.display());
-        return None;
-    };
+/// The names of the attributes that a round trip of a recording loses.
+fn lost_from_recording(name: &str, nodes: [&str; 3], release: Release) -> Vec<String> {
+    let recording = std::fs::read_to_string(testkit::data("pacemaker-talk").join(name)).unwrap();
     let (mut round_trip, lines) = (RoundTrip::new(nodes), recording.lines().map(str::trim).collect::<Vec<_>>());
     (round_trip.codec.release, round_trip.codec.feature_set) = (release, release.feature_set.parse().unwrap());
     let (mut repeated, mut lacking) = (0, BTreeMap::<String, usize>::new());
@@ -129,12 +122,12 @@ fn lost_from_recording(name: &str, nodes: [&str; 3], release: Release) -> Option
     assert!(repeated > 300);
     let mut names = Vec::from_iter(lacking.keys().filter_map(|pair| pair.split('=').next()).map(str::to_owned));
     names.dedup();
-    Some(names)
+    names
 }
 
 #[test]
 fn recorded_traffic_round_trips() {
-    let Some(names) = lost_from_recording("life.txt", ["rec1", "rec2", "rec3"], Release::V2_1_5) else { return };
+    let names = lost_from_recording("life.txt", ["rec1", "rec2", "rec3"], Release::V2_1_5);
     // Nobody reads these: two fields in the answer to an order that has named no device, and the key of a shutdown,
     // which has no answer.
     assert_eq!(names, ["st_device_action", "st_device_id", "transition-key"]);
@@ -142,7 +135,7 @@ fn recorded_traffic_round_trips() {
 
 #[test]
 fn recorded_traffic_of_version_3_round_trips() {
-    let Some(names) = lost_from_recording("life-3.0.txt", ["n1", "n2", "n3"], Release::V3_0_0) else { return };
+    let names = lost_from_recording("life-3.0.txt", ["n1", "n2", "n3"], Release::V3_0_0);
     let unread = ["cib_delegated_from", "st_device_action", "st_device_id", "transition-key"];
     let defaults_and_units = ["attr_dampening", "attr_set_type", "confirm"];
     // The recording includes a refused node that writes the forms of 2.1.5.
