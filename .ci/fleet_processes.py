@@ -3,7 +3,8 @@
 
     .ci/fleet_processes.py MEMBER [PART...]     MEMBER is the built example line_member
 
-upgrade   a fleet of release 0.3.0 is upgraded member by member, rolled back and upgraded again, while writes go on
+upgrade   a fleet is upgraded member by member, rolled back and upgraded again, while writes go on. It starts with
+          the release $RELEASE, by default the newest
 mtu       fleets work on paths that drop large packets. Needs root and nftables
 blocked   the view says where UDP is blocked, and blames no member that is off. Needs root and nftables
 
@@ -64,8 +65,10 @@ def until(what: str, holds: Callable[[], object]) -> None:
 
 
 def build_released() -> Path | None:
-    """Compiles the example against release 0.3.0. Returns None if the clone lacks the history."""
-    found = subprocess.run([ROOT / ".ci/released", "source", "0.3.0"], stdout=subprocess.PIPE, text=True, check=False)
+    """Compiles the example against the earlier release. Returns None if the clone lacks the history."""
+    script = ROOT / ".ci/released"
+    release = os.environ.get("RELEASE") or subprocess.check_output([script, "list"], text=True).split()[-1]
+    found = subprocess.run([script, "source", release], stdout=subprocess.PIPE, text=True, check=False)
     if found.returncode == 3:
         return None
     found.check_returncode()
