@@ -87,6 +87,8 @@ struct Running {
     /// A random number, drawn at the start so that the end needs no source of randomness.
     random: u64,
     ends: Option<Duration>,
+    /// The result of work that was done before the end.
+    done: Option<Ended>,
 }
 
 /// Everything that simulated agents act upon.
@@ -177,8 +179,23 @@ impl World {
             None => Some(natural),
         };
         let ends = lasts.map(|lasts| now.saturating_add(lasts));
-        self.running.insert((node.to_owned(), call.run), Running { call: call.clone(), fault, random, ends });
+        self.running
+            .insert((node.to_owned(), call.run), Running { call: call.clone(), fault, random, ends, done: None });
         Plan { ends }
+    }
+
+    /// Does the work of a run before its end, as a service is up before its agent reports that. Of the runs that will
+    /// hang or fail with a generic error, half do their work too.
+    pub fn take_effect(&mut self, now: Duration, node: &str, run: RunId) {
+        let Some((key, mut running)) = self.running.remove_entry(&(node.to_owned(), run)) else { return };
+        let works = match &running.fault {
+            Some(Fault::Hang | Fault::Exit { code: 1, .. }) => running.random % 2 == 1,
+            fault => matches!(fault, None | Some(Fault::Slow(_))),
+        };
+        if works && running.done.is_none() {
+            running.done = Some(self.work(now, node, &running));
+        }
+        self.running.insert(key, running);
     }
 
     /// Ends a run and does its work. `None` if it is not running (it was killed, or its node is down).
@@ -216,6 +233,11 @@ impl World {
             let exit = Exit::Exited { code: 0, stdout: xml.clone(), stderr: String::new() };
             return Ended { exit, effects: Vec::new() };
         }
+        running.done.clone().unwrap_or_else(|| self.work(now, node, running))
+    }
+
+    fn work(&mut self, now: Duration, node: &str, running: &Running) -> Ended {
+        let call = &running.call;
         let behaviour = self.model(&call.agent);
         let mut context = Context::new(now, node, call, running.random, &mut self.state);
         let mut exit = behaviour.act(&mut context);

@@ -141,7 +141,7 @@ impl Checker {
         }
     }
 
-    fn broken(&mut self, time: Duration, invariant: u8, text: String) {
+    pub(super) fn broken(&mut self, time: Duration, invariant: u8, text: String) {
         self.violations.push(Violation { time, invariant, text });
     }
 
@@ -151,6 +151,11 @@ impl Checker {
 
     pub(super) fn ring_changed(&mut self, node: NodeIx, now: Duration) {
         self.ring_since[node] = now;
+    }
+
+    /// Whether a node has been in its ring for a while.
+    pub(super) fn has_settled(&self, node: NodeIx, now: Duration) -> bool {
+        now >= self.ring_since[node] + SETTLING
     }
 
     pub(super) fn fenced(&mut self, node: NodeIx) {

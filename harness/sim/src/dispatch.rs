@@ -4,7 +4,7 @@ use super::driver::{Input, Waiting};
 use super::host::Power;
 use super::scenario::describe;
 use super::scenario::{AgentFault, Between, Event, Stretch};
-use super::{BOOT, Kind, Network, NodeIx, SimEvent, Simulation, Told};
+use super::{Kind, Network, NodeIx, SimEvent, Simulation, Told};
 use agents::model::{Cue, Effect, Fault};
 use agents::standard::{Exit, RunId, Standard};
 use bytes::Bytes;
@@ -27,6 +27,10 @@ impl Simulation {
                 self.with_ring(to, |ring, now| ring.member().handle_datagram(now, link, source, datagram));
             }
             SimEvent::AgentEnds { node, run, .. } => self.agent_ends(node, run),
+            SimEvent::TakesEffect { host, run } => {
+                self.world.take_effect(self.now, &host, run);
+                self.watch_resources();
+            }
             SimEvent::AtRemote { remote, what } => self.at_remote(remote, what),
             SimEvent::FromRemote { node, boot, remote, connection, event } => {
                 if self.hosts[node].boot == boot && self.hosts[node].node.is_some() {
@@ -111,7 +115,7 @@ impl Simulation {
                 lie.into_iter().for_each(|inject_agent_fault| self.world.cue(inject_agent_fault));
                 let mut plan = self.world.start(self.now, &name, &call, &mut self.rng);
                 plan.ends = at_once.or(plan.ends);
-                self.check.pending_actions.run_begins(self.now, &name, call.run, &call.resource, plan.ends);
+                self.run_begins(&name, &call, plan.ends);
                 if let Some(ends) = plan.ends {
                     let boot = self.hosts[at].boot;
                     self.schedule(ends, SimEvent::AgentEnds { node: at, boot, run: call.run });
@@ -120,7 +124,7 @@ impl Simulation {
             Output::Kill { run, .. } if self.own_kill(at, run) => {}
             Output::Kill { run, scope } => {
                 let name = self.hosts[at].name.clone();
-                self.check.pending_actions.run_ends(self.now, &name, run);
+                self.run_ends(&name, run, &Exit::killed());
                 if let Some(exit) = self.world.kill(self.now, &name, run, scope) {
                     self.agent_of_node_ended(at, run);
                     self.hosts[at].waiting.ends(self.now, run, exit);
@@ -137,6 +141,8 @@ impl Simulation {
             // Only tools wait for replies, and there are no tools of the ring.
             Output::Member(_) | Output::Reply { .. } => {}
             Output::Exit { code } => {
+                self.note_shutdown(at);
+                self.note_end_of_service(at);
                 self.node_exits(at, code);
                 self.finish(at);
                 self.note(Some(at), Kind::Fault, format!("cluster software has ended (code {code})"));
@@ -173,11 +179,11 @@ impl Simulation {
         let name = self.hosts[at].name.clone();
         let Some(ended) = self.world.finish(self.now, &name, run) else { return };
         self.agent_of_node_ended(at, run);
+        self.run_ends(&name, run, &ended.exit);
         let exit = match &mut self.hosts[at].tampering {
             Some(tampering) => tampering.run_ends(run, ended.exit),
             None => Some(super::Bug::report(self.bug, ended.exit)),
         };
-        self.check.pending_actions.run_ends(self.now, &name, run);
         self.watch_resources();
         if let Some(exit) = exit {
             self.reach(at, Input::Exit(run, exit));
@@ -251,6 +257,7 @@ impl Simulation {
         self.hosts[at].disk.crash(&mut self.rng);
         self.check.order.gone(at, self.has_forgotten(at, sequence));
         self.world.node_down(self.now, &name);
+        self.oracles.iter_mut().for_each(|oracles| oracles.machine_stops(&name));
         self.watch_resources();
     }
 
@@ -288,6 +295,7 @@ impl Simulation {
         self.hosts[at].boot += 1;
         self.hosts[at].paused = None;
         self.check.down(self.now, at, &self.hosts[at].name);
+        self.oracles.iter_mut().for_each(|oracles| oracles.executor_ends(&self.hosts[at].name));
         self.drop_connections(at);
         self.own_end(at);
         self.copies_end(at);
@@ -300,7 +308,8 @@ impl Simulation {
         match self.hosts[at].power {
             Power::Off => {
                 self.hosts[at].power = Power::Booting;
-                self.schedule(self.now + BOOT, SimEvent::Booted { node: at });
+                let booted = self.now + self.boot_time();
+                self.schedule(booted, SimEvent::Booted { node: at });
             }
             Power::Ended => self.start_software(at),
             Power::Booting | Power::On => {}
@@ -385,7 +394,7 @@ impl Simulation {
             }),
             Event::Partition(sides) => {
                 let sides: Vec<Vec<NodeIx>> =
-                    sides.iter().map(|side| side.iter().filter_map(|n| self.index(n)).collect()).collect();
+                    sides.iter().map(|side| side.iter().filter_map(|n| self.endpoint(n)).collect()).collect();
                 self.network.partition(&sides);
                 self.links_changed();
                 self.note(None, Kind::Fault, text);
@@ -459,18 +468,18 @@ impl Simulation {
 
     /// Cuts or restores part of the network.
     fn stretch(&mut self, stretch: &Stretch, text: &str, change: fn(&mut Network, NodeIx, NodeIx, Option<u8>)) {
-        let mut node = None;
+        let (mut node, all) = (None, self.endpoints());
         let pairs: Vec<(NodeIx, NodeIx)> = match &stretch.between {
-            Between::Pair(a, b, both) => match (self.index(a), self.index(b)) {
+            Between::Pair(a, b, both) => match (self.endpoint(a), self.endpoint(b)) {
                 (Some(a), Some(b)) if *both => vec![(a, b), (b, a)],
                 (Some(a), Some(b)) => vec![(a, b)],
                 _ => Vec::new(),
             },
             Between::Node(name) => {
                 node = self.index(name);
-                node.into_iter().flat_map(|a| (0..self.hosts.len()).flat_map(move |b| [(a, b), (b, a)])).collect()
+                self.endpoint(name).into_iter().flat_map(|a| (0..all).flat_map(move |b| [(a, b), (b, a)])).collect()
             }
-            Between::All => (0..self.hosts.len()).flat_map(|a| (0..self.hosts.len()).map(move |b| (a, b))).collect(),
+            Between::All => (0..all).flat_map(|a| (0..all).map(move |b| (a, b))).collect(),
         };
         for (from, to) in pairs.into_iter().filter(|(from, to)| from != to) {
             change(&mut self.network, from, to, stretch.link);
@@ -508,6 +517,7 @@ impl Simulation {
     }
 
     fn links_changed(&mut self) {
+        self.resume_connections();
         for a in 0..self.hosts.len() {
             for b in a + 1..self.hosts.len() {
                 let connected = self.network.connects(a, b) && self.network.connects(b, a);

@@ -16,7 +16,8 @@
 //! A [`Builder`] describes the cluster, its [`Faults`] and the rules, which look at the [`World`]. A [`Failure`] has
 //! the few events that break a rule.
 //!
-//! [`rehearsal`] tries every single failure on a copy of a real cluster.
+//! [`rehearsal`] tries every single failure on a copy of a real cluster, and [`search`] every fault at every step of a
+//! scenario.
 //!
 //! # Step by step
 //!
@@ -146,6 +147,7 @@ mod check;
 mod cibadmin;
 mod clock;
 mod corosync;
+mod detailed;
 mod disk;
 mod dispatch;
 mod driver;
@@ -163,6 +165,7 @@ mod marks;
 mod minimize;
 mod network;
 mod observe;
+mod oracles;
 mod overlaps;
 mod own;
 mod pacemaker;
@@ -181,6 +184,7 @@ pub mod report;
 mod rules;
 mod run;
 pub mod scenario;
+pub mod search;
 mod settled;
 mod shrinking;
 mod snapshots;
@@ -221,9 +225,6 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 use std::time::Duration;
 
-/// How long a machine takes from power on to the start of its cluster software.
-const BOOT: Duration = Duration::from_secs(10);
-
 /// A scheduled event.
 #[derive(Debug)]
 enum SimEvent {
@@ -231,6 +232,8 @@ enum SimEvent {
     Datagram { to: NodeIx, boot: u32, link: usize, from: NodeIx, datagram: Bytes },
     /// An agent's run ends.
     AgentEnds { node: NodeIx, boot: u32, run: RunId },
+    /// A start or promotion on a member or remote host takes effect.
+    TakesEffect { host: String, run: RunId },
     /// An event of the arbiter or its network.
     Arbiter(arbiter::ArbiterEvent),
     /// An event of the scenario.
@@ -342,6 +345,10 @@ pub struct Simulation {
     check: check::Checker,
     bug: Option<Bug>,
     observer: observe::Observer,
+    /// Present with `model detailed`.
+    oracles: Option<oracles::Oracles>,
+    /// What waits on connections between a node and a remote host that are cut off from each other.
+    stalled: BTreeMap<(NodeIx, remote::RemoteIx), Vec<SimEvent>>,
     /// The test's own agents, and the things outside the cluster that they use.
     own: Vec<own::Maker>,
     shared: own::Shared,

@@ -52,12 +52,14 @@ impl Simulation {
         }
         if let Event::Controller(event) = event {
             self.check.on_event(self.now, at, &self.hosts[at], event);
+            self.judge_event(event);
         }
         match event {
             // The order is checked in Metronome's own group, of which Pacemaker nodes are not members.
             Event::Order(order) if self.hosts[at].is_pacemaker => return self.check.order.observe_outsider(at, order),
             Event::Order(order) => return self.check.ordered(self.now, at, order),
             Event::Acknowledged { number, ok: true } => self.acknowledged(at, *number),
+            Event::Quorum(false) => self.note_end_of_service(at),
             Event::Group { joined, .. } if joined.contains(&self.hosts[at].config.id) => self.check.order.joined(at),
             _ => {}
         }
@@ -120,6 +122,7 @@ impl Simulation {
             return;
         }
         self.watch_coordinator(at);
+        self.judge_quorum(at);
         let now = self.now;
         Checker::coordinators(&mut self.check, now, &self.hosts, at);
         Checker::copies(&mut self.check, now, &self.hosts, at);
@@ -166,8 +169,12 @@ impl Simulation {
         if std::mem::replace(&mut self.observer.changes, self.world.changes()) == self.world.changes() {
             return;
         }
+        self.compare_instances();
+    }
+
+    pub(super) fn compare_instances(&mut self) {
         let seen: BTreeMap<(String, String), Role> =
-            self.world.instances().map(|i| ((i.resource.to_owned(), i.node.to_owned()), i.role)).collect();
+            self.effective_instances().map(|i| ((i.resource.to_owned(), i.node.to_owned()), i.role)).collect();
         if seen == self.observer.instances {
             return self.watch_guests();
         }
@@ -246,8 +253,7 @@ impl Simulation {
 
     fn active(&self, resource: &str, node: Option<&str>, promoted: bool) -> usize {
         let instances = self
-            .world
-            .instances()
+            .effective_instances()
             .filter(|i| base_name(i.resource) == resource && node.is_none_or(|n| n == i.node))
             .filter(|i| !promoted || i.role == Role::Promoted)
             .count();

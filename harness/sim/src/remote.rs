@@ -2,8 +2,8 @@
 
 use super::driver::Input;
 use super::host::Power;
-use super::{BOOT, Kind, NodeIx, SimEvent, Simulation};
-use agents::standard::RunId;
+use super::{Kind, NodeIx, SimEvent, Simulation};
+use agents::standard::{Exit, RunId};
 use bytes::Bytes;
 use harness_node::{ConnectionId, RemoteEvent, RemoteExecutor, RemoteHostOutput, RemoteOutput};
 use rustc_hash::FxHashMap;
@@ -130,6 +130,7 @@ impl Simulation {
     /// The software of a node has ended, and its connections with it.
     pub(super) fn drop_connections(&mut self, node: NodeIx) {
         self.links.retain(|(at, _), _| *at != node);
+        self.stalled.retain(|(at, _), _| *at != node);
         for host in &mut self.remotes {
             host.open.retain(|_, (at, _)| *at != node);
         }
@@ -150,29 +151,53 @@ impl Simulation {
                 let connection = self.next_connection;
                 self.links.insert(key, connection);
                 let boot = self.hosts[node].boot;
-                self.reach_remote(at, RemoteHostEvent::Open { from: node, boot, connection });
+                self.reach_remote(node, at, RemoteHostEvent::Open { from: node, boot, connection });
             }
             RemoteOutput::Send(message) => {
                 if let Some(&connection) = self.links.get(&key) {
-                    self.reach_remote(at, RemoteHostEvent::Message { connection, message });
+                    self.reach_remote(node, at, RemoteHostEvent::Message { connection, message });
                 }
             }
             RemoteOutput::Disconnect => {
                 if let Some(connection) = self.links.remove(&key) {
-                    self.reach_remote(at, RemoteHostEvent::Close { connection });
+                    self.reach_remote(node, at, RemoteHostEvent::Close { connection });
                 }
             }
         }
     }
 
-    fn reach_remote(&mut self, remote: RemoteIx, what: RemoteHostEvent) {
-        self.schedule(self.now + DELAY, SimEvent::AtRemote { remote, what });
+    fn reach_remote(&mut self, node: NodeIx, remote: RemoteIx, what: RemoteHostEvent) {
+        self.transfer(node, remote, SimEvent::AtRemote { remote, what });
     }
 
     fn reach_node(&mut self, node: NodeIx, remote: &str, connection: Option<ConnectionId>, event: RemoteEvent) {
         let boot = self.hosts[node].boot;
         let what = SimEvent::FromRemote { node, boot, remote: remote.to_owned(), connection, event };
-        self.schedule(self.now + DELAY, what);
+        match self.remote_index(remote) {
+            Some(remote) => self.transfer(node, remote, what),
+            None => self.schedule(self.now + DELAY, what),
+        }
+    }
+
+    /// Sends something in either direction. Like TCP, it keeps the order, and retransmits while the path is cut.
+    fn transfer(&mut self, node: NodeIx, remote: RemoteIx, what: SimEvent) {
+        self.resume_connections();
+        if self.reaches(node, remote) {
+            return self.schedule(self.now + DELAY, what);
+        }
+        self.check.pending_actions.disturb(self.now, &self.remotes[remote].name);
+        self.stalled.entry((node, remote)).or_default().push(what);
+    }
+
+    /// Delivers what has waited for a path that works again.
+    pub(super) fn resume_connections(&mut self) {
+        for ((node, remote), waiting) in std::mem::take(&mut self.stalled) {
+            if self.reaches(node, remote) {
+                waiting.into_iter().for_each(|what| self.schedule(self.now + DELAY, what));
+            } else {
+                self.stalled.insert((node, remote), waiting);
+            }
+        }
     }
 
     /// Delivers a connection event to a node. Events of an older connection are dropped.
@@ -229,7 +254,7 @@ impl Simulation {
                     return;
                 }
                 let Some(ended) = self.world.finish(self.now, &name, run) else { return };
-                self.check.pending_actions.run_ends(self.now, &name, run);
+                self.run_ends(&name, run, &ended.exit);
                 self.watch_resources();
                 self.with_remote(at, |r, now| r.handle_exit(now, run, ended.exit));
                 // Its tools reach the cluster through the node that serves it.
@@ -292,14 +317,14 @@ impl Simulation {
             }
             RemoteHostOutput::Run(call) => {
                 let plan = self.world.start(self.now, &name, &call, &mut self.rng);
-                self.check.pending_actions.run_begins(self.now, &name, call.run, &call.resource, plan.ends);
+                self.run_begins(&name, &call, plan.ends);
                 if let Some(ends) = plan.ends {
                     let what = RemoteHostEvent::AgentEnds { boot, run: call.run };
                     self.schedule(ends, SimEvent::AtRemote { remote: at, what });
                 }
             }
             RemoteHostOutput::Kill { run, scope } => {
-                self.check.pending_actions.run_ends(self.now, &name, run);
+                self.run_ends(&name, run, &Exit::killed());
                 if let Some(exit) = self.world.kill(self.now, &name, run, scope) {
                     self.with_remote(at, |r, now| r.handle_exit(now, run, exit));
                 }
@@ -315,8 +340,8 @@ impl Simulation {
         if host.power == Power::On && host.executor.is_none() {
             self.start_executor(at);
         } else if host.power == Power::Off && host.container.as_ref().is_none_or(|id| self.container_runs(id)) {
-            let booted = self.now + if host.is_replica() { CONTAINER_BOOT } else { BOOT };
             let what = RemoteHostEvent::Booted { boot: host.boot };
+            let booted = self.now + if host.is_replica() { CONTAINER_BOOT } else { self.boot_time() };
             self.remotes[at].power = Power::Booting;
             self.schedule(booted, SimEvent::AtRemote { remote: at, what });
         }
@@ -349,6 +374,7 @@ impl Simulation {
         self.check.pending_actions.executor_down(self.now, &name);
         self.refresh_remote(at);
         self.world.node_down(self.now, &name);
+        self.oracles.iter_mut().for_each(|oracles| oracles.machine_stops(&name));
         self.watch_resources();
     }
 
@@ -361,6 +387,7 @@ impl Simulation {
         }
         host.frozen = None;
         host.boot += 1;
+        self.oracles.iter_mut().for_each(|oracles| oracles.executor_ends(&name));
         self.check.pending_actions.executor_down(self.now, &name);
         self.refresh_remote(at);
         for (connection, (node, _)) in std::mem::take(&mut self.remotes[at].open) {

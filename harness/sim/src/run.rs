@@ -106,7 +106,7 @@ impl Script {
         };
         let settles = options.stable_at_end || scenario.settles;
         let mut builder = builder(self, seed, options, &extra);
-        if settles {
+        if settles && !self.without_marks {
             builder = builder.marks(last_event(self, &extra));
         }
         let mut simulation = builder.build()?;
@@ -123,7 +123,7 @@ impl Script {
     /// The configuration or the nodes are wrong.
     pub fn begin(&self, seed: u64) -> Result<(Simulation, Duration), BuildError> {
         let mut builder = builder(self, seed, &RunOptions::default(), &[]);
-        if self.scenario.settles {
+        if self.scenario.settles && !self.without_marks {
             builder = builder.marks(last_event(self, &[]));
         }
         Ok((builder.build()?, end_of(self, &[])))
@@ -193,6 +193,7 @@ fn builder(script: &Script, seed: u64, options: &RunOptions, extra: &[At<Event>]
     }
     (builder.bug, builder.launcher) = (script.bug, script.launcher);
     (builder.ideal_agents, builder.durations) = (script.ideal_agents, script.durations.clone());
+    builder.detailed = script.detailed;
     if let Some(mutation) = options.mutation.or(scenario.mutation) {
         builder = builder.mutation(mutation);
     }
@@ -208,7 +209,7 @@ fn builder(script: &Script, seed: u64, options: &RunOptions, extra: &[At<Event>]
     builder.events(scenario.events.iter().cloned()).events(extra.iter().cloned())
 }
 
-fn last_event(script: &Script, extra: &[At<Event>]) -> Duration {
+pub(super) fn last_event(script: &Script, extra: &[At<Event>]) -> Duration {
     let events = script.scenario.events.iter().chain(extra).map(|e| e.time);
     events.chain(script.steps.iter().map(|s| s.time)).max().unwrap_or_default()
 }
@@ -231,7 +232,7 @@ enum Expected<'s> {
 
 /// Runs to the end, or until something is broken. A cluster that has to settle is also checked some time before the
 /// end, and must stay settled.
-fn play(script: &Script, simulation: &mut Simulation, end: Duration, settles: bool) -> Option<Broken> {
+pub(super) fn play(script: &Script, simulation: &mut Simulation, end: Duration, settles: bool) -> Option<Broken> {
     let scenario = &script.scenario;
     let mut rest = settles.then(|| end.saturating_sub(STAYS));
     let mut watches = Watches::new(scenario);

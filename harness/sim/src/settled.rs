@@ -82,7 +82,7 @@ impl Simulation {
         let is_known =
             |node: &str| side.iter().any(|up| up.host.name == node) || (!is_behind && self.remote_runs(node));
         let untrue = self.status_mismatch(dc.cib(), &is_known).or_else(|| self.unnoticed_instance(dc.cib(), &is_known));
-        untrue.map(|text| (5, text))
+        untrue.map(|text| (5, text)).or_else(|| self.judge_placement(dc).filter(|_| !is_split))
     }
 
     /// What keeps these nodes from being a stable cluster.

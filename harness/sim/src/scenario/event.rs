@@ -96,7 +96,7 @@ fn partition(s: &Scenario, words: &mut Words<'_>) -> Result<Event, ScenarioError
         if words.accept("|") {
             sides.push(Vec::new());
         } else {
-            let name = node(s, words)?;
+            let name = place(s, words)?;
             sides.last_mut().expect("never empty").push(name);
         }
     }
@@ -140,10 +140,10 @@ fn stretch(s: &Scenario, words: &mut Words<'_>) -> Result<Stretch, ScenarioError
         words.next("")?;
         Between::All
     } else {
-        let from = node(s, words)?;
+        let from = place(s, words)?;
         let both = words.accept("<->");
         if both || words.accept("->") {
-            Between::Pair(from, node(s, words)?, both)
+            Between::Pair(from, place(s, words)?, both)
         } else if words.is_done() || words.peek() == Some("on") {
             Between::Node(from)
         } else {

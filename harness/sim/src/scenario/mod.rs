@@ -35,8 +35,10 @@
 //! | `guardian NODE...`, `watchdog D NODE...` | see [`Supervision`], and [`ProcessFault`] for their faults |
 //! | `configure {` ... `}` | `crm` configuration text or a CIB as XML, loaded before the nodes start |
 //! | `agents ideal` | agents work whatever their parameters are, as in a [rehearsal](crate::rehearsal) |
+//! | `model detailed` | starts take effect early, boot times vary, cuts affect remote hosts; rules 14 to 16 apply |
 //! | `duration RESOURCE ACTION D` | how long that action takes |
 //! | `settles` | a mark is written every 10 s until the last event; in the end: stable, true status, no mark lost |
+//! | `marks off` | `settles` writes no marks, which could hide a stall: each causes a new plan |
 //! | `mutation NAME` | a rule that is broken on purpose |
 //! | `until T` | end of the run; without it, 10 s after the last event or expectation |
 //! | `at T EVENT` | see [`Event`] |

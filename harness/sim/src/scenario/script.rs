@@ -63,6 +63,10 @@ pub struct Script {
     pub ideal_agents: bool,
     /// How long actions take, by resource and action.
     pub durations: BTreeMap<(String, String), Duration>,
+    /// `model detailed`
+    pub(crate) detailed: bool,
+    /// `marks off`
+    pub(crate) without_marks: bool,
     /// Runs each [`Step::Command`]. It is not part of the file.
     pub launcher: Option<Launcher>,
 }
@@ -189,6 +193,16 @@ impl Script {
                 words.expect("ideal")?;
                 self.ideal_agents = true;
             }
+            (Some("model"), _) => {
+                words.next("")?;
+                words.expect("detailed")?;
+                self.detailed = true;
+            }
+            (Some("marks"), _) => {
+                words.next("")?;
+                words.expect("off")?;
+                self.without_marks = true;
+            }
             (Some("duration"), _) => {
                 words.next("")?;
                 let key = (words.next("a resource")?.to_owned(), words.next("an action")?.to_owned());
@@ -284,9 +298,7 @@ impl Script {
         if self.sequence != 0 {
             let _ = writeln!(out, "sequence {}", self.sequence);
         }
-        if self.ideal_agents {
-            out.push_str("agents ideal\n");
-        }
+        out.extend(self.switches());
         for ((resource, action), &duration) in &self.durations {
             let _ = writeln!(out, "duration {resource} {action} {}", span(duration));
         }
@@ -306,11 +318,22 @@ impl Script {
         out
     }
 
+    /// The statements without arguments, as lines.
+    fn switches(&self) -> impl Iterator<Item = &'static str> {
+        [
+            (self.ideal_agents, "agents ideal\n"),
+            (self.detailed, "model detailed\n"),
+            (self.without_marks, "marks off\n"),
+        ]
+        .into_iter()
+        .filter_map(|(is_set, line)| is_set.then_some(line))
+    }
+
     /// The line of the first statement that came later.
     pub(super) fn first_later(&self) -> Option<usize> {
         let steps = self.steps.iter().map(|s| s.line).chain(self.confirmed.iter().map(|c| c.line));
         let steps = steps.chain(self.bug.map(|_| 1));
-        let steps = steps.chain((self.ideal_agents || !self.durations.is_empty()).then_some(1));
+        let steps = steps.chain((self.switches().next().is_some() || !self.durations.is_empty()).then_some(1));
         let steps = steps.chain(self.spared.iter().map(|s| s.line)).min();
         let of_ring = !self.votes.is_empty() || !self.nat.is_empty() || self.sequence != 0;
         steps

@@ -1,5 +1,7 @@
 //! `metronome sweep`: runs a scenario with many seeds.
 
+mod search;
+
 use super::runs::{Runs, mutations};
 use super::{FaultMix, USAGE_ERROR, place, print_last_lines, record};
 use clap::Parser;
@@ -26,11 +28,20 @@ pub struct Args {
     #[arg(long, value_parser = range)]
     seeds: (u64, u64),
     /// The scenario file
-    #[arg(long, required_unless_present = "swarm")]
+    #[arg(long, required_unless_present_any = ["swarm", "search"])]
     scenario: Option<String>,
     /// Draw the cluster, its operators and its faults from the seed, instead of reading a scenario
     #[arg(long, conflicts_with_all = ["scenario", "faults"])]
     swarm: bool,
+    /// Try every fault at every step: of the scenario, or else of the built-in scenario that each seed selects
+    #[arg(long, conflicts_with_all = ["swarm", "faults", "mutation"])]
+    search: bool,
+    /// With --search: at most this many runs with one fault for each seed, in the situations that were tried least
+    #[arg(long, requires = "search")]
+    runs: Option<usize>,
+    /// With --search: this many more runs with two faults for each seed
+    #[arg(long, requires = "search", value_name = "RUNS")]
+    depth_two: Option<usize>,
     /// Random faults in addition to the scenario's events
     #[arg(long, value_enum, default_value = "none")]
     faults: FaultMix,
@@ -49,12 +60,19 @@ pub struct Args {
     /// The maximum number of runs that are spent on shrinking the first failure
     #[arg(long, value_name = "RUNS", default_value_t = 200)]
     shrink: usize,
-    /// Write the shrunk failure as a scenario, which can be edited and replayed
+    /// Write the shrunk failure as a scenario, which can be edited and replayed. With --search, an existing directory
+    /// gets one scenario for each kind of failure instead
     #[arg(long, value_name = "FILE.scenario")]
     record: Option<String>,
     /// No progress bar
     #[arg(long, short)]
     quiet: bool,
+}
+
+impl Args {
+    fn jobs(&self) -> usize {
+        self.jobs.and_then(NonZero::new).or_else(|| thread::available_parallelism().ok()).map_or(1, NonZero::get)
+    }
 }
 
 /// An invalid value of `--seeds` or `--shard`.
@@ -108,6 +126,9 @@ pub fn sweep_with(args: &[String], launcher: Option<Launcher>) -> ExitCode {
     }
     let (i, n) = args.shard.unwrap_or((1, 1));
     let seeds: Vec<u64> = (args.seeds.0..args.seeds.1).filter(|s| s % n == i - 1).collect();
+    if args.search {
+        return search::run(&args, runs.script.as_ref(), &seeds);
+    }
     let begin = Instant::now();
     let tally = all(&args, &runs, &seeds);
     summary(&tally, begin.elapsed());
@@ -141,9 +162,8 @@ fn all(args: &Args, runs: &Runs<'_>, seeds: &[u64]) -> Tally {
     );
     let tally = Mutex::new(Tally::default());
     let lock = || tally.lock().expect("no thread panics while it holds the lock");
-    let jobs = args.jobs.and_then(NonZero::new).or_else(|| thread::available_parallelism().ok());
     let should_continue = || !args.first || lock().failures.is_empty();
-    in_order(seeds, jobs.map_or(1, NonZero::get), should_continue, |seed| {
+    in_order(seeds, args.jobs(), should_continue, |seed| {
         let run = catch_unwind(|| runs.run(seed));
         let unfinished = |what| Some(Broken { time: Duration::ZERO, line: 0, invariant: None, what });
         let mut tally = lock();
@@ -212,13 +232,16 @@ fn print_failing(failures: &BTreeMap<u64, Broken>) {
 /// Shrinks a failing run, and prints the result.
 fn shrink(runs: &Runs<'_>, seed: u64, tries: usize) -> Option<Script> {
     let (script, outcome) = runs.run(seed).ok()?;
-    let whole = script.story(&outcome, &runs.options, &outcome.extra);
+    shrink_script(&script.story(&outcome, &runs.options, &outcome.extra), seed, tries)
+}
+
+fn shrink_script(whole: &Script, seed: u64, tries: usize) -> Option<Script> {
     let small = whole.minimize(seed, tries);
     let sizes = |script: &Script| {
         let Script { scenario, steps, .. } = script;
         (scenario.events.len() + steps.len(), scenario.nodes.len(), scenario.configuration.lines().count())
     };
-    let (from, to) = (sizes(&whole), sizes(&small));
+    let (from, to) = (sizes(whole), sizes(&small));
     println!(
         "\nShrunk from {} to {} events, from {} to {} nodes, and from {} to {} lines of configuration:\n",
         from.0, to.0, from.1, to.1, from.2, to.2

@@ -1,0 +1,155 @@
+//! Safety rule 14: agents obey mandatory orderings, and a settled cluster obeys mandatory colocations.
+//!
+//! The constraints are read from the XML, independently of the scheduler: plain ones, sequential sets, and groups.
+//! Bundles and relations between sets are not judged.
+
+use crate::Simulation;
+use crate::observe::base_name;
+use agents::model::Role;
+use agents::standard::Call;
+use cib_core::rules::is_true;
+use cib_core::xml::{Document, XmlNode};
+use harness_node::Node;
+
+/// One end of a constraint.
+#[derive(Clone, Copy)]
+struct End<'c> {
+    cib: &'c Document,
+    resource: XmlNode,
+    role: Role,
+}
+
+impl<'c> End<'c> {
+    /// `what` is the action or role that the constraint names.
+    fn new(cib: &'c Document, id: Option<&str>, what: Option<&str>) -> Option<Self> {
+        let resource = cib.find_id(cib.path(cib.root(), &["configuration", "resources"])?, id?)?;
+        let role = match what {
+            None | Some("start" | "Started") => Role::Started,
+            Some("promote" | "Promoted" | "Master") => Role::Promoted,
+            Some(_) => return None,
+        };
+        (cib.name(resource) != "bundle").then_some(End { cib, resource, role })
+    }
+
+    fn primitives(self) -> impl Iterator<Item = &'c str> {
+        let all = std::iter::once(self.resource).chain(self.cib.descendants(self.resource));
+        let has_agent =
+            move |it| self.cib.attr(it, "class") != Some("stonith") && self.cib.attr(it, "type") != Some("remote");
+        all.filter(move |&it| self.cib.name(it) == "primitive" && has_agent(it)).filter_map(|it| self.cib.id(it))
+    }
+
+    fn contains(self, instance: &str) -> bool {
+        self.primitives().any(|id| id == base_name(instance))
+    }
+
+    fn is_cloned(self) -> bool {
+        let mut line = std::iter::successors(Some(self.resource), |&it| self.cib.parent(it));
+        line.any(|it| matches!(self.cib.name(it), "clone" | "master"))
+    }
+
+    fn enters_role(self, call: &Call) -> bool {
+        self.contains(&call.resource) && call.action == if self.role == Role::Promoted { "promote" } else { "start" }
+    }
+
+    fn leaves_role(self, call: &Call) -> bool {
+        self.contains(&call.resource) && call.action == if self.role == Role::Promoted { "demote" } else { "stop" }
+    }
+}
+
+fn section<'c>(cib: &'c Document, section: &str, name: &'c str) -> impl Iterator<Item = XmlNode> + use<'c> {
+    let all = cib.path(cib.root(), &["configuration", section]).into_iter().flat_map(|it| cib.descendants(it));
+    all.filter(move |&it| cib.name(it) == name)
+}
+
+/// The neighbours in a group or set.
+fn neighbours<'c>(cib: &'c Document, list: XmlNode, what: Option<&str>) -> Vec<[End<'c>; 2]> {
+    let members = cib.children(list).filter(|&it| matches!(cib.name(it), "primitive" | "resource_ref"));
+    let ends: Vec<_> = members.map(|it| End::new(cib, cib.id(it), what)).collect();
+    ends.windows(2).filter_map(|pair| Some([pair[0]?, pair[1]?])).collect()
+}
+
+/// The pairs of a constraint, the independent end first. `names` are the attributes for the ids and roles of the ends,
+/// and `of_set` that for the role of a set.
+fn pairs<'c>(cib: &'c Document, constraint: XmlNode, names: [[&str; 2]; 2], of_set: &str) -> Vec<[End<'c>; 2]> {
+    let [first, then] = names.map(|[id, what]| End::new(cib, cib.attr(constraint, id), cib.attr(constraint, what)));
+    let sets = cib.children(constraint).filter(|&set| is_true(cib.attr(set, "sequential").or(Some("true"))));
+    sets.flat_map(|set| neighbours(cib, set, cib.attr(set, of_set))).chain(first.zip(then).map(Into::into)).collect()
+}
+
+fn groups(cib: &Document) -> impl Iterator<Item = [End<'_>; 2]> {
+    section(cib, "resources", "group").flat_map(|group| neighbours(cib, group, None))
+}
+
+fn orderings(cib: &Document) -> impl Iterator<Item = [End<'_>; 2]> {
+    let is_mandatory = |&order: &XmlNode| {
+        matches!(cib.attr(order, "kind").or(cib.attr(order, "score")), None | Some("Mandatory" | "INFINITY"))
+            && is_true(cib.attr(order, "symmetrical").or(Some("true")))
+    };
+    let orders = section(cib, "constraints", "rsc_order").filter(is_mandatory);
+    orders
+        .flat_map(|it| pairs(cib, it, [["first", "first-action"], ["then", "then-action"]], "action"))
+        .chain(groups(cib))
+}
+
+fn colocations<'c>(cib: &'c Document, score: &'c str) -> impl Iterator<Item = [End<'c>; 2]> {
+    let all = section(cib, "constraints", "rsc_colocation").filter(move |&it| cib.attr(it, "score") == Some(score));
+    all.flat_map(|it| pairs(cib, it, [["with-rsc", "with-rsc-role"], ["rsc", "rsc-role"]], "role"))
+}
+
+/// Whether the administrator keeps the cluster from moving some resource.
+fn leaves_resources_alone(cib: &Document) -> bool {
+    cib.descendants(cib.root()).any(|it| match cib.attr(it, "name") {
+        Some("maintenance" | "maintenance-mode") => is_true(cib.attr(it, "value")),
+        Some("is-managed") => !is_true(cib.attr(it, "value")),
+        _ => cib.attr(it, "on-fail") == Some("block") || cib.attr(it, "loss-policy") == Some("freeze"),
+    })
+}
+
+impl Simulation {
+    /// The member whose controller runs the agents of a host.
+    fn controller_of(&self, host: &str) -> Option<&Node> {
+        let holder = || self.links.keys().find(|(_, remote)| remote == host).map(|(at, _)| *at);
+        self.hosts[self.index(host).or_else(holder)?].node()
+    }
+
+    /// The ordering that an agent breaks by beginning now. Only agents in one partition can wait for each other.
+    pub(super) fn broken_ordering(&self, host: &str, call: &Call) -> Option<String> {
+        let (oracles, node) = (self.oracles.as_ref()?, self.controller_of(host)?);
+        let begins = format!("the {} of {} on {host} begins", call.action, call.resource);
+        orderings(node.cib()).find_map(|[first, then]| {
+            let has_to_wait = |&(other, running): &(&str, &Call)| {
+                ((then.enters_role(call) && first.enters_role(running))
+                    || (first.leaves_role(call) && then.leaves_role(running)))
+                    // Two clones may be interleaved.
+                    && (other == host || !(first.is_cloned() && then.is_cloned()))
+                    && self.controller_of(other).is_some_and(|it| it.ring() == node.ring())
+            };
+            if let Some((other, running)) = oracles.running().find(has_to_wait) {
+                return Some(format!("{begins} during the {} of {} on {other}", running.action, running.resource));
+            }
+            let missing =
+                first.primitives().find(|id| then.enters_role(call) && !oracles.was_reported(id, first.role))?;
+            Some(format!("{begins} before {missing} is {:?}", first.role))
+        })
+    }
+
+    /// The colocation that a settled cluster with this coordinator breaks.
+    pub(crate) fn judge_placement(&self, coordinator: &Node) -> Option<(u8, String)> {
+        let cib = coordinator.cib();
+        if self.oracles.is_none() || !coordinator.status().quorate || leaves_resources_alone(cib) {
+            return None;
+        }
+        let instances = |end: End<'_>| -> Vec<_> {
+            let own = self.world.instances().filter(|it| end.contains(it.resource) && it.role >= end.role);
+            own.filter(|it| self.joined(it.node)).collect()
+        };
+        let together = colocations(cib, "INFINITY").chain(groups(cib)).map(|pair| (pair, true));
+        together.chain(colocations(cib, "-INFINITY").map(|pair| (pair, false))).find_map(|(pair, together)| {
+            let [primaries, dependents] = pair.map(instances);
+            let primary = primaries.first()?.resource;
+            let wrong = dependents.iter().find(|it| primaries.iter().any(|other| other.node == it.node) != together)?;
+            let word = if together { "without" } else { "beside" };
+            Some((14, format!("{} runs on {} {word} {primary}", wrong.resource, wrong.node)))
+        })
+    }
+}

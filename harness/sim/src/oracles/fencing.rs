@@ -1,0 +1,71 @@
+//! Safety rule 15: a machine that counts as fenced really was.
+//!
+//! It is enough that it has been off since it was last in service. A watchdog does not reset a machine that waits for
+//! its first quorum, nor one whose cluster was shut down with nothing active on it.
+
+use super::Oracles;
+use crate::{NodeIx, Simulation};
+use agents::standard::{Call, Standard};
+use policy_core::coordinator::controller::Event;
+use std::time::Duration;
+
+/// How long the others take to form a ring without a member that has shut down.
+const LEAVING: Duration = Duration::from_secs(2);
+
+impl Oracles {
+    /// A machine has no access to the shared disk. Returns whether it was in service.
+    pub(crate) fn isolate(&mut self, host: &str) -> bool {
+        self.in_service.remove(host).is_some() && self.isolated.insert(host.to_owned())
+    }
+
+    pub(crate) fn is_isolated(&self, host: &str) -> bool {
+        self.isolated.contains(host)
+    }
+}
+
+impl Simulation {
+    pub(super) fn note_service(&mut self, host: &str, call: &Call) {
+        if call.agent.standard != Standard::Stonith
+            && self.node(host).is_none_or(|node| node.status().quorate)
+            && let Some(oracles) = &mut self.oracles
+        {
+            if oracles.shut_down.remove(host) {
+                oracles.in_service.remove(host);
+            }
+            oracles.in_service.entry(host.to_owned()).or_insert(self.now);
+        }
+    }
+
+    /// A node shuts down. The members that it leaves behind may lose their quorum without being cut off.
+    pub(crate) fn note_shutdown(&mut self, at: NodeIx) {
+        let Some((oracles, node)) = self.oracles.as_mut().zip(self.hosts[at].node()) else { return };
+        let group = self.hosts.iter().filter(|host| node.group().contains(&host.config.id));
+        oracles.saw_shutdown.extend(group.map(|host| (host.name.clone(), self.now)));
+    }
+
+    /// A node has lost its quorum, or has ended.
+    pub(crate) fn note_end_of_service(&mut self, at: NodeIx) {
+        let (Some(oracles), name) = (&mut self.oracles, &self.hosts[at].name) else { return };
+        if oracles.saw_shutdown.get(name).is_some_and(|shutdown| self.now < *shutdown + LEAVING) {
+            oracles.shut_down.insert(name.clone());
+        }
+    }
+
+    pub(crate) fn judge_event(&mut self, event: &Event) {
+        let Some(oracles) = &mut self.oracles else { return };
+        match event {
+            Event::FencingAsked { action, target } if action != "on" => {
+                oracles.requested.entry(target.clone()).or_insert(self.now);
+            }
+            Event::Fenced { action, target, ok, .. } if action != "on" => {
+                let times = oracles.requested.remove(target).zip(oracles.in_service.get(target));
+                let is_harmless =
+                    oracles.shut_down.contains(target) && self.world.instances().all(|it| it.node != target);
+                if *ok && !is_harmless && times.is_some_and(|(requested, since)| *since < requested) {
+                    self.check.broken(self.now, 15, format!("{target} counts as fenced, but was not reset"));
+                }
+            }
+            _ => {}
+        }
+    }
+}

@@ -1,0 +1,82 @@
+//! Safety rules 14 to 16, which judge by what agents and machines did. Elections do not make them forget anything.
+
+mod constraints;
+mod fencing;
+mod quorum;
+
+use super::Simulation;
+use super::observe::base_name;
+use agents::model::Role;
+use agents::standard::{Call, Exit, RunId};
+use harness_node::supervisor::changes_resource;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+#[derive(Debug, Default)]
+pub(super) struct Oracles {
+    /// The non-recurring agents that executors wait for, by host.
+    running: BTreeMap<(String, RunId), Call>,
+    /// The roles that agents have reported, by instance and host. A crash changes nothing here, because the cluster may
+    /// not know of it yet.
+    reported: BTreeMap<(String, String), Role>,
+    /// When each machine first took part in a cluster with quorum since it booted.
+    in_service: BTreeMap<String, Duration>,
+    /// When a member of each node's ring, or the node itself, last shut down.
+    saw_shutdown: BTreeMap<String, Duration>,
+    /// Machines whose service has ended by such a shutdown.
+    shut_down: BTreeSet<String>,
+    /// When the oldest unanswered fencing of each machine was requested.
+    requested: BTreeMap<String, Duration>,
+    /// Machines that have lost the shared disk, and were not reset yet.
+    isolated: BTreeSet<String>,
+}
+
+impl Oracles {
+    pub(super) fn running(&self) -> impl Iterator<Item = (&str, &Call)> {
+        self.running.iter().map(|((host, _), call)| (host.as_str(), call))
+    }
+
+    pub(super) fn run_ends(&mut self, host: &str, run: RunId, exit: &Exit) -> Option<Call> {
+        let call = self.running.remove(&(host.to_owned(), run))?;
+        let place = (call.resource.clone(), host.to_owned());
+        match (&*call.action, exit) {
+            ("stop", Exit::Exited { code: 0, .. }) => self.reported.remove(&place),
+            ("promote", Exit::Exited { code: 0, .. }) | ("monitor", Exit::Exited { code: 8, .. }) => {
+                self.reported.insert(place, Role::Promoted)
+            }
+            ("start" | "demote" | "migrate_from" | "monitor", Exit::Exited { code: 0, .. }) => {
+                self.reported.insert(place, Role::Started)
+            }
+            _ => None,
+        };
+        Some(call)
+    }
+
+    fn was_reported(&self, primitive: &str, role: Role) -> bool {
+        self.reported.iter().any(|((instance, _), reported)| base_name(instance) == primitive && *reported >= role)
+    }
+
+    pub(super) fn executor_ends(&mut self, host: &str) {
+        self.running.retain(|(other, _), _| other != host);
+    }
+
+    pub(super) fn machine_stops(&mut self, host: &str) {
+        self.executor_ends(host);
+        self.in_service.remove(host);
+        self.isolated.remove(host);
+    }
+}
+
+impl Simulation {
+    /// An executor has started an agent.
+    pub(super) fn judge_run(&mut self, host: &str, call: &Call) {
+        if call.interval_ms > 0 || call.action.starts_with("meta") || self.oracles.is_none() {
+            return;
+        }
+        if let Some(text) = changes_resource(call).then(|| self.broken_ordering(host, call)).flatten() {
+            self.check.broken(self.now, 14, text);
+        }
+        self.note_service(host, call);
+        self.oracles.iter_mut().for_each(|it| _ = it.running.insert((host.to_owned(), call.run), call.clone()));
+    }
+}

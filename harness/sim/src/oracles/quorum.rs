@@ -1,0 +1,35 @@
+//! Safety rule 16: no two partitions have quorum, unless the cluster is configured so.
+
+use crate::{NodeIx, Simulation};
+use totem_core::ring::State;
+
+impl Simulation {
+    pub(crate) fn judge_quorum(&mut self, at: NodeIx) {
+        let is_partial = |node: &harness_node::Node| node.group().len() < self.hosts.len();
+        if self.oracles.is_none() || !self.hosts[at].node().is_some_and(is_partial) || self.allows_two_quorums() {
+            return;
+        }
+        let Some(own) = self.quorate_group(at) else { return };
+        let mut others = (0..self.hosts.len()).filter(|&other| !own.contains(&self.hosts[other].config.id));
+        if let Some(other) =
+            others.find_map(|it| self.quorate_group(it).filter(|it| it.iter().all(|id| !own.contains(id))))
+        {
+            let text = format!("the partitions {own:?} and {other:?} both have quorum");
+            self.check.broken(self.now, 16, text);
+        }
+    }
+
+    fn allows_two_quorums(&self) -> bool {
+        self.corosync.quorum.iter().any(|(key, _)| matches!(&**key, "two_node" | "expected_votes"))
+    }
+
+    /// The members of a node's ring, if that works and has quorum by the whole node list.
+    fn quorate_group(&self, at: NodeIx) -> Option<&[u32]> {
+        let host = &self.hosts[at];
+        let node = host.node().filter(|_| host.paused.is_none() && self.check.has_settled(at, self.now))?;
+        let lists_all = self.hosts.iter().all(|other| host.config.totem.node(other.config.id).is_some());
+        let member = node.member().status();
+        let works = member.ring.state == State::Operational && !member.synchronising;
+        (works && lists_all && node.status().quorate).then(|| node.group()).filter(|group| !group.is_empty())
+    }
+}

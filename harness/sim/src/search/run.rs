@@ -1,0 +1,114 @@
+//! One run of a search: the base scenario, the injected faults, and the repair.
+
+use super::Finding;
+use super::faults::{Fault, LAST};
+use super::points::Point;
+use crate::run::{end_of, last_event, play};
+use crate::scenario::{Condition, Script};
+use crate::{Broken, BuildError, RunOptions};
+use std::time::Duration;
+
+/// From the last fault or event to the repair.
+const UNREPAIRED: Duration = Duration::from_secs(50);
+/// From then to the last commands.
+const REPAIR: Duration = Duration::from_secs(45);
+/// A run ends early if it is settled twice at this distance.
+const CHECK: Duration = Duration::from_secs(12);
+
+#[derive(Clone, Copy)]
+pub(super) struct Injection<'f> {
+    pub(super) time: Duration,
+    pub(super) fault: &'f Fault,
+}
+
+pub(super) struct Base {
+    script: Script,
+    seed: u64,
+    from: Duration,
+}
+
+impl Base {
+    pub(super) fn new(script: &Script, seed: u64, from: Duration) -> Result<Self, BuildError> {
+        script.run(seed, &RunOptions { until: Some(Duration::ZERO), ..RunOptions::default() })?;
+        let last = last_event(script, &[]);
+        let mut script =
+            Script { detailed: true, without_marks: true, spared: None, confirmed: Vec::new(), ..script.clone() };
+        let scenario = &mut script.scenario;
+        (scenario.seed, scenario.settles, scenario.until) = (Some(seed), true, None);
+        scenario.recoveries.clear();
+        scenario.invariants.retain(|rule| {
+            !rule.never && matches!(rule.condition, Condition::AtMostOne(_) | Condition::AtMostOnePromoted(_))
+        });
+        scenario.expectations.retain(|it| {
+            it.time > last && matches!(it.what, Condition::Started(_, None) | Condition::Promoted(_, None))
+        });
+        Ok(Base { script, seed, from })
+    }
+
+    fn repair_time(&self, injections: &[Injection<'_>]) -> Duration {
+        injections.iter().map(|it| it.time).fold(last_event(&self.script, &[]), Duration::max) + UNREPAIRED
+    }
+
+    fn with(&self, injections: &[Injection<'_>]) -> Script {
+        let (mut script, repair) = (self.script.clone(), self.repair_time(injections));
+        let scenario = &mut script.scenario;
+        let mut events = vec![(repair, "heal".to_owned()), (repair, "agents well".to_owned())];
+        for host in scenario.nodes.iter().chain(scenario.remotes.iter().map(|remote| &remote.name)) {
+            // A shutdown or fencing may still be under way the first time.
+            events.extend([repair, repair + REPAIR / 2, repair + REPAIR].map(|time| (time, format!("boot {host}"))));
+        }
+        if !scenario.remotes.is_empty() {
+            // A connection whose start has failed on all members waits for an operator.
+            events.push((repair + REPAIR, "crm resource cleanup".to_owned()));
+        }
+        for Injection { time, fault } in injections {
+            let at = |delay| if delay == LAST { repair + REPAIR } else { *time + Duration::from_millis(delay) };
+            events.extend(fault.events.iter().map(|(delay, event)| (at(*delay), event.clone())));
+            let host = fault.host.as_ref().map_or(String::new(), |host| format!(" of {host}"));
+            scenario.title += &format!("; {}{host} at {:.3}s", fault.kind, time.as_secs_f64());
+        }
+        scenario.expectations.iter_mut().for_each(|it| it.time = repair + REPAIR + Duration::from_secs(150));
+        events.sort_by_key(|(time, _)| *time);
+        let mut text = script.write();
+        text.extend(events.iter().map(|(time, event)| format!("at {}us {event}\n", time.as_micros())));
+        let read =
+            Script::read(&text).unwrap_or_else(|error| panic!("a generated scenario is wrong at {error}\n{text}"));
+        Script { launcher: script.launcher, ..read }
+    }
+
+    /// The points after these injections, and before the repair.
+    pub(super) fn points(&self, injections: &[Injection<'_>]) -> Vec<Point> {
+        let Ok((mut simulation, _)) = self.with(injections).begin(self.seed) else { return Vec::new() };
+        simulation.run_until(injections.last().map_or(self.from, |last| last.time));
+        simulation.injection_points(self.repair_time(injections) - Duration::from_secs(1))
+    }
+
+    pub(super) fn run(&self, injections: &[Injection<'_>]) -> Option<Finding> {
+        let script = self.with(injections);
+        let unfinished = |what| Some(Broken { time: Duration::ZERO, line: 0, invariant: None, what });
+        let broken = match std::panic::catch_unwind(|| judge(&script, self.seed)) {
+            Ok(Ok(broken)) => broken,
+            Ok(Err(error)) => unfinished(error.to_string()),
+            Err(_) => unfinished("the run panics".to_owned()),
+        };
+        Some(Finding { broken: broken?, script })
+    }
+}
+
+fn judge(script: &Script, seed: u64) -> Result<Option<Broken>, BuildError> {
+    let (mut simulation, _) = script.begin(seed)?;
+    let mut was_settled = false;
+    for round in 0..10 {
+        let time = last_event(script, &[]) + Duration::from_secs(1) + CHECK * round;
+        if let Some(broken) = play(script, &mut simulation, time, false) {
+            return Ok(Some(broken));
+        }
+        let is_settled = simulation.names().all(|name| simulation.node(name).is_some())
+            && script.scenario.expectations.iter().all(|it| simulation.sees(&it.what))
+            && simulation.unsettled().is_none();
+        if std::mem::replace(&mut was_settled, is_settled) && is_settled {
+            return Ok(None);
+        }
+    }
+    Ok(play(script, &mut simulation, end_of(script, &[]), true))
+}
