@@ -12,6 +12,7 @@ use super::pending_actions::PendingActions;
 use super::plans::Plans;
 use super::starts::Starts;
 use super::steady::Steady;
+use super::tickets::Tickets;
 use super::total_order::TotalOrder;
 use cib_core::xml::{Document, XmlNode};
 use harness_node::{Node, Order};
@@ -99,6 +100,7 @@ pub(super) struct Checker {
     /// When which host was switched off, or reset itself.
     pub(super) fencings: Vec<(Duration, String)>,
     pub(super) marks: Marks,
+    pub(super) tickets: Tickets,
     pub(super) copies: EqualCopies,
     pub(super) order: TotalOrder,
     pub(super) pending_actions: PendingActions,
@@ -127,6 +129,7 @@ impl Checker {
             fenced_remotes: BTreeSet::new(),
             fencings: Vec::new(),
             marks: Marks::default(),
+            tickets: Tickets::default(),
             copies: EqualCopies::new(nodes.len(), history_size(cib, nodes.len())),
             order: TotalOrder::default(),
             pending_actions: PendingActions::default(),

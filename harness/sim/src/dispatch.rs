@@ -244,6 +244,7 @@ impl Simulation {
 
     /// An operator or an agent asks a node for something.
     pub(super) fn ask(&mut self, at: NodeIx, request: Request) {
+        let request = self.track_ticket(at, request);
         self.reach(at, Input::Request(request));
     }
 
@@ -407,6 +408,7 @@ impl Simulation {
             }),
             Event::Erase(name) => self.on_node(&name, &text, |s, at| {
                 s.check.marks.erased(s.hosts[at].config.id);
+                s.check.tickets.erased();
                 s.hosts[at].disk.erase();
                 s.hosts[at].other_files.erase();
                 #[cfg(feature = "programs")]

@@ -193,6 +193,7 @@ mod steady;
 mod supervision;
 mod swarm;
 mod tampering;
+mod tickets;
 pub mod tools;
 mod total_order;
 mod trial;

@@ -43,6 +43,9 @@ fn is_routine(event: &Event) -> bool {
 impl Simulation {
     /// Adds an event of a node to the timeline.
     pub(super) fn note_event(&mut self, at: NodeIx, event: &Event) {
+        if self.check_tickets(at, event) {
+            return;
+        }
         if self.hosts[at].reverted {
             let (kind, text) = headline(event, false);
             return self.note(Some(at), kind, text);
@@ -78,9 +81,15 @@ impl Simulation {
         self.note(Some(at), kind, text);
     }
 
-    /// A node has acknowledged a mark. Those in its group have stored it, unless they have told it that they cannot.
     fn acknowledged(&mut self, at: NodeIx, number: u64) {
-        let Some(node) = self.hosts[at].node().filter(|node| self.check.keeps_copies(node)) else { return };
+        if let Some(mark) = self.mark_of(at) {
+            self.check.marks.acknowledged(number, mark);
+        }
+    }
+
+    /// A node has acknowledged a write. Those in its group have stored it, unless they have told it that they cannot.
+    pub(super) fn mark_of(&self, at: NodeIx) -> Option<Mark> {
+        let node = self.hosts[at].node().filter(|node| self.check.keeps_copies(node))?;
         let failures = node.attributes().get(DISK_FAILURE).map(|attribute| &attribute.values);
         let fails =
             |name: &str| failures.and_then(|of| of.get(&name.to_lowercase())).is_some_and(|v| v.value.is_some());
@@ -88,11 +97,11 @@ impl Simulation {
         // The attribute follows the refusal of the first write.
         let stored_by: Vec<u32> = storing.filter(|host| !host.disk.full).map(|host| host.config.id).collect();
         let in_every_quorum = stored_by.len() * 2 > self.hosts.len() && !self.minority_may_write(node.cib());
-        self.check.marks.acknowledged(number, Mark { epoch: marks::epoch(node), stored_by, in_every_quorum });
+        Some(Mark { epoch: marks::epoch(node), stored_by, in_every_quorum })
     }
 
     /// Whether the cluster is configured to continue with fewer than half of its nodes.
-    fn minority_may_write(&self, cib: &Document) -> bool {
+    pub(super) fn minority_may_write(&self, cib: &Document) -> bool {
         let by_quorum = self.corosync.quorum.iter().any(|(key, value)| {
             matches!(
                 (&**key, &**value),

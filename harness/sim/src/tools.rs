@@ -2,8 +2,8 @@
 //!
 //! The simulator does no I/O, so the commands themselves come from a [`Launcher`]. `metronome simulate` has one.
 
-use super::{Kind, NodeIx, SimEvent, Simulation};
-use harness_node::{Services, ServicesOutput};
+use super::{Kind, NodeIx, SimEvent, Simulation, tickets};
+use harness_node::{Request, Services, ServicesOutput};
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -100,10 +100,15 @@ impl Simulation {
     /// Runs a tool on the node of this name, after those that were started before. Returns whether there is such a
     /// node. A later `revert` does not repeat the tool.
     pub fn start_tool(&mut self, node: &str, tool: Box<dyn Tool>) -> bool {
+        self.check.tickets.untracked = true;
         self.index(node).map(|at| self.queue_tool(at, tool)).is_some()
     }
 
     pub(super) fn launch(&mut self, at: NodeIx, line: &str) {
+        if let Some(arguments) = tickets::arguments(line) {
+            return self.ask(at, Request::Crm(arguments.to_owned()));
+        }
+        self.check.tickets.untracked |= line.contains("ticket");
         match self.tools.launcher {
             Some(Launcher(launch)) => self.queue_tool(at, launch(line)),
             None => {

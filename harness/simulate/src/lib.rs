@@ -22,7 +22,7 @@ pub use sweep::{sweep, sweep_with};
 pub use {simulate::Args as Simulate, sweep::Args as Sweep};
 
 use clap::ValueEnum;
-use harness_sim::scenario::{ScenarioError, Script, Step};
+use harness_sim::scenario::{ScenarioError, Script};
 use harness_sim::tools::Launcher;
 use harness_sim::{Broken, BuildError, Faults, Ordinary, Outcome};
 use std::process::ExitCode;
@@ -115,7 +115,7 @@ fn read_scenario(command: &str, path: &str, launcher: Option<Launcher>) -> Resul
     };
     let mut script = Script::read(&text).map_err(wrong)?;
     check::check(&text, &script).map_err(wrong)?;
-    if let Some(step) = script.steps.iter().find(|step| launcher.is_none() && matches!(step.what, Step::Command(..))) {
+    if let Some(step) = script.steps.iter().find(|step| launcher.is_none() && step.what.needs_launcher()) {
         let what = format!("this program lacks the cluster's tools: use `metronome {command}`");
         return Err(wrong(ScenarioError { line: step.line, column: 1, what }));
     }
