@@ -4,6 +4,10 @@
 //! reported success.
 
 use super::node::{DEAD_ADDRESS, Node, Version};
+use std::time::Duration;
+
+/// How long a member may take to count the votes of a new ring. Until then it reports its last decision.
+const RECOUNT: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Violation {
@@ -25,6 +29,8 @@ pub(super) enum Violation {
     NotInUse,
     /// All nodes end with the same files, but not in one ring.
     SplitRing,
+    /// Two rings without a common member have quorum, and not because both use `two_node`.
+    TwoQuorums,
 }
 
 pub(super) fn ensure(holds: bool, violation: Violation) -> Result<(), Violation> {
@@ -38,6 +44,7 @@ pub(super) struct Checker {
     participants: Vec<usize>,
     /// The files of each node when it last reported its status.
     at_last_status: Vec<Version>,
+    two_quorums_since: Option<Duration>,
 }
 
 impl Checker {
@@ -46,8 +53,20 @@ impl Checker {
         Checker {
             allowed,
             participants: Vec::new(),
+            two_quorums_since: None,
             at_last_status: nodes.iter().map(|node| node.disk.version()).collect(),
         }
+    }
+
+    pub(super) fn check_quorums(&mut self, now: Duration, nodes: &[Node]) -> Result<(), Violation> {
+        let rings = nodes.iter().filter_map(|node| Some(&node.process.as_ref()?.ring));
+        let all = rings.map(|ring| (ring.member.status(), ring.config.quorum.two_node));
+        let quorate: Vec<_> = all.filter(|(status, _)| status.quorate).collect();
+        let split = quorate.iter().filter(|(_, two_node)| !two_node).any(|(one, _)| {
+            quorate.iter().any(|(other, _)| !one.ring.members.iter().any(|id| other.ring.members.contains(id)))
+        });
+        self.two_quorums_since = split.then(|| self.two_quorums_since.unwrap_or(now));
+        ensure(self.two_quorums_since.is_none_or(|since| now < since + RECOUNT), Violation::TwoQuorums)
     }
 
     pub(super) fn status_reported(&mut self, node: usize, on_disk: Version) {

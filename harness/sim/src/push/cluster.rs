@@ -2,7 +2,7 @@
 
 use super::check::{Checker, Violation, ensure};
 use super::node::{DEAD_ADDRESS, Node, Version};
-use super::{Bug, Change, FAULTS, Fault, PHASES, Phase};
+use super::{Bug, Change, FAULTS, Fault, PHASES, Phase, Voters};
 use crate::Network;
 use crate::scenario::NetworkSetting;
 use bytes::Bytes;
@@ -55,6 +55,10 @@ pub(super) struct Cluster {
     scheduled: u64,
     network: Network,
     nodes: Vec<Node>,
+    /// How many of them, from the first, are in both the old and the new node list.
+    staying: usize,
+    /// Nodes that the change removes. They are down until it is written.
+    removed: Vec<usize>,
     initial: Version,
     pub(super) change: Change,
     tool: Option<Tool>,
@@ -68,11 +72,16 @@ pub(super) struct Cluster {
     pub(super) trace: Vec<String>,
 }
 
-fn initial_version(nodes: u32, crypto: &str) -> Version {
-    let node =
-        |id| format!("node {{\nname: n{id}\nnodeid: {id}\nring0_addr: 10.0.0.{id}\n#ring1_addr: 10.0.1.{id}\n}}\n");
-    let nodes: String = (1..=nodes).map(node).collect();
-    let conf = format!("totem {{\nversion: 2\ncluster_name: c\ntoken: 3000\n{crypto}\n}}\nnodelist {{\n{nodes}}}\n");
+fn version_with((votes, quorum): (&[u32], &str), crypto: &str) -> Version {
+    let node = |(id, votes)| {
+        let addresses = format!("ring0_addr: 10.0.0.{id}\n#ring1_addr: 10.0.1.{id}");
+        format!("node {{\nname: n{id}\nnodeid: {id}\nquorum_votes: {votes}\n{addresses}\n}}\n")
+    };
+    let nodes: String = (1..).zip(votes).map(node).collect();
+    let conf = format!(
+        "totem {{\nversion: 2\ncluster_name: c\ntoken: 3000\n{crypto}\n}}\nnodelist {{\n{nodes}}}\n\
+         quorum {{\nprovider: corosync_votequorum\n{quorum}\n}}\n"
+    );
     Version { conf, key: vec![0xff; 128].into() }
 }
 
@@ -89,8 +98,8 @@ impl Cluster {
         let change = *changes.choose(&mut rng).unwrap();
         let crypto = ["crypto_model: metronome", "crypto_cipher: aes256\ncrypto_hash: sha256", "", ""];
         let crypto = crypto[rng.random_range(0..if change == Change::Key { 2 } else { 4 })];
-        let size = rng.random_range(2..=4);
-        let initial = initial_version(size, crypto);
+        let size: u32 = rng.random_range(2..=4);
+        let initial = version_with((&vec![1; size as usize], ""), crypto);
         let nodes: Vec<Node> = (1..=size).map(|id| Node::new(id, initial.clone())).collect();
         let mut faults = Vec::from_iter(fault);
         for _ in 0..rng.random_range(0..=2 * faults.len()) {
@@ -106,6 +115,8 @@ impl Cluster {
             scheduled: 0,
             network: Network::default(),
             checker: Checker::new(&nodes),
+            staying: nodes.len(),
+            removed: Vec::new(),
             nodes,
             initial,
             change,
@@ -116,9 +127,28 @@ impl Cluster {
         }
     }
 
+    /// The same with this change of votes or members.
+    pub(super) fn changing_voters(seed: usize, fault: Option<(Phase, Fault)>, (old, new): (Voters, Voters)) -> Cluster {
+        let (before, after) = (old.0.len(), new.0.len());
+        let node = |id| Node::new(id as u32, version_with(if id <= before { old } else { new }, ""));
+        let nodes: Vec<Node> = (1..=before.max(after)).map(node).collect();
+        let drawn = Cluster::new(seed, fault, None);
+        Cluster {
+            trace: vec![format!("from {old:?} to {new:?}, {:?}", drawn.faults)],
+            checker: Checker::new(&nodes),
+            nodes,
+            staying: before.min(after),
+            removed: (after..before).collect(),
+            initial: version_with(old, ""),
+            change: Change::Voters(new),
+            retry: drawn.retry && before == after,
+            ..drawn
+        }
+    }
+
     pub(super) fn run(&mut self) -> Result<(), Violation> {
-        (0..self.nodes.len()).for_each(|node| self.schedule_within(100, Event::Start(node)));
-        let node = self.any_node();
+        (0..self.nodes.len() - self.removed.len()).for_each(|node| self.schedule_within(100, Event::Start(node)));
+        let node = self.rng.random_range(0..self.staying);
         self.schedule(Duration::from_secs(15), Event::StartTool(node));
         while self.now < self.end {
             let timers = (0..self.nodes.len()).filter_map(|node| Some((self.timeout_of(node)?, Some(node))));
@@ -128,6 +158,7 @@ impl Cluster {
             let node = timer.or_else(|| self.events.pop_first().and_then(|(_, event)| self.handle(event)));
             node.into_iter().for_each(|node| self.poll_node(node));
             self.poll_tool()?;
+            self.checker.check_quorums(self.now, &self.nodes)?;
         }
         ensure(self.tool.is_none(), Violation::Unfinished)?;
         if !self.checker.finish(&self.nodes)? {
@@ -275,6 +306,7 @@ impl Cluster {
             Change::Address => version.conf = edit("10.0.0.1", "10.0.2.1"),
             Change::SecondLink => version.conf = edit("#ring1", "ring1"),
             Change::DeadAddress => version.conf = edit("10.0.0.1", DEAD_ADDRESS),
+            Change::Voters(new) => version.conf = format!("# attempt {attempt}\n{}", version_with(new, "").conf),
             Change::Key => version.key = vec![attempt; 128].into(),
         }
         let push = match self.change {
@@ -314,6 +346,9 @@ impl Cluster {
             None => tool.push.handle_reply(self.now, Err(disconnected())),
         }
         self.log(format!("tool: {phase:?} {nodes:?}"));
+        if phase == Phase::Write {
+            self.start_removed();
+        }
         while let Some(index) = self.faults.iter().position(|(at, _)| *at == phase) {
             // Before the request arrives, while it is executed, or some time later.
             let (limit_ms, victim) = (*[0, 10, 30, 1000].choose(&mut self.rng).unwrap(), self.any_node());
@@ -352,7 +387,12 @@ impl Cluster {
         Ok(())
     }
 
+    fn start_removed(&mut self) {
+        std::mem::take(&mut self.removed).into_iter().for_each(|node| self.schedule_within(1000, Event::Start(node)));
+    }
+
     fn end_tool(&mut self, outcome: &'static str) {
+        self.start_removed();
         if self.tool.take().is_some() {
             self.outcomes.push(outcome);
             if std::mem::take(&mut self.retry) {

@@ -46,7 +46,31 @@ enum Change {
     Key,
     /// An address that no datagram reaches.
     DeadAddress,
+    /// Other votes or members. Added nodes already run with the new file, and removed ones start during the push.
+    Voters(Voters),
 }
+
+/// The votes of each node, and a line of `quorum {}`.
+type Voters = (&'static [u32], &'static str);
+
+const TIE_BREAKER: &str = "auto_tie_breaker: 1";
+/// Changes in which every old quorum overlaps every new one.
+const OVERLAPPING: [(Voters, Voters); 6] = [
+    ((&[1; 3], ""), (&[2, 1, 1], "")),
+    ((&[3, 1, 1], ""), (&[2, 1, 1], "")),
+    ((&[1; 3], ""), (&[1; 4], "")),
+    ((&[1; 4], ""), (&[1; 3], "")),
+    ((&[1; 2], "two_node: 1"), (&[1; 2], "")),
+    ((&[1; 4], TIE_BREAKER), (&[1; 4], "auto_tie_breaker: 1\nexpected_votes: 5")),
+];
+/// Changes in which they do not.
+const DISJOINT: [(Voters, Voters); 5] = [
+    ((&[1; 3], ""), (&[1, 1, 3], "")),
+    ((&[1; 3], ""), (&[1; 5], "")),
+    ((&[1; 5], ""), (&[1; 3], "")),
+    ((&[1; 2], "two_node: 1"), (&[1; 3], "")),
+    ((&[1; 3], TIE_BREAKER), (&[2, 1, 1], TIE_BREAKER)),
+];
 
 /// A deliberate bug, in the surroundings of the state machines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -79,9 +103,20 @@ fn seeds() -> Range<usize> {
 
 #[test]
 fn the_invariants_hold_with_each_fault_at_each_step() {
+    check_seeds(|seed| Cluster::new(seed, Some(first_fault(seed)), None));
+}
+
+/// 462 consecutive seeds go through all triples of change, phase and fault.
+#[test]
+fn the_invariants_hold_while_votes_and_members_change() {
+    let changes = [&OVERLAPPING[..], &DISJOINT].concat();
+    check_seeds(|seed| Cluster::changing_voters(seed, Some(first_fault(seed)), changes[seed % changes.len()]));
+}
+
+fn check_seeds(cluster_of: impl Fn(usize) -> Cluster) {
     let (mut outcomes, mut failed) = (BTreeMap::<_, u32>::new(), Vec::new());
     for seed in seeds() {
-        let mut cluster = Cluster::new(seed, Some(first_fault(seed)), None);
+        let mut cluster = cluster_of(seed);
         if let Err(violation) = cluster.run() {
             println!("seed {seed}: {violation:?}\n{}", cluster.trace.join("\n"));
             failed.push((seed, violation));

@@ -13,6 +13,7 @@ use totem_core::config::{self, Config, CryptoModel, Mode};
 use totem_core::control::{ControlOutput, CryptoPhase};
 use totem_core::link::{Guard, Knet, Protection, Secret, Settings};
 use totem_core::member::{self, NodeList};
+use totem_core::quorum::{Options, Roster, VoteQuorum};
 use totem_core::ring::Guarantee;
 use totem_core::{Identity, Member, NodeId, Output};
 
@@ -126,7 +127,9 @@ impl Node {
         let links = Knet::new(Settings { config: config.clone(), protection, interface_mtu, seed: rng.random() }, now);
         let (ring_sequence, process_id) = (self.disk.ring_sequence, rng.random());
         let identity = Identity { ring_sequence, process_id, ..Identity::new(self.id, rng.random()) };
-        let mut member = Member::over_links(member::Config::of(&config, None), identity, links, now).unwrap();
+        let votes = Options::at_start(&config.quorum, Roster::of(&config), 0, &mut Vec::new()).unwrap();
+        let mut member = Member::over_links(member::Config::of(&config, Some(votes)), identity, links, now).unwrap();
+        member.with_votes(VoteQuorum::require_agreement);
         member.introduce(NodeList::of(&config, &BTreeMap::new()));
         member.join(admin::group()).unwrap();
         let (unsent, delivered, datagrams, log) = Default::default();
@@ -145,7 +148,7 @@ impl Node {
 pub(super) struct Ring {
     pub(super) member: Member,
     conf: String,
-    config: Config,
+    pub(super) config: Config,
     pub(super) unsent: VecDeque<Bytes>,
     pub(super) delivered: VecDeque<(u32, Bytes)>,
     /// With source and destination.
@@ -243,6 +246,7 @@ impl Host for Machine<'_> {
         (ring.config, ring.conf) = (parse(&version.conf, ring.member.node()), version.conf.clone());
         ring.member.with_links(now, |links| links.hand_over(interface_mtu()));
         ring.member.reconfigure(now, &ring.config).unwrap();
+        ring.member.with_votes(|votes| votes.reconfigure(&ring.config.quorum, Roster::of(&ring.config)));
         if !ring.uses(&version) {
             let protection = protection(&ring.config, &version.key);
             let key = ring.member.with_links(now, |links| links.load_protection(now, protection)).unwrap();
