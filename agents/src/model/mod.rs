@@ -281,6 +281,20 @@ impl World {
         self.running.remove(&(node.to_owned(), run)).map(|_| Exit::killed())
     }
 
+    /// The runs on a node that have not ended.
+    pub fn runs_on(&self, node: &str) -> impl Iterator<Item = &Call> {
+        self.running.iter().filter(move |((of, _), _)| of == node).map(|(_, running)| &running.call)
+    }
+
+    /// Lets a run continue under another number, after the end of the executor that began it.
+    pub fn renumber(&mut self, node: &str, run: RunId, new: RunId) -> Option<Plan> {
+        let mut running = self.running.remove(&(node.to_owned(), run))?;
+        running.call.run = new;
+        let plan = Plan { ends: running.ends };
+        self.running.insert((node.to_owned(), new), running);
+        Some(plan)
+    }
+
     /// A node lost power or crashed: its runs are gone, and all of its state except for disks.
     pub fn node_down(&mut self, now: Duration, node: &str) {
         self.running.retain(|(n, _), _| n != node);

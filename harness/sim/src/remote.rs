@@ -2,6 +2,7 @@
 
 use super::driver::Input;
 use super::host::Power;
+use super::supervision::{Pid, Processes};
 use super::{Kind, NodeIx, SimEvent, Simulation};
 use agents::standard::{Exit, RunId};
 use bytes::Bytes;
@@ -39,6 +40,7 @@ pub(super) struct RemoteHost {
     pub(super) executor: Option<Box<RemoteExecutor>>,
     pub(super) power: Power,
     pub(super) boot: u32,
+    pub(super) processes: Processes,
     /// Messages that wait while it hangs.
     frozen: Option<Vec<SimEvent>>,
     /// Open connections to it, with the node at the other end and that node's boot number.
@@ -68,6 +70,7 @@ impl RemoteHost {
             executor: None,
             power: Power::Off,
             boot: 0,
+            processes: Processes::default(),
             frozen: None,
             open: BTreeMap::new(),
             wakes_at: None,
@@ -90,6 +93,8 @@ pub(super) enum RemoteHostEvent {
     Close { connection: ConnectionId },
     /// An agent on the remote host ends.
     AgentEnds { boot: u32, run: RunId },
+    /// An agent ends that has outlived its executor.
+    OrphanEnds(Pid),
     /// The host has booted.
     Booted { boot: u32 },
     /// A hung executor resumes.
@@ -248,6 +253,7 @@ impl Simulation {
                 self.remotes[at].open.remove(&connection);
                 self.with_remote(at, |r, _| r.handle_closed(connection));
             }
+            RemoteHostEvent::OrphanEnds(process) => self.remote_orphan_ends(at, process),
             RemoteHostEvent::AgentEnds { boot, run } => {
                 let name = self.remotes[at].name.clone();
                 if self.remotes[at].boot != boot {
@@ -390,6 +396,7 @@ impl Simulation {
         self.oracles.iter_mut().for_each(|oracles| oracles.executor_ends(&name));
         self.check.pending_actions.executor_down(self.now, &name);
         self.refresh_remote(at);
+        self.orphan_remote_agents(at);
         for (connection, (node, _)) in std::mem::take(&mut self.remotes[at].open) {
             self.reach_node(node, &name, Some(connection), RemoteEvent::Closed);
         }

@@ -1,6 +1,7 @@
 //! What outlives a node's process on its machine: its supervisor, its agents and its record of active resources.
 
 use super::host::Power;
+use super::remote::{RemoteHostEvent, RemoteIx};
 use super::scenario::{ProcessFault, Supervision};
 use super::watchdog::Watchdog;
 use super::{Builder, Kind, NodeIx, SimEvent, Simulation};
@@ -16,7 +17,7 @@ use totem_core::wire::NodeId;
 const LAUNCH: Duration = Duration::from_millis(50);
 
 /// A process id on one machine. None is used twice.
-type Pid = u32;
+pub(super) type Pid = u32;
 
 /// The number under which the agents' world knows a run that belongs to no node.
 fn run_of(process: Pid) -> RunId {
@@ -49,7 +50,7 @@ pub(super) struct Processes {
     /// The supervisor of the node that runs.
     connected: Option<Pid>,
     /// Agents of the node that change a resource.
-    agents: BTreeMap<RunId, (Pid, Call)>,
+    agents: BTreeMap<RunId, Pid>,
     /// Agents of supervisors, with the supervisor and its number for the run.
     runs: BTreeMap<Pid, (Pid, RunId)>,
     last_pid: Pid,
@@ -173,9 +174,9 @@ impl Simulation {
 
     pub(super) fn node_runs_agent(&mut self, at: NodeIx, call: &Call) {
         let processes = &mut self.hosts[at].processes;
-        if processes.guarded && changes_resource(call) {
+        if changes_resource(call) {
             let process = processes.next_pid();
-            processes.agents.insert(call.run, (process, call.clone()));
+            processes.agents.insert(call.run, process);
             self.send_to_supervisor(at, Message::AgentStarted { run: call.run, process, timeout_ms: call.timeout_ms });
         }
     }
@@ -196,15 +197,15 @@ impl Simulation {
         }
     }
 
-    /// The node's process has ended. Under a supervisor its agents continue, and take their whole time once more.
+    /// The node's process has ended. Its agents continue.
     pub(super) fn node_ended(&mut self, at: NodeIx) {
         self.use_watchdog(at, Action::Abandon);
-        let agents = std::mem::take(&mut self.hosts[at].processes.agents);
-        let Some(supervisor) = self.hosts[at].processes.connected.take() else { return };
-        for (process, call) in agents.into_values() {
-            self.world.release(&self.hosts[at].name, call.run);
-            self.start_process(at, process, call);
+        for (run, process) in std::mem::take(&mut self.hosts[at].processes.agents) {
+            if let Some(ends) = self.world.renumber(&self.hosts[at].name, run, run_of(process)).and_then(|it| it.ends) {
+                self.schedule_process_event(ends.max(self.now), at, ProcessEvent::AgentEnds(process));
+            }
         }
+        let Some(supervisor) = self.hosts[at].processes.connected.take() else { return };
         self.with_supervisor(at, supervisor, Supervisor::handle_node_end);
     }
 
@@ -294,6 +295,25 @@ impl Simulation {
     }
 
     // --- agents that belong to no node -------------------------------------------------------------------------------
+
+    /// The executor of a remote host has ended. Its agents continue.
+    pub(super) fn orphan_remote_agents(&mut self, at: RemoteIx) {
+        let name = self.remotes[at].name.clone();
+        let own = self.world.runs_on(&name).filter(|call| changes_resource(call) && call.run < run_of(0));
+        for run in own.map(|call| call.run).collect::<Vec<_>>() {
+            let process = self.remotes[at].processes.next_pid();
+            if let Some(ends) = self.world.renumber(&name, run, run_of(process)).and_then(|plan| plan.ends) {
+                let what = RemoteHostEvent::OrphanEnds(process);
+                self.schedule(ends.max(self.now), SimEvent::AtRemote { remote: at, what });
+            }
+        }
+    }
+
+    pub(super) fn remote_orphan_ends(&mut self, at: RemoteIx, process: Pid) {
+        if self.world.finish(self.now, &self.remotes[at].name, run_of(process)).is_some() {
+            self.watch_resources();
+        }
+    }
 
     fn start_process(&mut self, at: NodeIx, process: Pid, call: Call) {
         let call = Call { run: run_of(process), ..call };

@@ -17,7 +17,7 @@ pub struct Supervision {
     pub watchdogs: Vec<(String, Duration)>,
 }
 
-/// What happens to the processes of a node. `die NODE` kills both.
+/// What happens to the processes of a node. `die NODE` kills both. Agents that change a resource outlive them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ProcessFault {
