@@ -4,8 +4,9 @@ use core::cmp::Reverse;
 
 use std::collections::BTreeMap;
 
-use super::MemberId;
 use super::message::Offer;
+use super::{MemberId, tickets};
+use crate::cib::Version;
 use crate::xml::Document;
 
 /// The choice that follows from the offers of all members.
@@ -40,14 +41,22 @@ impl Choice {
 }
 
 /// The document with the status of another one. Its version is raised, because its content is new.
+///
+/// A status of a lower epoch may have missed the withdrawal of a ticket, so it keeps only the grants that the document
+/// has, too [CB-14.11].
 pub(super) fn with_status(mut document: Document, other: &Document) -> Document {
     let root = document.root();
+    let [ours, theirs] = [&document, other].map(|doc| Version::of(doc, doc.root(), 0));
+    let newer = ((ours.admin_epoch, ours.epoch) > (theirs.admin_epoch, theirs.epoch)).then(|| document.clone());
     let old: Vec<_> = document.children_named(root, "status").collect();
     old.into_iter().for_each(|n| document.remove(n));
     for status in other.children_named(other.root(), "status") {
         document.copy(root, other, status);
     }
-    let updates = crate::cib::Version::of(&document, root, 0).num_updates.saturating_add(1);
+    if let Some(newer) = newer {
+        tickets::limit(&mut document, &newer);
+    }
+    let updates = ours.num_updates.saturating_add(1);
     document.set_attr(root, "num_updates", &updates.to_string());
     document
 }
@@ -56,7 +65,6 @@ pub(super) fn with_status(mut document: Document, other: &Document) -> Document 
 mod tests {
     use super::super::Progress;
     use super::*;
-    use crate::cib::Version;
 
     fn chosen(offers: &[(u32, i32, u64)]) -> (u32, u32, u64) {
         let offer = |&(member, epoch, authority): &(u32, i32, u64)| {

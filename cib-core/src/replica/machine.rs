@@ -7,6 +7,7 @@ mod minority;
 mod numbers;
 mod pacemaker;
 mod trusted;
+mod withdrawals;
 
 use core::time::Duration;
 use std::borrow::Cow;
@@ -18,6 +19,7 @@ use self::cluster::Cluster;
 use self::held::Held;
 use self::minority::Minority;
 use self::pacemaker::ProtocolMode;
+use self::withdrawals::Withdrawals;
 use super::choice::{self, Choice};
 use super::identity::Claim;
 use super::message::{Decoded, Message, MessageError, Offer};
@@ -82,6 +84,7 @@ pub struct Replica {
     /// Local requests that wait, unsent, until it is known whether there is quorum.
     postponed: Vec<(Option<RequestId>, Request)>,
     minority: Minority,
+    withdrawals: Withdrawals,
     outputs: VecDeque<Output>,
     /// Outputs that wait until the document is on disk: replies, and confirmations to others.
     replies: Vec<Output>,
@@ -131,6 +134,7 @@ impl Replica {
             held: Vec::new(),
             postponed: Vec::new(),
             minority: Minority::with(tentative),
+            withdrawals: Withdrawals::default(),
             outputs: VecDeque::new(),
             replies: Vec::new(),
             unsaved: usable,
@@ -194,7 +198,7 @@ impl Replica {
                 self.replay_tentative();
             }
             let output = self.next_output()?;
-            if let Some(output) = self.intercept(output) {
+            if let Some(output) = self.intercept(output).and_then(|output| self.follow_withdrawals(output)) {
                 return Some(output);
             }
         }
@@ -266,11 +270,14 @@ impl Replica {
     pub fn handle_parting(&mut self, _now: Duration, quorate: bool) {
         self.quorate = quorate;
         self.transitional = true;
+        self.withdrawals.committed.clear();
         self.held.iter_mut().for_each(|h| h.resent = false);
     }
 
-    /// A request of a local client. Queries are answered from the local copy at once.
+    /// A request of a local client. Queries are answered from the local copy at once. The id `u64::MAX - 1` is
+    /// reserved.
     pub fn handle_request(&mut self, _now: Duration, id: RequestId, request: Request) {
+        self.note_withdrawals(id, &request);
         self.submit(id, request);
     }
 
@@ -336,8 +343,12 @@ impl Replica {
 
     /// Without quorum only the status, and whatever the cluster itself writes, may change.
     fn needs_quorum(&self, request: &Request) -> bool {
-        let own = |client: &str| self.config.own_clients.iter().any(|own| own == client);
-        request.section.as_deref() != Some("status") && !request.client.as_deref().is_some_and(own)
+        request.section.as_deref() != Some("status") && !self.is_own(request)
+    }
+
+    /// Whether a request comes from the cluster itself.
+    fn is_own(&self, request: &Request) -> bool {
+        request.client.as_ref().is_some_and(|client| self.config.own_clients.contains(client))
     }
 
     /// Whether changes of the configuration made here may win over those made elsewhere.
@@ -379,6 +390,7 @@ impl Replica {
         self.choice = None;
         self.cluster.claims.clear();
         self.cluster.verdict = None;
+        self.withdrawals.committed.clear();
         self.requeue_unconfirmed();
         self.held.iter_mut().for_each(|h| h.resent = false);
         self.phase = Phase::Exchanging;

@@ -12,7 +12,8 @@
 //! - It tells the driver what to write to disk, so that an acknowledged change survives a crash at any point. If
 //!   changes of the configuration need quorum ([`Config::quorum_for_configuration`]), one is acknowledged only when all
 //!   current members have it on disk, so that every later majority has it. Members that cannot store say so, and are
-//!   not waited for ([`Replica::handle_unable`]).
+//!   not waited for ([`Replica::handle_unable`]). The same holds for the
+//!   [withdrawal of a ticket](Replica::withdraws_ticket).
 //!
 //! It does no I/O, reads no clock and does not order messages. The driver provides
 //!
@@ -59,6 +60,7 @@ mod message;
 mod progress;
 pub mod store;
 mod tentative;
+mod tickets;
 
 pub use identity::{ClusterId, Conflict, Label};
 pub use machine::Replica;

@@ -18,4 +18,5 @@ mod replica_disk;
 mod serialization;
 mod support;
 mod tentative;
+mod tickets;
 mod values_under_rules;

@@ -7,19 +7,19 @@ use cib_core::xml::Document;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-const NOW: Duration = Duration::ZERO;
+pub(crate) const NOW: Duration = Duration::ZERO;
 const CIB: &str = "<cib validate-with='pacemaker-3.9' admin_epoch='0' epoch='1' num_updates='0'><configuration>\
     <crm_config/><nodes><node id='1' uname='n1'><instance_attributes id='s'><nvpair id='s-data' name='data' \
     value='old'/></instance_attributes></node></nodes><resources/><constraints/></configuration></cib>";
 
 /// Five replicas, of which one partition runs at a time.
 #[derive(Default)]
-struct Cluster {
-    replicas: Vec<Replica>,
+pub(crate) struct Cluster {
+    pub(crate) replicas: Vec<Replica>,
     disks: Vec<String>,
     present: Vec<usize>,
     views: u32,
-    replies: Vec<Result<(), Code>>,
+    pub(crate) replies: Vec<Result<(), Code>>,
     superseded: Vec<String>,
 }
 
@@ -32,7 +32,7 @@ fn set(name: &str, value: &str) -> Request {
 
 impl Cluster {
     /// Member 0 is alone, and has made these changes.
-    fn after(requests: impl IntoIterator<Item = Request>) -> Cluster {
+    pub(crate) fn after(requests: impl IntoIterator<Item = Request>) -> Cluster {
         let mut cluster = Cluster { disks: vec![CIB.to_owned(); 5], ..Cluster::default() };
         cluster.replicas = (0..5).map(|at| cluster.boot(at)).collect();
         cluster.meet(&[0]);
@@ -43,13 +43,13 @@ impl Cluster {
         cluster
     }
 
-    fn boot(&self, at: usize) -> Replica {
+    pub(crate) fn boot(&self, at: usize) -> Replica {
         let config = Config::new(MemberId(at as u32), "n").with_quorum_for_configuration().with_own_clients(&["crmd"]);
         let file = Stored { name: "cib.xml".into(), content: self.disks[at].clone().into(), changed: 0 };
         Replica::recover(config.with_incarnation(self.views), &[file], NOW).0
     }
 
-    fn meet(&mut self, members: &[usize]) {
+    pub(crate) fn meet(&mut self, members: &[usize]) {
         self.views += 1;
         self.present = members.to_vec();
         let ids: Vec<MemberId> = members.iter().map(|&at| MemberId(at as u32)).collect();
@@ -60,7 +60,7 @@ impl Cluster {
         self.run();
     }
 
-    fn run(&mut self) {
+    pub(crate) fn run(&mut self) {
         let mut wire = VecDeque::new();
         loop {
             for &at in &self.present {

@@ -1,10 +1,13 @@
 //! Tickets for clusters at several sites [SH-15.7]. A site that has a ticket may run the resources that depend on it.
 
+use cib_core::cib::{CallOptions, Operation, Request};
 use cib_core::xml::{Document, XmlNode};
 
 use super::session::Session;
+use super::store::StoreError;
 use super::verbs::write;
 use harness_client::clock::local_now;
+use harness_shell::internal::source::Unavailable;
 
 const WORDS: [&str; 7] = ["grant", "revoke", "delete", "standby", "activate", "show", "time"];
 
@@ -22,6 +25,26 @@ fn make(cib: &mut Document, id: &str) -> XmlNode {
     ticket
 }
 
+/// Sets an attribute in a running cluster. Unlike a difference of documents, this request takes effect without quorum,
+/// and is sent even if the node has the value already, which other nodes may lack [CB-14.11].
+fn withdraw(session: &mut Session, id: &str, name: &str, value: &str) -> bool {
+    let Some(node) = session.store.source().node() else { return false };
+    let mut status = Document::new("status");
+    let tickets = status.append(status.root(), "tickets");
+    let ticket = status.append(tickets, "ticket_state");
+    status.set_attr(ticket, "id", id);
+    status.set_attr(ticket, name, value);
+    let request = Request { client: Some("crm".to_owned()), ..Request::new(Operation::Modify) };
+    let response = node.perform(&request.section("status").options(CallOptions::MAY_CREATE).input(status));
+    match response.map_err(Unavailable::from).and_then(|response| response.result.map_err(Unavailable::Refused)) {
+        Ok(()) => !session.options.is_true("core.wait") || super::live::wait(session),
+        Err(error) => {
+            eprintln!("{}", StoreError::Change { error });
+            false
+        }
+    }
+}
+
 pub(super) fn ticket(session: &mut Session, arguments: &[String]) -> bool {
     let [word, id] = arguments else { return false };
     if !WORDS.contains(&word.as_str()) {
@@ -32,6 +55,7 @@ pub(super) fn ticket(session: &mut Session, arguments: &[String]) -> bool {
     let truth =
         |name| known.and_then(|ticket| cib.attr(ticket, name)).and_then(cib_core::rules::parse_boolean) == Some(true);
     let granted = truth("granted");
+    let is_running = session.store.source().node().is_some();
     match word.as_str() {
         "show" | "time" if known.is_none() => {
             session.inform(&format!("apparently nothing to show for ticket {id}"));
@@ -55,6 +79,8 @@ pub(super) fn ticket(session: &mut Session, arguments: &[String]) -> bool {
             }
             return true;
         }
+        "revoke" if is_running => return withdraw(session, id, "granted", "false"),
+        "standby" if is_running => return withdraw(session, id, "standby", "true"),
         "delete" if known.is_none() => return session.fail(&format!("there is no ticket {id}")),
         "delete" if granted && !session.force() => {
             return session.fail(&format!("ticket {id} is granted: revoke it first"));

@@ -20,6 +20,9 @@ impl Services {
             Ok(request) => self.replica.handle_request(now, id, request),
             Err(code) => self.take_replica(now, replica::Output::Reply { id, result: Err(code), output: None }),
         }
+        if let Some(Writer::Tool { durable, .. }) = self.writing.get_mut(&id.0) {
+            *durable |= self.replica.withdraws_ticket(id);
+        }
     }
 
     /// Sends a request of the node's own components.

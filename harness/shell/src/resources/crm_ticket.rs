@@ -336,7 +336,8 @@ impl Tickets<'_> {
             }
         }
         let states = states(&stored, Some(&id));
-        for _ in &states {
+        // A cluster is asked even if this node knows no state: one that is cut off may still have the grant.
+        for _ in 0..states.len().max(usize::from(self.source.node().is_some())) {
             let mut input = Document::new("ticket_state");
             let root = input.root();
             input.set_attr(root, "id", &id);
