@@ -125,6 +125,10 @@ impl Fencer {
             let Some(at) = entry.queue.iter().position(ready) else { return };
             let Some(id) = entry.queue.remove(at) else { return };
             entry.running += 1;
+            // The timer of its delay may still be due, and would start it again as if for a retry.
+            if let Some(until) = self.jobs.get(&id).and_then(|job| job.waits_until) {
+                self.timers.remove(&(until, Timer::Job(id)));
+            }
             self.start(now, id);
         }
     }
@@ -142,6 +146,8 @@ impl Fencer {
 
     fn start(&mut self, now: Duration, id: u64) {
         let Some(job) = self.jobs.get(&id) else { return };
+        debug_assert!(job.call.is_none(), "two agents run for one job");
+        debug_assert!(job.waits_until.is_none_or(|until| until <= now), "a job starts before its delay has passed");
         let Some(device) = self.devices.get(&job.device) else {
             self.job_failed(
                 now,
@@ -216,6 +222,7 @@ impl Fencer {
         self.drop_deadline(run);
         let Some(job) = self.jobs.get_mut(&id) else { return };
         let Some(call) = job.call.take() else { return };
+        debug_assert_eq!(call.run, run, "the result of another run counts for this job");
         // A killed agent proves nothing about the target, whatever its exit status.
         let it = if job.expired { timed_out(&call) } else { outcome(&call, exit) };
         let result = FenceResult { rc: it.rc, status: it.status, reason: it.reason, output: it.output };

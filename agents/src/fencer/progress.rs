@@ -121,6 +121,7 @@ impl Fencer {
     /// The next level, with the action as requested; `false` = none is left.
     fn next_level(&mut self, now: Duration, id: &OperationId) -> bool {
         let Some(owned) = self.operations.get_mut(id).and_then(|o| o.owned.as_mut()) else { return false };
+        debug_assert!(owned.phase != Phase::On, "a target that is off is fenced again");
         owned.level += 1;
         if let Some(devices) = owned.levels.get(owned.level) {
             owned.devices.clone_from(devices);
@@ -165,6 +166,7 @@ impl Fencer {
 
     pub(super) fn operation_timed_out(&mut self, now: Duration, id: &OperationId) {
         let Some(owned) = self.operations.get(id).and_then(|o| o.owned.as_ref()) else { return };
+        debug_assert!(owned.phase == Phase::Requested || owned.has_topology(), "only a level splits a reboot");
         // The `on` phase starts only after every device has confirmed `off`, so the target is fenced.
         let result = if owned.phase == Phase::On {
             FenceResult::ok()

@@ -3,6 +3,7 @@
 mod acknowledge;
 mod cluster;
 mod held;
+mod invariants;
 mod minority;
 mod numbers;
 mod pacemaker;
@@ -197,7 +198,10 @@ impl Replica {
             if !self.minority.changes.is_empty() {
                 self.replay_tentative();
             }
-            let output = self.next_output()?;
+            let Some(output) = self.next_output() else {
+                self.assert_invariants();
+                return None;
+            };
             if let Some(output) = self.intercept(output).and_then(|output| self.follow_withdrawals(output)) {
                 return Some(output);
             }

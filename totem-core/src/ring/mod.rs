@@ -50,6 +50,7 @@ mod config;
 mod deliver;
 mod flow;
 mod gather;
+mod invariants;
 mod join;
 mod nodes;
 mod outbox;
@@ -446,6 +447,7 @@ impl Ring {
     }
 
     fn enter(&mut self, now: Duration) {
+        self.assert_invariants();
         let now = now.max(self.now);
         if now - self.last_alive > self.config.timers.token / 2 && self.state != State::Stopped {
             self.paused_at = Some(now);

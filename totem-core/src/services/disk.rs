@@ -193,6 +193,7 @@ impl Services {
                 file.extend_from_slice(&since);
                 self.disk.saving = None;
                 self.disk.log = since.len().max(1);
+                debug_assert!(self.disk.last_snapshot <= self.disk.done(), "two snapshots are being written");
                 return self.write(Write::Replace(file.into()));
             };
             record.framed(&mut saving.file);
@@ -200,6 +201,11 @@ impl Services {
     }
 
     fn write(&mut self, write: Write) {
+        debug_assert!(self.disk.paused.is_none(), "a write while writing is paused");
+        debug_assert!(
+            matches!(write, Write::Replace(_)) || self.disk.first_snapshot.is_some(),
+            "a change is appended to the file of another history"
+        );
         self.disk.ticket += 1;
         let bytes = match &write {
             Write::Append(bytes) => 2 * size_of::<Pending>() + bytes.len(),
@@ -226,6 +232,10 @@ impl Services {
             (self.disk.stored, self.disk.failures) = (write.commit.history.at, 0);
             self.save_if_due();
         }
+        debug_assert!(
+            !self.disk.pending.is_empty() || self.disk.pending_bytes == 0,
+            "finished writes count as backlog"
+        );
         self.report_stored();
     }
 

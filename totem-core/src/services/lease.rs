@@ -46,6 +46,8 @@ pub(super) struct Lease {
 
 impl Lease {
     pub(super) fn enter(&mut self, now: Duration) {
+        debug_assert!(self.until.is_none() || self.proven.is_some(), "a lease that no token has proven");
+        debug_assert!(self.fenced.len() <= self.gone.len(), "the lease of a present member counts as ended");
         // Waits for other members' leases must not start early. A clock reading may predate the event that it came
         // with, if the process was paused in between. The next, later reading cannot. [SV-12.11]
         if let Some(noted) = self.noted.take_if(|noted| now > *noted) {

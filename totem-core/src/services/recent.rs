@@ -29,6 +29,7 @@ impl Recent {
         self.bytes.extend(change);
         self.changes.push_back((before, self.end));
         self.end += change.len() as u64;
+        debug_assert!(self.bytes.len() <= capacity, "the log of recent changes exceeds its limit");
     }
 
     pub(super) fn len(&self) -> usize {

@@ -231,3 +231,15 @@ fn the_start_of_a_device_waits_only_for_its_running_action() {
     c.run(Duration::from_secs(5));
     assert_eq!(c.ran(), ["a off", "a monitor", "a reboot"]);
 }
+
+#[test]
+fn delays_that_end_together_start_each_agent_once() {
+    let mut c = Cluster::new(&["n1", "n2"]);
+    c.device("n1", "a", "fence_dummy", Agent::Pass, &[("pcmk_delay_base", "2"), ("pcmk_action_limit", "2")]);
+    c.run(Duration::from_secs(1));
+    for target in ["n3", "n4"] {
+        c.request("n1", Request { delay_s: Some(0), ..Request::new("x", target, "off", 60) });
+    }
+    c.run(Duration::from_secs(60));
+    assert_eq!(c.ran(), ["a off", "a off"]);
+}

@@ -20,6 +20,7 @@
 
 mod action;
 mod concurrent;
+mod invariants;
 mod key;
 mod load;
 mod orderings;
@@ -368,6 +369,7 @@ impl Transition {
         let mut from = 0;
         while batch == 0 || (self.in_flight.len() as i64) < batch {
             let Some(i) = self.queue.start(from) else { break };
+            self.assert_may_start(i);
             from = i + 1;
             self.states[i].stage = Stage::InFlight;
             self.states[i].executed = true;
