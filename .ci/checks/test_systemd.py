@@ -150,6 +150,36 @@ class Resources(OnSystemd):
         self.act("stop", "db")
         self.lab.must(1, "test -e /run/ended")
 
+    def test_a_unit_is_not_stopped_while_its_processes_live(self) -> None:
+        deaf = SLEEPER + "KillSignal=SIGCONT\nSendSIGKILL=no\nTimeoutStopSec=100ms\nExecStop=/bin/false\n"
+        launcher = "[Service]\nExecStart=/bin/sh -c 'sleep 3600 &'\nKillMode=process\nRemainAfterExit=yes\n"
+        units = {f"{mode}.service": f"{deaf}KillMode={mode}\n" for mode in ("control-group", "mixed", "process")}
+        units |= {"none.service": SLEEPER + "KillMode=none\n", "oneshot.service": launcher + "Type=oneshot\n",
+                  "forking.service": launcher + "Type=forking\nGuessMainPID=no\nRemainAfterExit=no\n"}
+        self.boot(units)
+        self.lab.load("op_defaults timeout=3s")
+        for unit in units:
+            self.act("start", unit)
+        self.lab.load("property stop-all-resources=true")
+        for unit in units:
+            self.assertIn("still runs", self.result("stop", unit, 1))
+        # Now systemd has forgotten the failures. New probes find the processes, and the second stops fail, too.
+        self.ctl("reset-failed")
+        self.ctl("daemon-reload")
+        for unit in units:
+            self.ids[unit] += "-again"
+            self.lab.create("resources", f'<primitive id="{self.ids[unit]}" class="systemd" type="{unit}"/>')
+        for unit in units:
+            self.assertIn("is inactive, but", self.result("stop", unit, 1))
+
+    def test_a_stop_succeeds_once_the_processes_that_count_are_gone(self) -> None:
+        self.boot({"ssh.service": "[Service]\nExecStart=/bin/sh -c 'sleep 3600 & exec sleep 3601'\nKillMode=process\n",
+                   "db.service": SLEEPER + "ExecStop=/bin/false\n"})
+        for unit in "ssh", "db":
+            self.act("start", unit)
+            self.act("stop", unit)
+        self.assertIn("sleep 3600", self.systemd.ctl(1, "status ssh").stdout)
+
     def test_a_probe_waits_for_a_queued_start(self) -> None:
         self.boot({"disk.service": SLOW, "db.service": "[Unit]\nWants=disk.service\nAfter=disk.service\n" + SLEEPER})
         self.ctl("start --no-block db")

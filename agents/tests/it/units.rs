@@ -68,6 +68,8 @@ struct Script {
     conditions: Vec<&'static str>,
     /// How many jobs of other units end while one is being started.
     other_jobs: u32,
+    /// The processes in the control group of every unit.
+    processes: Vec<u32>,
 }
 
 impl Script {
@@ -115,7 +117,7 @@ impl Manager {
         let method = header.member().map(|m| m.to_string()).unwrap_or_default();
         let body = message.body();
         let text: Vec<String> = match method.as_str() {
-            "LoadUnit" => vec![body.deserialize::<(String,)>()?.0],
+            "LoadUnit" | "GetUnitProcesses" => vec![body.deserialize::<(String,)>()?.0],
             "StartUnit" | "StopUnit" | "RestartUnit" => {
                 body.deserialize::<(String, String)>().map(|(u, m)| vec![u, m])?
             }
@@ -173,6 +175,10 @@ impl Manager {
                     on.emit_signal(None::<&str>, MANAGER_PATH, MANAGER, "JobRemoved", &body).await?;
                 }
                 Ok(())
+            }
+            "GetUnitProcesses" => {
+                let all: Vec<_> = self.with(|script| script.processes.iter().map(|id| ("/", *id, "db")).collect());
+                on.reply(&header, &(all,)).await
             }
             "ListUnitFiles" => {
                 let files = [
@@ -284,8 +290,13 @@ async fn starting_and_stopping_wait_for_their_jobs() {
     assert!(text.contains("Before=metronome.service pacemaker.service") && text.ends_with("[Service]\nRestart=no\n"));
     let report = fixture.run("httpd", "stop").await;
     assert_eq!(ended(&report), (0, ExecutionStatus::Done, None));
-    let calls =
-        ["LoadUnit(httpd.service)", "Reload()", "StopUnit(httpd.service, replace)", "ActiveState(httpd.service)"];
+    let calls = [
+        "LoadUnit(httpd.service)",
+        "Reload()",
+        "StopUnit(httpd.service, replace)",
+        "ActiveState(httpd.service)",
+        "GetUnitProcesses(httpd.service)",
+    ];
     assert_eq!(fixture.manager.calls(), calls);
     assert!(!fixture.override_file("httpd.service").exists());
     // There is no override to remove, so no reload.
@@ -374,6 +385,23 @@ async fn a_unit_with_a_queued_job_or_an_unknown_state_is_not_stopped() {
     assert_eq!(fixture.local.run(operation("db", "monitor").timeout_ms(1000)).await.rc.0, 1);
     fixture.fails("Get", "web.service", "DBus.Error.NoReply", "Remote peer disconnected");
     assert_eq!(fixture.local.run(operation("web", "stop").timeout_ms(500)).await.rc.0, 1);
+}
+
+#[tokio::test]
+#[ignore = "needs dbus-daemon"]
+async fn a_unit_is_not_stopped_until_its_processes_are_known_to_be_gone() {
+    let mut fixture = Fixture::new().await;
+    fixture.manager.with(|script| script.processes = vec![42]);
+    let reason = Some("db.service is inactive, but its process 42 still runs (systemctl status db.service)");
+    let stop = || operation("db", "stop").timeout_ms(1500);
+    assert_eq!(ended(&fixture.local.run(stop()).await), (1, ExecutionStatus::Timeout, reason));
+    assert_eq!(ended(&fixture.run("db", "monitor").await), (1, ExecutionStatus::Done, reason));
+    fixture.fails("StopUnit", "db.service", "systemd1.NoSuchUnit", "");
+    assert_eq!(ended(&fixture.local.run(stop()).await), (1, ExecutionStatus::Timeout, reason));
+    fixture.manager.with(|script| script.processes.clear());
+    assert_eq!(fixture.local.run(stop()).await.rc.0, 0);
+    fixture.fails("GetUnitProcesses", "db.service", "DBus.Error.AccessDenied", "");
+    assert_eq!(fixture.local.run(stop()).await.rc.0, 1);
 }
 
 #[tokio::test]

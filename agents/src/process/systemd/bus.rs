@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::time::Duration;
+use tokio::time::Instant;
 use zbus::export::ordered_stream::OrderedStreamExt;
 use zbus::{Connection, DBusError, MatchRule, Message, MessageStream, OwnedObjectPath, OwnedVariant, message};
 
@@ -85,11 +86,17 @@ pub(super) async fn within<T, E: Into<BusError>>(
 pub(super) struct Bus {
     connection: Connection,
     limit: Option<Duration>,
+    began: Instant,
 }
 
 impl Bus {
     pub(super) fn new(connection: Connection, limit: Option<Duration>) -> Self {
-        Self { connection, limit }
+        Self { connection, limit, began: Instant::now() }
+    }
+
+    /// Whether the operation's timeout has passed.
+    pub(super) fn is_overdue(&self) -> bool {
+        self.limit.is_some_and(|limit| self.began.elapsed() >= limit)
     }
 
     pub(super) fn connection(&self) -> Connection {
@@ -141,20 +148,49 @@ impl Bus {
         Ok(job.is_ok_and(|(number, _)| number != 0))
     }
 
-    /// Whether the manager has given up stopping a service whose processes still run: it may not kill them, or cannot.
-    pub(super) async fn has_survivors(&self, unit: &str, path: &OwnedObjectPath) -> Result<bool, BusError> {
+    /// A process of a unit that still runs, although the unit is `inactive` or `failed`.
+    ///
+    /// Neither state proves that the processes are gone. Those that the manager may not or cannot kill "are left in
+    /// their control group" (systemd.kill(5), `KillMode=`).
+    pub(super) async fn survivor(
+        &self,
+        unit: &str,
+        path: &OwnedObjectPath,
+        state: &str,
+    ) -> Result<Option<u32>, BusError> {
+        let is_service = unit.ends_with(".service");
+        // Other units are no processes. A failed one may have left a command such as mount(8) that is still at work.
+        if !is_service && state != "failed" {
+            return Ok(None);
+        }
+        let processes: Vec<(String, u32, String)> = match self.manager("GetUnitProcesses", &(unit,)).await {
+            // A unit with running processes is never unloaded (systemd.unit(5), "Unit Garbage Collection").
+            Err(error) if error.is_any(&["NoSuchUnit"]) => return Ok(None),
+            answer => answer?.body().deserialize()?,
+        };
+        let only = if is_service && !processes.is_empty() { self.sole_process(path, state).await? } else { None };
+        Ok(processes.into_iter().map(|(_, id, _)| id).find(|id| only.is_none_or(|main| main == *id)))
+    }
+
+    /// The last main process of a service, if its other processes are meant to outlive a stop, like the sessions of
+    /// sshd (`KillMode=process`).
+    async fn sole_process(&self, path: &OwnedObjectPath, state: &str) -> Result<Option<u32>, BusError> {
+        let value = |name| self.value(path, SERVICE, name);
         let text = |value| String::try_from(value).unwrap_or_default();
-        if !unit.ends_with(".service") || text(self.value(path, SERVICE, "Result").await?) != "timeout" {
-            return Ok(false);
-        }
-        // Then the main process was killed, and the others are meant to stay (systemd.kill(5)).
-        if text(self.value(path, SERVICE, "KillMode").await?) == "process"
-            && bool::try_from(self.value(path, SERVICE, "SendSIGKILL").await?) == Ok(true)
+        // Without SIGKILL, a failure may also have left a start or stop command running.
+        if text(value("KillMode").await?) != "process"
+            || (state == "failed" && bool::try_from(value("SendSIGKILL").await?) != Ok(true))
         {
-            return Ok(false);
+            return Ok(None);
         }
-        let answer = self.manager("GetUnitProcesses", &(unit,)).await?;
-        Ok(!answer.body().deserialize::<Vec<(String, u32, String)>>()?.is_empty())
+        let main = u32::try_from(value("ExecMainPID").await?).ok();
+        // If the main process is unknown or only launches the daemon, any process may be the daemon.
+        Ok(match &*text(value("Type").await?) {
+            "oneshot" => None,
+            _ if bool::try_from(value("RemainAfterExit").await?) != Ok(false) => None,
+            "forking" => main.filter(|main| *main != 0),
+            _ => main,
+        })
     }
 
     /// Whether a unit's property is false.

@@ -157,7 +157,7 @@ impl Units {
             "stop" => self.stop(bus, &unit, &path).await,
             "restart" => bus.job("RestartUnit", &unit).await.map(|_| Answer::done(ExitStatus::OK)),
             _ if call.interval_ms == 0 => probe(bus, name, &path).await,
-            _ => Ok(of_state(name, &bus.property(&path, "ActiveState").await?)),
+            _ => monitor(bus, name, &path).await,
         }
     }
 
@@ -172,6 +172,8 @@ impl Units {
                 answer if answer.rc == ExitStatus::NOT_RUNNING => Ok(Answer::done(ExitStatus::OK)),
                 _ => Err(error),
             },
+            // Processes can outlive the file of their unit.
+            Err(error) if error.is_any(&["NoSuchUnit", "LoadFailed"]) => settled(bus, "stop", unit, path).await,
             result => result,
         }
     }
@@ -181,8 +183,20 @@ impl Units {
 async fn probe(bus: &Bus, name: &str, path: &OwnedObjectPath) -> Result<Answer, BusError> {
     // In this order, a job that ends between the two calls shows in the state.
     let has_job = bus.has_job(path).await?;
-    let answer = of_state(name, &bus.property(path, "ActiveState").await?);
-    Ok(if has_job && answer.rc == ExitStatus::NOT_RUNNING { pending() } else { answer })
+    let answer = monitor(bus, name, path).await?;
+    Ok(if has_job && answer.rc != ExitStatus::OK { pending() } else { answer })
+}
+
+/// A unit whose processes have outlived it is failed, not stopped.
+async fn monitor(bus: &Bus, name: &str, path: &OwnedObjectPath) -> Result<Answer, BusError> {
+    let (unit, state) = (unit_name(name, false), bus.property(path, "ActiveState").await?);
+    let answer = of_state(name, &state);
+    if answer.rc == ExitStatus::NOT_RUNNING
+        && let Some(process) = bus.survivor(&unit, path, &state).await?
+    {
+        return Ok(of_survivor(ExecutionStatus::Done, &unit, &state, process));
+    }
+    Ok(answer)
 }
 
 /// Starts a job, waits for its end, and looks at the unit's state.
@@ -208,8 +222,14 @@ async fn settled(bus: &Bus, action: &str, unit: &str, path: &OwnedObjectPath) ->
         };
         let is_up = is_active(&state);
         let is_changing = match state.as_str() {
-            "failed" if action == "stop" => bus.has_survivors(unit, path).await?,
-            state => matches!(state, "activating" | "deactivating"),
+            "activating" | "deactivating" => true,
+            _ if action == "stop" && !is_up => match bus.survivor(unit, path, &state).await? {
+                Some(process) if bus.is_overdue() => {
+                    return Ok(of_survivor(ExecutionStatus::Timeout, unit, &state, process));
+                }
+                survivor => survivor.is_some(),
+            },
+            _ => false,
         };
         if !is_changing && is_up == (action == "start") {
             return Ok(Answer::done(ExitStatus::OK));
@@ -250,6 +270,11 @@ fn of_state(name: &str, state: &str) -> Answer {
         }
         other => Answer::done(ExitStatus::NOT_RUNNING).because(other),
     }
+}
+
+fn of_survivor(status: ExecutionStatus, unit: &str, state: &str, process: u32) -> Answer {
+    let reason = format!("{unit} is {state}, but its process {process} still runs (systemctl status {unit})");
+    Answer::failed(ExitStatus::GENERIC, status, reason)
 }
 
 /// The result of a job that was not done.
