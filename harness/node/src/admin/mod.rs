@@ -21,10 +21,12 @@
 //!
 //! The commit itself is not atomic. A participant that crashes or is cut off between its last status and the commit
 //! rolls back, while the others keep the change ([`PushError::InDoubt`]). It cannot wait for the decision, as in a
-//! two-phase commit, because the change may be what has cut it off.
+//! two-phase commit, because the change may be what has cut it off. So a change whose old and new quorums need not
+//! overlap has to be forced.
 
 mod host;
 mod message;
+mod overlap;
 mod participant;
 mod push;
 mod ring_status;

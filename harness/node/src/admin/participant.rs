@@ -2,7 +2,7 @@
 
 use super::message::to_hex;
 use super::undo::{Replacement, UndoRecord};
-use super::{Content, Host, ROLLBACK_TIMEOUT, Request, Response, RingStatus, Step, Validated};
+use super::{Content, Host, ROLLBACK_TIMEOUT, Request, Response, RingStatus, Step, Validated, overlap};
 use sha2::{Digest, Sha256};
 use std::io;
 use std::path::PathBuf;
@@ -183,6 +183,7 @@ fn prepare(
     let digest = |key: &Content| to_hex(&Sha256::digest([&id.to_le_bytes(), &key.bytes[..]].concat()));
     let key_digest = secret.as_ref().map(digest);
     risks.extend(ring.loss_of_quorum(&config));
+    risks.extend(overlap::risk(&ring.config, &config));
     host.prepare(config, secret)?;
     let response = Response { remarks, risks, links_down: ring.links_down(), key_digest, ..Response::default() };
     Ok((UndoRecord { conf, key }, response))

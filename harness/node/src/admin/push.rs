@@ -1,5 +1,6 @@
 //! The tool's side of a push.
 
+use super::overlap::UNLESS_STOPPED;
 use super::{Content, MAX_FILE_SIZE, ROLLBACK_TIMEOUT, Request, Responses, Step};
 use std::io;
 use std::time::Duration;
@@ -133,6 +134,7 @@ pub struct Push {
     conf: Option<Content>,
     key: Option<Content>,
     force: bool,
+    nodes_are_stopped: bool,
     reload: bool,
     nodes: Vec<String>,
     state: State,
@@ -154,6 +156,12 @@ impl Push {
         Push { key: Some(key), ..Push::new(id, &[], force) }
     }
 
+    /// The caller vouches that the nodes which the file adds or removes do not run, so that they are in no quorum.
+    #[must_use]
+    pub fn assuming_stopped_nodes(self) -> Push {
+        Push { nodes_are_stopped: true, ..self }
+    }
+
     fn new(id: u64, nodes: &[String], force: bool) -> Push {
         let (conf, key, state, prepared, retry_at) = Default::default();
         let output = Some(PushOutput::Call(nodes.to_vec(), Request::Status));
@@ -162,6 +170,7 @@ impl Push {
             conf,
             key,
             force,
+            nodes_are_stopped: false,
             reload: nodes.is_empty(),
             nodes: nodes.to_vec(),
             state,
@@ -250,8 +259,10 @@ impl Push {
         let own = responses.get(&responses.here);
         // A new key adds no risk to those of the configuration in use.
         let accepts_risks = self.force || self.conf.is_none();
+        let accepts = |risk: &str| accepts_risks || (self.nodes_are_stopped && risk.starts_with(UNLESS_STOPPED));
         let problems = responses.lines(|_, response| {
-            let risks = response.risks.iter().filter(|_| !accepts_risks).map(|risk| format!("{risk} (or use --force)"));
+            let risks =
+                response.risks.iter().filter(|risk| !accepts(risk)).map(|risk| format!("{risk} (or use --force)"));
             let other_key = own.is_some_and(|own| own.key_digest != response.key_digest);
             risks.chain(other_key.then(|| format!("the key file differs from that of {}", responses.here))).collect()
         });

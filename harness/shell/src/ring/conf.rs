@@ -224,9 +224,11 @@ fn read_again(path: &Path, bytes: Vec<u8>, name: Option<&str>, started: &Conf) -
         true => parsed.keep_fixed_but_links(&started.parsed),
         false => parsed.keep_fixed(&started.parsed),
     };
+    let mut other_tie_breaker = false;
     if !fixed.is_empty() {
         // An error in a setting that needs a restart must be reported now, not at that restart.
-        check(path, written, Vec::new(), &host)?;
+        let at_restart = check(path, written, Vec::new(), &host)?.config;
+        other_tie_breaker = tie_breaker(&started.config).zip(tie_breaker(&at_restart)).is_some_and(|(a, b)| a != b);
     }
     let kept = |mut refused: Refused| {
         if refused.text.contains(&Problem::NoLocalNode.to_string()) {
@@ -236,7 +238,7 @@ fn read_again(path: &Path, bytes: Vec<u8>, name: Option<&str>, started: &Conf) -
         }
         refused
     };
-    let Conf { config, mut remarks, risks, bytes, .. } = check(path, parsed, bytes, &host).map_err(kept)?;
+    let Conf { config, mut remarks, mut risks, bytes, .. } = check(path, parsed, bytes, &host).map_err(kept)?;
     let (before, wanted) = (started.config.local_node().id, config.local_node().id);
     if before != wanted {
         let text = format!("this node has the id {before} and cannot become {wanted} while it runs");
@@ -252,7 +254,16 @@ fn read_again(path: &Path, bytes: Vec<u8>, name: Option<&str>, started: &Conf) -
             is started again"
         )
     }));
+    if other_tie_breaker {
+        let risk = "until all nodes have restarted with the new auto_tie_breaker_node, both sides of a network split \
+                    can have quorum. First push the file without auto_tie_breaker, and restart each node";
+        risks.push(risk.to_owned());
+    }
     Ok(Rereading { config, remarks, risks, text: bytes })
+}
+
+fn tie_breaker(config: &Config) -> Option<&str> {
+    config.quorum.auto_tie_breaker.then(|| config.quorum.auto_tie_breaker_node.as_deref().unwrap_or("lowest"))
 }
 
 #[cfg(test)]

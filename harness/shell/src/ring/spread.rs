@@ -10,6 +10,7 @@ use std::{fmt, io, thread};
 
 /// How long a tool waits for warnings that it can do without.
 const REMARKS_TIMEOUT: Duration = Duration::from_secs(5);
+const IN_USE: &str = "corosync.conf is in use on";
 
 /// Why a push or copy has not reached all members.
 #[derive(Debug, thiserror::Error)]
@@ -166,12 +167,13 @@ impl Members {
     /// # Errors
     /// As [`push`](Self::push).
     pub fn push_to(&mut self, conf: &[u8], nodes: &[String], force: bool) -> Result<Spread, Unspread> {
-        let what = if nodes.is_empty() {
-            "corosync.conf is in use on"
-        } else {
-            "corosync.conf waits for `crm corosync reload` on"
-        };
+        let what = if nodes.is_empty() { IN_USE } else { "corosync.conf waits for `crm corosync reload` on" };
         self.run(Push::conf(change_id()?, conf.to_vec().into(), nodes, force), what)
+    }
+
+    /// As [`push`](Self::push), if the nodes that the file adds or removes are known to be stopped.
+    pub(crate) fn push_with_stopped_nodes(&mut self, conf: &[u8], force: bool) -> Result<Spread, Unspread> {
+        self.run(Push::conf(change_id()?, conf.to_vec().into(), &[], force).assuming_stopped_nodes(), IN_USE)
     }
 
     /// Replaces the key of the ring on all members, and waits until none accepts the old one.

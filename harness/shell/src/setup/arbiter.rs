@@ -1,6 +1,7 @@
 //! Adds, replaces and removes the arbiter of a running cluster, and renews its certificates.
 
 use super::cluster::{Cluster, within};
+use super::files::check;
 use super::machines::{Located, Machine, locate};
 use super::secrets::Secrets;
 use super::service::{self, ARBITER};
@@ -13,7 +14,8 @@ use harness_drive::device::try_arbiter;
 use harness_drive::transport::host;
 use std::path::Path;
 use std::time::Duration;
-use totem_core::config::{DeviceModel, DeviceSettings, NetSettings};
+use totem_core::config::{Config, DeviceModel, DeviceSettings, NetSettings};
+use totem_core::quorum::{Options, Roster};
 
 const PORT: u16 = 5403;
 /// How long the nodes may take to get its vote.
@@ -48,7 +50,7 @@ pub(super) fn add(cluster: &mut Cluster, machine: &Machine) -> Result<(), Proble
     certify(cluster, &arbiter)?;
     if !is(cluster, machine) {
         let old = DeviceSettings::read(&cluster.config)?;
-        cluster.change(text::with_arbiter(&cluster.text, address, cluster.nodes.len()), false)?;
+        change_in_steps(cluster, text::with_arbiter(&cluster.text, address, cluster.nodes.len()))?;
         // The last vote of the old arbiter counts for this long, and would pass for that of the new one.
         std::thread::sleep(old.map_or(Duration::ZERO, |old| old.timeout));
     }
@@ -61,6 +63,29 @@ pub(super) fn add(cluster: &mut Cluster, machine: &Machine) -> Result<(), Proble
         .into());
     }
     println!("The arbiter votes for all nodes.");
+    Ok(())
+}
+
+/// Takes the votes of the old arbiter away and gives the new one its own, one per push, so that the quorums before and
+/// after each push overlap.
+fn change_in_steps(cluster: &mut Cluster, new: String) -> Result<(), Problem> {
+    let (old, nodes) = (cluster.text.clone(), Roster::of(&cluster.config).map_or(0, |roster| roster.votes));
+    let votes = |config: &Config| {
+        let options = Options::at_start(&config.quorum, Roster::of(config), 0, &mut Vec::new());
+        // A single node needs no steps, and `expected_votes` would be refused there.
+        options.map(|options| options.device.filter(|_| nodes > 1).map_or(0, |device| device.votes))
+    };
+    let down = (0..=votes(&cluster.config)?).rev().map(|votes| text::with_device_votes(&old, votes, nodes));
+    let up = (1..=votes(&check(&new, &host())?)?).map(|votes| text::with_device_votes(&new, votes, nodes));
+    for step in down.chain(up).chain([new.clone()]) {
+        if step != cluster.text
+            && let Err(error) = cluster.change(step, false)
+        {
+            let halfway = "The change has stopped halfway: check quorum {} in corosync.conf. If it has an arbiter, \
+                           `metronome setup --remove --arbiter` before you add one";
+            return Err(if cluster.text == old { error } else { format!("{error}\n{halfway}").into() });
+        }
+    }
     Ok(())
 }
 
@@ -110,7 +135,7 @@ pub(super) fn remove(cluster: &mut Cluster, machines: &[Machine]) -> Result<(), 
         return Err(format!("the arbiter is {host}, not {}", other.name).into());
     }
     cluster.all_online()?;
-    cluster.change(text::without_arbiter(&cluster.text, cluster.nodes.len()), false)?;
+    change_in_steps(cluster, text::without_arbiter(&cluster.text, cluster.nodes.len()))?;
     println!(
         "The cluster has no arbiter. If no other one uses {host}: `systemctl disable --now metronome-arbiter` there."
     );

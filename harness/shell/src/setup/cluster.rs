@@ -55,12 +55,15 @@ impl Cluster {
     }
 
     /// Gives the members a new `corosync.conf` over the ring, and makes them read it. `force` accepts a loss of quorum.
+    /// A node that it adds or removes must not be running.
     pub(super) fn change(&mut self, text: String, force: bool) -> Result<(), Problem> {
         let config = check(&text, &host())?;
         let nodes = machines_of(&config);
         let stay: Vec<Located> =
             self.nodes.iter().filter(|old| nodes.iter().any(|new| new.name == old.name)).cloned().collect();
-        match Members::reach(&socket_path()).and_then(|mut members| members.push(text.as_bytes(), force)) {
+        match Members::reach(&socket_path())
+            .and_then(|mut members| members.push_with_stopped_nodes(text.as_bytes(), force))
+        {
             Ok(spread) => {
                 for node @ Located { name, .. } in stay.iter().rev() {
                     match spread.absent.contains(name) {

@@ -153,6 +153,24 @@ pub(super) fn without_arbiter(text: &str, nodes: usize) -> String {
     for_two(&joined(placed(text).iter().filter(|line| !line.is_in(&["quorum", "device"])).map(|line| line.line)), nodes)
 }
 
+/// Gives the quorum device so many votes, or removes it with 0. Quorum is a plain majority of those and `node_votes`.
+pub(super) fn with_device_votes(text: &str, votes: u32, node_votes: u32) -> String {
+    const DEVICE: &[&str] = &["quorum", "device"];
+    let (own, all) =
+        (format!("        votes: {votes}"), format!("    expected_votes: {}", node_votes.saturating_add(votes)));
+    joined(placed(text).iter().flat_map(|placed| {
+        let has = |path: &[&str], key| placed.around == path && placed.value(key).is_some();
+        let is_replaced = has(DEVICE, "votes") || has(&["quorum"], "expected_votes") || has(&["quorum"], "two_node");
+        if is_replaced || (votes == 0 && placed.is_in(DEVICE)) {
+            Vec::new()
+        } else if placed.closes(DEVICE) {
+            vec![&*own, placed.line, &*all]
+        } else {
+            vec![placed.line]
+        }
+    }))
+}
+
 /// Sets `two_node` if there are two nodes and no quorum device, and removes it otherwise.
 fn for_two(text: &str, nodes: usize) -> String {
     let lines = placed(text);

@@ -66,6 +66,7 @@ pub(super) struct Cluster {
     faults: Vec<(Phase, Fault)>,
     /// Whether the administrator tries once more after a failure.
     retry: bool,
+    pub(super) force: bool,
     bug: Option<Bug>,
     checker: Checker,
     pub(super) outcomes: Vec<&'static str>,
@@ -110,6 +111,7 @@ impl Cluster {
             now: Duration::ZERO,
             end: SETTLE,
             retry: fault.is_some() && rng.random(),
+            force: false,
             rng,
             events: BTreeMap::new(),
             scheduled: 0,
@@ -311,7 +313,7 @@ impl Cluster {
         }
         let push = match self.change {
             Change::Key => Push::key(self.rng.random(), version.key.clone(), false),
-            _ => Push::conf(self.rng.random(), version.conf.clone().into_bytes().into(), &[], false),
+            _ => Push::conf(self.rng.random(), version.conf.clone().into_bytes().into(), &[], self.force),
         };
         let connected = self.nodes[node].process.is_some();
         self.tool = Some(Tool { push, node, version, phase: Phase::Discover, call: None, connected });

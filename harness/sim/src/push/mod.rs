@@ -137,6 +137,29 @@ fn without_faults_exactly_the_working_changes_are_committed() {
 }
 
 #[test]
+fn exactly_the_changes_whose_quorums_overlap_are_accepted() {
+    for (changes, expected) in [(&OVERLAPPING[..], "committed"), (&DISJOINT, "rejected")] {
+        for change in changes {
+            let mut cluster = Cluster::changing_voters(0, None, *change);
+            assert_eq!((cluster.run(), cluster.outcomes[0]), (Ok(()), expected), "{}", cluster.trace.join("\n"));
+        }
+    }
+}
+
+#[test]
+fn each_refused_change_can_give_two_quorums_if_it_is_forced() {
+    for change in DISJOINT {
+        let seed = (0..500).find(|seed| {
+            let mut cluster = Cluster::changing_voters(*seed, Some((Phase::Commit, Fault::Partition)), change);
+            cluster.force = true;
+            cluster.run() == Err(Violation::TwoQuorums)
+        });
+        println!("{change:?}: seed {seed:?}");
+        assert!(seed.is_some(), "{change:?}");
+    }
+}
+
+#[test]
 fn the_checker_finds_each_bug() {
     for (bug, change, fault, violation) in [
         (Bug::VolatileUndoRecord, Change::Address, (Phase::Reload, Fault::Crash), Violation::Uncommitted),
