@@ -33,6 +33,7 @@ mod cancel;
 mod device;
 mod finish;
 mod operation;
+mod orphan;
 mod presence;
 mod queue;
 mod registry;
@@ -48,6 +49,7 @@ pub use operation::{
     CallId, CancelError, DeviceAction, DeviceCall, KillScope, Operation, Output, Registration, Report, RequestError,
     Unregistered,
 };
+pub use orphan::Orphan;
 pub use retry::ToleratedTimeout;
 pub use status::{OperationStatus, ResourceStatus, Stage as StageStatus, Status};
 
@@ -103,6 +105,8 @@ pub struct Executor {
     runs: BTreeMap<RunId, OpKey>,
     /// The run that each resource id has in flight: at most one, even across a new registration of the id.
     in_flight: BTreeMap<String, RunId>,
+    /// The resources of adopted runs.
+    orphans: BTreeMap<RunId, String>,
     /// Operations that were to start while another of their resource was in flight, in order of arrival.
     blocked: VecDeque<OpKey>,
     alerts: BTreeMap<RunId, alert::Running>,
@@ -125,6 +129,7 @@ impl Executor {
             ops: BTreeMap::new(),
             runs: BTreeMap::new(),
             in_flight: BTreeMap::new(),
+            orphans: BTreeMap::new(),
             blocked: VecDeque::new(),
             alerts: BTreeMap::new(),
             alert_sequence: 0,
@@ -167,6 +172,9 @@ impl Executor {
     pub fn handle_exit(&mut self, now: Duration, run: RunId, exit: Exit) {
         if let Some(op) = self.runs.remove(&run) {
             self.reaped(now, op, exit);
+            self.drain_blocked(now);
+        } else if self.orphans.remove(&run).is_some() {
+            self.timers.retain(|(_, timer)| *timer != Timer::Orphan(run));
             self.drain_blocked(now);
         } else {
             self.alert_ended(run, exit);

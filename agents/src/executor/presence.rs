@@ -38,7 +38,7 @@ impl Executor {
         let may_run = |r: &super::queue::Resource| {
             r.presence == Presence::Possible && r.agent.standard != crate::standard::Standard::Stonith
         };
-        !self.in_flight.is_empty() || self.resources.values().any(may_run)
+        !self.in_flight.is_empty() || !self.orphans.is_empty() || self.resources.values().any(may_run)
     }
 
     /// Updates the resource's presence from a result. If the agent never ran, a stop of an absent resource becomes a

@@ -231,7 +231,8 @@ impl Executor {
     fn may_spawn(&self, key: OpKey) -> bool {
         let below_limit = self.options.parallel_limit.is_none_or(|limit| self.in_flight.len() < limit.max(1));
         // Checking `active` is not enough: repeated monitors bypass the queue, and a run can outlive its registration.
-        below_limit && self.ops.get(&key).is_some_and(|op| !self.in_flight.contains_key(&op.request.resource))
+        let is_idle = |id: &str| !self.in_flight.contains_key(id) && !self.has_orphan(id);
+        below_limit && self.ops.get(&key).is_some_and(|op| is_idle(&op.request.resource))
     }
 
     /// Starts what was blocked and no longer is, in order of arrival.

@@ -384,3 +384,18 @@ fn rc_change_follows_the_unmapped_status() {
     }
     assert_eq!(changes, [(7, 100), (7, 101), (7, 102)], "3 is not 7, each time anew");
 }
+
+#[test]
+fn an_orphan_holds_back_its_resource_until_it_has_ended() {
+    let mut executor = Executor::new(Options::default());
+    let run = executor.adopt(ms(0), &Orphan::new("db", 5000, None));
+    assert!(executor.may_hold_something());
+    executor.request(ms(0), op("db", "monitor")).unwrap();
+    executor.request(ms(0), op("web", "monitor")).unwrap();
+    executor.handle_timeout(ms(5000));
+    let seen = drain(&mut executor);
+    assert_eq!((seen.calls.len(), seen.kills), (1, vec![(run, KillScope::Group)]), "a kill is not yet an end");
+    executor.handle_exit(ms(6000), run, Exit::killed());
+    let seen = drain(&mut executor);
+    assert_eq!((&*seen.calls[0].resource, seen.reports.len()), ("db", 0));
+}

@@ -21,6 +21,8 @@ pub(super) enum Timer {
     StartDelay(OpKey),
     /// An alert agent has run too long.
     Alert(RunId),
+    /// An adopted run has lasted too long.
+    Orphan(RunId),
 }
 
 impl Executor {
@@ -28,6 +30,7 @@ impl Executor {
         match timer {
             Timer::Deadline(run) => self.deadline(now, run),
             Timer::Alert(run) => self.alert_timed_out(run),
+            Timer::Orphan(run) => self.orphan_timed_out(run),
             Timer::Reap(run) => {
                 if let Some(op) = self.runs.get(&run).and_then(|key| self.ops.get(key)) {
                     self.outputs.push_back(Output::WillNotDie { run, key: op.request.key() });

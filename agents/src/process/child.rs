@@ -2,7 +2,8 @@
 
 use super::blocking::run_in_thread;
 use super::observe::Observation;
-use super::{ActiveRuns, Places, ProcessState, descriptors, lock, record_pid};
+use super::orphans::Record;
+use super::{ActiveRuns, Places, ProcessState, Tracking, descriptors, lock, record_pid};
 use crate::executor::KillScope;
 use crate::standard::call::{OsError, OsErrorKind};
 use crate::standard::invocation::Invocation;
@@ -12,7 +13,7 @@ use nix::errno::Errno;
 use nix::unistd::{Uid, User};
 use std::io;
 use std::os::unix::process::ExitStatusExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,16 +35,20 @@ pub(super) async fn run(
     it: Invocation,
     places: &Arc<Places>,
     active: &ActiveRuns,
-    processes: Option<&super::Processes>,
+    tracking: &Tracking,
     seen: &Observation,
 ) -> Exit {
     let it = Arc::new(it);
     let exit = loop {
-        let error = match begin(call, program, &it, places).await {
+        let error = match begin(call, program, &it, places, tracking.records.clone()).await {
             Err(exit) => break exit,
             Ok(Err(error)) => error,
-            Ok(Ok(child)) => {
-                let exit = wait(child, call, program, &it, active, processes, seen).await;
+            Ok(Ok((child, record))) => {
+                let exit = wait(child, call, program, &it, active, tracking.processes.as_ref(), seen).await;
+                if let Some(record) = record {
+                    // Without a thread the file stays, and names a process that has ended.
+                    let _ = run_in_thread(move || record.remove(), drop).await;
+                }
                 let Some(error) = descriptors::exec_error(program, &exit) else { break exit };
                 error
             }
@@ -119,18 +124,31 @@ pub(super) fn exit_of(status: std::process::ExitStatus, seen: &Observation) -> E
     }
 }
 
-/// Starts the program, in a thread of its own. The outer error is the run's end where nothing was started.
+/// The outer error is the run's end where nothing was started.
+type Begun = Result<io::Result<(Child, Option<Record>)>, Exit>;
+
+/// Starts the program, in a thread of its own.
 async fn begin(
     call: &Call,
     program: &Path,
     it: &Arc<Invocation>,
     places: &Arc<Places>,
-) -> Result<io::Result<Child>, Exit> {
+    records: Option<PathBuf>,
+) -> Begun {
     let (call, program, it, places) = (call.clone(), program.to_owned(), it.clone(), places.clone());
-    let begin = move || Ok(start(&program, &it, &places, user_of(&call, &places)?.as_ref()));
+    let begin = move || {
+        let user = user_of(&call, &places)?;
+        let mut record = records.and_then(|folder| Record::create(&folder, &call).ok());
+        let child = start(&program, &it, &places, user.as_ref());
+        match child.as_ref().ok().and_then(Child::id) {
+            Some(process) => record.iter_mut().for_each(|record| record.set_process(process)),
+            None => record.take().into_iter().for_each(Record::remove),
+        }
+        Ok(child.map(|child| (child, record)))
+    };
     // The task that started it is gone by now, and others may run the same service.
-    let stop = |begun: Result<io::Result<Child>, Exit>| {
-        if let Ok(Ok(child)) = begun
+    let stop = |begun: Begun| {
+        if let Ok(Ok((child, _))) = begun
             && let Some(pid) = child.id().and_then(|pid| i32::try_from(pid).ok())
         {
             ProcessState::Running(pid).kill(KillScope::Group);

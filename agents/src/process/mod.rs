@@ -30,6 +30,7 @@ mod local;
 mod meta;
 mod missing;
 mod observe;
+mod orphans;
 mod places;
 mod redact;
 mod secrets;
@@ -71,6 +72,13 @@ type ActiveRuns = Arc<Mutex<BTreeMap<RunId, ProcessState>>>;
 /// Takes the process id of each run.
 type Processes = UnboundedSender<(RunId, u32)>;
 
+/// Where the process of a run is made known.
+#[derive(Default)]
+struct Tracking {
+    processes: Option<Processes>,
+    records: Option<PathBuf>,
+}
+
 /// The state of a run's process.
 #[derive(Debug, Clone, Copy)]
 enum ProcessState {
@@ -89,6 +97,8 @@ pub struct Runner {
     active: ActiveRuns,
     ends: UnboundedSender<(RunId, Exit)>,
     processes: Option<Processes>,
+    /// The folder in which running agents are recorded.
+    records: Option<PathBuf>,
     transcriber: Option<Arc<Transcriber>>,
     observations: Arc<Mutex<BTreeMap<RunId, Arc<Observation>>>>,
     #[cfg(feature = "systemd")]
@@ -106,6 +116,7 @@ impl Runner {
             active: ActiveRuns::default(),
             ends,
             processes: None,
+            records: None,
             transcriber: None,
             observations: Arc::default(),
             #[cfg(feature = "systemd")]
@@ -132,7 +143,9 @@ impl Runner {
     /// Starts a run. Its end comes from the channel, even if it cannot be started.
     pub fn start(&mut self, call: &Call) {
         let (call, places) = (call.clone(), self.places.clone());
-        let (active, ends, processes) = (self.active.clone(), self.ends.clone(), self.processes.clone());
+        let (active, ends) = (self.active.clone(), self.ends.clone());
+        let records = self.records.clone().filter(|_| call.changes_resource());
+        let tracking = Tracking { processes: self.processes.clone(), records };
         lock(&active).insert(call.run, ProcessState::Starting);
         let (transcriber, observations) = (self.transcriber.clone(), self.observations.clone());
         let seen = Arc::new(Observation::new(call.timeout_ms));
@@ -143,7 +156,7 @@ impl Runner {
             let run = call.run;
             let exit = match prepare_in_thread(&call, &places, &active).await {
                 Prepared::Process(filled, program, it) => {
-                    let running = child::run(&filled, &program, it, &places, &active, processes.as_ref(), &seen);
+                    let running = child::run(&filled, &program, it, &places, &active, &tracking, &seen);
                     match transcriber {
                         Some(transcriber) => transcriber.follow(running, &filled, &call.parameters, &seen).await,
                         None => running.await,
@@ -271,7 +284,8 @@ async fn run_program(call: &Call, program: &Path, it: Invocation, places: &Place
     lock(&active).insert(call.run, ProcessState::Starting);
     let places = Arc::new(places.clone());
     let seen = Observation::new(call.timeout_ms);
-    let running = child::run(call, program, it, &places, &active, None, &seen);
+    let untracked = Tracking::default();
+    let running = child::run(call, program, it, &places, &active, &untracked, &seen);
     tokio::pin!(running);
     tokio::select! {
         exit = &mut running => return exit,

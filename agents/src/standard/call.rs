@@ -33,6 +33,12 @@ pub struct Call {
 }
 
 impl Call {
+    /// Whether it may change the role of a resource.
+    pub fn changes_resource(&self) -> bool {
+        let changes = matches!(&*self.action, "start" | "stop" | "promote" | "demote" | "migrate_to" | "migrate_from");
+        changes && self.agent.standard != super::Standard::Stonith
+    }
+
     /// A parameter's value.
     pub fn parameter(&self, name: &str) -> Option<&str> {
         self.parameters.get(name).map(String::as_str)

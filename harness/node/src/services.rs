@@ -265,6 +265,7 @@ impl Services {
         } else if run.0 > 1 << 63 {
             self.fencer.handle_exit(now, run, exit);
         } else {
+            self.tracking.exited(run);
             self.executor.handle_exit(now, run, exit);
         }
     }

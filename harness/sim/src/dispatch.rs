@@ -122,6 +122,7 @@ impl Simulation {
                 }
             }
             Output::Kill { run, .. } if self.own_kill(at, run) => {}
+            Output::Kill { run, scope } if self.kill_adopted(at, run, scope) => {}
             Output::Kill { run, scope } => {
                 let name = self.hosts[at].name.clone();
                 self.run_ends(&name, run, &Exit::killed());

@@ -330,8 +330,9 @@ impl Simulation {
                 }
             }
             RemoteHostOutput::Kill { run, scope } => {
-                self.run_ends(&name, run, &Exit::killed());
-                if let Some(exit) = self.world.kill(self.now, &name, run, scope) {
+                let in_world = self.remotes[at].processes.run_in_world(run);
+                self.run_ends(&name, in_world, &Exit::killed());
+                if let Some(exit) = self.world.kill(self.now, &name, in_world, scope) {
                     self.with_remote(at, |r, now| r.handle_exit(now, run, exit));
                 }
             }
@@ -368,6 +369,7 @@ impl Simulation {
         self.remotes[at].executor = Some(Box::new(RemoteExecutor::new(epoch, self.now)));
         self.remotes[at].power = Power::On;
         self.note(None, Kind::Fault, format!("{name} boots"));
+        self.adopt_remote_agents(at);
     }
 
     /// Power off. The nodes that were connected are not told.

@@ -1,11 +1,13 @@
 //! What outlives a node's process on its machine: its supervisor, its agents and its record of active resources.
 
+use super::driver::Input;
 use super::host::Power;
 use super::remote::{RemoteHostEvent, RemoteIx};
 use super::scenario::{ProcessFault, Supervision};
 use super::watchdog::Watchdog;
 use super::{Builder, Kind, NodeIx, SimEvent, Simulation};
-use agents::executor::KillScope;
+use agents::executor::{KillScope, Orphan};
+use agents::model::World;
 use agents::standard::{Call, Exit, RunId};
 use harness_node::feeder::Action;
 use harness_node::supervisor::{ExitReason, Message, NodeState, Notice, Output, Supervisor, changes_resource};
@@ -35,6 +37,10 @@ pub(super) enum ProcessEvent {
     NodeLaunched(Pid),
     /// An agent ends that belongs to no node.
     AgentEnds(Pid),
+    /// The node kills an agent that it has adopted.
+    Kill(Pid, KillScope),
+    /// The node sees that such an agent has ended.
+    AdoptedEnded(Pid),
     Notice(Notice),
 }
 
@@ -53,6 +59,8 @@ pub(super) struct Processes {
     agents: BTreeMap<RunId, Pid>,
     /// Agents of supervisors, with the supervisor and its number for the run.
     runs: BTreeMap<Pid, (Pid, RunId)>,
+    /// Agents that the running executor has adopted, with its number for the run.
+    adopted: BTreeMap<Pid, RunId>,
     last_pid: Pid,
 }
 
@@ -84,6 +92,20 @@ impl Processes {
         self.last_pid
     }
 
+    /// A new executor finds the agents that belong to no node.
+    fn adopt(&mut self, world: &World, machine: &str, mut adopt: impl FnMut(&Orphan) -> RunId) {
+        let adopted = world.runs_on(machine).filter(|call| changes_resource(call)).filter_map(|call| {
+            let process = Pid::try_from(call.run.0.checked_sub(run_of(0).0)?).ok()?;
+            Some((process, adopt(&Orphan::new(&call.resource, call.timeout_ms, Some(process)))))
+        });
+        self.adopted = adopted.collect();
+    }
+
+    /// The number under which the agents' world knows a run of the executor.
+    pub(super) fn run_in_world(&self, run: RunId) -> RunId {
+        self.adopted.iter().find(|(_, it)| **it == run).map_or(run, |(process, _)| run_of(*process))
+    }
+
     pub(super) fn kill_supervisors(&mut self) {
         self.supervisors.clear();
         self.connected = None;
@@ -92,7 +114,7 @@ impl Processes {
     pub(super) fn power_off(&mut self) {
         self.kill_supervisors();
         self.watchdog.iter_mut().for_each(Watchdog::disarm);
-        (self.node_state, self.agents, self.runs) = Default::default();
+        (self.node_state, self.agents, self.runs, self.adopted) = Default::default();
     }
 }
 
@@ -103,7 +125,9 @@ impl Simulation {
 
     pub(super) fn process_event(&mut self, at: NodeIx, what: ProcessEvent) {
         match what {
-            ProcessEvent::Notice(_) | ProcessEvent::SupervisorLaunched if self.hosts[at].paused.is_some() => {
+            ProcessEvent::Notice(_) | ProcessEvent::AdoptedEnded(_) | ProcessEvent::SupervisorLaunched
+                if self.hosts[at].paused.is_some() =>
+            {
                 self.postpone(at, SimEvent::ProcessEvent { node: at, what });
             }
             ProcessEvent::Notice(notice) => self.with_services(at, |services, now| services.handle_notice(now, notice)),
@@ -111,6 +135,12 @@ impl Simulation {
             ProcessEvent::SupervisorDue(supervisor) => self.with_supervisor(at, supervisor, Supervisor::handle_timeout),
             ProcessEvent::SupervisorLaunched => self.launch_supervisor(at),
             ProcessEvent::NodeLaunched(supervisor) => self.launch_node(at, supervisor),
+            ProcessEvent::Kill(process, scope) => self.kill_process(at, process, scope),
+            ProcessEvent::AdoptedEnded(process) => {
+                if let Some(run) = self.hosts[at].processes.adopted.remove(&process) {
+                    self.reach(at, Input::Exit(run, Exit::killed()));
+                }
+            }
             ProcessEvent::AgentEnds(process) => {
                 if let Some(ended) = self.world.finish(self.now, &self.hosts[at].name, run_of(process)) {
                     self.process_ended(at, process, ended.exit);
@@ -141,6 +171,14 @@ impl Simulation {
 
     /// A node has started, and finds what the last one has left.
     pub(super) fn supervise(&mut self, at: NodeIx) {
+        self.begin_supervision(at);
+        let host = &mut self.hosts[at];
+        let (Some(node), now) = (&mut host.node, host.clock.local(self.now)) else { return };
+        host.processes.adopt(&self.world, &host.name, |orphan| node.parts().1.adopt(now, orphan));
+        self.expect_delays(&self.hosts[at].name.clone());
+    }
+
+    fn begin_supervision(&mut self, at: NodeIx) {
         let host = &mut self.hosts[at];
         let processes = &mut host.processes;
         let Some(node) = host.node.as_mut().filter(|_| processes.guarded || processes.watchdog.is_some()) else {
@@ -200,6 +238,7 @@ impl Simulation {
     /// The node's process has ended. Its agents continue.
     pub(super) fn node_ended(&mut self, at: NodeIx) {
         self.use_watchdog(at, Action::Abandon);
+        self.hosts[at].processes.adopted.clear();
         for (run, process) in std::mem::take(&mut self.hosts[at].processes.agents) {
             if let Some(ends) = self.world.renumber(&self.hosts[at].name, run, run_of(process)).and_then(|it| it.ends) {
                 self.schedule_process_event(ends.max(self.now), at, ProcessEvent::AgentEnds(process));
@@ -312,7 +351,34 @@ impl Simulation {
     pub(super) fn remote_orphan_ends(&mut self, at: RemoteIx, process: Pid) {
         if self.world.finish(self.now, &self.remotes[at].name, run_of(process)).is_some() {
             self.watch_resources();
+            self.check.pending_actions.run_ends(self.now, &self.remotes[at].name, run_of(process));
+            if let Some(run) = self.remotes[at].processes.adopted.remove(&process) {
+                self.with_remote(at, |executor, now| executor.handle_exit(now, run, Exit::killed()));
+            }
         }
+    }
+
+    pub(super) fn adopt_remote_agents(&mut self, at: RemoteIx) {
+        let host = &mut self.remotes[at];
+        let Some(executor) = &mut host.executor else { return };
+        host.processes.adopt(&self.world, &host.name, |orphan| executor.adopt(self.now, orphan));
+        self.expect_delays(&self.remotes[at].name.clone());
+        self.with_remote(at, |_, _| {});
+    }
+
+    /// An adopted agent is a reason for the actions of its resource to time out.
+    fn expect_delays(&mut self, machine: &str) {
+        for call in self.world.runs_on(machine).filter(|call| changes_resource(call) && call.run > run_of(0)) {
+            self.check.pending_actions.run_begins(self.now, machine, call.run, &call.resource, None);
+        }
+    }
+
+    /// Returns whether the node has adopted this run.
+    pub(super) fn kill_adopted(&mut self, at: NodeIx, run: RunId, scope: KillScope) -> bool {
+        let found = self.hosts[at].processes.adopted.iter().find(|(_, it)| **it == run).map(|(process, _)| *process);
+        found
+            .inspect(|process| self.schedule_process_event(self.now, at, ProcessEvent::Kill(*process, scope)))
+            .is_some()
     }
 
     fn start_process(&mut self, at: NodeIx, process: Pid, call: Call) {
@@ -330,6 +396,8 @@ impl Simulation {
 
     fn process_ended(&mut self, at: NodeIx, process: Pid, exit: Exit) {
         self.watch_resources();
+        self.check.pending_actions.run_ends(self.now, &self.hosts[at].name, run_of(process));
+        self.schedule_process_event(self.now, at, ProcessEvent::AdoptedEnded(process));
         let processes = &mut self.hosts[at].processes;
         if let Some((supervisor, run)) = processes.runs.remove(&process) {
             return self.with_supervisor(at, supervisor, |supervisor, now| supervisor.handle_exit(now, run, exit));

@@ -14,6 +14,7 @@ mod supervisor;
 pub use feeding::Feeding;
 pub use node::{Guard, step_aside};
 pub use record::Record;
+pub(crate) use record::agents_folder;
 pub use sbd::Sbd;
 pub use supervisor::supervise;
 

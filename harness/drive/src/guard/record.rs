@@ -46,6 +46,11 @@ fn path_of(socket: &Path) -> PathBuf {
     path.into()
 }
 
+/// Where the running agents of the node or remote host with this control socket are recorded.
+pub(crate) fn agents_folder(socket: &Path) -> PathBuf {
+    path_of(socket).with_extension("agents")
+}
+
 /// The header and the other lines of a file of this boot.
 fn open(path: &Path) -> io::Result<(Header, io::Lines<BufReader<File>>)> {
     let mut lines = BufReader::new(File::open(path)?).lines();

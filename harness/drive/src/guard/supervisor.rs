@@ -70,6 +70,7 @@ pub async fn supervise(
     log: &mut dyn FnMut(String),
 ) -> io::Result<()> {
     let (clock, (mut runner, mut exits)) = (Clock::default(), Runner::new(places));
+    runner.record_in(record::agents_folder(socket));
     let mut transcripts = runner.report_transcripts();
     let id = u64::from_le_bytes(transport::random()?[..8].try_into().expect("eight bytes"));
     let machine = Supervisor::new(id, clock.epoch(), clock.now());

@@ -325,11 +325,13 @@ impl<'g> Driver<'g> {
         io.transport.flush();
         let directory = io.disk.path().display().to_string();
         let (member, services) = node.into_parts();
+        let agents = io.control.as_ref().map_or_else(|| io.disk.path().join("agents"), Listener::agents_folder);
         let control_server = ControlServer::open(io.control).map_err(DriveError::Sockets)?;
         let (notices, config) = (io.transport.divert(notices::PREFIX), io.desk.config().clone());
         let ring =
             Ring::start(member, io.clock, io.transport, io.desk, control_server.events(), beside.local_sockets).await;
         let (mut runner, ends) = Runner::new(io.places);
+        runner.record_in(agents);
         let processes = runner.report_processes();
         let clients = crate::pacemaker::Sockets::new(control_server.requests());
         let mut driver = Driver {

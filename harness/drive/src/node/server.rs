@@ -53,6 +53,10 @@ impl Listener {
         Ok(Listener { listener, path, ring_users: RingUsers::default() })
     }
 
+    pub(crate) fn agents_folder(&self) -> PathBuf {
+        crate::guard::agents_folder(&self.path)
+    }
+
     /// Also admits the users and groups in the `uidgid` sections of the configuration. They may use everything of the
     /// ring, and nothing of the cluster above it.
     ///

@@ -11,6 +11,9 @@ impl Driver<'_> {
         self.configure_guard(config);
         let recorded = self.guard.begin(&mut self.node);
         self.note_unrecorded(recorded);
+        if let Err(error) = self.runner.adopt_orphans(|orphan| self.node.adopt(self.clock.now(), orphan)) {
+            self.note(Kind::Fault, format!("cannot keep track of agents across restarts: {error}"));
+        }
     }
 
     pub(super) fn configure_guard(&mut self, config: &Config) {

@@ -105,6 +105,7 @@ struct Host {
 impl Host {
     fn new(io: HostAdapters) -> io::Result<Host> {
         let (mut runner, ends) = Runner::new(io.places);
+        io.control.iter().for_each(|control| runner.record_in(control.agents_folder()));
         let (tell, heard) = mpsc::channel(QUEUE_CAPACITY);
         let accepting = tokio::spawn(accept(TcpListener::from_std(io.listener)?, io.key, tell)).abort_handle();
         Ok(Host {
@@ -126,7 +127,18 @@ impl Host {
         })
     }
 
+    fn adopt_orphans(&mut self) {
+        let mut lines = Vec::new();
+        let adopted = self.runner.adopt_orphans(|orphan| {
+            lines.push(orphan.to_string());
+            self.executor.adopt(self.clock.now(), orphan)
+        });
+        lines.extend(adopted.err().map(|error| format!("cannot keep track of agents across restarts: {error}")));
+        lines.into_iter().for_each(|line| self.note(line));
+    }
+
     async fn run(mut self) {
+        self.adopt_orphans();
         self.note("waiting for a node of the cluster");
         loop {
             let due = self.executor.poll_timeout().map(|at| self.clock.instant(at));

@@ -13,7 +13,7 @@ pub(super) use message::{FromRemote, Later, ToRemote, Unread, decode, encode};
 
 use super::metadata_runs::MetadataRuns;
 use super::translate;
-use agents::executor::{self, Executor, KillScope};
+use agents::executor::{self, Executor, KillScope, Orphan};
 use agents::standard::{Call, Exit, RunId};
 use agents::transcript::Transcript;
 use bytes::Bytes;
@@ -191,6 +191,11 @@ impl RemoteExecutor {
     #[must_use]
     pub fn with_start_state(self, standby: Option<bool>) -> Self {
         RemoteExecutor { standby, ..self }
+    }
+
+    /// [Adopts](Executor::adopt) an agent that an earlier process has left on this host. Call this at the start.
+    pub fn adopt(&mut self, now: Duration, orphan: &Orphan) -> RunId {
+        self.executor.adopt(now, orphan)
     }
 
     /// A message has arrived over a connection. One that cannot be read is ignored and reported by

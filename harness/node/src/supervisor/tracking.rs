@@ -4,17 +4,18 @@
 //! process ends.
 
 use super::{Configuration, ExitReason, Message, NodeState, Notice, Resource};
-use crate::Services;
-use agents::executor::Report;
-use agents::standard::{Call, ExecutionStatus, ExitStatus, Standard};
+use crate::timeline::ATTENTION;
+use crate::{Event, Services};
+use agents::executor::{Orphan, Report};
+use agents::standard::{Call, ExecutionStatus, ExitStatus, RunId, Standard};
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::State;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
 
 /// Whether a run may change the role of a resource.
 pub fn changes_resource(call: &Call) -> bool {
-    let changes = matches!(&*call.action, "start" | "stop" | "promote" | "demote" | "migrate_to" | "migrate_from");
-    changes && call.agent.standard != Standard::Stonith
+    call.changes_resource()
 }
 
 /// Whether a result shows that its resource is stopped.
@@ -37,6 +38,8 @@ pub(crate) struct Tracking {
     unprobed: BTreeSet<String>,
     /// An earlier process may have left others.
     incomplete: bool,
+    /// Adopted agents that have not ended.
+    orphans: BTreeSet<RunId>,
     /// Set if the driver wants messages.
     messages: Option<VecDeque<Message>>,
     sent_joined: bool,
@@ -62,6 +65,13 @@ impl Tracking {
         if changes_resource(call) && matches!(&*call.action, "start" | "promote" | "migrate_from") {
             let (agent, parameters) = (call.agent.clone(), (*call.parameters).clone());
             self.set(&call.resource, Resource { agent, parameters, promoted: call.action == "promote" });
+        }
+    }
+
+    /// An agent has ended.
+    pub(crate) fn exited(&mut self, run: RunId) {
+        if self.orphans.remove(&run) {
+            self.send(|| Message::AgentEnded(run));
         }
     }
 
@@ -122,6 +132,20 @@ impl Services {
             self.tracking.set(&name, resource);
             self.tracking.unprobed.insert(name);
         }
+    }
+
+    /// [Adopts](agents::executor::Executor::adopt) an agent that an earlier process has left on this machine. Call this
+    /// at the start, after [`Services::supervise`] if there is a supervisor.
+    pub fn adopt(&mut self, now: Duration, orphan: &Orphan) -> RunId {
+        let run = self.executor.adopt(now, orphan);
+        self.tracking.orphans.insert(run);
+        if let Some(process) = orphan.process {
+            // If this node ends too, its supervisor must not stop the resource before that agent has ended.
+            self.tracking.send(|| Message::AgentStarted { run, process, timeout_ms: orphan.timeout_ms });
+        }
+        self.emit(Event::Warning(format!("{ATTENTION}{orphan}")));
+        self.wake = self.next_timeout();
+        run
     }
 
     /// The next message for the supervisor. Pass all on before carrying out other outputs.
