@@ -128,7 +128,7 @@ const HISTORIES: [(&str, &str); 4] = [
 const CLUSTERS: [(usize, usize); 7] = [(3, 3), (3, 1), (2, 1), (3, 2), (5, 3), (2, 2), (5, 1)];
 
 const SWITCH: &str = "primitive switch stonith:fence_dummy params pcmk_host_list=HOSTS";
-/// Remote hosts have neither a watchdog nor a key.
+/// Remote hosts have no watchdog.
 const FOR_FAR: &str = "primitive far-switch stonith:fence_dummy params pcmk_host_list=far";
 
 /// Name, and parts of the configuration.
@@ -140,6 +140,8 @@ const FENCING: [(&str, &[&str]); 5] = [
     ("storage fencing", &["primitive disk stonith:fence_scsi params pcmk_host_list=MEMBERS meta provides=unfencing"]),
 ];
 
+const POWER_OFF: (&str, &[&str]) = ("power off", &[SWITCH, "\nproperty stonith-action=off"]);
+
 /// The four lengths are coprime, so consecutive seeds differ in every part, and this many have every combination.
 pub(super) const COUNT: u64 = (OPERATIONS.len() * HISTORIES.len() * CLUSTERS.len() * FENCING.len()) as u64;
 
@@ -150,8 +152,13 @@ fn pick<T: Copy>(choices: &[T], seed: u64) -> T {
 pub(super) fn script(seed: u64) -> Script {
     let (operation, resources, statements) = pick(&OPERATIONS, seed);
     let ((history, earlier), (count, coordinator)) = (pick(&HISTORIES, seed), pick(&CLUSTERS, seed));
-    let (fencing, devices) = pick(&FENCING, seed);
-    let (resources, devices) = (resources.join("\n"), devices.concat());
+    let resources = resources.join("\n");
+    let (fencing, devices) = match pick(&FENCING, seed) {
+        // Remote nodes could not be unfenced.
+        ("storage fencing", _) if resources.contains("far") || resources.contains("bundle") => POWER_OFF,
+        other => other,
+    };
+    let devices = devices.concat();
     let members: Vec<String> = (1..=count).map(|id| format!("n{id}")).collect();
     let (names, has_watchdogs) = (members.join(" "), fencing == "watchdogs");
     let mut lines = vec![

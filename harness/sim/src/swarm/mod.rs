@@ -6,6 +6,7 @@
 mod faults;
 mod fencing;
 mod operators;
+mod rare;
 mod resources;
 mod ring;
 mod slow;
@@ -45,6 +46,7 @@ impl Script {
         operators::draw(&mut draw, &mut cluster);
         faults::draw(&mut draw, &mut cluster);
         slow::draw(&mut draw, &mut cluster);
+        rare::draw(&mut draw, &mut cluster);
         cluster.unblock();
         let text = cluster.write(seed);
         Script::read(&text).unwrap_or_else(|error| panic!("a drawn scenario is wrong at {error}\n{text}"))
@@ -166,7 +168,8 @@ mod tests {
             auto_tie_breaker,last_man_standing,allow_downscale,ffsplit,algorithm lms,arbiter down,fencing_topology,\
             stonith-watchdog-timeout,sigkill,bundle,rsc_ticket,utilization,globally-unique,remote-node,\
             resource cleanup,resource refresh,configure delete,push cib,suspend,promote takes,timeout-retries,\
-            concurrent-transitions";
+            concurrent-transitions,model detailed, delay=,fence_scsi,clearstate,resource-discovery,requires=,\
+            record-pending,start-delay,order in-sequence,primitive unmonitored,erase n,upgrade n";
         for feature in features.split(',') {
             assert!(all.contains(feature), "{feature}");
         }
