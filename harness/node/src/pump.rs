@@ -25,7 +25,7 @@ use totem_core::ring::{ConfigurationChange, ConfigurationKind};
 use totem_core::wire::RingId;
 
 /// How long a node stays in the ring after withdrawing its votes, so that the others learn of it [QG-2.10].
-const LEAVE_DELAY: Duration = Duration::from_millis(500);
+pub(super) const LEAVE_DELAY: Duration = Duration::from_millis(500);
 
 impl Services {
     /// Handles the next output of the ring member, other than datagrams.
@@ -228,6 +228,10 @@ impl Services {
                 self.note_differences(now, &text);
                 self.outputs.push_back(Output::Member(member::Output::Key(key, Value::Str(text))));
             }
+            member::Output::Notice(notice) => {
+                self.watchdogs.note_notice(&notice);
+                self.outputs.push_back(Output::Member(member::Output::Notice(notice)));
+            }
             other => self.outputs.push_back(Output::Member(other)),
         }
     }
@@ -317,6 +321,7 @@ impl Services {
         }
         self.quorum_of_cib(now);
         if changed {
+            self.watchdogs.note_quorum_change(quorate);
             self.rely_on_watchdogs(now);
         }
         if self.shown == self.ring {
@@ -653,6 +658,7 @@ impl Services {
                 self.alert_sentences.take(&event, time);
                 self.emit(Event::Controller(event));
             }
+            controller::Output::Exit { code: 0 } if self.withdraw_promise(now) => {}
             controller::Output::Exit { code: 0 } if self.config.totem.quorum.allow_downscale => {
                 self.ring_commands.push_back(Wish::WithdrawVotes);
                 self.ends_at = Some(now + LEAVE_DELAY);

@@ -269,13 +269,14 @@ impl Snapshot {
         safeguards.apply(&mut graph);
         let elements = graph.steps.iter().map(|s| &s.action.element);
         let real = elements.filter(|e| e.kind != ElementKind::Pseudo && !is_over(&input, e));
+        let pending = safeguards.pending().map(str::to_owned);
         // The notifications of a blocked stop are in every plan, and change nothing.
         if real.clone().all(|e| e.operation == "notify") {
-            return Vec::new();
+            return pending.collect();
         }
         let place = |e: &policy_core::scheduler::graph::Element| {
             e.node.as_ref().map_or(String::new(), |n| format!(" on {}", n.name))
         };
-        real.map(|e| format!("{}{}", e.key, place(e))).collect()
+        real.map(|e| format!("{}{}", e.key, place(e))).chain(pending).collect()
     }
 }

@@ -5,6 +5,7 @@
 //! node promises it, by the attribute [`PROMISE`] in the configuration, and only nodes that have promised are assumed
 //! to be reset. The attribute is permanent, so that it still counts for a node that stays off after a power cut.
 
+use super::pump::LEAVE_DELAY;
 use super::remote::{Later, ToRemote};
 use super::services::Writer;
 use super::supervisor::ExitReason;
@@ -14,6 +15,10 @@ use super::{Event, Output, Services};
 use cib_core::rules::parse_milliseconds;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use totem_core::ring::Notice;
+
+/// How long a node that ends waits for the withdrawal of its promise.
+const WITHDRAWAL: Duration = Duration::from_secs(5);
 
 /// The node attribute by which a node promises that it is reset within this many seconds of losing its cluster.
 pub(super) const PROMISE: &str = "watchdog";
@@ -28,9 +33,29 @@ pub(super) struct State {
     forming_since: Option<Duration>,
     /// That has taken so long that the others may have formed one without this node.
     quorum_expired: bool,
+    /// In the last membership change, a member has gone without saying so.
+    lost_member: bool,
+    /// This node has lost its quorum that way, or its last process has died: the others may count it as reset.
+    pub(crate) is_lost: bool,
+    /// It is about to end and leave resources running, so it withdraws its promise.
+    is_leaving: bool,
     refusal: Option<String>,
     /// The promise that is being written, and the epoch then. A write may be lost, so it is repeated in the next epoch.
     promise: Option<(i64, Option<String>)>,
+}
+
+impl State {
+    pub(super) fn note_notice(&mut self, notice: &Notice) {
+        match notice {
+            Notice::Membership { .. } => self.lost_member = false,
+            Notice::NoLeaveMessage(_) => self.lost_member = true,
+            _ => {}
+        }
+    }
+
+    pub(super) fn note_quorum_change(&mut self, quorate: bool) {
+        self.is_lost = !quorate && self.lost_member;
+    }
 }
 
 /// What the option says.
@@ -118,6 +143,7 @@ impl Services {
         let refusal = match (setting, self.own_promise()) {
             (Setting::Off, _) => None,
             _ if alone => Some("with `two_node` each of two nodes that have lost each other goes on".to_owned()),
+            _ if self.watchdogs.is_leaving => Some("it stops its watchdog, and leaves resources running".to_owned()),
             (_, None) => Some("this node has no active watchdog".to_owned()),
             (Setting::Wait(wait), Some(promise)) if wait < promise => {
                 Some(format!("the watchdog of this node needs at least {} s", promise.as_secs()))
@@ -139,6 +165,9 @@ impl Services {
         }
         let promise = self.own_promise().filter(|_| setting != Setting::Off && refusal.is_none());
         self.promise(now, promise.map(|promise| promise.as_secs().to_string()));
+        if self.watchdogs.is_leaving && !self.has_promised() {
+            self.ends_at = self.ends_at.min(Some(now + LEAVE_DELAY));
+        }
         let promised = self.promised();
         let wait = match setting {
             Setting::Off => None,
@@ -224,22 +253,43 @@ impl Services {
         }
     }
 
-    /// Whether to feed this machine's watchdog. False if the others may assume a reset while resources may still be
-    /// active here.
+    fn has_promised(&self) -> bool {
+        self.promised().iter().any(|(name, _)| *name == self.config.name)
+    }
+
+    /// `tracking` also has the resources that an earlier process started.
+    fn is_idle(&self) -> bool {
+        self.tracking.is_empty() && !self.executor.may_hold_something()
+    }
+
+    /// The node has shut down. If it leaves resources running, as in maintenance mode, it withdraws its promise before
+    /// it ends. Returns whether it does.
+    pub(super) fn withdraw_promise(&mut self, now: Duration) -> bool {
+        self.watchdogs.is_leaving =
+            self.quorate && !self.is_idle() && self.has_promised() && !self.is_beside_pacemaker();
+        if self.watchdogs.is_leaving {
+            self.ends_at = Some(now + WITHDRAWAL);
+            self.rely_on_watchdogs(now);
+        }
+        self.watchdogs.is_leaving
+    }
+
+    /// Whether to feed this machine's watchdog. False if the others may count it as reset.
+    ///
+    /// Without quorum only an idle node goes on, and only if it has not lost its cluster: it waits for its first quorum,
+    /// or the others have shut down. One that was cut off may still receive a live migration.
     #[doc(alias = "may_feed_watchdog")]
     pub fn may_go_on(&self) -> bool {
-        // `tracking` covers what the CIB and the executor can miss after a restart: a setting that never reached the
-        // disk, and resources that an earlier process started.
-        (self.quorate && !self.watchdogs.quorum_expired)
-            || !self.tracking.watchdog_fencing
-            || (self.tracking.is_empty() && !self.executor.may_hold_something())
+        // `tracking` also knows a setting that never reached the disk.
+        !self.tracking.watchdog_fencing
+            || if self.quorate { !self.watchdogs.quorum_expired } else { self.is_idle() && !self.watchdogs.is_lost }
     }
 
     /// Whether a node that ends with this exit code may stop its watchdog.
     pub fn may_disarm_watchdog(&self, code: u8) -> bool {
-        // A clean exit is not enough: inherited resources that were never probed may still be active.
-        code == 0
-            && (!self.tracking.watchdog_fencing || (self.may_go_on() && self.exit_reason(code) == ExitReason::Left))
+        // A clean exit is not enough: unmanaged resources, and inherited ones that were never probed, may be active.
+        let is_safe = || self.exit_reason(code) == ExitReason::Left && (self.is_idle() || !self.has_promised());
+        code == 0 && (!self.tracking.watchdog_fencing || (self.may_go_on() && is_safe()))
     }
 
     /// If the driver only ends the node, its supervisor stops the resources, and its watchdog resets the machine.

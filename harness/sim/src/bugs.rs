@@ -75,6 +75,11 @@ impl Bug {
         if let (Some(Bug::IgnoreUnfinished), Some(actions)) = (bug, work.unfinished_actions()) {
             actions.clear();
         }
+        if let (Some(Bug::IgnoreUnfinished), Some((cib, _))) = (bug, work.scheduled()) {
+            let pending = cib.descendants(cib.root()).filter(|&entry| cib.attr(entry, "op-status") == Some("-1"));
+            // No plan waits for an entry of an unknown member.
+            pending.collect::<Vec<_>>().into_iter().for_each(|entry| cib.set_attr(entry, "on_node", "nobody"));
+        }
         let mut done = work.perform();
         if let (Some(Bug::DropAction), Some(plan)) = (bug, done.plan()) {
             plan.graph.steps.pop();

@@ -27,6 +27,8 @@ pub struct Safeguards {
     skipped: BTreeSet<u32>,
     /// Actions that depend on unfinished ones, with all that wait for them.
     withheld: BTreeSet<u32>,
+    /// The actions that are under way according to the status.
+    pending: Vec<String>,
 }
 
 pub(super) fn action_of(step: &Step) -> ActionIx {
@@ -88,14 +90,25 @@ impl Safeguards {
         self.blocked.values().map(String::as_str)
     }
 
-    /// Also leaves out what depends on the unfinished actions of earlier transitions ([CT-5.16]). `model` has decided
-    /// `graph` and these safeguards.
+    /// Also leaves out what depends on the unfinished actions of earlier transitions ([CT-5.16]), and on those that are
+    /// pending in the status. `model` has decided `graph` and these safeguards.
     pub fn withhold(&mut self, model: &Model, graph: &CompactGraph, unfinished: &[Action]) {
-        if !unfinished.is_empty() || super::withhold::running_migrations(model).next().is_some() {
+        let pending = super::withhold::pending_actions(model).into_iter();
+        self.pending = pending
+            .map(|it| {
+                format!("{} on {}", ActionKey::of(it.task).text(it.primitive, &model.symbols), model.node_name(it.node))
+            })
+            .collect();
+        if !unfinished.is_empty() || !self.pending.is_empty() {
             let found = super::withhold::dependent_actions(model, graph, &self.inputs, unfinished);
             self.withheld = found.removed;
             self.skipped.extend(found.skipped);
         }
+    }
+
+    /// The pending actions that [`withhold`](Self::withhold) has found, as operation keys with nodes.
+    pub fn pending(&self) -> impl Iterator<Item = &str> {
+        self.pending.iter().map(String::as_str)
     }
 
     /// Adds the orderings to the graph, and removes the blocked and withheld actions and all that wait for them.

@@ -7,6 +7,7 @@ use super::actions::launcher;
 use super::graph::{Action, CompactGraph, ElementKind};
 use super::model::{ActionIx, ActionKey, End, Model, NodeIx, PlacementStrategy, ResourceFlags, ResourceIx, Task};
 use super::safeguards::action_of;
+use super::status::entry::status;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -55,20 +56,42 @@ fn changes_state(task: Task) -> bool {
     !matches!(task, Task::Monitor | Task::Notify | Task::Cancel | Task::ClearFailcount)
 }
 
-/// The live migrations that are under way according to the status, each with its source and target. Another
-/// coordinator may have ordered them.
-pub(super) fn running_migrations(m: &Model) -> impl Iterator<Item = (ResourceIx, [NodeIx; 2])> {
+/// An action that changes a resource, and is under way according to the status. Another coordinator may have ordered it.
+pub(super) struct Pending<'m> {
+    pub(super) primitive: &'m str,
+    pub(super) task: Task,
+    pub(super) node: NodeIx,
+    /// Also the other end of a migration.
+    places: Vec<NodeIx>,
+    /// The member that runs it or passes it on.
+    member: NodeIx,
+}
+
+/// The pending actions whose result will come. The others are ended by fencing, or by the recovery of a connection.
+pub(super) fn pending_actions(m: &Model) -> Vec<Pending<'_>> {
     let is_up = |node: NodeIx| m[node].online() && !m[node].unclean();
-    let works =
-        move |r: ResourceIx| !m[r].is(ResourceFlags::FAILED) && matches!(m[r].active[..], [node] if is_up(node));
-    (0..m.resources.len()).map(ResourceIx::new).filter_map(move |r| {
-        let Some((Task::MigrateTo, source)) = m[r].pending else { return None };
-        let histories = m.histories_of.get(&(m[source].name, m.history_name(r)))?;
-        let mut pending = histories.iter().flat_map(|&h| m[h].entries()).filter(|&e| m[e].call_id < 0);
-        let target = m.node(m.text(pending.find_map(|e| m[e].migrate_target)?))?;
-        // Otherwise no result will come.
-        (is_up(source) && providers(m, source).all(works)).then_some((r, [source, target]))
-    })
+    let works = |r: ResourceIx| !m[r].is(ResourceFlags::FAILED) && matches!(m[r].active[..], [node] if is_up(node));
+    let mut found = Vec::new();
+    for node in m.nodes_in_order().filter(|&node| is_up(node) && providers(m, node).all(works)) {
+        let member = m[node].connection.map_or(node, |connection| m[connection].active[0]);
+        for history in m[node].histories.iter().map(|&history| &m[history]) {
+            for entry in history.entries().map(|entry| &m[entry]).filter(|entry| entry.status == Some(status::PENDING))
+            {
+                let is_awaited = entry.on_node.is_none_or(|name| m.node(m.text(name)) == Some(member));
+                let Some(task) = entry.task.filter(|&task| changes_state(task) && is_awaited) else { continue };
+                let ends =
+                    [entry.migrate_source, entry.migrate_target].into_iter().filter_map(|it| m.node(m.text(it?)));
+                found.push(Pending {
+                    primitive: m.text(history.id),
+                    task,
+                    node,
+                    places: ends.chain([node]).collect(),
+                    member,
+                });
+            }
+        }
+    }
+    found
 }
 
 impl Busy {
@@ -77,33 +100,33 @@ impl Busy {
         for r in (0..m.resources.len()).map(ResourceIx::new).filter(|&r| m[r].is_primitive()) {
             instances.entry(without_instance(m.id(r))).or_default().push(r);
         }
+        let instances = |primitive: &str| instances.get(without_instance(primitive)).map_or(&[][..], |all| all);
         let mut busy = Busy::default();
         for action in unfinished {
             if action.element.operation == "stonith" {
                 busy.fenced.extend(places(m, action));
             } else if let Some(primitive) = &action.primitive {
-                busy.primitives.insert(primitive.id.clone());
-                busy.add(m, action, instances.get(without_instance(&primitive.id)).map_or(&[], |all| all));
+                busy.nodes.extend(involved(m, action));
+                busy.add(m, &primitive.id, &Vec::from_iter(places(m, action)), instances(&primitive.id));
             }
         }
-        for (r, ends) in running_migrations(m) {
-            busy.primitives.insert(m.text(m.history_name(r)).to_owned());
-            busy.resources.entry(m.top_with_bundle(r)).or_default().extend(ends);
-            busy.nodes.extend(ends);
+        for Pending { primitive, places, member, .. } in pending_actions(m) {
+            busy.nodes.extend(places.iter().chain([&member]));
+            busy.add(m, primitive, &places, instances(primitive));
         }
         busy
     }
 
-    fn add(&mut self, m: &Model, action: &Action, instances: &[ResourceIx]) {
-        self.nodes.extend(involved(m, action));
+    fn add(&mut self, m: &Model, primitive: &str, places: &[NodeIx], instances: &[ResourceIx]) {
+        self.primitives.insert(primitive.to_owned());
         for &r in instances {
-            self.resources.entry(m.top_with_bundle(r)).or_default().extend(places(m, action));
+            self.resources.entry(m.top_with_bundle(r)).or_default().extend(places);
         }
         let is_deleted = instances.iter().all(|&r| m[r].is(ResourceFlags::REMOVED));
         self.has_deleted |= is_deleted;
         if is_deleted || instances.iter().any(|&r| uses_capacity(m, r)) {
             let is_reserved = |node| instances.iter().any(|&r| m[r].assigned_node() == Some(node));
-            self.unreserved.extend(places(m, action).filter(|&node| !is_reserved(node)));
+            self.unreserved.extend(places.iter().copied().filter(|&node| !is_reserved(node)));
         }
     }
 

@@ -10,6 +10,7 @@ use agents::executor::{Orphan, Report};
 use agents::standard::{Call, ExecutionStatus, ExitStatus, RunId, Standard};
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::State;
+use policy_core::scheduler::graph::Primitive;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
@@ -128,7 +129,15 @@ impl Services {
         self.tracking.incomplete = !complete;
         let stored = std::mem::take(&mut self.tracking.watchdog_fencing);
         self.tracking.set_watchdog_fencing(stored || inherited.watchdog_fencing);
+        self.watchdogs.is_lost = inherited.watchdog_fencing;
         for (name, resource) in inherited.resources() {
+            self.controller.inherit(&Primitive {
+                id: name.clone(),
+                class: Some(resource.agent.standard.to_string()),
+                provider: resource.agent.provider.clone(),
+                agent: Some(resource.agent.type_name.clone()),
+                ..Primitive::default()
+            });
             self.tracking.set(&name, resource);
             self.tracking.unprobed.insert(name);
         }

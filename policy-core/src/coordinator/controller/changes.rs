@@ -107,6 +107,12 @@ impl Controller {
         if whole || !self.have_cib || touches("crm_config") || touches("alerts") {
             self.read_options(now, doc);
         }
+        if whole || !self.have_cib || touches("constraints") {
+            let mut all =
+                doc.path(doc.root(), &["configuration", "constraints"]).into_iter().flat_map(|it| doc.children(it));
+            self.limits_discovery =
+                all.any(|it| doc.attr(it, "resource-discovery").is_some_and(|mode| mode != "always"));
+        }
         self.have_cib = true;
         self.follow_migrations(now, doc, patch);
         if patch.is_none() || changes.iter().any(may_help) {

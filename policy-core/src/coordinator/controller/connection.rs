@@ -13,6 +13,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// No further attempt is made if less than this is left of the timeout.
 const MIN_RETRY_TIME: Duration = Duration::from_secs(3);
+/// How long the host of an unmonitored connection has to answer a ping: the default timeout of its monitor.
+const PING_TIMEOUT: Duration = Duration::from_secs(30);
 /// The port on which remote executors listen.
 const PORT: u16 = 3121;
 
@@ -163,6 +165,18 @@ impl Controller {
             "migrate_to" => self.end_connection(now, &name, call, 7, op_status::DONE, ""),
             "reload" | "reload-agent" => self.end_connection(now, &name, call, 0, op_status::DONE, ""),
             _ => self.end_connection(now, &name, call, 3, op_status::NOT_SUPPORTED, ""),
+        }
+    }
+
+    /// An operation goes to a remote node. If no monitor would notice a dead host, a ping follows its timeout.
+    /// Otherwise the coordinator would have to give up each further operation in turn.
+    pub(super) fn watch_connection(&mut self, now: Duration, operation: &Operation) {
+        let connection = operation.remote.as_deref().and_then(|name| self.connections.get_mut(name));
+        if let Some(connection) = connection.filter(|it| it.monitors.is_empty()) {
+            let at = now.saturating_add(Duration::from_millis(operation.timeout_ms));
+            // No operation has the call number 0, so nothing is recorded.
+            let ping = Monitor { interval: Duration::ZERO, timeout: PING_TIMEOUT, at, asked: false, reported: true };
+            connection.monitors.insert(0, ping);
         }
     }
 

@@ -76,6 +76,7 @@ impl Controller {
         }
         self.schedule.forget();
         self.reprobe_migration_targets();
+        self.expect_absent_nodes();
         if !self.writing.is_empty() || self.counts.hold_plans() {
             // Its own writes must be in the CIB before that is scheduled [CT-5.1].
             self.start_timer(Timer::ScheduleRetry, now, Duration::from_secs(1));

@@ -2,10 +2,16 @@
 
 use super::lrm::Lrm;
 use super::{Controller, Deletion, Message, NodeId, Operation, Output, Receiver, Report, WriteEnd, status};
-use crate::scheduler::graph::Place;
+use crate::scheduler::graph::{Place, Primitive};
 use std::time::Duration;
 
 impl Controller {
+    /// Names a resource that an earlier process may have left active on this node. It gets an empty history, so that
+    /// the coordinator probes it here whatever `resource-discovery` says. Call this before the first join.
+    pub fn inherit(&mut self, resource: &Primitive) {
+        self.own.resource(&resource.id, resource);
+    }
+
     /// Deletes a history now; or, if an operation is running, after its end, which would otherwise never be reported.
     pub(super) fn delete_history(&mut self, now: Duration, from: NodeId, deletion: Deletion) {
         if self.is_busy(&deletion) {
@@ -52,8 +58,15 @@ impl Controller {
     fn delete_now(&mut self, now: Duration, from: NodeId, deletion: &Deletion) {
         let (place, remote) = self.place_of_deletion(deletion);
         let mut places = vec![place.uuid.clone()];
+        // An active resource keeps an empty history, or else it might not be probed again.
+        let name = deletion.resource.as_ref().filter(|_| self.limits_discovery && !deletion.cib_only);
+        let history = name.and_then(|name| self.lrm(remote.as_deref())?.remembered.get(name));
+        let kept = history.filter(|history| history.may_be_active()).map(|history| history.agent.clone());
         if !deletion.cib_only {
             self.forget_resources(remote.as_deref(), deletion.resource.as_deref());
+            if let Some((agent, lrm)) = kept.as_ref().zip(self.lrm(remote.as_deref())) {
+                lrm.resource(&agent.id, agent);
+            }
             if deletion.resource.is_none() && deletion.place.is_none() {
                 // Without an explicit target all remote nodes connected here, too ([CT-6.9]).
                 let connected = self.connections.iter().filter(|(_, c)| c.up).map(|(name, _)| name.clone());
@@ -66,6 +79,7 @@ impl Controller {
         for uuid in places {
             let lrm = format!("/cib/status/node_state[@id='{uuid}']/lrm");
             let xpath = match &deletion.resource {
+                Some(name) if kept.is_some() => format!("{lrm}/lrm_resources/lrm_resource[@id='{name}']/lrm_rsc_op"),
                 Some(name) => format!("{lrm}/lrm_resources/lrm_resource[@id='{name}']"),
                 None => lrm,
             };

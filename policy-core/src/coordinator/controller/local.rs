@@ -101,6 +101,7 @@ impl Controller {
     /// Gives an operation its number, cancels the one that it replaces, records it as pending and has it executed.
     fn begin(&mut self, now: Duration, mut operation: Operation) {
         self.last_quorum.counts |= self.quorate;
+        self.last_quorum.is_new = false;
         let remote = operation.remote.clone();
         let Some(lrm) = self.lrm(remote.as_deref()) else { return };
         operation.call = lrm.next_call;
@@ -147,6 +148,7 @@ impl Controller {
         } else if operation.is_connection() {
             self.run_connection(now, &operation);
         } else {
+            self.watch_connection(now, &operation);
             self.execute(operation);
         }
     }

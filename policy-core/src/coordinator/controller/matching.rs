@@ -140,6 +140,9 @@ impl Controller {
         let ignored = action.meta("on_fail") == Some("ignore");
         let failure = rc != key.target_rc && !ignored;
         let is_probe = action.is_probe();
+        // The plan may lack the probes of a node that it connects, and not every connection changes the status enough.
+        let connects =
+            action.element.operation == "start" && action.primitive.as_ref().is_some_and(|it| it.is_connection());
         let priority = transition.priority(id);
         self.end_action(ActionRef { transition: key.transition, id }, ActionEnd::Confirmed, failure);
         if countable {
@@ -149,6 +152,8 @@ impl Controller {
             // An abort holds back only lower priorities, so add one to include that of the failed action.
             let abort = Abort::new(priority.saturating_add(1), Completion::Restart, "Event failed");
             self.abort(now, if is_probe { abort.except_probes() } else { abort });
+        } else if connects {
+            self.abort(now, Abort::new(0, Completion::Restart, "Remote node connected"));
         } else {
             self.pass_wanted = true;
         }

@@ -204,6 +204,10 @@ pub struct Controller {
     allows_concurrency: bool,
     /// The option `concurrent-transitions`.
     concurrent_transitions: bool,
+    /// Whether a constraint keeps some resource from being probed somewhere.
+    limits_discovery: bool,
+    /// Whether a node may count as fenced because its watchdog should have reset it.
+    watchdog_fencing: bool,
     schedule: coordinate::Scheduling,
     repetitions: repetition::Repetitions,
     limits: Limits,
@@ -291,6 +295,8 @@ impl Controller {
             transitions: transitions::Transitions::default(),
             allows_concurrency: false,
             concurrent_transitions: true,
+            limits_discovery: false,
+            watchdog_fencing: false,
             schedule: coordinate::Scheduling::default(),
             repetitions: repetition::Repetitions::default(),
             limits: Limits { default_max: me.max_jobs, ..Limits::default() },

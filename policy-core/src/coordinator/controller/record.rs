@@ -379,6 +379,15 @@ impl ResourceHistory {
         }
     }
 
+    /// Whether the resource may be active: its last result is neither a stop, nor a probe that did not find it running.
+    pub(super) fn may_be_active(&self) -> bool {
+        let last = [&self.last, &self.last_failure].into_iter().flatten().max_by_key(|record| record.call_id);
+        last.is_none_or(|last| match last.operation.is_probe() {
+            true => matches!(last.report.rc, 0 | 8 | 9 | 190 | 191),
+            false => last.operation.task != "stop" || last.is_failed(),
+        })
+    }
+
     pub(crate) fn forget_recurring(&mut self, operation: &Operation) {
         self.recurring
             .retain(|r| r.operation.task != operation.task || r.operation.interval_ms != operation.interval_ms);

@@ -3,7 +3,7 @@
 //! A node that is expected to be down is not fenced when it is missing ([CT-7.7]). So nothing may run on it as long as
 //! any present or future coordinator expects that.
 
-use super::{Controller, Expected, NodeId};
+use super::{CibWrite, Controller, Expected, NodeId, WriteEnd};
 use std::time::Duration;
 
 /// Quorum that lasts this long is not just the wait for a power switch: the default of `stonith-timeout`.
@@ -16,12 +16,14 @@ pub(super) struct LastQuorum {
     /// Whether it has lasted, or this node has acted in it. Only then does `no-quorum-policy=suicide` apply. Otherwise
     /// nodes would be fenced in turn forever, each restoring quorum just before the next loses its power.
     pub(super) counts: bool,
+    /// Whether no coordinator has planned for this node in it yet.
+    pub(super) is_new: bool,
 }
 
 impl LastQuorum {
     pub(super) fn note_change(&mut self, now: Duration, quorate: bool) {
         if quorate {
-            *self = LastQuorum { since: now, counts: false };
+            *self = LastQuorum { since: now, counts: false, is_new: true };
         } else {
             self.counts |= now >= self.since + STABLE_QUORUM;
         }
@@ -54,6 +56,26 @@ impl Controller {
         self.joined_inquorate.clear();
         let absent: Vec<NodeId> = self.peers.iter().filter(|peer| !peer.online).map(|peer| peer.id).collect();
         absent.into_iter().for_each(|id| self.forget_shutdown(id));
+    }
+
+    /// With watchdog fencing, an idle node without quorum may count as fenced and keep its status. So when its partition
+    /// gains quorum, the nodes that it knows as down may be running resources. They are fenced, like unseen ones.
+    pub(super) fn expect_absent_nodes(&mut self) {
+        if !(self.quorate && std::mem::take(&mut self.last_quorum.is_new) && self.watchdog_fencing) {
+            return;
+        }
+        let is_unknown = |id: &&NodeId| self.peers.get(**id).is_none_or(|peer| !peer.online && peer.expected.is_none());
+        let absent: Vec<&NodeId> = self.expectations.iter().filter(is_unknown).collect();
+        let write = CibWrite::merge("status", |doc, root| {
+            for id in &absent {
+                let state = doc.append(root, "node_state");
+                doc.set_attr(state, "id", &id.to_string());
+                doc.set_attr(state, "expected", Expected::Member.as_str());
+            }
+        });
+        if !absent.is_empty() {
+            self.write(vec![write], WriteEnd::Nothing);
+        }
     }
 
     /// The nodes that have joined this partition since it last had quorum. A partition with quorum may take them to be

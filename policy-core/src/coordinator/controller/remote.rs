@@ -116,6 +116,10 @@ impl Controller {
             }
             let lrm = format!("/cib/status/node_state[@id='{name}']/lrm");
             let mut writes = match self.options.shutdown_lock {
+                // An empty history is probed whatever `resource-discovery` says.
+                _ if self.limits_discovery => {
+                    vec![CibWrite::Delete { xpath: format!("{lrm}/lrm_resources/lrm_resource/lrm_rsc_op") }]
+                }
                 true => vec![
                     CibWrite::Delete { xpath: format!("{lrm}/lrm_resources/lrm_resource[not(@shutdown-lock)]") },
                     CibWrite::Delete { xpath: format!("{lrm}/lrm_resources/lrm_resource/lrm_rsc_op") },

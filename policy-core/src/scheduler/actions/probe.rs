@@ -61,7 +61,17 @@ fn may_nest(m: &Model, r: ResourceIx, guest: NodeIx) -> bool {
 /// Whether a primitive is probed on the node when its state there is not known.
 pub(crate) fn is_discoverable(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
     let inside = m[r].launcher.is_some() && !m[r].is(ResourceFlags::REMOTE_CONNECTION);
-    !is_never_probed(m, r, node) && !inside && !m[r].is(ResourceFlags::REMOVED) && discovers(m, r, node)
+    !is_never_probed(m, r, node)
+        && !inside
+        && !m[r].is(ResourceFlags::REMOVED)
+        && (discovers(m, r, node) || may_be_active(m, r, node))
+}
+
+/// Whether the node has an empty history of the resource, by which it says that it has lost track of it.
+fn may_be_active(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
+    let is_about = |history| m.text(history) == m.id(r) || m.id(r).split(':').next() == Some(m.text(history));
+    m.strict.enabled
+        && m[node].histories.iter().any(|&h| m[h].entries.is_empty() && m[h].lock == 0 && is_about(m[h].id))
 }
 
 fn probe_primitive(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {

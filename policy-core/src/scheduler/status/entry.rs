@@ -8,7 +8,7 @@ use crate::scheduler::model::{
 };
 
 /// Execution status, as recorded or as remapped [ST-1.2].
-pub(super) mod status {
+pub(crate) mod status {
     pub(crate) const PENDING: i32 = -1;
     pub(crate) const DONE: i32 = 0;
     pub(crate) const TIMEOUT: i32 = 2;
@@ -474,6 +474,8 @@ fn pending(m: &mut Model, case: &Case, accumulated: &Accumulated) {
             m[r].role = active_role(m, r);
         }
         Task::Promote => m[r].role = Role::Promoted,
+        // Its entry has replaced that of the promotion.
+        Task::Demote if m.strict.enabled => m[r].role = Role::Promoted,
         Task::MigrateTo if m[node].unclean() => {
             let target = m[case.entry].migrate_target.and_then(|t| m.node(m.text(t)));
             if let Some(target) = target {

@@ -8,7 +8,7 @@
 mod active;
 pub(crate) mod causes;
 pub mod digest;
-mod entry;
+pub(crate) mod entry;
 mod failcount;
 mod find;
 mod history;
