@@ -151,6 +151,9 @@ impl Executor {
     /// # Errors
     /// The resource is unknown, the agent is incomplete, or too many operations wait. Nothing has changed then.
     pub fn request(&mut self, now: Duration, operation: Operation) -> Result<CallId, RequestError> {
+        if operation.action == "stop" {
+            self.kill_orphans_of(&operation.resource);
+        }
         self.accept(now, operation)
     }
 

@@ -42,7 +42,8 @@ impl core::fmt::Display for Orphan {
 
 impl Executor {
     /// Holds back all operations of the orphan's resource until [`Executor::handle_exit`] reports the end of the
-    /// returned run. It gets its whole timeout once more, and then an [`Output::Kill`]. Call this before any request.
+    /// returned run. It gets an [`Output::Kill`] when its whole timeout has passed once more, or a stop is requested.
+    /// Call this before any request.
     pub fn adopt(&mut self, now: Duration, orphan: &Orphan) -> RunId {
         let run = self.take_run();
         self.orphans.insert(run, orphan.resource.clone());
@@ -54,6 +55,12 @@ impl Executor {
 
     pub(super) fn orphan_timed_out(&mut self, run: RunId) {
         self.outputs.push_back(Output::Kill { run, scope: KillScope::Group });
+    }
+
+    /// The coordinator does not know of an orphan, and would fence this node if a stop waited for it too long.
+    pub(super) fn kill_orphans_of(&mut self, resource: &str) {
+        let runs = self.orphans.iter().filter(|(_, of)| *of == resource);
+        self.outputs.extend(runs.map(|(&run, _)| Output::Kill { run, scope: KillScope::Group }));
     }
 
     pub(super) fn has_orphan(&self, resource: &str) -> bool {

@@ -298,6 +298,14 @@ impl World {
     /// A node lost power or crashed: its runs are gone, and all of its state except for disks.
     pub fn node_down(&mut self, now: Duration, node: &str) {
         self.running.retain(|(n, _), _| n != node);
+        // The memory of a virtual machine that it was receiving is gone, even if it is back before the end.
+        for Running { call, fault, .. } in self.running.values_mut() {
+            let is_transfer = call.action == "migrate_to" && call.agent.type_name == "VirtualDomain";
+            if is_transfer && call.meta("migrate_target") == Some(node) && matches!(fault, None | Some(Fault::Slow(_)))
+            {
+                *fault = Some(Fault::Exit { code: 1, reason: Some(format!("live migration to {node} failed")) });
+            }
+        }
         self.state.node_down(now, node);
     }
 

@@ -658,7 +658,7 @@ impl Services {
                 self.alert_sentences.take(&event, time);
                 self.emit(Event::Controller(event));
             }
-            controller::Output::Exit { code: 0 } if self.withdraw_promise(now) => {}
+            controller::Output::Exit { code: 0 } if self.delay_exit_for_watchdog(now) => {}
             controller::Output::Exit { code: 0 } if self.config.totem.quorum.allow_downscale => {
                 self.ring_commands.push_back(Wish::WithdrawVotes);
                 self.ends_at = Some(now + LEAVE_DELAY);

@@ -316,6 +316,7 @@ impl Services {
             self.ending.get_or_insert(0);
             return;
         }
+        self.prepare_watchdog_for_shutdown(now);
         self.controller.shutdown(now);
     }
 

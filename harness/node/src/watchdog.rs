@@ -12,7 +12,7 @@ use super::supervisor::ExitReason;
 use super::timeline::ATTENTION;
 use super::upgrade::STAY_DOWN;
 use super::{Event, Output, Services};
-use cib_core::rules::parse_milliseconds;
+use cib_core::rules::{is_true, parse_milliseconds};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use totem_core::ring::Notice;
@@ -22,6 +22,9 @@ const WITHDRAWAL: Duration = Duration::from_secs(5);
 
 /// The node attribute by which a node promises that it is reset within this many seconds of losing its cluster.
 pub(super) const PROMISE: &str = "watchdog";
+
+/// Its value while the node is down with its watchdog stopped and resources running. That is no promise.
+const STOPPED: &str = "stopped";
 
 /// The option's newer and older name.
 const OPTION: [&str; 2] = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"];
@@ -36,7 +39,11 @@ pub(super) struct State {
     /// In the last membership change, a member has gone without saying so.
     lost_member: bool,
     /// This node has lost its quorum that way, or its last process has died: the others may count it as reset.
-    pub(crate) is_lost: bool,
+    is_lost: bool,
+    /// It has had quorum, in this process or in one that has died, and so may have renewed its promise.
+    had_quorum: bool,
+    /// This copy of the configuration says that its promise is withdrawn.
+    is_withdrawn: bool,
     /// It is about to end and leave resources running, so it withdraws its promise.
     is_leaving: bool,
     refusal: Option<String>,
@@ -55,6 +62,12 @@ impl State {
 
     pub(super) fn note_quorum_change(&mut self, quorate: bool) {
         self.is_lost = !quorate && self.lost_member;
+        self.had_quorum = true;
+    }
+
+    /// An earlier process has died while the cluster relied on watchdogs.
+    pub(crate) fn note_crash(&mut self) {
+        (self.is_lost, self.had_quorum) = (true, true);
     }
 }
 
@@ -156,7 +169,7 @@ impl Services {
         let refusal = refusal.map(|why| {
             format!(
                 "stonith-watchdog-timeout={text} has no effect for this node: {why}. If the node is lost, its \
-                resources can be recovered only after a fence device has switched it off"
+                resources can be recovered only after a fence device has switched it off, or `stonith_admin --confirm`"
             )
         });
         if self.watchdogs.refusal != refusal {
@@ -164,8 +177,10 @@ impl Services {
             self.watchdogs.refusal.clone_from(&refusal);
         }
         let promise = self.own_promise().filter(|_| setting != Setting::Off && refusal.is_none());
-        self.promise(now, promise.map(|promise| promise.as_secs().to_string()));
-        if self.watchdogs.is_leaving && !self.has_promised() {
+        let withdrawal = self.watchdogs.is_leaving.then(|| STOPPED.to_owned());
+        self.promise(now, withdrawal.or(promise.map(|promise| promise.as_secs().to_string())));
+        self.watchdogs.is_withdrawn = self.stored_promise().is_some_and(|value| value == STOPPED);
+        if self.watchdogs.is_leaving && self.watchdogs.is_withdrawn {
             self.ends_at = self.ends_at.min(Some(now + LEAVE_DELAY));
         }
         let promised = self.promised();
@@ -241,9 +256,8 @@ impl Services {
             self.watchdogs.promise = None;
             return;
         }
-        let attributes = super::fence::node_attributes(self.cib()).remove(&self.config.name).unwrap_or_default();
         let (_, epoch, _) = self.cib_version();
-        if attributes.get(PROMISE) == promise.as_ref() {
+        if self.stored_promise() == promise {
             self.watchdogs.promise = None;
         } else if self.watchdogs.promise != Some((epoch, promise.clone())) {
             let (id, name) = (self.config.id.to_string(), self.config.name.clone());
@@ -253,8 +267,12 @@ impl Services {
         }
     }
 
+    fn stored_promise(&self) -> Option<String> {
+        super::fence::node_attributes(self.cib()).remove(&self.config.name)?.remove(PROMISE)
+    }
+
     fn has_promised(&self) -> bool {
-        self.promised().iter().any(|(name, _)| *name == self.config.name)
+        self.stored_promise().is_some_and(|value| value != STOPPED)
     }
 
     /// `tracking` also has the resources that an earlier process started.
@@ -262,16 +280,31 @@ impl Services {
         self.tracking.is_empty() && !self.executor.may_hold_something()
     }
 
-    /// The node has shut down. If it leaves resources running, as in maintenance mode, it withdraws its promise before
-    /// it ends. Returns whether it does.
-    pub(super) fn withdraw_promise(&mut self, now: Duration) -> bool {
-        self.watchdogs.is_leaving =
-            self.quorate && !self.is_idle() && self.has_promised() && !self.is_beside_pacemaker();
-        if self.watchdogs.is_leaving {
+    /// The node begins to shut down. In maintenance mode it withdraws its promise now, because the other nodes may be
+    /// leaving too, and take the quorum with them.
+    pub(super) fn prepare_watchdog_for_shutdown(&mut self, now: Duration) {
+        if is_true(super::fence::option(self.cib(), &["maintenance-mode"])) {
+            self.withdraw_promise(now);
+        }
+    }
+
+    /// The node has shut down. Returns whether it has to withdraw its promise before it ends.
+    pub(super) fn delay_exit_for_watchdog(&mut self, now: Duration) -> bool {
+        let waits = self.withdraw_promise(now);
+        if waits {
             self.ends_at = Some(now + WITHDRAWAL);
+        }
+        waits
+    }
+
+    /// Withdraws the promise if resources are active. Returns whether that is under way.
+    fn withdraw_promise(&mut self, now: Duration) -> bool {
+        let withdraws = self.quorate && !self.is_idle() && self.has_promised() && !self.is_beside_pacemaker();
+        if withdraws {
+            self.watchdogs.is_leaving = true;
             self.rely_on_watchdogs(now);
         }
-        self.watchdogs.is_leaving
+        withdraws
     }
 
     /// Whether to feed this machine's watchdog. False if the others may count it as reset.
@@ -280,8 +313,10 @@ impl Services {
     /// or the others have shut down. One that was cut off may still receive a live migration.
     #[doc(alias = "may_feed_watchdog")]
     pub fn may_go_on(&self) -> bool {
+        let State { is_withdrawn, is_leaving, had_quorum, .. } = self.watchdogs;
         // `tracking` also knows a setting that never reached the disk.
         !self.tracking.watchdog_fencing
+            || (is_withdrawn && (is_leaving || !had_quorum))
             || if self.quorate { !self.watchdogs.quorum_expired } else { self.is_idle() && !self.watchdogs.is_lost }
     }
 

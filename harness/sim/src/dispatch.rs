@@ -408,7 +408,8 @@ impl Simulation {
                 s.end_software(at);
             }),
             Event::Erase(name) => self.on_node(&name, &text, |s, at| {
-                s.check.marks.erased(s.hosts[at].config.id);
+                s.check.marks.erased(s.hosts[at].config.id, s.hosts.len());
+                s.check.copies.forget_rings_of(s.hosts[at].config.id);
                 s.check.tickets.erased();
                 s.hosts[at].disk.erase();
                 s.hosts[at].other_files.erase();

@@ -56,6 +56,11 @@ impl EqualCopies {
         self.digests.remove(ring);
     }
 
+    /// A node has lost its disk, so it may give new rings the ids of those that it has represented.
+    pub(super) fn forget_rings_of(&mut self, id: u32) {
+        self.digests.retain(|ring, _| !ring.starts_with(&format!("{id}.")));
+    }
+
     /// Call this after every input to a node. Returns the violation, if any.
     pub(super) fn inspect(&mut self, hosts: &[Host], at: NodeIx) -> Option<String> {
         let (node, name) = (hosts[at].node()?, &hosts[at].name);

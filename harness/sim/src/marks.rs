@@ -47,9 +47,12 @@ impl Marks {
         self.acknowledged.insert(number, mark);
     }
 
-    /// A node has lost its disk.
-    pub(super) fn erased(&mut self, id: u32) {
-        self.acknowledged.values_mut().for_each(|mark| mark.stored_by.retain(|other| *other != id));
+    /// One of so many `nodes` has lost its disk.
+    pub(super) fn erased(&mut self, id: u32, nodes: usize) {
+        for mark in self.acknowledged.values_mut() {
+            mark.stored_by.retain(|other| *other != id);
+            mark.in_every_quorum &= mark.stored_by.len() * 2 > nodes;
+        }
     }
 
     /// Call this after every input to a node.

@@ -125,9 +125,7 @@ impl Simulation {
 
     pub(super) fn process_event(&mut self, at: NodeIx, what: ProcessEvent) {
         match what {
-            ProcessEvent::Notice(_) | ProcessEvent::AdoptedEnded(_) | ProcessEvent::SupervisorLaunched
-                if self.hosts[at].paused.is_some() =>
-            {
+            ProcessEvent::Notice(_) | ProcessEvent::SupervisorLaunched if self.hosts[at].paused.is_some() => {
                 self.postpone(at, SimEvent::ProcessEvent { node: at, what });
             }
             ProcessEvent::Notice(notice) => self.with_services(at, |services, now| services.handle_notice(now, notice)),

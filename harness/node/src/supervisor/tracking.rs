@@ -129,7 +129,9 @@ impl Services {
         self.tracking.incomplete = !complete;
         let stored = std::mem::take(&mut self.tracking.watchdog_fencing);
         self.tracking.set_watchdog_fencing(stored || inherited.watchdog_fencing);
-        self.watchdogs.is_lost = inherited.watchdog_fencing;
+        if inherited.watchdog_fencing {
+            self.watchdogs.note_crash();
+        }
         for (name, resource) in inherited.resources() {
             self.controller.inherit(&Primitive {
                 id: name.clone(),

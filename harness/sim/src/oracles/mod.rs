@@ -80,3 +80,6 @@ impl Simulation {
         self.oracles.iter_mut().for_each(|it| _ = it.running.insert((host.to_owned(), call.run), call.clone()));
     }
 }
+
+#[cfg(test)]
+mod tests;

@@ -179,3 +179,25 @@ fn in_parallel<T: Sync, R: Send>(items: &[T], jobs: usize, map: impl Fn(&T) -> R
     results.sort_by_key(|(at, _)| *at);
     results.into_iter().map(|(_, result)| result).collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::RunOptions;
+
+    #[test]
+    fn an_injected_bug_is_found_and_replays_whatever_the_threads() {
+        let text = "nodes n1 n2 n3\nmutation recover-unfenced\nconfigure {\nprimitive db Dummy\n\
+            primitive switch stonith:fence_dummy params pcmk_host_list=n1,n2,n3\n}\nat 10s heal\n";
+        let search = |jobs| {
+            let mut search = Search::new().depth_two(5).jobs(jobs);
+            let findings = search.scenario(&Script::read(text).unwrap(), 1).unwrap();
+            assert!(search.unreached().iter().any(|(action, kinds)| *action == "promote" && kinds.contains(&"crash")));
+            Vec::from_iter(findings.into_iter().map(|finding| (finding.script.write(), finding.broken)))
+        };
+        let findings = search(1);
+        assert_eq!(findings, search(2));
+        let (text, broken) = findings.iter().find(|(_, broken)| broken.invariant == Some(3)).unwrap();
+        assert_eq!(Script::read(text).unwrap().run(1, &RunOptions::default()).unwrap().broken.as_ref(), Some(broken));
+    }
+}

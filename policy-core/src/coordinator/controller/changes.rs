@@ -113,6 +113,9 @@ impl Controller {
             self.limits_discovery =
                 all.any(|it| doc.attr(it, "resource-discovery").is_some_and(|mode| mode != "always"));
         }
+        if whole || !self.have_cib || touches("/nodes") || touches("/resources") {
+            self.survivable_fencing.read(doc);
+        }
         self.have_cib = true;
         self.follow_migrations(now, doc, patch);
         if patch.is_none() || changes.iter().any(may_help) {

@@ -1,7 +1,7 @@
 //! Deletes the history of one or all resources in the executor, in memory and in the CIB ([CT-6.7], [CT-6.9]).
 
 use super::lrm::Lrm;
-use super::{Controller, Deletion, Message, NodeId, Operation, Output, Receiver, Report, WriteEnd, status};
+use super::{CibWrite, Controller, Deletion, Message, NodeId, Operation, Output, Receiver, Report, WriteEnd, status};
 use crate::scheduler::graph::{Place, Primitive};
 use std::time::Duration;
 
@@ -9,7 +9,19 @@ impl Controller {
     /// Names a resource that an earlier process may have left active on this node. It gets an empty history, so that
     /// the coordinator probes it here whatever `resource-discovery` says. Call this before the first join.
     pub fn inherit(&mut self, resource: &Primitive) {
-        self.own.resource(&resource.id, resource);
+        self.own.resource(&resource.id, resource).may_be_active = true;
+    }
+
+    /// The writes that clear the history of a node that joins or is connected. `state` is the path of its `node_state`.
+    pub(super) fn clear_history(&self, state: &str) -> Vec<CibWrite> {
+        const ENTRIES: &str = "/lrm_resources/lrm_resource/lrm_rsc_op";
+        let parts: &[&str] = match (self.limits_discovery, self.options.shutdown_lock) {
+            // An empty history is probed whatever `resource-discovery` says.
+            (true, _) => &[ENTRIES],
+            (false, true) => &["/lrm_resources/lrm_resource[not(@shutdown-lock)]", ENTRIES],
+            (false, false) => &[""],
+        };
+        parts.iter().map(|part| CibWrite::Delete { xpath: format!("{state}/lrm{part}") }).collect()
     }
 
     /// Deletes a history now; or, if an operation is running, after its end, which would otherwise never be reported.
@@ -61,11 +73,13 @@ impl Controller {
         // An active resource keeps an empty history, or else it might not be probed again.
         let name = deletion.resource.as_ref().filter(|_| self.limits_discovery && !deletion.cib_only);
         let history = name.and_then(|name| self.lrm(remote.as_deref())?.remembered.get(name));
-        let kept = history.filter(|history| history.may_be_active()).map(|history| history.agent.clone());
+        let kept = history.filter(|history| history.may_be_active).map(|history| history.agent.clone());
+        // Only the CIB knows what an earlier holder of a connection has started.
+        let keeps = kept.is_some() || (name.is_some() && remote.is_some() && history.is_none());
         if !deletion.cib_only {
             self.forget_resources(remote.as_deref(), deletion.resource.as_deref());
             if let Some((agent, lrm)) = kept.as_ref().zip(self.lrm(remote.as_deref())) {
-                lrm.resource(&agent.id, agent);
+                lrm.resource(&agent.id, agent).may_be_active = true;
             }
             if deletion.resource.is_none() && deletion.place.is_none() {
                 // Without an explicit target all remote nodes connected here, too ([CT-6.9]).
@@ -79,7 +93,7 @@ impl Controller {
         for uuid in places {
             let lrm = format!("/cib/status/node_state[@id='{uuid}']/lrm");
             let xpath = match &deletion.resource {
-                Some(name) if kept.is_some() => format!("{lrm}/lrm_resources/lrm_resource[@id='{name}']/lrm_rsc_op"),
+                Some(name) if keeps => format!("{lrm}/lrm_resources/lrm_resource[@id='{name}']/lrm_rsc_op"),
                 Some(name) => format!("{lrm}/lrm_resources/lrm_resource[@id='{name}']"),
                 None => lrm,
             };

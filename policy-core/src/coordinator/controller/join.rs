@@ -266,15 +266,7 @@ impl Controller {
         let name = peer.name.clone();
         // The coordinator reads its own history again: operations may have ended since it sent the confirmation.
         let xml = if *from == self.me.id { self.my_node_state() } else { node_state.clone() };
-        let state = format!("/cib/status/node_state[@uname='{name}']");
-        let mut writes = if self.options.shutdown_lock {
-            vec![
-                CibWrite::Delete { xpath: format!("{state}/lrm/lrm_resources/lrm_resource[not(@shutdown-lock)]") },
-                CibWrite::Delete { xpath: format!("{state}/lrm/lrm_resources/lrm_resource/lrm_rsc_op") },
-            ]
-        } else {
-            vec![CibWrite::Delete { xpath: format!("{state}/lrm") }]
-        };
+        let mut writes = self.clear_history(&format!("/cib/status/node_state[@uname='{name}']"));
         writes.push(CibWrite::Merge { xml: format!("<status>{xml}</status>") });
         // One transaction, so that the scheduler never sees the node without its history.
         self.write(writes, WriteEnd::JoinCommitted);

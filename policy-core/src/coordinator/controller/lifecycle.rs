@@ -366,6 +366,8 @@ impl Controller {
             }
             Message::ShutdownRequest => self.shutdown_requested(now, from),
             Message::DoShutdown => self.do_shutdown(from),
+            // A coordinator that was paused or cut off sends what it had planned before.
+            Message::Invoke { .. } if !self.beside_pacemaker && self.dc.is_some_and(|dc| dc != from) => {}
             Message::Invoke { action, key, feature_set } => self.handle_invoke(now, action, key, feature_set),
             // The answer to a deletion goes to the node that asked, which may have given up its transition since.
             Message::Result { .. } if !self.is_dc => {}

@@ -254,7 +254,9 @@ impl Controller {
 
     /// [CT-6.4]
     pub(super) fn write_pending(&mut self, now: Duration, operation: &Operation) {
-        let recorded = operation.meta("record_pending").is_none_or(|v| cib_core::rules::is_true(Some(v)));
+        // A member reports its own operations in a join, but nothing else tells a new coordinator of remote ones.
+        let is_needed = operation.remote.is_some() && operation.task != "monitor";
+        let recorded = is_needed || operation.meta("record_pending").is_none_or(|v| cib_core::rules::is_true(Some(v)));
         if !Record::is_recordable(&operation.task) || !recorded {
             return;
         }

@@ -206,8 +206,7 @@ pub struct Controller {
     concurrent_transitions: bool,
     /// Whether a constraint keeps some resource from being probed somewhere.
     limits_discovery: bool,
-    /// Whether a node may count as fenced because its watchdog should have reset it.
-    watchdog_fencing: bool,
+    survivable_fencing: rejoin::SurvivableFencing,
     schedule: coordinate::Scheduling,
     repetitions: repetition::Repetitions,
     limits: Limits,
@@ -296,7 +295,7 @@ impl Controller {
             allows_concurrency: false,
             concurrent_transitions: true,
             limits_discovery: false,
-            watchdog_fencing: false,
+            survivable_fencing: Default::default(),
             schedule: coordinate::Scheduling::default(),
             repetitions: repetition::Repetitions::default(),
             limits: Limits { default_max: me.max_jobs, ..Limits::default() },

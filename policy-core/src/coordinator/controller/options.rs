@@ -118,7 +118,7 @@ impl Controller {
             self.concurrent_transitions =
                 is_true(Some(cluster_option("concurrent-transitions", |name| values.get(name).copied())));
             let timeout = cluster_option("fencing-watchdog-timeout", |name| values.get(name).copied());
-            self.watchdog_fencing = !matches!(cib_core::rules::parse_milliseconds(timeout), Ok(0));
+            self.survivable_fencing.by_watchdog = !matches!(cib_core::rules::parse_milliseconds(timeout), Ok(0));
             self.alerts = super::alert_targets::AlertTargets::read(doc, &Context::at(at));
             self.options_from = sources.filter(|_| prepared.is_some());
         }

@@ -334,6 +334,8 @@ pub(crate) struct ResourceHistory {
     /// Newest first.
     pub(crate) recurring: Vec<Record>,
     pub(crate) last_call: i64,
+    /// It was started or found running, and no stop or probe has shown it inactive since.
+    pub(super) may_be_active: bool,
     /// Parameters of the last start, reload or monitor, which a stop uses.
     pub(crate) stop_parameters: Vec<(String, String)>,
 }
@@ -347,6 +349,7 @@ impl ResourceHistory {
             last_failure: None,
             recurring: Vec::new(),
             last_call: 0,
+            may_be_active: false,
             stop_parameters: Vec::new(),
         }
     }
@@ -362,6 +365,13 @@ impl ResourceHistory {
         if operation.interval_ms > 0 && record.report.op_status == op_status::CANCELLED {
             return self.forget_recurring(operation);
         }
+        self.may_be_active = match (operation.task.as_str(), record.report.rc) {
+            ("start" | "promote" | "migrate_from", _) | ("monitor", 0 | 8 | 9 | 190 | 191) => true,
+            ("stop", 0) => false,
+            // Not running, or unable to run here ([ST-10.7]).
+            ("monitor", 2 | 5 | 7) if operation.is_probe() => false,
+            _ => self.may_be_active,
+        };
         if record.is_failed() {
             self.last_failure = Some(Box::new(record.clone()));
         } else if operation.interval_ms == 0 {
@@ -377,15 +387,6 @@ impl ResourceHistory {
         } else if operation.task != "monitor" {
             self.recurring.clear();
         }
-    }
-
-    /// Whether the resource may be active: its last result is neither a stop, nor a probe that did not find it running.
-    pub(super) fn may_be_active(&self) -> bool {
-        let last = [&self.last, &self.last_failure].into_iter().flatten().max_by_key(|record| record.call_id);
-        last.is_none_or(|last| match last.operation.is_probe() {
-            true => matches!(last.report.rc, 0 | 8 | 9 | 190 | 191),
-            false => last.operation.task != "stop" || last.is_failed(),
-        })
     }
 
     pub(crate) fn forget_recurring(&mut self, operation: &Operation) {

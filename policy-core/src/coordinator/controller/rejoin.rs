@@ -4,6 +4,8 @@
 //! any present or future coordinator expects that.
 
 use super::{CibWrite, Controller, Expected, NodeId, WriteEnd};
+use cib_core::xml::{Document, XmlNode};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Quorum that lasts this long is not just the wait for a power switch: the default of `stonith-timeout`.
@@ -27,6 +29,28 @@ impl LastQuorum {
         } else {
             self.counts |= now >= self.since + STABLE_QUORUM;
         }
+    }
+}
+
+/// The configured kinds of fencing after which the target may still be up.
+#[derive(Clone, Debug, Default)]
+pub(super) struct SurvivableFencing {
+    pub(super) by_watchdog: bool,
+    by_storage: bool,
+    /// The nodes with the permanent attribute `watchdog=stopped`. Each replaces it as soon as it is back, so it is down.
+    stopped: BTreeSet<NodeId>,
+}
+
+impl SurvivableFencing {
+    pub(super) fn read(&mut self, cib: &Document) {
+        let section = |name| cib.path(cib.root(), &["configuration", name]).into_iter();
+        let is_pair = |it: XmlNode, pair| cib.attr(it, "name").zip(cib.attr(it, "value")) == Some(pair);
+        self.by_storage = section("resources").flat_map(|all| cib.descendants(all)).any(|it| {
+            is_pair(it, ("provides", "unfencing")) || matches!(cib.attr(it, "type"), Some("fence_scsi" | "fence_mpath"))
+        });
+        let nodes = section("nodes").flat_map(|all| cib.children(all));
+        let stopped = nodes.filter(|&node| cib.descendants(node).any(|it| is_pair(it, ("watchdog", "stopped"))));
+        self.stopped = stopped.filter_map(|node| cib.id(node)?.parse().ok()).collect();
     }
 }
 
@@ -58,14 +82,15 @@ impl Controller {
         absent.into_iter().for_each(|id| self.forget_shutdown(id));
     }
 
-    /// With watchdog fencing, an idle node without quorum may count as fenced and keep its status. So when its partition
-    /// gains quorum, the nodes that it knows as down may be running resources. They are fenced, like unseen ones.
+    /// A node without quorum may have survived its fencing, and kept an outdated status. So when its partition gains
+    /// quorum, the nodes that it knows as down may be running resources. They are fenced, like unseen ones.
     pub(super) fn expect_absent_nodes(&mut self) {
-        if !(self.quorate && std::mem::take(&mut self.last_quorum.is_new) && self.watchdog_fencing) {
+        let SurvivableFencing { by_watchdog, by_storage, stopped } = &self.survivable_fencing;
+        if !(self.quorate && std::mem::take(&mut self.last_quorum.is_new) && (*by_watchdog || *by_storage)) {
             return;
         }
         let is_unknown = |id: &&NodeId| self.peers.get(**id).is_none_or(|peer| !peer.online && peer.expected.is_none());
-        let absent: Vec<&NodeId> = self.expectations.iter().filter(is_unknown).collect();
+        let absent: Vec<&NodeId> = self.expectations.difference(stopped).filter(is_unknown).collect();
         let write = CibWrite::merge("status", |doc, root| {
             for id in &absent {
                 let state = doc.append(root, "node_state");

@@ -114,18 +114,7 @@ impl Controller {
             if !self.only_connection_lost(now, before.as_ref(), uptime) {
                 self.purge_attributes(name);
             }
-            let lrm = format!("/cib/status/node_state[@id='{name}']/lrm");
-            let mut writes = match self.options.shutdown_lock {
-                // An empty history is probed whatever `resource-discovery` says.
-                _ if self.limits_discovery => {
-                    vec![CibWrite::Delete { xpath: format!("{lrm}/lrm_resources/lrm_resource/lrm_rsc_op") }]
-                }
-                true => vec![
-                    CibWrite::Delete { xpath: format!("{lrm}/lrm_resources/lrm_resource[not(@shutdown-lock)]") },
-                    CibWrite::Delete { xpath: format!("{lrm}/lrm_resources/lrm_resource/lrm_rsc_op") },
-                ],
-                false => vec![CibWrite::Delete { xpath: lrm }],
-            };
+            let mut writes = self.clear_history(&format!("/cib/status/node_state[@id='{name}']"));
             writes.push(self.remote_state(name, &[("in_ccm", epoch), ("node_fenced", 0)], "remote_node_up"));
             self.write(writes, WriteEnd::Nothing);
         }

@@ -68,10 +68,13 @@ pub(crate) fn is_discoverable(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
 }
 
 /// Whether the node has an empty history of the resource, by which it says that it has lost track of it.
-fn may_be_active(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
-    let is_about = |history| m.text(history) == m.id(r) || m.id(r).split(':').next() == Some(m.text(history));
-    m.strict.enabled
-        && m[node].histories.iter().any(|&h| m[h].entries.is_empty() && m[h].lock == 0 && is_about(m[h].id))
+pub(crate) fn may_be_active(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
+    let is_empty = |name: &str| {
+        let histories = m.symbols.find(name).and_then(|name| m.histories_of.get(&(m[node].name, name)));
+        histories.is_some_and(|all| all.iter().any(|&h| m[h].entries.is_empty() && m[h].lock == 0))
+    };
+    // Anonymous instances have no number in the history.
+    m.strict.enabled && (is_empty(m.id(r)) || m.id(r).split_once(':').is_some_and(|(name, _)| is_empty(name)))
 }
 
 fn probe_primitive(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {

@@ -27,7 +27,9 @@ fn probe_clone(m: &mut Model, c: ResourceIx, node: NodeIx) -> bool {
         let exclusive = m[c].table.get(node).is_some_and(|entry| entry.probe == ProbeMode::Exclusive);
         if !exclusive {
             m[c].table.remove(node);
-            return false;
+            if !m.leaves(c).into_iter().any(|leaf| actions::may_be_active(m, leaf, node)) {
+                return false;
+            }
         }
     }
     sort_by_number(m, c);

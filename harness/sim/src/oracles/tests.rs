@@ -1,0 +1,62 @@
+//! Each oracle finds what it is for.
+
+use crate::Simulation;
+use crate::scenario::Script;
+use std::time::Duration;
+
+const SWITCH: &str = "primitive switch stonith:fence_dummy params pcmk_host_list=n1,n2,n3";
+
+fn after(seconds: u64, statements: &str, configuration: &str) -> Simulation {
+    let text = format!("model detailed\n{statements}\nconfigure {{\n{configuration}\n}}\n");
+    let (mut simulation, _) = Script::read(&text).unwrap().begin(1).unwrap();
+    simulation.world.log_calls();
+    simulation.run_until(Duration::from_secs(seconds));
+    simulation
+}
+
+fn broken_rule(simulation: &Simulation) -> Option<u8> {
+    simulation.violations().first().map(|violation| violation.invariant)
+}
+
+#[test]
+fn a_start_before_the_end_of_another_breaks_their_ordering() {
+    for constraint in ["order o Mandatory: a b", "order o Mandatory: a b c", "group g a b"] {
+        let configuration = format!("{SWITCH}\nprimitive a Dummy\nprimitive b Dummy\nprimitive c Dummy\n{constraint}");
+        let mut simulation = after(10, "nodes n1 n2 n3\nduration a start 15s", &configuration);
+        let mut start = simulation.oracles.as_ref().unwrap().running().next().unwrap().1.clone();
+        start.resource = "b".to_owned();
+        assert!(simulation.broken_ordering("n2", &start).unwrap().contains("during the start of a"), "{constraint}");
+        simulation.run_until(Duration::from_secs(30));
+        assert_eq!((simulation.broken_ordering("n2", &start), broken_rule(&simulation)), (None, None));
+    }
+}
+
+#[test]
+fn an_instance_elsewhere_breaks_a_colocation() {
+    let configuration =
+        format!("{SWITCH}\nprimitive a Dummy\nprimitive b Dummy\ncolocation c inf: b a\nlocation l a inf: n1");
+    let mut simulation = after(30, "nodes n1 n2 n3", &configuration);
+    let judge = |simulation: &Simulation| simulation.judge_placement(simulation.node("n1").unwrap());
+    assert_eq!(judge(&simulation), None);
+    let (_, call) = simulation.world.calls().iter().find(|(_, call)| call.resource == "b").unwrap().clone();
+    simulation.world.note("n2", &call, Some(agents::model::Role::Started));
+    assert_eq!(judge(&simulation), Some((14, "b runs on n2 without a".to_owned())));
+}
+
+#[test]
+fn a_device_that_lies_about_an_idle_node_is_found() {
+    let configuration = format!("{SWITCH}\nprimitive a Dummy\nlocation l a 100: n1");
+    for (fault, rule) in [("lies", Some(15)), ("takes 1s", None)] {
+        let statements = format!("nodes n1 n2 n3\nat 20s agent switch reboot {fault}\nat 20s cut n3");
+        assert_eq!(broken_rule(&after(60, &statements, &configuration)), rule);
+    }
+}
+
+#[test]
+fn two_quorums_are_found_unless_they_are_configured() {
+    let mut simulation = after(60, "nodes n1 n2\nquorum two_node 1\nat 20s cut n2", "property stonith-enabled=false");
+    assert_eq!(broken_rule(&simulation), None);
+    simulation.corosync.quorum.clear();
+    simulation.run_until(Duration::from_secs(70));
+    assert_eq!(broken_rule(&simulation), Some(16));
+}
