@@ -12,7 +12,8 @@ use super::supervisor::ExitReason;
 use super::timeline::ATTENTION;
 use super::upgrade::STAY_DOWN;
 use super::{Event, Output, Services};
-use cib_core::rules::{is_true, parse_milliseconds};
+use cib_core::rules::parse_milliseconds;
+use policy_core::scheduler::model::{Model, ResourceFlags};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use totem_core::ring::Notice;
@@ -280,12 +281,19 @@ impl Services {
         self.tracking.is_empty() && !self.executor.may_hold_something()
     }
 
-    /// The node begins to shut down. In maintenance mode it withdraws its promise now, because the other nodes may be
-    /// leaving too, and take the quorum with them.
+    /// The node begins to shut down. With unmanaged resources it withdraws its promise now, because the other nodes may
+    /// be leaving too, and take the quorum with them.
     pub(super) fn prepare_watchdog_for_shutdown(&mut self, now: Duration) {
-        if is_true(super::fence::option(self.cib(), &["maintenance-mode"])) {
+        if self.has_promised() && self.runs_unmanaged_resource(now) {
             self.withdraw_promise(now);
         }
+    }
+
+    fn runs_unmanaged_resource(&self, now: Duration) -> bool {
+        let Ok(cib) = policy_core::prepare(self.cib().clone()) else { return false };
+        let Ok(model) = Model::read(&cib, &self.scheduling(now)) else { return false };
+        let mut active = model.node(&self.config.name).into_iter().flat_map(|node| &model[node].active);
+        active.any(|&it| !model[it].is(ResourceFlags::MANAGED) && !model[it].is(ResourceFlags::FENCE_DEVICE))
     }
 
     /// The node has shut down. Returns whether it has to withdraw its promise before it ends.

@@ -1,6 +1,6 @@
 //! Every scenario succeeds, the same seed gives the same bytes, and random faults break nothing.
 //!
-//! These are samples: `.ci/run` sweeps more seeds of the same with the optimised program.
+//! These are samples: `.ci/run` sweeps more seeds of the same.
 
 use harness::sim::scenario::Script;
 use harness::sim::{Broken, Bug, Faults, Mutation, Ordinary, RunOptions};
