@@ -5,6 +5,11 @@ use super::{CibWrite, Controller, Deletion, Message, NodeId, Operation, Output, 
 use crate::scheduler::graph::{Place, Primitive};
 use std::time::Duration;
 
+/// Selects the histories whose newest entry is a stop, or a probe that has found nothing, and that have no lock.
+const INACTIVE: &str = "/lrm_resources/lrm_resource[not(@shutdown-lock) and not(lrm_rsc_op[@call-id='-1']) and \
+    lrm_rsc_op[@interval='0' and not(../lrm_rsc_op/@call-id > @call-id) and ((@operation='stop' and @rc-code='0') or \
+    (@operation='monitor' and (@rc-code='2' or @rc-code='5' or @rc-code='7')))]]";
+
 impl Controller {
     /// Names a resource that an earlier process may have left active on this node. It gets an empty history, so that
     /// the coordinator probes it here whatever `resource-discovery` says. Call this before the first join.
@@ -17,7 +22,7 @@ impl Controller {
         const ENTRIES: &str = "/lrm_resources/lrm_resource/lrm_rsc_op";
         let parts: &[&str] = match (self.limits_discovery, self.options.shutdown_lock) {
             // An empty history is probed whatever `resource-discovery` says.
-            (true, _) => &[ENTRIES],
+            (true, _) => &[INACTIVE, ENTRIES],
             (false, true) => &["/lrm_resources/lrm_resource[not(@shutdown-lock)]", ENTRIES],
             (false, false) => &[""],
         };
@@ -92,6 +97,9 @@ impl Controller {
         }
         for uuid in places {
             let lrm = format!("/cib/status/node_state[@id='{uuid}']/lrm");
+            if let Some(name) = name.filter(|_| keeps && kept.is_none()) {
+                self.delete_in_history(&uuid, format!("{lrm}{INACTIVE}[@id='{name}']"));
+            }
             let xpath = match &deletion.resource {
                 Some(name) if keeps => format!("{lrm}/lrm_resources/lrm_resource[@id='{name}']/lrm_rsc_op"),
                 Some(name) => format!("{lrm}/lrm_resources/lrm_resource[@id='{name}']"),

@@ -4,6 +4,7 @@
 //! any present or future coordinator expects that.
 
 use super::{CibWrite, Controller, Expected, NodeId, WriteEnd};
+use cib_core::rules::is_true;
 use cib_core::xml::{Document, XmlNode};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -37,7 +38,8 @@ impl LastQuorum {
 pub(super) struct SurvivableFencing {
     pub(super) by_watchdog: bool,
     by_storage: bool,
-    /// The nodes with the permanent attribute `watchdog=stopped`. Each replaces it as soon as it is back, so it is down.
+    /// The nodes on which the cluster cannot have started anything: those in maintenance, and those with the permanent
+    /// attribute `watchdog=stopped`, which a node replaces as soon as it is back.
     stopped: BTreeSet<NodeId>,
 }
 
@@ -49,7 +51,9 @@ impl SurvivableFencing {
             is_pair(it, ("provides", "unfencing")) || matches!(cib.attr(it, "type"), Some("fence_scsi" | "fence_mpath"))
         });
         let nodes = section("nodes").flat_map(|all| cib.children(all));
-        let stopped = nodes.filter(|&node| cib.descendants(node).any(|it| is_pair(it, ("watchdog", "stopped"))));
+        let is_maintenance = |it| cib.attr(it, "name") == Some("maintenance") && is_true(cib.attr(it, "value"));
+        let exempts = |it| is_maintenance(it) || is_pair(it, ("watchdog", "stopped"));
+        let stopped = nodes.filter(|&node| cib.descendants(node).any(exempts));
         self.stopped = stopped.filter_map(|node| cib.id(node)?.parse().ok()).collect();
     }
 }
