@@ -148,7 +148,7 @@ mod tests {
             ((3, step), (3, a), safe),
             ((3, a), (3, b), never),
             ((3, a), (4, a), if_stopped),
-            ((4, one_vote), (4, &*arbiter("a", "votes: 1\nmaster_wins: on")), never),
+            ((4, one_vote), (4, &*arbiter("a", "votes: 1\nmaster_wins: 1")), never),
         ] {
             for (old, new) in [(one, other), (other, one)] {
                 let risk = risk(&config(old.0, old.1), &config(new.0, new.1));

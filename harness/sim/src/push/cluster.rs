@@ -67,6 +67,8 @@ pub(super) struct Cluster {
     /// Whether the administrator tries once more after a failure.
     retry: bool,
     pub(super) force: bool,
+    /// The tool's node, and how many nodes, from the first, are cut off at the commit until after the rollback.
+    pub(super) split: Option<(usize, usize)>,
     bug: Option<Bug>,
     checker: Checker,
     pub(super) outcomes: Vec<&'static str>,
@@ -112,6 +114,7 @@ impl Cluster {
             end: SETTLE,
             retry: fault.is_some() && rng.random(),
             force: false,
+            split: None,
             rng,
             events: BTreeMap::new(),
             scheduled: 0,
@@ -150,7 +153,7 @@ impl Cluster {
 
     pub(super) fn run(&mut self) -> Result<(), Violation> {
         (0..self.nodes.len() - self.removed.len()).for_each(|node| self.schedule_within(100, Event::Start(node)));
-        let node = self.rng.random_range(0..self.staying);
+        let node = self.split.map_or_else(|| self.rng.random_range(0..self.staying), |(tool, _)| tool);
         self.schedule(Duration::from_secs(15), Event::StartTool(node));
         while self.now < self.end {
             let timers = (0..self.nodes.len()).filter_map(|node| Some((self.timeout_of(node)?, Some(node))));
@@ -348,6 +351,10 @@ impl Cluster {
             None => tool.push.handle_reply(self.now, Err(disconnected())),
         }
         self.log(format!("tool: {phase:?} {nodes:?}"));
+        if let (Phase::Commit, Some((_, size))) = (phase, self.split) {
+            self.network.partition(&[(0..size).collect(), (size..self.nodes.len()).collect()]);
+            self.schedule(ROLLBACK_TIMEOUT * 3 / 2, Event::Heal);
+        }
         if phase == Phase::Write {
             self.start_removed();
         }

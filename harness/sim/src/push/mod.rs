@@ -146,16 +146,18 @@ fn exactly_the_changes_whose_quorums_overlap_are_accepted() {
     }
 }
 
+/// Random partitions rarely hit the commit, separate the right nodes and outlast the rollback.
 #[test]
-fn each_refused_change_can_give_two_quorums_if_it_is_forced() {
-    for change in DISJOINT {
-        let seed = (0..500).find(|seed| {
-            let mut cluster = Cluster::changing_voters(*seed, Some((Phase::Commit, Fault::Partition)), change);
-            cluster.force = true;
-            cluster.run() == Err(Violation::TwoQuorums)
+fn exactly_the_refused_changes_can_give_two_quorums_if_they_are_forced() {
+    for change @ ((old, _), (new, _)) in OVERLAPPING.into_iter().chain(DISJOINT) {
+        let last = old.len().min(new.len()) - 1;
+        let mut splits = (1..old.len().max(new.len())).flat_map(|size| [(0, size), (last, size)]);
+        let found = splits.find_map(|split| {
+            let mut cluster = Cluster::changing_voters(0, None, change);
+            (cluster.force, cluster.split) = (true, Some(split));
+            cluster.run().err()
         });
-        println!("{change:?}: seed {seed:?}");
-        assert!(seed.is_some(), "{change:?}");
+        assert_eq!(found, DISJOINT.contains(&change).then_some(Violation::TwoQuorums), "{change:?}");
     }
 }
 
