@@ -301,16 +301,16 @@ impl Controller {
     }
 
     fn note_deletion(&mut self, now: Duration, path: &str) {
+        // The history of a remote node is deleted whenever it is connected.
+        let comes = node_state_of(path).is_some_and(|node| self.transitions.current.is_connecting(node));
+        let abort = if comes { Abort::for_remote } else { Abort::restart };
         if path.contains("/lrm_rsc_op[") {
             let node = node_state_of(path).map(str::to_owned);
             let key = last_id(path).unwrap_or("").to_owned();
             if !self.confirm_cancel(&key, node.as_deref()) {
-                self.abort(now, Abort::restart("Resource operation removal"));
+                self.abort(now, abort("Resource operation removal"));
             }
         } else if path.contains("/lrm[") {
-            // The history of a remote node is deleted whenever it is connected.
-            let comes = node_state_of(path).is_some_and(|node| self.transitions.current.is_connecting(node));
-            let abort = if comes { Abort::for_remote } else { Abort::restart };
             self.abort(now, abort("Resource state removal"));
         } else if path.contains("/node_state[") {
             self.abort(now, Abort::restart("Node state removal"));
