@@ -27,7 +27,7 @@ impl Simulation {
     fn quorate_group(&self, at: NodeIx) -> Option<&[u32]> {
         let host = &self.hosts[at];
         let node = host.node().filter(|_| host.paused.is_none() && self.check.has_settled(at, self.now))?;
-        let lists_all = node.member().config().ring.nodes.len() == self.hosts.len();
+        let lists_all = node.member().config().peers.len() == self.hosts.len();
         let member = node.member().status();
         let works = member.ring.state == State::Operational && !member.synchronising;
         (works && lists_all && node.status().quorate).then(|| node.group()).filter(|group| !group.is_empty())

@@ -67,7 +67,8 @@ by 1min failcount web on g1 is 1
     assert_eq!(parse(&write(&s)).unwrap().remotes, s.remotes);
     let wrong = |text: &str| parse(text).unwrap_err().to_string();
     assert_eq!(wrong("nodes a\nremote a\n"), "2:8: expected a name that is not used yet, found 'a'");
-    assert_eq!(wrong("nodes a\nremote r\nat 5s partition a | r\n"), "3:21: expected a node (a), found 'r'");
+    assert_eq!(wrong("nodes a\nremote r\nat 5s die r\n"), "3:11: expected a node (a), found 'r'");
+    assert_eq!(parse("nodes a\nremote r\nat 5s partition a | r\n").unwrap().events.len(), 1);
 }
 
 #[test]
