@@ -44,7 +44,8 @@ impl Fleet {
     ///
     /// It includes every change committed before the call. The fleet keeps running. The file is not encrypted.
     ///
-    /// An existing file is replaced atomically, even if this future is cancelled.
+    /// An existing file is replaced. Use a new path for each call: two that overlap, such as a cancelled one and its
+    /// retry, can destroy the file.
     ///
     /// # Errors
     /// No majority is reachable, or the file cannot be written.
