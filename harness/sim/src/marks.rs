@@ -1,8 +1,9 @@
 //! Invariant 2: an acknowledged change of the configuration is kept. The changes are numbered marks.
 //!
 //! A mark that most nodes have stored is kept whatever happens, if every quorum is a majority. With `two_node`, an
-//! arbiter or `last_man_standing`, or with full disks, two quorums need not have a disk in common. Then a mark may be
-//! lost in one way only: nodes that do not have it got as far with the configuration, apart from all that stored it.
+//! arbiter or `last_man_standing`, or with full or erased disks, two quorums need not have a disk in common. Then a
+//! mark may be lost in one way only: nodes that do not have it got as far with the configuration, apart from all that
+//! stored it.
 
 use cib_core::xml::Document;
 use harness_node::Node;
@@ -40,6 +41,8 @@ pub(super) struct Marks {
     seen: Vec<Seen>,
     /// The version and the group that each node had last.
     last: BTreeMap<u32, (Epoch, Vec<u32>)>,
+    /// The highest version that each node has lost with its disk.
+    erased: BTreeMap<u32, Epoch>,
 }
 
 impl Marks {
@@ -49,10 +52,19 @@ impl Marks {
 
     /// One of so many `nodes` has lost its disk.
     pub(super) fn erased(&mut self, id: u32, nodes: usize) {
+        if let Some((epoch, _)) = self.last.get(&id) {
+            self.erased.entry(id).and_modify(|known| *known = (*known).max(*epoch)).or_insert(*epoch);
+        }
         for mark in self.acknowledged.values_mut() {
             mark.stored_by.retain(|other| *other != id);
             mark.in_every_quorum &= mark.stored_by.len() * 2 > nodes;
         }
+    }
+
+    /// Whether a node had this version or a later one before it lost its disk. It has then been in two quorums that
+    /// know nothing of each other.
+    pub(super) fn has_forgotten(&self, id: u32, epoch: Epoch) -> bool {
+        self.erased.get(&id).is_some_and(|erased| *erased >= epoch)
     }
 
     /// Call this after every input to a node.

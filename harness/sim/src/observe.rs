@@ -55,7 +55,7 @@ impl Simulation {
         }
         if let Event::Controller(event) = event {
             self.check.on_event(self.now, at, &self.hosts[at], event);
-            self.judge_event(event);
+            self.judge_event(at, event);
         }
         match event {
             // The order is checked in Metronome's own group, of which Pacemaker nodes are not members.
@@ -96,8 +96,10 @@ impl Simulation {
         let storing = self.hosts.iter().filter(|host| node.group().contains(&host.config.id) && !fails(&host.name));
         // The attribute follows the refusal of the first write.
         let stored_by: Vec<u32> = storing.filter(|host| !host.disk.full).map(|host| host.config.id).collect();
-        let in_every_quorum = stored_by.len() * 2 > self.hosts.len() && !self.minority_may_write(node.cib());
-        Some(Mark { epoch: marks::epoch(node), stored_by, in_every_quorum })
+        let epoch = marks::epoch(node);
+        let reliable = stored_by.iter().filter(|id| !self.check.marks.has_forgotten(**id, epoch));
+        let in_every_quorum = reliable.count() * 2 > self.hosts.len() && !self.minority_may_write(node.cib());
+        Some(Mark { epoch, stored_by, in_every_quorum })
     }
 
     /// Whether the cluster is configured to continue with fewer than half of its nodes.

@@ -139,7 +139,9 @@ impl Simulation {
             Request::Crm(line) => Command::parse(line),
             Request::Cib { request, .. } => {
                 // A pushed copy must not grant anything, except on a release that does not screen it.
-                let is_screened = request.operation == Operation::Replace && *hosts[at].config.formats.end() > 1;
+                // The old release runs until its shutdown is complete.
+                let screens = hosts[at].node().is_none_or(|node| node.upgrade().newest > 1);
+                let is_screened = request.operation == Operation::Replace && screens;
                 tickets.untracked |=
                     !is_screened && request.input.as_ref().is_some_and(|input| input.write().contains("ticket_state"));
                 None

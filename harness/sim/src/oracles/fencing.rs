@@ -1,7 +1,8 @@
 //! Safety rule 15: a machine that counts as fenced really was.
 //!
 //! It is enough that it has been off since it was last in service. A watchdog does not reset a machine that waits for
-//! its first quorum, nor one whose cluster was shut down with nothing active on it.
+//! its first quorum, nor one whose cluster was shut down with nothing active on it. Nor does it reset one that keeps
+//! its quorum because of an old node list, which is a limit in `docs/guarantees.md`.
 
 use super::Oracles;
 use crate::{NodeIx, Simulation};
@@ -11,6 +12,14 @@ use std::time::Duration;
 
 /// How long the others take to form a ring without a member that has shut down.
 const LEAVING: Duration = Duration::from_secs(2);
+
+/// An unanswered fencing.
+#[derive(Debug)]
+pub(super) struct Request {
+    time: Duration,
+    /// The target had a quorum of its own, because of an old node list.
+    keeps_quorum: bool,
+}
 
 impl Oracles {
     /// A machine has no access to the shared disk. Returns whether it was in service.
@@ -51,14 +60,18 @@ impl Simulation {
         }
     }
 
-    pub(crate) fn judge_event(&mut self, event: &Event) {
+    pub(crate) fn judge_event(&mut self, at: NodeIx, event: &Event) {
+        let keeps_quorum =
+            matches!(event, Event::FencingAsked { target, .. } if self.old_list_splits_quorum(at, target));
         let Some(oracles) = &mut self.oracles else { return };
         match event {
             Event::FencingAsked { action, target } if action != "on" => {
-                oracles.requested.entry(target.clone()).or_insert(self.now);
+                oracles.requested.entry(target.clone()).or_insert(Request { time: self.now, keeps_quorum });
             }
-            Event::Fenced { action, target, ok, .. } if action != "on" => {
-                let times = oracles.requested.remove(target).zip(oracles.in_service.get(target));
+            Event::Fenced { action, target, by, ok, .. } if action != "on" => {
+                let by_watchdog = by == target;
+                let request = oracles.requested.remove(target).filter(|it| !(it.keeps_quorum && by_watchdog));
+                let times = request.map(|it| it.time).zip(oracles.in_service.get(target));
                 let is_harmless =
                     oracles.shut_down.contains(target) && self.world.instances().all(|it| it.node != target);
                 if *ok && !is_harmless && times.is_some_and(|(requested, since)| *since < requested) {

@@ -25,8 +25,8 @@ pub(super) struct Oracles {
     saw_shutdown: BTreeMap<String, Duration>,
     /// Machines whose service has ended by such a shutdown.
     shut_down: BTreeSet<String>,
-    /// When the oldest unanswered fencing of each machine was requested.
-    requested: BTreeMap<String, Duration>,
+    /// The oldest unanswered fencing of each machine.
+    requested: BTreeMap<String, fencing::Request>,
     /// Machines that have lost the shared disk, and were not reset yet.
     isolated: BTreeSet<String>,
 }

@@ -19,6 +19,19 @@ impl Simulation {
         }
     }
 
+    /// Whether two nodes have separate quorums, one of them by an incomplete node list.
+    pub(super) fn old_list_splits_quorum(&self, at: NodeIx, other: &str) -> bool {
+        let Some((one, other)) = self.hosts[at].node().zip(self.node(other)) else { return false };
+        one.status().quorate
+            && other.status().quorate
+            && !(self.lists_all(one) && self.lists_all(other))
+            && one.group().iter().all(|id| !other.group().contains(id))
+    }
+
+    fn lists_all(&self, node: &harness_node::Node) -> bool {
+        node.member().config().peers.len() == self.hosts.len()
+    }
+
     fn allows_two_quorums(&self) -> bool {
         self.corosync.quorum.iter().any(|(key, _)| matches!(&**key, "two_node" | "expected_votes"))
     }
@@ -27,9 +40,8 @@ impl Simulation {
     fn quorate_group(&self, at: NodeIx) -> Option<&[u32]> {
         let host = &self.hosts[at];
         let node = host.node().filter(|_| host.paused.is_none() && self.check.has_settled(at, self.now))?;
-        let lists_all = node.member().config().peers.len() == self.hosts.len();
         let member = node.member().status();
         let works = member.ring.state == State::Operational && !member.synchronising;
-        (works && lists_all && node.status().quorate).then(|| node.group()).filter(|group| !group.is_empty())
+        (works && self.lists_all(node) && node.status().quorate).then(|| node.group()).filter(|group| !group.is_empty())
     }
 }

@@ -60,3 +60,17 @@ fn two_quorums_are_found_unless_they_are_configured() {
     simulation.run_until(Duration::from_secs(70));
     assert_eq!(broken_rule(&simulation), Some(16));
 }
+
+#[test]
+fn an_old_list_excuses_a_watchdog_but_not_a_device() {
+    let split = "nodes n1 n2\nquorum auto_tie_breaker 1\nat 20s list n2 n2\nat 21s crash n2\nat 22s boot n2";
+    let restart = format!("{split}\nat 80s crash n1\nat 81s boot n1");
+    let idle = "primitive a Dummy meta target-role=Stopped";
+    let watchdog = format!("{idle}\nproperty stonith-watchdog-timeout=10");
+    assert_eq!(
+        broken_rule(&after(160, &format!("{restart}\nguardian n1 n2\nwatchdog 5s n1\nwatchdog 5s n2"), &watchdog)),
+        None
+    );
+    let lying = format!("{restart}\nat 1s agent switch reboot lies");
+    assert_eq!(broken_rule(&after(160, &lying, &format!("{idle}\n{SWITCH}"))), Some(15));
+}
