@@ -319,6 +319,9 @@ impl Checker {
     pub(super) fn copies(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
         let Some(node) = hosts[at].node() else { return };
         check.marks.inspect(hosts[at].config.id, node);
+        if hosts[at].disk.full {
+            check.marks.not_stored(hosts[at].config.id);
+        }
         if check.keeps_copies(node)
             && let Some(text) = check.copies.inspect(hosts, at)
         {

@@ -41,8 +41,8 @@ pub(super) struct Marks {
     seen: Vec<Seen>,
     /// The version and the group that each node had last.
     last: BTreeMap<u32, (Epoch, Vec<u32>)>,
-    /// The highest version that each node has lost with its disk.
-    erased: BTreeMap<u32, Epoch>,
+    /// The highest version that each node had when its disk was full or erased.
+    unstored: BTreeMap<u32, Epoch>,
 }
 
 impl Marks {
@@ -52,19 +52,24 @@ impl Marks {
 
     /// One of so many `nodes` has lost its disk.
     pub(super) fn erased(&mut self, id: u32, nodes: usize) {
-        if let Some((epoch, _)) = self.last.get(&id) {
-            self.erased.entry(id).and_modify(|known| *known = (*known).max(*epoch)).or_insert(*epoch);
-        }
+        self.not_stored(id);
         for mark in self.acknowledged.values_mut() {
             mark.stored_by.retain(|other| *other != id);
             mark.in_every_quorum &= mark.stored_by.len() * 2 > nodes;
         }
     }
 
-    /// Whether a node had this version or a later one before it lost its disk. It has then been in two quorums that
-    /// know nothing of each other.
+    /// The disk of a node does not have the version that the node had last.
+    pub(super) fn not_stored(&mut self, id: u32) {
+        if let Some((epoch, _)) = self.last.get(&id) {
+            self.unstored.entry(id).and_modify(|known| *known = (*known).max(*epoch)).or_insert(*epoch);
+        }
+    }
+
+    /// Whether a node has had this version or a later one, which its disk did not keep. It may then have been in two
+    /// quorums that know nothing of each other.
     pub(super) fn has_forgotten(&self, id: u32, epoch: Epoch) -> bool {
-        self.erased.get(&id).is_some_and(|erased| *erased >= epoch)
+        self.unstored.get(&id).is_some_and(|unstored| *unstored >= epoch)
     }
 
     /// Call this after every input to a node.

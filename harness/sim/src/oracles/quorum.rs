@@ -41,7 +41,8 @@ impl Simulation {
         let host = &self.hosts[at];
         let node = host.node().filter(|_| host.paused.is_none() && self.check.has_settled(at, self.now))?;
         let member = node.member().status();
-        let works = member.ring.state == State::Operational && !member.synchronising;
+        // The node hears of the result of a synchronisation a moment after its member.
+        let works = member.ring.state == State::Operational && !member.synchronising && member.quorate;
         (works && self.lists_all(node) && node.status().quorate).then(|| node.group()).filter(|group| !group.is_empty())
     }
 }
