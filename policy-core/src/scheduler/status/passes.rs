@@ -7,23 +7,22 @@ use crate::scheduler::model::{HistoryIx, Model, NodeFlags, NodeIx, NodeKind, Res
 /// Reads all histories.
 pub(super) fn run(m: &mut Model, status: &mut Status<'_>) {
     let states = std::mem::take(&mut status.states);
-    while pass(m, status, &states, false) {}
-    let all = m.options.fencing_enabled;
-    pass(m, status, &states, all);
+    while pass(m, status, &states, ready) || pass(m, status, &states, may_have_locks) {}
+    pass(m, status, &states, |m, _| m.options.fencing_enabled);
     status.states = states;
     close(m, status);
     super::migration::recover_on_remote_nodes(m);
 }
 
 /// One pass over the status entries. Returns whether any node was read.
-fn pass(m: &mut Model, status: &mut Status<'_>, states: &[NodeState], all: bool) -> bool {
+fn pass(m: &mut Model, status: &mut Status<'_>, states: &[NodeState], is_due: fn(&Model, NodeIx) -> bool) -> bool {
     let mut progress = false;
     for state in states {
         if state.uname.is_none() {
             continue;
         }
         let Some(node) = super::node_of(m, state) else { continue };
-        if m[node].is(NodeFlags::UNPACKED) || !(all || ready(m, node)) {
+        if m[node].is(NodeFlags::UNPACKED) || !is_due(m, node) {
             continue;
         }
         if m[node].is_remote_type() {
@@ -39,16 +38,20 @@ fn pass(m: &mut Model, status: &mut Status<'_>, states: &[NodeState], all: bool)
 
 /// Whether a node's history can be read before the final pass [ST-7.2].
 fn ready(m: &Model, node: NodeIx) -> bool {
-    let lock = m.options.shutdown_lock;
     if m[node].is_guest() {
         let Some(connection) = m[node].connection else { return false };
         let launcher = m[connection].launcher;
         m[connection].role == Role::Started && launcher.is_some_and(|l| m.role(l) == Role::Started)
     } else if m[node].is_remote() {
-        m[node].connection.is_some_and(|c| lock || m[c].role == Role::Started)
+        m[node].connection.is_some_and(|c| m[c].role == Role::Started)
     } else {
-        m.options.fencing_enabled || lock || m[node].online()
+        m.options.fencing_enabled || m.options.shutdown_lock || m[node].online()
     }
+}
+
+/// A remote node without a connection is read for its shutdown locks, but only after the member that may have one.
+fn may_have_locks(m: &Model, node: NodeIx) -> bool {
+    m.options.shutdown_lock && m[node].is_remote() && m[node].connection.is_some()
 }
 
 fn unpack_node(m: &mut Model, status: &mut Status<'_>, state: &NodeState, node: NodeIx) {
