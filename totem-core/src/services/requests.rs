@@ -463,7 +463,8 @@ impl Services {
             }
             Effect::Taken { claim, queue, message } => self.take(claim, &queue, message),
             Effect::Armed { due, after } => self.expiries.arm(due, self.now.saturating_add(after)),
-            Effect::Entry(key) => self.emit_entry(key, at),
+            Effect::Entry { key, .. } => self.emit_entry(key, at),
+            Effect::Length { .. } => {}
             Effect::Published { topic, payload, from } => self.emit_published(topic, payload, from, at),
         }
     }

@@ -46,20 +46,21 @@ impl Map {
 
     /// Adds entries of another copy.
     pub(in crate::services) fn extend(&mut self, entries: impl IntoIterator<Item = (Bytes, Entry)>) {
-        entries.into_iter().for_each(|(key, entry)| self.insert(key, entry));
+        entries.into_iter().for_each(|(key, entry)| drop(self.insert(key, entry)));
     }
 
-    fn insert(&mut self, key: Bytes, entry: Entry) {
-        self.remove(&key);
+    fn insert(&mut self, key: Bytes, entry: Entry) -> Option<Entry> {
+        let before = self.remove(&key);
         self.bytes += (key.len() + entry.value.len()) as u64;
         if let Some(owner) = entry.owner {
             self.owned.entry(owner).or_default().insert(key.clone());
         }
         self.entries.insert(key, entry);
+        before
     }
 
-    fn remove(&mut self, key: &Bytes) -> bool {
-        let Some(entry) = self.entries.remove(key) else { return false };
+    fn remove(&mut self, key: &Bytes) -> Option<Entry> {
+        let entry = self.entries.remove(key)?;
         self.bytes -= (key.len() + entry.value.len()) as u64;
         if let Some(owner) = entry.owner
             && let Some(keys) = self.owned.get_mut(&owner)
@@ -69,7 +70,7 @@ impl Map {
                 self.owned.remove(&owner);
             }
         }
-        true
+        Some(entry)
     }
 
     /// All changes of a batch, or none.
@@ -94,18 +95,18 @@ impl Map {
         }
         self.check_capacity(batch, limits)?;
         for (key, content) in &batch.changes {
-            match content {
+            let before = match content {
                 Some(content) => {
                     let (value, lifetime) = (own(&content.value), content.lifetime);
                     let owner = content.bound.then_some(from);
-                    self.insert(own(key), Entry { value, version: at, owner, lifetime });
                     if let Some(after) = lifetime {
                         effects.push(Effect::Armed { due: Due::Entry { key: key.clone(), version: at }, after });
                     }
+                    self.insert(own(key), Entry { value, version: at, owner, lifetime })
                 }
-                None => drop(self.remove(key)),
-            }
-            effects.push(Effect::Entry(key.clone()));
+                None => self.remove(key),
+            };
+            effects.push(Effect::Entry { key: key.clone(), before });
         }
         Ok(())
     }
@@ -129,15 +130,13 @@ impl Map {
 
     pub(super) fn expire(&mut self, key: &Bytes, version: Position, effects: &mut Vec<Effect>) {
         if self.entries.get(key).is_some_and(|entry| entry.version == version) {
-            self.remove(key);
-            effects.push(Effect::Entry(key.clone()));
+            effects.push(Effect::Entry { key: key.clone(), before: self.remove(key) });
         }
     }
 
     pub(super) fn end(&mut self, session: Session, effects: &mut Vec<Effect>) {
         for key in self.owned.get(&session).cloned().unwrap_or_default() {
-            self.remove(&key);
-            effects.push(Effect::Entry(key));
+            effects.push(Effect::Entry { before: self.remove(&key), key });
         }
     }
 

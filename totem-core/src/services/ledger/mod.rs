@@ -164,7 +164,15 @@ pub(super) enum Effect {
     /// Somebody waits for what this claim holds.
     Wanted(Claim),
     /// An entry of the map was written or deleted.
-    Entry(Bytes),
+    Entry {
+        key: Bytes,
+        before: Option<super::Entry>,
+    },
+    /// A queue has grown or shrunk.
+    Length {
+        queue: String,
+        before: usize,
+    },
     Published {
         topic: String,
         payload: Bytes,
@@ -316,16 +324,14 @@ impl Ledger {
                 effects.push(Effect::Published { topic, payload, from: claim.session });
                 Ok(())
             }
-            Operation::Send { queue, payload } => self.queues.send(at, queue, own(payload), &limits).map(|()| {
-                self.queues.settle(queue, &self.sessions, effects);
-            }),
+            Operation::Send { queue, payload } => {
+                self.change_queue(queue, effects, |queues| queues.send(at, queue, own(payload), &limits))
+            }
             Operation::Receive { queue } => self.queues.receive(queue, claim, &limits).map(|()| {
                 self.queues.settle(queue, &self.sessions, effects);
             }),
             Operation::Settle { queue, message, done } => {
-                self.queues.finish(queue, *message, claim.session, *done).map(|()| {
-                    self.queues.settle(queue, &self.sessions, effects);
-                })
+                self.change_queue(queue, effects, |queues| queues.finish(queue, *message, claim.session, *done))
             }
             Operation::Timer { name, timer } => self.timers.set(at, name, timer.as_deref(), &limits, effects),
             Operation::Voter { node, votes, after } => self.vote(at, *node, *votes, *after),
@@ -340,6 +346,20 @@ impl Ledger {
             }
         };
         Verdict::from(done)
+    }
+
+    /// Adds or settles a message, and dispatches those that wait.
+    fn change_queue(
+        &mut self,
+        queue: &str,
+        effects: &mut Vec<Effect>,
+        change: impl FnOnce(&mut Queues) -> Result<(), Refusal>,
+    ) -> Result<(), Refusal> {
+        let before = self.queues.len(queue);
+        change(&mut self.queues)?;
+        effects.push(Effect::Length { queue: queue.to_owned(), before });
+        self.queues.settle(queue, &self.sessions, effects);
+        Ok(())
     }
 
     /// One voter more or less. The sender must know of the change before it, and those who have the state must be a
@@ -375,9 +395,8 @@ impl Ledger {
             Due::Timer { name, version } => {
                 if let Some((queue, payload)) = self.timers.fire(at, name, *version, effects) {
                     // a full queue loses the message of a timer, as it refuses that of a sender
-                    if self.queues.send(at, &queue, payload, &self.limits).is_ok() {
-                        self.queues.settle(&queue, &self.sessions, effects);
-                    }
+                    let limits = self.limits;
+                    let _ = self.change_queue(&queue, effects, |queues| queues.send(at, &queue, payload, &limits));
                 }
             }
         }
