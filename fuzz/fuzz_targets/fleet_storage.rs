@@ -43,7 +43,8 @@ fuzz_target!(|data: &[u8]| {
     for commit in [None, Some(overwritten(&commit, at, bytes)), Some(commit.into())] {
         let identity = Identity::new(NODE, 2).with_stored(overwritten(&files.state, at, bytes));
         if let Ok(services) = Services::new(config.clone(), identity.with_commit(commit.map(|bytes| (bytes, 0))), now) {
-            assert!(!services.has_state() || services.get(b"key").unwrap().value == "value");
+            let is_accepted = services.health().defect.is_none() && services.position() != Default::default();
+            assert!(!is_accepted || services.get(b"key").unwrap().value == "value");
         }
     }
 

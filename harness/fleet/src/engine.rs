@@ -68,7 +68,7 @@ pub(super) struct Shared {
     pub(super) differences: watch::Receiver<Vec<Difference>>,
     pub(super) troubles: watch::Receiver<Vec<Trouble>>,
     seen: Mutex<ViewDetails>,
-    /// The position of the last applied change. Only updated if this member serves watchers.
+    /// The position of the last committed change. Only updated if this member serves watchers.
     pub(super) position: watch::Receiver<Position>,
     pub(super) startup: watch::Receiver<Startup>,
     /// Whether startup is complete: a lock-free copy, because every request checks it.
@@ -76,6 +76,8 @@ pub(super) struct Shared {
     /// When the first request began to wait for startup.
     pub(super) first_request: OnceLock<Duration>,
     pub(super) roster: watch::Receiver<Arc<Roster>>,
+    /// What the member had when it left.
+    pub(super) last_replica: OnceLock<Mutex<Services>>,
 }
 
 impl Shared {
@@ -287,6 +289,7 @@ impl Core {
             position: position.subscribe(),
             seen: Mutex::new(ViewDetails { voters: services.voters(), ..ViewDetails::default() }),
             roster: members,
+            last_replica: OnceLock::new(),
         });
         let core = Core {
             services,
@@ -432,6 +435,7 @@ impl Core {
     pub(super) fn end(mut self) {
         self.config.emit(Level::Info, &format!("{} has left the fleet", self.config.name));
         self.config.measure("fleet_can_act", None, super::telemetry::Sample::Gauge(0));
+        self.shared.last_replica.get_or_init(|| Mutex::new(self.services.into_final()));
         self.left.drain(..).for_each(|left| _ = left.send(()));
     }
 
@@ -454,7 +458,7 @@ impl Core {
         match done {
             Ok(Some(ticket)) => self.services.handle_stored(self.clock.now(), ticket),
             // Keep a disk error: the ring sequence number may fit on a disk that is too full for the state.
-            Ok(None) if self.services.has_state() => return,
+            Ok(None) if self.services.has_state() || self.services.is_primary() => return,
             Ok(None) => {}
             Err(_) => self.services.handle_store_failed(self.clock.now()),
         }

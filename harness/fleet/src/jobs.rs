@@ -203,9 +203,10 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
     }
 
     /// Counts the waiting and running jobs in the local replica, excluding dead letters. Takes linear time.
+    /// It waits for a replica like [`Map::get`](super::Map::get).
     pub async fn len(&self) -> usize {
         let name = self.name.clone();
-        self.fleet.read(move |core| core.services.job_count(&name)).await.unwrap_or_default()
+        self.fleet.read_data(|_| true, move |services| services.job_count(&name)).await
     }
 
     /// Whether no job is waiting or running.
@@ -220,9 +221,9 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
     pub async fn dead_letters(&self, limit: usize) -> Result<Vec<DeadLetter<T>>, Refusal> {
         self.fleet.current().await?;
         let name = self.name.clone();
-        let all = self.fleet.look(move |services| services.dead_letters(&name, limit)).await;
+        let all = self.fleet.read_data(|_| false, move |services| services.dead_letters(&name, limit)).await;
         let letter = |stored| DeadLetter { fleet: self.fleet.clone(), stored, job: PhantomData };
-        Ok(all.ok_or(Refusal::Withdrawn)?.into_iter().map(letter).collect())
+        Ok(all.into_iter().map(letter).collect())
     }
 }
 

@@ -23,12 +23,14 @@
 //!
 //! | Task | API |
 //! | --- | --- |
-//! | leader election, distributed locks | [`Fleet::exactly_one`], [`Fleet::lock`] |
+//! | leader election | [`Fleet::exactly_one`] |
+//! | a distributed lock | [`Fleet::lock`] |
 //! | sharding work across members | [`Fleet::shards`] |
-//! | a replicated key-value map | [`Fleet::map`], [`Map::typed`] |
+//! | routing a request to its shard | [`Shards::owner`] |
+//! | a replicated key-value map | [`TypedMap`], from `fleet.map(name).typed()` |
+//! | transactions, time to live, conditional deletes, fenced writes | [`TypedMap::transaction`] |
 //! | a replicated state machine | [`Fleet::state`] |
-//! | the same on raw bytes | [`Fleet::replicated`], [`Fleet::replicated_slow`], [`Fleet::replicated_async`] |
-//! | idempotent retries | [`TypedState::command_once`], [`JobQueue::send_once`] |
+//! | retrying a command safely | [`TypedState::command_once`] |
 //! | job queues with retries and dead letters | [`Fleet::jobs`] |
 //! | publish and subscribe | [`Fleet::publish`], [`Fleet::subscribe`] |
 //! | services with ordering and location constraints | `Placement`, with the `placement` feature |
@@ -41,6 +43,9 @@
 //! | read-only replicas | [`Config::read_only`] |
 //! | storing a fencing token in a database | [`Token::as_i64`] |
 //! | limits and timeouts | [`Fleet::limits`], [`Config::patience`], [`Fleet::lock_within`] |
+//!
+//! Beneath these is a layer on raw bytes, which you need only for your own encoding: [`Map`], [`Fleet::replicated`] and
+//! [`Fleet::request`].
 //!
 //! # Typed data, retries, jobs and shards
 //!
@@ -84,9 +89,10 @@
 //! - Writes and locks need a majority of the members (a quorum). In a minority partition, requests are refused, and
 //!   leases expire before the majority grants them again.
 //! - Every write has one of three outcomes: [`Outcome::Done`], [`Outcome::Refused`] (it had no effect) or
-//!   [`Outcome::Unknown`] (it may have taken effect, or still may). After `Unknown`, read the state, or retry if the
-//!   write is idempotent. [`Outcome::done`] converts to a `Result`. Typed requests return the last two as a
-//!   [`RequestError`].
+//!   [`Outcome::Unknown`] (it may have taken effect, or still may). After `Unknown`, retry if the write is idempotent,
+//!   or read after [`Fleet::current`] on the same member, which settles it. [`Outcome::done`] converts to a `Result`.
+//!   Typed requests return the last two as a [`RequestError`].
+//! - Reads and watches show only committed data. They wait while the member has none.
 //! - A lock cannot stop a write that is already in flight. Pass the fencing [`Token`] with every write to an external
 //!   system. That system must store the highest token it has seen and reject lower ones. [SV-13]
 //!
@@ -170,6 +176,7 @@ mod state_task;
 mod stepped;
 mod store;
 mod telemetry;
+mod transaction;
 mod trouble;
 mod typed_map;
 mod typed_state;
@@ -203,6 +210,7 @@ pub use totem_core::services::{
     Batch, ClusterId, Context, Entry, Limits, NotDone, Outcome, Position, Primary, Refusal, Request, Retry, Services,
     Snapshot, State, StateFault, Token,
 };
+pub use transaction::Transaction;
 pub use trouble::Trouble;
 pub use typed_map::{TypedChange, TypedMap, TypedWatch, Versioned};
 pub use typed_state::{StateMachine, TypedState};
@@ -352,6 +360,8 @@ impl Fleet {
     }
 
     /// Calls a closure with the underlying [`Services`]. It must not block. Returns `None` if the member has left.
+    ///
+    /// It does not wait for a replica: check [`Services::has_state`] before you read data.
     pub async fn look<T: Send + 'static>(&self, look: impl FnOnce(&Services) -> T + Send + 'static) -> Option<T> {
         self.call(move |core| look(&core.services)).await
     }

@@ -19,9 +19,7 @@ pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 struct Guard {
     handle: Arc<Handle>,
     request: RequestId,
-    /// The name in tracing spans.
-    #[cfg_attr(not(feature = "tracing"), expect(dead_code))]
-    name: String,
+    names: Vec<String>,
     status: watch::Receiver<Claim>,
     released: AtomicBool,
 }
@@ -37,13 +35,13 @@ enum WaitResult {
 
 impl Guard {
     async fn request(fleet: &Fleet, request: Request, is_election: bool) -> Option<Guard> {
-        let name = request.lock_names().join(", ");
+        let names = request.lock_names().to_vec();
         let (sender, status) = watch::channel(Claim::Waiting);
         let (handle, released) = (fleet.handle.clone(), AtomicBool::new(false));
         // Built on the loop: if the caller is cancelled, the unread guard is dropped and releases the lock.
         fleet
             .call(move |core| {
-                Some(Guard { handle, request: core.claim(request, is_election, sender)?, name, status, released })
+                Some(Guard { handle, request: core.claim(request, is_election, sender)?, names, status, released })
             })
             .await?
     }
@@ -170,6 +168,11 @@ impl Turn<'_> {
         }
     }
 
+    /// One of its locks. They are granted and lost together.
+    pub(super) fn lock_name(&self) -> &str {
+        self.guard().names.first().map_or("", String::as_str)
+    }
+
     /// Whether the lock is permanently lost. An expired lease can still be renewed.
     pub(super) fn is_lost(&self) -> bool {
         !matches!(*self.guard().status.borrow(), Claim::Granted { .. })
@@ -262,7 +265,7 @@ impl Turn<'_> {
             INFO,
             "turn",
             member = self.guard().handle.roster().config.name,
-            turn = self.guard().name,
+            turn = self.guard().names.join(", "),
             token = %self.token
         );
         tokio::select! {

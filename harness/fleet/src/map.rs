@@ -1,7 +1,8 @@
 //! A replicated map with versions and watches.
 
-use super::{Batch, Entry, Fleet, Outcome, Position, Refusal, Request, feed};
+use super::{Batch, Entry, Fleet, Outcome, Position, Refusal, Request, Services, feed};
 use bytes::{BufMut, Bytes, BytesMut};
+use tokio::sync::oneshot;
 
 /// A replicated key-value map of bytes. An entry's version is the position of the write that produced it.
 #[derive(Clone, Debug)]
@@ -46,7 +47,7 @@ impl Watch {
 }
 
 impl Map {
-    fn key(&self, key: impl AsRef<[u8]>) -> Bytes {
+    pub(super) fn key(&self, key: impl AsRef<[u8]>) -> Bytes {
         let key = key.as_ref();
         let mut whole = BytesMut::with_capacity(self.prefix.len() + key.len());
         whole.put_slice(&self.prefix);
@@ -83,31 +84,45 @@ impl Map {
     }
 
     async fn write(&self, batch: Batch) -> Outcome {
-        match self.fleet.request(Request::write(batch)).await {
-            // Report the key without the map's prefix.
-            Outcome::Refused(Refusal::Changed { key }) if key.starts_with(&self.prefix) => {
-                Outcome::Refused(Refusal::Changed { key: key.slice(self.prefix.len()..) })
+        self.request(Request::write(batch)).await
+    }
+
+    pub(super) async fn request(&self, write: Request) -> Outcome {
+        match self.fleet.request(write).await {
+            // Report the key without the name of its map.
+            Outcome::Refused(Refusal::Changed { key }) => {
+                let prefix = key.iter().position(|byte| *byte == 0).map_or(0, |end| end + 1);
+                Outcome::Refused(Refusal::Changed { key: key.slice(prefix..) })
             }
             outcome => outcome,
         }
     }
 
-    /// Reads an entry from the local replica, which may be stale. Use [`Map::current`] for a linearizable read.
+    /// Reads a committed entry from the local replica, which may be stale. [`Map::current`] makes it linearizable.
     ///
-    /// Like [`Replicated::read`](super::Replicated::read), it waits for the initial state, and returns `None` if that
-    /// does not arrive.
+    /// `None` always means that there was no such entry. After a start it therefore waits, without a timeout, until the
+    /// member has met a majority. A member that has left reads its last replica.
     pub async fn get(&self, key: impl AsRef<[u8]>) -> Option<Entry> {
-        let key = self.key(key);
-        self.fleet.read(move |core| core.services.get(&key).cloned()).await.flatten()
+        self.read(self.key(key), |services, key| services.get(key).cloned()).await
     }
 
-    /// Returns the entries of the local replica whose keys start with `prefix`, sorted by key.
+    /// Returns the entries whose keys start with `prefix`, sorted by key. It reads and waits like [`get`](Self::get).
     pub async fn entries(&self, prefix: impl AsRef<[u8]>) -> Vec<(Bytes, Entry)> {
-        let (from, cut) = (self.key(prefix), self.prefix.len());
-        let entries = self.fleet.read(move |core| {
-            core.services.entries(&from).map(|(key, entry)| (key.slice(cut..), entry.clone())).collect()
+        let cut = self.prefix.len();
+        let entries = self.read(self.key(prefix), move |services, prefix| {
+            services.entries(prefix).map(|(key, entry)| (key.slice(cut..), entry.clone())).collect()
         });
-        entries.await.unwrap_or_default()
+        entries.await
+    }
+
+    async fn read<T: Send + 'static>(
+        &self,
+        prefix: Bytes,
+        read: impl FnOnce(&Services, &[u8]) -> T + Clone + Send + 'static,
+    ) -> T {
+        let concerned = prefix.clone();
+        let is_changing = move |services: &Services| services.has_uncommitted_writes(&concerned);
+        self.fleet.read_data(is_changing, move |services| read(services, &prefix)).await
     }
 
     /// Waits until the local replica has every change committed before the call, so the next read is linearizable.
@@ -123,8 +138,18 @@ impl Map {
     pub async fn watch(&self, prefix: impl AsRef<[u8]>) -> Watch {
         let (sender, changes) = feed::channel();
         let prefix = self.key(prefix);
-        // If the member has left, the watch ends immediately.
-        let _ = self.fleet.call(move |core| core.when_state_ready(Box::new(|core| core.watch(prefix, sender)))).await;
+        let (begin, begun) = oneshot::channel();
+        let has_state = self.fleet.call(move |core| {
+            core.when_readable(Box::new(|core| {
+                core.watch(prefix, sender);
+                let _ = begin.send(());
+            }));
+            core.services.has_state()
+        });
+        // Without a state it is `next` that waits. If the member has left, the watch ends immediately.
+        if has_state.await == Some(true) {
+            let _ = begun.await;
+        }
         Watch { changes, prefix: self.prefix.len(), _fleet: self.fleet.clone() }
     }
 }

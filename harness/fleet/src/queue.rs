@@ -105,7 +105,7 @@ impl Queue {
     /// The number of messages in the local replica, including unacknowledged ones.
     pub async fn len(&self) -> usize {
         let name = self.name.clone();
-        self.fleet.read(move |core| core.services.queue_len(&name)).await.unwrap_or_default()
+        self.fleet.read_data(|_| true, move |services| services.queue_len(&name)).await
     }
 
     /// Whether the queue has no messages.

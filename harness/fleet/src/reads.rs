@@ -1,62 +1,125 @@
-//! Reads wait until the member has the state: before that, they would see initial values.
+//! When a read is answered. It shows only committed data, and waits while the member has none.
+//!
+//! Another member may acknowledge a write a moment before this one learns of its commit. So a read also waits for the
+//! delivered changes that concern it, while they are likely to be committed: the next holder of a lock then sees what
+//! the last one wrote.
 
 use super::engine::{Command, Core};
-use super::{Fleet, Primary, STARTUP_TIMEOUT};
+use super::{Fleet, Position, Primary, STARTUP_TIMEOUT, Services};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
-/// A read, and a channel that closes if its caller is cancelled. Watches have none, and wait indefinitely.
-type Read = (Command, Option<oneshot::Sender<()>>);
+struct Read {
+    run: Command,
+    /// The last change that had been delivered when it was asked for.
+    after: Position,
+    /// Closed if the caller is cancelled.
+    caller: Option<oneshot::Sender<()>>,
+    /// Its result can say that there is no state, so it does not wait for one that is not coming.
+    can_fail: bool,
+}
 
-/// The reads that wait. The mutex is never locked: it keeps a `Simulation`, which owns members, `Sync`.
+/// The reads that wait.
 #[derive(Default)]
-pub(super) struct Reads(Mutex<Vec<Read>>);
+pub(super) struct Reads {
+    /// The mutex is never locked: it keeps a `Simulation`, which owns members, `Sync`.
+    waiting: Mutex<Vec<Read>>,
+    /// The committed position, and since when reads have waited for it to advance.
+    progress: Option<(Position, Duration)>,
+}
 
 impl Reads {
     fn waiting(&mut self) -> &mut Vec<Read> {
-        self.0.get_mut().unwrap_or_else(PoisonError::into_inner)
+        self.waiting.get_mut().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn stalled_for(&mut self, services: &Services, now: Duration) -> Duration {
+        let position = services.position();
+        if position == services.delivered() {
+            return Duration::ZERO;
+        }
+        self.progress.take_if(|(before, _)| *before != position);
+        now.saturating_sub(self.progress.get_or_insert((position, now)).1)
     }
 }
 
 impl Core {
-    pub(super) fn when_state_ready(&mut self, command: Command) {
-        if self.services.has_state() { command(self) } else { self.reads.waiting().push((command, None)) }
+    /// Runs a closure once the state can be read, and all events up to it have been handled.
+    pub(super) fn when_readable(&mut self, run: Command) {
+        let after = self.services.delivered();
+        self.reads.waiting().push(Read { run, after, caller: None, can_fail: false });
     }
 
-    /// Runs the pending reads, or drops them if no state transfer is expected.
+    /// Runs the reads whose wait is over. Returns whether any has ended.
     pub(super) fn serve_reads(&mut self, now: Duration) -> bool {
-        if self.reads.waiting().is_empty() {
+        let mut waiting = std::mem::take(self.reads.waiting());
+        let before = waiting.len();
+        if before == 0 {
             return false;
         }
         if self.services.has_state() {
-            std::mem::take(self.reads.waiting()).into_iter().for_each(|(read, _)| read(self));
-            return true;
+            let is_stalled = self.reads.stalled_for(&self.services, now) >= self.config.suspect_after;
+            let (runs_all, position) = (is_stalled || !self.shared.can_act(), self.services.position());
+            waiting.extract_if(.., |read| runs_all || read.after <= position).for_each(|read| (read.run)(self));
+        } else {
+            let is_coming = self.expects_state(now);
+            waiting.retain(|read| is_coming || !read.can_fail);
+            waiting.retain(|read| read.caller.as_ref().is_none_or(|caller| !caller.is_closed()));
         }
-        let standing = self.shared.view.borrow().as_ref().map(|view| view.standing);
-        let is_coming = match standing {
-            Some(Primary::Yes | Primary::Transferring) => true,
-            _ => now < self.started + STARTUP_TIMEOUT.min(self.config.request_timeout),
-        };
-        let before = self.reads.waiting().len();
-        self.reads
-            .waiting()
-            .retain(|(_, caller)| caller.as_ref().is_none_or(|caller| is_coming && !caller.is_closed()));
+        *self.reads.waiting() = waiting;
         self.reads.waiting().len() < before
+    }
+
+    fn expects_state(&self, now: Duration) -> bool {
+        let view = self.shared.view.borrow();
+        view.iter().any(|view| matches!(view.standing, Primary::Yes | Primary::Transferring) && view.awaited.is_empty())
+            || now < self.started + STARTUP_TIMEOUT.min(self.config.request_timeout)
     }
 }
 
 impl Fleet {
-    /// Like [`call`](Fleet::call), but waits for the state. Returns `None` if it does not arrive.
-    pub(super) async fn read<T: Send + 'static>(
+    /// Reads maps or queues, however long that takes: an empty result would mean "no such entry". A member that has
+    /// left reads its last replica. `is_changing` says whether uncommitted changes may concern the read.
+    pub(super) async fn read_data<T: Send + 'static>(
         &self,
+        is_changing: impl FnOnce(&Services) -> bool + Send + 'static,
+        read: impl FnOnce(&Services) -> T + Clone + Send + 'static,
+    ) -> T {
+        let on_loop = read.clone();
+        let result = self.submit_read(false, is_changing, |core| on_loop(&core.services)).await.or_else(|| {
+            let last = self.handle.shared.last_replica.get()?.lock().unwrap_or_else(PoisonError::into_inner);
+            last.has_state().then(|| read(&last))
+        });
+        match result {
+            Some(result) => result,
+            None => std::future::pending().await,
+        }
+    }
+
+    /// Reads a user's state. Returns `None` if it does not arrive, or the member has left.
+    pub(super) async fn read_state<T: Send + 'static>(
+        &self,
+        name: String,
+        read: impl FnOnce(&mut Core) -> T + Send + 'static,
+    ) -> Option<T> {
+        self.submit_read(true, move |services| services.has_uncommitted_commands(&name), read).await
+    }
+
+    async fn submit_read<T: Send + 'static>(
+        &self,
+        can_fail: bool,
+        is_changing: impl FnOnce(&Services) -> bool + Send + 'static,
         read: impl FnOnce(&mut Core) -> T + Send + 'static,
     ) -> Option<T> {
         let ((sender, answer), (caller, _waiting)) = (oneshot::channel(), oneshot::channel());
-        let read = move |core: &mut Core| _ = sender.send(read(core));
-        self.handle.submit(move |core| match core.services.has_state() {
-            true => read(core),
-            false => core.reads.waiting().push((Box::new(read), Some(caller))),
+        let run = move |core: &mut Core| _ = sender.send(read(core));
+        self.handle.submit(move |core| {
+            if core.services.has_state() && !is_changing(&core.services) {
+                return run(core);
+            }
+            let after = core.services.delivered();
+            core.reads.waiting().push(Read { run: Box::new(run), after, caller: Some(caller), can_fail });
         });
         answer.await.ok()
     }

@@ -61,14 +61,14 @@ impl<S: Any> Replicated<S> {
         self.inner.fleet.request(Request::command(self.inner.name.clone(), command).since_version(version)).await
     }
 
-    /// Reads the local replica, which may be stale by one message delay, or by the duration of a partition. The closure
+    /// Reads the committed state of the local replica, which may be stale by the duration of a partition. The closure
     /// runs where `apply` does, under the same time constraints.
     ///
     /// A member without the state waits during a state transfer, and during its first ten seconds. Returns `None` if
     /// the state does not arrive or has [stopped](super::Trouble::Stopped), or if the member has left.
     pub async fn read<T: Send + 'static>(&self, read: impl FnOnce(&S) -> T + Send + 'static) -> Option<T> {
         let name = self.inner.name.clone();
-        self.inner.fleet.read(move |core| look(core, &name, read)).await?.await.ok().flatten()
+        self.inner.fleet.read_state(name.clone(), move |core| look(core, &name, read)).await?.await.ok().flatten()
     }
 
     /// A linearizable read: it sees every change committed before the call.

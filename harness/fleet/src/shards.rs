@@ -59,6 +59,17 @@ impl Shards {
         self.sharding.shard_of(key.as_ref())
     }
 
+    /// The name of the member that holds a shard, for routing a request. `None` while the shard moves, its holder is
+    /// unreachable, or this member has no quorum.
+    ///
+    /// The shard may move at any time, so the receiver must act only within [`run`](Self::run).
+    pub async fn owner(&self, shard: u16) -> Option<String> {
+        let lock = self.sharding.lock(shard);
+        let holder = self.fleet.look(move |services| services.holders(lock.lock_names().first()?).pop()).await??;
+        let (name, view) = (self.fleet.handle.roster().name(holder.session.node), self.fleet.view());
+        (view.can_act && view.members.contains(&name)).then_some(name)
+    }
+
     /// Runs `work` in a tokio task for each shard of this member, until the member leaves or this future is dropped.
     ///
     /// The work is cancelled when the lease ends, and before the shard moves. Work that returns is started again after

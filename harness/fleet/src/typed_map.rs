@@ -12,7 +12,7 @@ use std::marker::PhantomData;
 /// so an older program that writes a value back drops them; `#[serde(deny_unknown_fields)]` prevents that.
 #[derive(Debug)]
 pub struct TypedMap<V> {
-    map: Map,
+    pub(super) map: Map,
     value: PhantomData<fn(V) -> V>,
 }
 

@@ -53,7 +53,7 @@ impl Services {
     pub fn backup(&self) -> Option<Backup> {
         let is_sound = (self.is_open() || self.config.read_only) && self.has_state() && !self.faults.diverged;
         let header = Some([MAGIC, &[FORMAT]].concat().into());
-        is_sound.then(|| Backup { at: self.position(), header, records: self.replica.records(), digest: Some(0) })
+        is_sound.then(|| Backup { at: self.delivered(), header, records: self.replica.records(), digest: Some(0) })
     }
 }
 

@@ -6,7 +6,7 @@ use super::ledger::Verdict;
 use super::{Check, Context, Fingerprint, Position, Refusal, Report, Session, Snapshot, State};
 use bytes::{Bytes, BytesMut};
 use std::any::Any;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 
 /// A command that waits for its state.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -59,9 +59,25 @@ enum Copy {
         /// Whether there was one.
         used: bool,
         fingerprint: Fingerprint,
+        /// Commands and checks that wait for their commit.
+        waiting: VecDeque<BufferedCommand>,
+        checks: VecDeque<Check>,
     },
     Buffered(Buffered),
     External(External),
+}
+
+impl Copy {
+    fn to_buffered(&self) -> Buffered {
+        match self {
+            Self::Live { state, used, waiting, .. } => {
+                let mut kept = Buffered::new(used.then(|| whole(state.snapshot())));
+                waiting.iter().for_each(|command| kept.push(command.clone()));
+                kept
+            }
+            Self::Buffered(kept) | Self::External(External { kept, .. }) => kept.clone(),
+        }
+    }
 }
 
 /// All of them.
@@ -70,6 +86,15 @@ pub(super) struct States {
     copies: BTreeMap<String, Copy>,
     /// Whether a command has ever had to wait for its state.
     kept: bool,
+    /// The change that is being applied is committed, like all before it.
+    pub(super) is_committed: bool,
+}
+
+/// The results of [`States::apply_up_to`].
+#[derive(Default)]
+pub(super) struct Applied {
+    pub(super) verdicts: Vec<(BufferedCommand, Verdict)>,
+    pub(super) reports: Vec<(String, Check, Report)>,
 }
 
 fn whole(snapshot: Snapshot) -> Bytes {
@@ -83,7 +108,10 @@ fn whole(snapshot: Snapshot) -> Bytes {
     all.freeze()
 }
 
-fn verdict(reply: Result<Bytes, Bytes>) -> Verdict {
+fn run(state: &mut dyn State, fingerprint: &mut Fingerprint, kept: BufferedCommand) -> Verdict {
+    let context = Context { at: kept.at, from: kept.from };
+    let reply = state.apply(kept.command, &context);
+    fingerprint.add(&context, &reply);
     match reply {
         Ok(reply) => Verdict::Done { reply },
         Err(answer) => Verdict::Refused { refusal: Refusal::State { answer } },
@@ -91,21 +119,15 @@ fn verdict(reply: Result<Bytes, Bytes>) -> Verdict {
 }
 
 impl States {
-    /// Registers a state, and applies its buffered commands. Returns their results.
-    pub(super) fn register(
-        &mut self,
-        name: &str,
-        mut state: Box<dyn State>,
-    ) -> Result<Vec<(BufferedCommand, Verdict)>, Malformed> {
+    /// Registers a state. Its buffered commands wait for [`apply_up_to`](Self::apply_up_to).
+    pub(super) fn register(&mut self, name: &str, mut state: Box<dyn State>) -> Result<(), Malformed> {
         let initial = whole(state.snapshot());
-        let (mut answers, mut used) = (Vec::new(), false);
-        if let Some(Copy::Buffered(buffered) | Copy::External(External { kept: buffered, .. })) = self.copies.get(name)
-        {
-            used = true;
-            answers = wake(name, &mut *state, buffered)?;
-        }
-        self.copies.insert(name.to_owned(), Copy::Live { state, initial, used, fingerprint: Fingerprint::default() });
-        Ok(answers)
+        let kept = self.copies.get(name).map(Copy::to_buffered).unwrap_or_default();
+        let used = kept.base.is_some();
+        kept.base.map_or(Ok(()), |base| restore(name, &mut *state, base))?;
+        let (fingerprint, waiting, checks) = (Fingerprint::default(), kept.commands.into(), VecDeque::new());
+        self.copies.insert(name.to_owned(), Copy::Live { state, initial, used, fingerprint, waiting, checks });
+        Ok(())
     }
 
     pub(super) fn register_apart(&mut self, name: &str) -> bool {
@@ -122,12 +144,9 @@ impl States {
 
     /// From here on the commands of a state are only kept.
     pub(super) fn unregister(&mut self, name: &str) {
-        let buffered = match self.copies.remove(name) {
-            Some(Copy::Live { state, used, .. }) => Buffered::new(used.then(|| whole(state.snapshot()))),
-            Some(Copy::Buffered(kept) | Copy::External(External { kept, .. })) => kept,
-            None => return,
-        };
-        self.copies.insert(name.to_owned(), Copy::Buffered(buffered));
+        if let Some(copy) = self.copies.get_mut(name) {
+            *copy = Copy::Buffered(copy.to_buffered());
+        }
     }
 
     pub(super) fn registered(&self) -> Vec<String> {
@@ -143,19 +162,41 @@ impl States {
         self.copies.values().any(|copy| matches!(copy, Copy::Live { .. }))
     }
 
-    /// The reports of those states. External states report later.
-    pub(super) fn check(&mut self, check: Check) -> Vec<(String, Report)> {
-        let mut reports = Vec::new();
-        for (name, copy) in &mut self.copies {
-            match copy {
-                Copy::Live { state, fingerprint, .. } => {
-                    reports.push((name.clone(), fingerprint.report(state.checksum(), || state.snapshot())));
-                }
-                Copy::External(external) => external.checks.push_back(check),
-                Copy::Buffered(_) => {}
+    /// Queues a check behind the commands so far.
+    pub(super) fn check(&mut self, check: Check) {
+        for copy in self.copies.values_mut() {
+            if let Copy::Live { checks, .. } | Copy::External(External { checks, .. }) = copy {
+                checks.push_back(check);
             }
         }
-        reports
+    }
+
+    /// Runs the waiting commands and checks of those states, up to a position. External states run their own.
+    pub(super) fn apply_up_to(&mut self, limit: Position) -> Applied {
+        let mut applied = Applied::default();
+        for (name, copy) in &mut self.copies {
+            let Copy::Live { state, used, fingerprint, waiting, checks, .. } = copy else { continue };
+            loop {
+                let check = checks.front().copied().filter(|check| check.at <= limit);
+                let count = waiting.partition_point(|kept| kept.at <= check.map_or(limit, |check| check.at));
+                for kept in waiting.drain(..count) {
+                    *used = true;
+                    applied.verdicts.push((kept.clone(), run(&mut **state, fingerprint, kept)));
+                }
+                let Some(check) = check.and_then(|_| checks.pop_front()) else { break };
+                applied.reports.push((name.clone(), check, fingerprint.report(state.checksum(), || state.snapshot())));
+            }
+        }
+        applied
+    }
+
+    /// The position of the last command that a state may not have applied.
+    pub(super) fn last_waiting(&self, name: &str) -> Option<Position> {
+        let last = match self.copies.get(name)? {
+            Copy::Live { waiting, .. } => waiting.back(),
+            Copy::Buffered(kept) | Copy::External(External { kept, .. }) => kept.commands.last(),
+        };
+        Some(last?.at)
     }
 
     /// Unregistered states whose commands take this much more memory than their snapshots.
@@ -215,12 +256,11 @@ impl States {
     pub(super) fn apply(&mut self, name: &str, command: Bytes, context: &Context, number: u64) -> Verdict {
         let kept = BufferedCommand { at: context.at, from: context.from, number, command };
         match self.copies.get_mut(name) {
-            Some(Copy::Live { state, used, fingerprint, .. }) => {
+            Some(Copy::Live { state, used, fingerprint, .. }) if self.is_committed => {
                 *used = true;
-                let reply = state.apply(kept.command, context);
-                fingerprint.add(context, &reply);
-                return verdict(reply);
+                return run(&mut **state, fingerprint, kept);
             }
+            Some(Copy::Live { waiting, .. }) => waiting.push_back(kept),
             Some(Copy::Buffered(buffered) | Copy::External(External { kept: buffered, .. })) => buffered.push(kept),
             None => {
                 let mut buffered = Buffered::default();
@@ -247,8 +287,10 @@ impl States {
     /// What there is to be sent: name, snapshot, commands after it.
     pub(super) fn snapshots(&self) -> Vec<(String, Option<Snapshot>, Vec<BufferedCommand>)> {
         let snapshot = |(name, copy): (&String, &Copy)| match copy {
-            Copy::Live { used: false, .. } => None,
-            Copy::Live { state, .. } => Some((name.clone(), Some(state.snapshot()), Vec::new())),
+            Copy::Live { used: false, waiting, .. } if waiting.is_empty() => None,
+            Copy::Live { state, used, waiting, .. } => {
+                Some((name.clone(), used.then(|| state.snapshot()), waiting.clone().into()))
+            }
             Copy::Buffered(kept) | Copy::External(External { kept, .. }) => {
                 Some((name.clone(), kept.base.clone().map(Snapshot::from), kept.commands.clone()))
             }
@@ -263,29 +305,18 @@ impl States {
             if let Copy::External(external) = copy {
                 external.replace(others.remove(name).unwrap_or_default());
             }
-            let Copy::Live { state, initial, used, fingerprint } = copy else { continue };
-            *fingerprint = Fingerprint::default();
-            let buffered = others.remove(name);
-            if buffered.is_none() && !*used {
-                continue;
+            let Copy::Live { state, initial, used, fingerprint, waiting, checks } = copy else { continue };
+            let Buffered { base, commands, .. } = others.remove(name).unwrap_or_default();
+            (*fingerprint, *waiting, *checks) = (Fingerprint::default(), commands.into(), VecDeque::new());
+            if std::mem::replace(used, base.is_some()) || *used {
+                restore(name, &mut **state, base.unwrap_or_else(|| initial.clone()))?;
             }
-            *used = buffered.is_some();
-            let buffered = buffered.unwrap_or_default();
-            let base = buffered.base.clone().unwrap_or_else(|| initial.clone());
-            wake(name, &mut **state, &Buffered { base: Some(base), ..buffered })?;
         }
         self.copies.extend(others.into_iter().map(|(name, buffered)| (name, Copy::Buffered(buffered))));
         Ok(())
     }
 }
 
-fn wake(name: &str, state: &mut dyn State, buffered: &Buffered) -> Result<Vec<(BufferedCommand, Verdict)>, Malformed> {
-    if let Some(base) = &buffered.base {
-        state.restore(base.clone()).map_err(|reason| Malformed::State { state: name.to_owned(), reason })?;
-    }
-    let answer = |kept: &BufferedCommand| {
-        let context = Context { at: kept.at, from: kept.from };
-        (kept.clone(), verdict(state.apply(kept.command.clone(), &context)))
-    };
-    Ok(buffered.commands.iter().map(answer).collect())
+fn restore(name: &str, state: &mut dyn State, snapshot: Bytes) -> Result<(), Malformed> {
+    state.restore(snapshot).map_err(|reason| Malformed::State { state: name.to_owned(), reason })
 }

@@ -3,13 +3,14 @@
 //! One file holds a snapshot and a log of later changes. When the log is long, a new snapshot replaces the file. It is
 //! encoded incrementally, so that a large state does not delay the token.
 
-use super::ledger::{Change, EncodedChange};
+use super::ledger::EncodedChange;
 use super::message::{Message, OutgoingMessage};
 use super::replica::{FRAME, Record, Records};
 use super::{Commit, Output, Position, Services, Write};
 use crate::member::Signal;
 use crate::ring::Guarantee;
 use crate::wire::NodeId;
+use smallvec::SmallVec;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
@@ -65,17 +66,15 @@ impl Disk {
     }
 }
 
-/// In an open term, durable positions are reported only to the senders of commands. [SV-18.6]
+/// In an open term, durable positions are reported outside the total order. [SV-18.6]
 #[derive(Default)]
 struct Direct {
     /// The durable position last reported.
     reported: Position,
-    /// The members with commands behind that, each with its last one.
-    waiting: BTreeMap<NodeId, Position>,
     reminder: Option<Reminder>,
 }
 
-/// An answer of this member waits for the disks.
+/// The change after `place` waits for the disks.
 struct Reminder {
     place: Position,
     /// When to ask the others, and how long that is after the last time.
@@ -93,12 +92,9 @@ struct Saving {
 
 impl Services {
     /// A change that was just applied.
-    pub(super) fn persist(&mut self, EncodedChange { change, bytes: layout }: &EncodedChange) {
-        if !self.config.durable || self.provisional {
+    pub(super) fn persist(&mut self, EncodedChange { bytes: layout, .. }: &EncodedChange) {
+        if !self.waits_for_disks() {
             return;
-        }
-        if let (Some(direct), Change::Command(command)) = (&mut self.disk.direct, change) {
-            direct.waiting.insert(command.session.node, self.replica.history.at);
         }
         if self.disk.paused.is_none() && self.disk.pending_bytes > self.config.backlog / 4 {
             self.pause_writing(self.now);
@@ -275,29 +271,23 @@ impl Services {
         (self.config.durable && opened && self.is_open()).then_some(self.disk.stored)
     }
 
-    /// Reports the durable position: in an open term to the members that wait for it, otherwise to all. [SV-18.6]
+    /// Reports the durable position to all: in an open term directly, otherwise in the total order. [SV-18.6]
     pub(super) fn report_stored(&mut self) {
         let stored = self.stored();
         let (Some(term), Some(direct)) = (self.term, &mut self.disk.direct) else { return self.announce_stored() };
         let Some(at) = stored.filter(|at| *at > direct.reported) else { return };
         direct.reported = at;
-        direct.waiting.retain(|&to, last| {
-            if to != self.me {
-                self.sends.push_back(OutgoingMessage::signal(Signal::Stored { term, to, number: at.number }));
-            }
-            *last > at
-        });
+        for &to in self.participants.iter().filter(|to| **to != self.me) {
+            self.sends.push_back(OutgoingMessage::signal(Signal::Stored { term, to, number: at.number }));
+        }
         self.note_stored(self.me, at);
         self.send_pending();
     }
 
-    /// A fast path message has arrived, so all members support direct reports. Each may still wait for an earlier
-    /// change.
+    /// A fast path message has arrived, so all members support direct reports.
     pub(super) fn enable_direct_reports(&mut self) {
         if self.config.durable && self.disk.direct.is_none() {
-            let members = self.agreement.iter().flat_map(|agreement| &agreement.members);
-            let waiting = members.map(|member| (member.node, self.replica.history.at)).collect();
-            self.disk.direct = Some(Direct { waiting, ..Direct::default() });
+            self.disk.direct = Some(Direct::default());
             self.report_stored();
             self.answer();
         }
@@ -330,8 +320,9 @@ impl Services {
         self.answer();
     }
 
-    /// Sets the position that must become durable for the next answer.
-    pub(super) fn await_stores(&mut self, place: Option<Position>) {
+    /// Keeps a reminder while changes wait for their commit.
+    pub(super) fn await_stores(&mut self) {
+        let place = (!self.is_committed(self.delivered())).then_some(self.committed.at);
         let Some(Direct { reminder, .. }) = &mut self.disk.direct else { return };
         if reminder.as_ref().map(|reminder| reminder.place) != place {
             let after = self.config.timing.length / REMINDER_DIVISOR;
@@ -360,12 +351,20 @@ impl Services {
         (self.disk.announcing, self.disk.announced, self.disk.direct) = (false, Position::default(), None);
     }
 
-    /// Whether a majority of the voters has this position on disk. Always true without durability, and in a provisional
-    /// view.
-    pub(super) fn is_safe(&self, at: Position) -> bool {
-        let voters = &self.replica.ledger.voters;
+    pub(super) fn waits_for_disks(&self) -> bool {
+        self.config.durable && !self.provisional
+    }
+
+    /// The last delivered change that a majority of the voters has on disk, or that needs no disk.
+    pub(super) fn safe_position(&self) -> Option<Position> {
+        if !self.waits_for_disks() {
+            return Some(self.delivered());
+        }
         // Only voters count: a majority of them is what every later primary view intersects.
-        let having = self.disk.voters.iter().filter(|(node, stored)| **stored >= at && voters.contains(node));
-        !self.config.durable || self.provisional || having.count() * 2 > voters.len()
+        let voters = &self.replica.ledger.voters;
+        let mut stored: SmallVec<[Position; 8]> =
+            voters.iter().filter_map(|node| self.disk.voters.get(node).copied()).collect();
+        stored.sort_unstable();
+        Some(self.delivered().min(*stored.iter().nth_back(voters.len() / 2)?))
     }
 }

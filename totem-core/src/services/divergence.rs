@@ -140,10 +140,8 @@ impl Services {
                 self.checks.reports.insert((check, state), reports);
             }
         }
-        let check = Check { at: self.position(), number };
-        for (state, report) in self.replica.copies.check(check) {
-            self.handle_report(&state, check, report);
-        }
+        self.replica.copies.check(Check { at: self.delivered(), number });
+        self.apply_committed();
     }
 
     /// The answer of an external state to [`Step::Check`](super::Step::Check).

@@ -4,7 +4,7 @@
 //! That is all that joiners and the disk need, so nothing ever waits for the user's code.
 
 use super::copies::Buffered;
-use super::{Check, Context, Services, StateFault};
+use super::{Check, Context, Position, Services, StateFault};
 use bytes::Bytes;
 use std::collections::VecDeque;
 
@@ -41,7 +41,7 @@ impl External {
         self.checks.clear();
     }
 
-    fn next(&mut self) -> Option<Step> {
+    fn next(&mut self, limit: Position) -> Option<Step> {
         let step = match self.handed {
             None => Step::Restore(self.kept.base.clone()),
             Some(handed) => {
@@ -49,7 +49,7 @@ impl External {
                 if self.checks.front().is_some_and(|check| kept.is_none_or(|kept| check.at < kept.at)) {
                     return self.checks.pop_front().map(Step::Check);
                 }
-                let kept = kept?;
+                let kept = kept.filter(|kept| kept.at <= limit)?;
                 Step::Apply(kept.command.clone(), Context { at: kept.at, from: kept.from })
             }
         };
@@ -87,7 +87,7 @@ impl Services {
             self.stop_state(name, StateFault::Failed(reason));
             return None;
         }
-        external.next()
+        external.next(self.committed.at)
     }
 
     /// A snapshot of such a state after so many steps, counted from its registration. The commands before it are
@@ -100,8 +100,8 @@ impl Services {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::services::Session;
     use crate::services::copies::BufferedCommand;
-    use crate::services::{Position, Session};
     use crate::wire::NodeId;
 
     fn commands(all: &[&'static str]) -> Buffered {
@@ -117,15 +117,15 @@ mod tests {
     fn a_snapshot_stands_for_the_commands_before_it_unless_the_copy_was_replaced() {
         let mut external = External::default();
         external.replace(commands(&["a", "b", "c"]));
-        assert_eq!(std::iter::from_fn(|| external.next()).count(), 4);
+        assert_eq!(std::iter::from_fn(|| external.next(Position::default())).count(), 4);
         assert_eq!(external.shorten(3, "ab".into()), Some(()));
         assert_eq!(external.kept.commands, commands(&["c"]).commands);
         external.replace(commands(&["x"]));
         for _ in 0..3 {
             assert_eq!(external.shorten(4, "abc".into()), None);
-            external.next();
+            external.next(Position::default());
         }
         assert_eq!(external.shorten(6, "x".into()), Some(()));
-        assert!(external.kept.commands.is_empty() && external.next().is_none());
+        assert!(external.kept.commands.is_empty() && external.next(Position::default()).is_none());
     }
 }

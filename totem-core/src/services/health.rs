@@ -74,12 +74,13 @@ impl Services {
         }
     }
 
-    /// Whether this member's copy is a state of its cluster, though perhaps an old one. Until then nothing should be
-    /// read.
+    /// Whether this member's copy is a committed state of its cluster, though perhaps an old one. Until then nothing
+    /// should be read. A copy from the disk or from another member counts once a primary view has committed it.
     pub fn has_state(&self) -> bool {
         // After a restart nobody knows which of the states has diverged.
         let has_diverged = self.faults.diverged && self.faults.stopped.is_empty();
-        self.initialised && self.defect.is_none() && !has_diverged && self.screening.blocked != Some(Primary::Foreign)
+        let is_committed = self.committed.is_known && !self.provisional;
+        is_committed && self.defect.is_none() && !has_diverged && self.screening.blocked != Some(Primary::Foreign)
     }
 
     /// Checks that a state has not stopped at this member.

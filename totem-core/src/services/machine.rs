@@ -2,6 +2,7 @@
 
 use super::agreement::Agreement;
 use super::codec::Malformed;
+use super::committed::Committed;
 use super::compaction::Compaction;
 use super::disk::Disk;
 use super::divergence::Checks;
@@ -92,7 +93,8 @@ pub struct Services {
     pub(super) provisional: bool,
     /// This run has taken part in a primary view.
     pub(super) continuous: bool,
-    /// Effects of changes that are not known to every member of a primary view.
+    pub(super) committed: Committed,
+    /// Effects on locks, events and deadlines, of changes that are not known to every member of a primary view.
     pub(super) tentative: Vec<(Position, Effect)>,
     pub(super) jobs: Jobs,
     pub(super) inbound: Option<Inbound>,
@@ -160,6 +162,7 @@ impl Services {
             up_to_date: false,
             provisional: false,
             continuous: false,
+            committed: Committed::default(),
             tentative: Vec::new(),
             jobs: Jobs::default(),
             inbound: None,
@@ -187,6 +190,7 @@ impl Services {
             return Err(Malformed::Digest { what: "a stored record" });
         }
         (self.initialised, self.defect) = (found.initialised, found.defect);
+        self.committed.at = self.delivered();
         if let Some(commit) = found.commit {
             (self.cluster, self.faults.diverged) = (commit.cluster, commit.diverged);
         }
@@ -203,15 +207,32 @@ impl Services {
         if let Some(reason) = self.registration_error(name) {
             return Err(Malformed::State { state: name.to_owned(), reason });
         }
-        for (kept, verdict) in self.replica.copies.register(name, Box::new(state))? {
+        self.replica.copies.register(name, Box::new(state))?;
+        self.apply_committed();
+        self.check_now();
+        Ok(())
+    }
+
+    /// Gives the registered states their commands, up to the position that reads show.
+    pub(super) fn apply_committed(&mut self) {
+        let applied = self.replica.copies.apply_up_to(self.committed.at);
+        for (kept, verdict) in applied.verdicts {
             if let Some(session_state) = self.replica.ledger.sessions.get_mut(&kept.from)
                 && let Some(answer) = session_state.answers.get_mut(kept.number)
             {
                 *answer = Answer { at: kept.at, verdict };
             }
         }
-        self.check_now();
-        Ok(())
+        applied.reports.into_iter().for_each(|(state, check, report)| self.handle_report(&state, check, report));
+    }
+
+    /// Ends the services, and drops the users' states. The committed maps and queues can still be read.
+    #[must_use]
+    pub fn into_final(mut self) -> Self {
+        self.end_view();
+        (self.replica.copies, self.disk) = Default::default();
+        (self.connection, self.synchronised, self.config.read_only) = (None, false, true);
+        self
     }
 
     /// Joins the group of these services; once, before anything else.
@@ -453,17 +474,31 @@ impl Services {
         }
     }
 
-    /// Applies a change to the replica. Its effects are withheld from users until all members are known to have it.
+    /// Applies a change to the replica. Its effects are withheld until all members are known to have it, and those on
+    /// stored data until it is committed.
     pub(super) fn advance(&mut self, next: &EncodedChange) {
         let mut effects = Vec::new();
+        let is_committed = self.commits_at_once();
+        self.replica.copies.is_committed = is_committed;
         self.apply(next, &mut effects);
+        self.replica.copies.is_committed = false;
         let at = self.replica.history.at;
         self.initialised = true;
         self.persist(next);
         if let Change::Due { due } = &next.change {
             self.expiries.forget(due);
         }
-        self.tentative.extend(effects.into_iter().map(|effect| (at, effect)));
+        if is_committed {
+            self.committed.at = at;
+        }
+        for effect in effects {
+            match effect {
+                Effect::Entry { .. } | Effect::Length { .. } | Effect::Taken { .. } if !is_committed => {
+                    self.committed.defer(at, effect)
+                }
+                _ => self.tentative.push((at, effect)),
+            }
+        }
     }
 
     pub(super) fn apply(&mut self, next: &EncodedChange, effects: &mut Vec<Effect>) {
@@ -482,7 +517,10 @@ impl Services {
     pub(super) fn confirm(&mut self, opened: bool, change: &Change) {
         if opened {
             self.take_part();
-        } else if matches!(change, Change::Command(command) if Some(command.session) == self.session) {
+        } else if self.waits_for_disks()
+            || matches!(change, Change::Command(command) if Some(command.session) == self.session)
+        {
+            // Reports of the disks can arrive before their change.
             self.answer();
         }
         self.emit_effects();
@@ -507,6 +545,8 @@ impl Services {
     /// A snapshot has replaced the replica, so the tentative effects of the old one are void.
     pub(super) fn replaced(&mut self) {
         self.tentative.clear();
+        self.committed.at = self.delivered();
+        self.apply_committed();
         self.initialised = true;
         self.rewrite_file();
         self.expiries.reset(self.now, self.replica.ledger.dues());
@@ -544,6 +584,7 @@ impl Services {
     /// The copy cannot be used any more.
     pub(super) fn forget(&mut self) {
         (self.initialised, self.up_to_date, self.provisional) = (false, false, false);
+        self.committed.abandon(std::mem::take(&mut self.replica.ledger.map));
         self.replica.reset();
         self.abandon_file();
     }

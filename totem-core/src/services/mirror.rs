@@ -15,6 +15,8 @@ pub struct Feed {
     at: History,
     /// The rest of a whole copy, which ends there.
     copy: Option<Records>,
+    /// The generation of the replica that it was taken from.
+    generation: u64,
 }
 
 impl Feed {
@@ -23,7 +25,7 @@ impl Feed {
     /// # Errors
     /// The bytes are no bookmark.
     pub fn new(bookmark: Bytes) -> Result<Self, Malformed> {
-        Ok(Self { at: History::decoded(bookmark)?, copy: None })
+        Ok(Self { at: History::decoded(bookmark)?, copy: None, generation: 0 })
     }
 }
 
@@ -33,7 +35,7 @@ impl Feed {
 pub struct Portion {
     /// For [`Services::handle_feed`]; empty if there is nothing new.
     pub records: Bytes,
-    /// With these, the mirror has all that this member has.
+    /// With these, the mirror has all that this member knows to be committed.
     pub complete: bool,
 }
 
@@ -49,25 +51,34 @@ impl Services {
     /// The next portion for a mirror: the changes that it lacks if they are remembered, or else the whole state. `None`
     /// while this member is in no primary view. Nothing piles up for a mirror that is slow.
     pub fn feed(&self, feed: &mut Feed) -> Option<Portion> {
-        if !self.is_open() {
+        if !self.is_open() || !self.committed.is_known || self.provisional {
             return None;
         }
-        let mut records = Vec::new();
-        let is_complete = |feed: &Feed| feed.copy.is_none() && feed.at == self.replica.history;
-        while records.len() < PORTION && !is_complete(feed) {
-            if let Some(copy) = &mut feed.copy {
+        let (mut records, mut complete, generation) = (Vec::new(), false, self.committed.generation);
+        while records.len() < PORTION && !complete {
+            if feed.copy.take_if(|_| feed.generation != generation).is_some() {
+                feed.at = History::UNKNOWN;
+            } else if let Some(copy) = &mut feed.copy {
+                if !self.is_committed(feed.at.at) {
+                    break;
+                }
                 match copy.next() {
                     Some(record) => record.put(&mut records),
                     None => feed.copy = None,
                 }
             } else if let Some((bytes, after)) = self.replica.change_after(feed.at) {
-                Record::Change { bytes }.put(&mut records);
-                feed.at = after;
+                complete = !self.is_committed(after.at);
+                if !complete {
+                    Record::Change { bytes }.put(&mut records);
+                    feed.at = after;
+                }
+            } else if feed.at == self.replica.history {
+                complete = true;
             } else {
-                *feed = Feed { at: self.replica.history, copy: Some(self.replica.records()) };
+                *feed = Feed { at: self.replica.history, copy: Some(self.replica.records()), generation };
             }
         }
-        Some(Portion { records: records.into(), complete: is_complete(feed) })
+        Some(Portion { records: records.into(), complete })
     }
 
     /// How far this copy is, for [`Feed::new`] at a member.
@@ -88,12 +99,14 @@ impl Services {
             match Record::take(&mut records)? {
                 Record::Change { bytes } => {
                     self.advance(&EncodedChange { change: Change::decoded(bytes.clone())?, bytes });
+                    self.commit_up_to(self.delivered());
                     self.emit_effects();
                 }
                 record => {
                     if self.mirror.arriving.add(record)? {
                         let copy = std::mem::take(&mut self.mirror).arriving;
                         self.install_snapshot(copy, Vec::new())?;
+                        self.commit_up_to(self.delivered());
                     }
                 }
             }

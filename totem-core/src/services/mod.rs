@@ -46,6 +46,7 @@
 //! - **Replicated state**: a request answered with [`Outcome::Done`] is in every later state of the cluster, and a
 //!   refused one in none. Each takes effect at most once, in its member's order. With [`Config::durable`] this holds
 //!   even if all members crash at once.
+//! - **Reads show only committed changes**, once the member [has a state](Services::has_state).
 //! - **Only a majority changes anything**, counted by the services themselves over a fixed set of voters, whatever the
 //!   ring's quorum says. [SV-12.8]
 //! - **Members that join** get the state while the others work on. [SV-9]
@@ -94,6 +95,7 @@ mod agreement;
 mod backup;
 mod bounds;
 mod codec;
+mod committed;
 mod compaction;
 mod config;
 mod copies;

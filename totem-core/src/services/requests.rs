@@ -251,14 +251,12 @@ impl Services {
             self.begin_session();
         }
         self.expiries.propose_again();
+        for (claim, queue, message) in self.session.iter().flat_map(|s| self.replica.ledger.queues.taken_by(*s)) {
+            self.committed.defer(self.replica.history.at, Effect::Taken { claim, queue: queue.clone(), message });
+        }
         self.answer();
         let ids: Vec<_> = self.requests.interests.keys().copied().collect();
         ids.into_iter().for_each(|id| self.refresh_lock(id));
-        if let Some(session) = self.session {
-            let taken: Vec<_> =
-                self.replica.ledger.queues.taken_by(session).map(|(c, q, m)| (c, q.clone(), m)).collect();
-            taken.into_iter().for_each(|(claim, queue, message)| self.take(claim, &queue, message));
-        }
         let done = self
             .session
             .and_then(|s| self.replica.ledger.sessions.get(&s))
@@ -314,6 +312,7 @@ impl Services {
 
     /// Answers what has taken effect, or never will.
     pub(super) fn answer(&mut self) {
+        self.advance_commit();
         let Some(session_state) = self.session.and_then(|session| self.replica.ledger.sessions.get(&session)) else {
             return;
         };
@@ -323,8 +322,8 @@ impl Services {
         {
             let answer = self.answer_of(number).cloned();
             // Refusals wait for the disks too: they reveal a state that a power failure could still undo.
-            if let Some(answer) = answer.as_ref().filter(|answer| !self.is_safe(answer.at)) {
-                return self.await_stores(Some(answer.at));
+            if answer.as_ref().is_some_and(|answer| !self.is_committed(answer.at)) {
+                return;
             }
             self.requests.in_flight -= 1;
             let request = self.requests.pending.pop_front().map(|pending| pending.request.what);
@@ -347,7 +346,6 @@ impl Services {
                 self.conclude(id, outcome);
             }
         }
-        self.await_stores(None);
     }
 
     /// Ends requests that have timed out.

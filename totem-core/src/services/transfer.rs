@@ -4,11 +4,11 @@
 //! changes continue. Receivers buffer those changes, install the snapshot, apply them, and send `Ready`. If the recent
 //! log covers all receivers, they get only the changes that they lack.
 
+use super::Services;
 use super::codec::{Malformed, Wire};
 use super::ledger::{Change, EncodedChange};
 use super::message::Message;
 use super::replica::{History, Record, SnapshotBuilder, link};
-use super::{Event, Services};
 use crate::ring::Guarantee;
 use crate::wire::NodeId;
 use std::iter::Peekable;
@@ -176,16 +176,15 @@ impl Services {
         since: Vec<EncodedChange>,
     ) -> Result<(), Malformed> {
         self.stop_states(self.outdated(&copy.map));
-        let (from, map) = (self.replica.history.at, std::mem::take(&mut self.replica.ledger.map));
+        let from = self.delivered();
+        self.committed.abandon(std::mem::take(&mut self.replica.ledger.map));
         copy.install(&mut self.replica).inspect_err(|_| self.forget())?;
         (self.faults.diverged, self.faults.slow) = (false, false);
         for next in since {
             self.apply(&next, &mut Vec::new());
         }
         self.replaced();
-        let to = self.replica.history.at;
-        self.emit(Event::Replaced { from, to });
-        self.emit_differences(&map, from, to);
+        self.emit_gap(from);
         Ok(())
     }
 }

@@ -1,12 +1,13 @@
 //! Local reads, watches and subscriptions.
 
+use super::committed::Undo;
 use super::ledger::Map;
 use super::{Entry, Event, Position, Services, Session};
 use crate::wire::NodeId;
 use bytes::Bytes;
+use itertools::{EitherOrBoth, Itertools};
 use std::any::Any;
 use std::collections::BTreeSet;
-use std::ops::Bound;
 
 /// The watched prefixes of keys and topics.
 #[derive(Default)]
@@ -22,9 +23,9 @@ impl Watches {
 }
 
 impl Services {
-    /// The last change that this member knows; what it reads is the state there.
+    /// Reads show the state at this position. It is committed if the member [has a state](Self::has_state).
     pub fn position(&self) -> Position {
-        self.replica.history.at
+        self.committed.at
     }
 
     /// Whether this member's copy belongs to a primary view now. What is read here may still be older than what others
@@ -36,14 +37,12 @@ impl Services {
 
     /// An entry of the map, as this member knows it.
     pub fn get(&self, key: &[u8]) -> Option<&Entry> {
-        self.replica.ledger.map.entries().get(key)
+        self.committed.undo.get(&self.replica.ledger.map, key)
     }
 
     /// All entries with this key prefix, in key order.
     pub fn entries<'a>(&'a self, prefix: &'a [u8]) -> impl Iterator<Item = (&'a Bytes, &'a Entry)> {
-        let entries = self.replica.ledger.map.entries();
-        let range = entries.range::<[u8], _>((Bound::Included(prefix), Bound::Unbounded));
-        range.take_while(move |(key, _)| key.starts_with(prefix))
+        self.committed.undo.entries(&self.replica.ledger.map, prefix)
     }
 
     /// A registered state, as this member knows it.
@@ -53,7 +52,7 @@ impl Services {
 
     /// Messages in a queue, those included that are being worked on.
     pub fn queue_len(&self, queue: &str) -> usize {
-        self.replica.ledger.queues.len(queue)
+        self.committed.queue_len(queue).unwrap_or_else(|| self.replica.ledger.queues.len(queue))
     }
 
     /// Who votes, as this member knows it; the configured ones before there is a state.
@@ -126,19 +125,22 @@ impl Services {
         }
     }
 
-    /// Reports the differences after a snapshot has replaced the state.
-    pub(super) fn emit_differences(&mut self, old: &Map, from: Position, to: Position) {
-        self.reset_job_index();
+    /// A snapshot has skipped the events since this position.
+    pub(super) fn emit_gap(&mut self, from: Position) {
         if !self.watches.topics.is_empty() {
-            self.emit(Event::Gap { from, to });
+            self.emit(Event::Gap { from, to: self.delivered() });
         }
-        if self.watches.keys.is_empty() {
-            return;
+    }
+
+    /// Reports the differences after a snapshot has replaced the state.
+    pub(super) fn emit_differences(&mut self, old: &Map, undo: &Undo) {
+        self.reset_job_index();
+        let mut keys = BTreeSet::new();
+        for prefix in BTreeSet::from_iter(&self.watches.keys) {
+            let pairs = undo.entries(old, prefix).merge_join_by(self.entries(prefix), |old, new| old.0.cmp(new.0));
+            let changed = pairs.filter(|pair| !matches!(pair, EitherOrBoth::Both(old, new) if old == new));
+            keys.extend(changed.map(|pair| pair.into_right().0.clone()));
         }
-        let new = self.replica.ledger.map.entries();
-        let gone = old.entries().keys().filter(|key| !new.contains_key(*key));
-        let written = new.iter().filter(|(key, entry)| old.entries().get(*key) != Some(entry)).map(|(key, _)| key);
-        let keys: Vec<_> = gone.chain(written).cloned().collect();
-        keys.into_iter().for_each(|key| self.emit_entry(key, to));
+        keys.into_iter().for_each(|key| self.emit_entry(key, self.committed.at));
     }
 }

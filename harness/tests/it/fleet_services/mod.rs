@@ -5,7 +5,9 @@
 mod formats;
 mod idempotency;
 mod jobs;
+mod reads;
 mod shards;
+mod transactions;
 mod typed;
 
 use harness::fleet::{Context, Fleet, Refusal, RequestError, Retry, StateMachine};

@@ -88,3 +88,18 @@ fn a_deploy_changes_the_count_without_two_holders_of_a_key() {
     };
     fleet_of(deploy, check).until(SECONDS(12)).test();
 }
+
+#[test]
+fn every_member_knows_the_owner_of_each_shard() {
+    let route = |fleet: Fleet, seen: Arc<History<Seen>>| async move {
+        let shards = fleet.shards("orders", 13);
+        assert_eq!(shards.owner(0).await, None);
+        tokio::spawn(program(fleet, seen.clone(), 13, None));
+        pause(6000).await;
+        for index in 0..=13 {
+            assert_eq!(shards.owner(index).await, seen.with(|seen| seen.holders.get(&(13, index)).cloned()));
+        }
+        std::future::pending().await
+    };
+    fleet_of(route, check).until(SECONDS(8)).test();
+}

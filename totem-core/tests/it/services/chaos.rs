@@ -37,6 +37,7 @@ pub(crate) fn run(seed: u64) -> Report {
     let old = [0, 0, 0, 0, 0, 1, nodes][(seed % 7) as usize];
     world.machines.iter_mut().rev().take(old).for_each(|machine| machine.old = true);
     world.checker.nodes = nodes;
+    world.checker.reads = Some(Default::default());
     world.checker.may_lose = world.config.recovery == Recovery::Present;
     let mut faults = Tally::new();
     for i in 0..nodes {
@@ -105,6 +106,11 @@ pub(crate) fn work(world: &mut World) {
             _ => Batch::new().if_absent(key.clone()).put(key, vec![i as u8; 3000]),
         };
         world.request(i, Request::write(batch));
+        if world.checker.reads.is_some() {
+            world.request(i, Request::command("external", world.steps.to_le_bytes().to_vec()));
+            let job = world.with(i, |services| services.new_job("jobs", None, "job".into()));
+            world.request(i, job.unwrap());
+        }
         use_locks(world, i);
         match world.rng.random_range(0..6) {
             0 => drop(world.request(i, Request::send("queue", vec![i as u8; 10]))),

@@ -15,6 +15,8 @@ use totem_core::services::{
 pub(crate) enum Violation {
     #[error("no journal")]
     NoJournal,
+    #[error("{0}")]
+    Read(String),
     #[error("line {line} of node {node} at {at} was asked for after {before} was answered")]
     Reordered { line: u64, node: usize, at: Position, before: Position },
     #[error("{from} sent what cannot be read: {error}")]
@@ -41,7 +43,7 @@ pub(crate) enum Violation {
 #[derive(Default)]
 pub(crate) struct Journal {
     lines: Vec<(u64, Position)>,
-    digest: u64,
+    pub(crate) digest: u64,
 }
 
 impl Journal {
@@ -97,9 +99,14 @@ pub(crate) struct Checker {
     tokens: BTreeMap<usize, (Token, usize)>,
     done: BTreeMap<u64, Position>,
     refused: BTreeSet<u64>,
-    digests: BTreeMap<Position, u64>,
+    /// Of the data by its committed position, and of locks and voters by the delivered one.
+    digests: BTreeMap<(bool, Position), u64>,
+    /// Where the last view of a node began, until it has committed that and is checked again.
+    unchecked: BTreeMap<usize, Position>,
     /// Nodes that have lost what they knew and not got it back.
     forgetful: BTreeSet<usize>,
+    /// Checks reads too, for as long as no acknowledged data may be lost.
+    pub(crate) reads: Option<super::reads::Reads>,
     pub(crate) nodes: usize,
     /// Whether a majority may go on without those who remember.
     pub(crate) may_lose: bool,
@@ -129,6 +136,7 @@ impl Checker {
         if forgot {
             self.forgetful.insert(node);
             if self.may_lose || self.forgetful.len() * 2 >= self.nodes {
+                self.reads = None;
                 self.done.clear();
                 self.finished.clear();
                 self.digests.clear();
@@ -165,6 +173,9 @@ impl Checker {
     }
 
     pub(crate) fn check_output(&mut self, node: usize, services: &Services, output: Output) -> Result<(), Violation> {
+        if let (Some(reads), Output::Event(event)) = (&mut self.reads, &output) {
+            reads.event(node, services, event).map_err(Violation::Read)?;
+        }
         if let Output::Event(Event::View(view)) = &output {
             self.standings.push(view.standing);
         }
@@ -204,6 +215,7 @@ impl Checker {
                 if services.is_primary() && self.stopped != Some(node) =>
             {
                 self.forgetful.remove(&node);
+                self.unchecked.insert(node, services.delivered());
                 self.check_state(node, services)
             }
             // A paused member may learn at any later time of a delivery that was ordered before the confirmation.
@@ -218,6 +230,16 @@ impl Checker {
             }
             _ => Ok(()),
         }
+    }
+
+    /// Reads a node whose outputs are drained.
+    pub(crate) fn check_reads(&mut self, node: usize, services: &mut Services) -> Result<(), String> {
+        let is_due = self.unchecked.get(&node).is_some_and(|at| *at <= services.position());
+        if is_due && services.is_primary() && self.stopped != Some(node) {
+            self.unchecked.remove(&node);
+            self.check_state(node, services).map_err(|violation| violation.to_string())?;
+        }
+        self.reads.as_mut().map_or(Ok(()), |reads| reads.check(node, services))
     }
 
     /// What a member of a primary view has: everything that was answered, nothing that was refused, nothing twice, and
@@ -240,6 +262,7 @@ impl Checker {
         for (key, entry) in services.entries(b"") {
             (key, &entry.value, entry.version).hash(&mut hasher);
         }
+        let data = std::mem::take(&mut hasher).finish();
         for lock in 0..3 {
             services
                 .holders(&format!("lock{lock}"))
@@ -247,11 +270,12 @@ impl Checker {
                 .for_each(|h| (h.session, h.token, h.shared).hash(&mut hasher));
         }
         services.voters().hash(&mut hasher);
-        let digest = hasher.finish();
-        match self.digests.insert(at, digest) {
-            Some(other) if other != digest => Err(Violation::Diverged { node, at }),
-            _ => Ok(()),
+        for (key @ (_, at), digest) in [((true, at), data), ((false, services.delivered()), hasher.finish())] {
+            if self.digests.insert(key, digest).is_some_and(|other| other != digest) {
+                return Err(Violation::Diverged { node, at });
+            }
         }
+        Ok(())
     }
 
     /// No two nodes may act under one lock at one moment of true time, and whoever acts has a greater token than

@@ -15,6 +15,7 @@ pub(crate) fn run(seed: u64) -> Report {
         config.recall = [500, 1 << 20, 1 << 20][(seed / 3 % 3) as usize];
     });
     world.checker.nodes = nodes;
+    world.checker.reads = Some(Default::default());
     (0..nodes).for_each(|i| world.start(i));
     world.settle(ms(20_000));
     // The first lock waits for holders that nobody remembers.

@@ -5,6 +5,7 @@ mod checker;
 mod disk;
 mod fast_path;
 mod fast_path_chaos;
+mod reads;
 mod states;
 mod storage;
 mod world;

@@ -221,6 +221,9 @@ impl World {
         config.short_way &= !machine.old;
         let mut ensemble = Ensemble::new(member, config, identity, now).unwrap();
         ensemble.with_services(now, Checker::equip);
+        if let Some(reads) = &mut self.checker.reads {
+            ensemble.with_services(now, |services| reads.start(i, services));
+        }
         machine.process = Some(ensemble);
         machine.paused_until = Duration::ZERO;
         self.say(|| format!("start {node} run {run}"));
@@ -424,6 +427,17 @@ impl World {
     }
 
     fn drain(&mut self, i: usize) {
+        self.drain_outputs(i);
+        let now = self.clock(i);
+        if let Some(process) = &mut self.machines[i].process
+            && let Err(what) = process.with_services(now, |services| self.checker.check_reads(i, services))
+        {
+            self.fail(&what);
+        }
+        self.drain_outputs(i);
+    }
+
+    fn drain_outputs(&mut self, i: usize) {
         while let Some(told) = self.machines[i].process.as_mut().and_then(Ensemble::poll_output) {
             match told {
                 Told::Member(member::Output::PersistRingSequence(seq)) => self.machines[i].disk.ring_sequence = seq,
@@ -494,8 +508,9 @@ impl World {
 
     /// Whether all members have the state of one primary view.
     pub(crate) fn is_whole(&self) -> bool {
-        let mut positions = (0..self.machines.len())
-            .map(|i| self.services(i).filter(|services| services.is_primary()).map(|services| services.position()));
+        let is_settled = |services: &&Services| services.is_primary() && services.position() == services.delivered();
+        let mut positions =
+            (0..self.machines.len()).map(|i| self.services(i).filter(is_settled).map(|services| services.position()));
         let first = positions.next().flatten();
         first.is_some() && positions.all(|position| position == first)
     }
