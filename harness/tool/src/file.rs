@@ -8,11 +8,12 @@ use std::fs::{self, File, Metadata, OpenOptions};
 use std::io::{self, ErrorKind, Read, Write};
 use std::path::{Path, PathBuf};
 
-use tempfile::{NamedTempFile, TempPath};
+use harness_file::{Replacement, directory_of};
+use tempfile::TempPath;
 
 /// The most symbolic links to follow from a name to its file.
 const LINKS: usize = 40;
-/// How the names of temporary files begin.
+/// How the name of a file begins while it is overwritten in place.
 const TEMPORARY: &str = ".metronome-";
 
 /// Replaces the content of a file. The old content stays until all of the new is on disk, and also after an error, and
@@ -110,20 +111,17 @@ fn replace<T, E: From<io::Error>>(
     };
     let path = followed(path)?;
     let fresh = if old.is_some() { 0o600 } else { mode.after(None) };
-    let new = sys::temporary(fresh).prefix(TEMPORARY).tempfile_in(folder_of(&path));
-    // The error has the name of the temporary file, which means nothing to the user.
-    let new = new.map_err(|error| io::Error::from(error.kind()));
-    let mut new = match (new, &old) {
-        (Ok(new), Some(old)) if !alike(new.as_file(), old, mode)? => return over(&path, mode, fill),
+    let new = match (Replacement::new(&path, fresh), &old) {
+        (Ok(new), Some(old)) if !alike(new.file(), old, mode)? => return over(&path, mode, fill),
         // The user owns the file but not its folder.
         (Err(error), Some(_)) if error.kind() == ErrorKind::PermissionDenied => return over(&path, mode, fill),
         (new, _) => new?,
     };
-    let result = fill(new.as_file_mut())?;
-    new.as_file().sync_all()?;
+    let result = fill(&mut new.file().try_clone()?)?;
+    new.file().sync_all()?;
     match (mode, old) {
         (Mode::InPlace { .. }, Some(_)) => in_place(&path, new, &mut || ())?,
-        _ => drop(new.persist(&path).map_err(|error| error.error)?),
+        _ => drop(new.rename()?),
     }
     sync_name(&path);
     Ok(result)
@@ -132,13 +130,15 @@ fn replace<T, E: From<io::Error>>(
 /// Copies `new` into the file at `path`. Meanwhile `new` stands in for it under its name, so after a crash at any
 /// moment the name leads to all of the old content or all of the new. Tests look at the name in `between`, which is
 /// called between the steps.
-fn in_place(path: &Path, mut new: NamedTempFile, between: &mut dyn FnMut()) -> io::Result<()> {
-    let content = content_of(new.as_file_mut())?;
+fn in_place(path: &Path, new: Replacement, between: &mut dyn FnMut()) -> io::Result<()> {
+    let (mut new, name) = new.into_parts();
+    let name = TempPath::try_from_path(name)?;
+    let content = content_of(&mut new)?;
     let mut file = OpenOptions::new().write(true).open(path)?;
     sys::reserve(&file, content.len() as u64)?;
     between();
     // A file that is mounted by itself, as in containers, cannot leave its name.
-    let Ok(aside) = stand_in(path, new.into_temp_path()) else { return overwrite(&mut file, &content) };
+    let Ok(aside) = stand_in(path, name) else { return overwrite(&mut file, &content) };
     if !sys::is_same_file(&fs::symlink_metadata(&aside)?, &file.metadata()?) {
         // Another writer has taken the file aside first. Both writing into it would mix their contents.
         return Ok(());
@@ -152,23 +152,22 @@ fn in_place(path: &Path, mut new: NamedTempFile, between: &mut dyn FnMut()) -> i
 
 /// Gives `new` the name `path`, and returns a temporary name of the file that had it.
 fn stand_in(path: &Path, new: TempPath) -> io::Result<TempPath> {
+    // The old file has no lock, so under the name of a `Replacement` it would be taken for abandoned.
+    let renamed = tempfile::Builder::new().prefix(TEMPORARY).tempfile_in(directory_of(path))?.into_temp_path();
+    let new = new.persist(&renamed).map(|()| renamed)?;
     if sys::exchange(&new, path) {
         return Ok(new);
     }
     // Not every file system can exchange names, see rename(2).
     let aside =
-        tempfile::Builder::new().prefix(TEMPORARY).make_in(folder_of(path), |name| fs::hard_link(path, name))?;
+        tempfile::Builder::new().prefix(TEMPORARY).make_in(directory_of(path), |name| fs::hard_link(path, name))?;
     new.persist(path).map_err(|error| error.error)?;
     Ok(aside.into_temp_path())
 }
 
-fn folder_of(path: &Path) -> &Path {
-    path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
-}
-
 /// Makes a renaming durable. This only matters after a power cut, so an error is ignored.
 fn sync_name(path: &Path) {
-    let _ = File::open(folder_of(path)).and_then(|folder| folder.sync_all());
+    let _ = harness_file::sync_parent(path);
 }
 
 fn content_of(file: &mut File) -> io::Result<Vec<u8>> {
@@ -306,8 +305,8 @@ mod tests {
         let file = folder.path().join("cib.xml");
         fs::write(&file, "old").unwrap();
         let first = fs::metadata(&file).unwrap().ino();
-        let mut new = NamedTempFile::new_in(folder.path()).unwrap();
-        new.write_all(b"newer").unwrap();
+        let new = Replacement::new(&file, 0o600).unwrap();
+        new.file().write_all(b"newer").unwrap();
         let mut seen = Vec::new();
         let mut look = || seen.push((fs::read_to_string(&file).unwrap(), fs::metadata(&file).unwrap().ino() == first));
         in_place(&file, new, &mut look).unwrap();

@@ -1,6 +1,7 @@
 //! The authority on an arbiter's machine. It signs the arbiter's certificate, and one for each cluster.
 
 use super::{ARBITER_NAME, AUTHORITY, DAY, SERVER, nss, unusable};
+use harness_file::Replacement;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
     KeyUsagePurpose,
@@ -118,12 +119,10 @@ pub fn save(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
     let folder = path.parent().unwrap_or(Path::new("/"));
     let write = || {
         fs::create_dir_all(folder)?;
-        let mut file = tempfile::NamedTempFile::new_in(folder)?;
-        file.write_all(content)?;
-        file.as_file().set_permissions(Permissions::from_mode(mode))?;
-        file.as_file().sync_all()?;
-        file.persist(path)?;
-        fs::File::open(folder)?.sync_all()
+        let new = Replacement::new(path, 0o600)?;
+        new.file().write_all(content)?;
+        new.file().set_permissions(Permissions::from_mode(mode))?;
+        new.commit().map(drop)
     };
     write().map_err(|error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))
 }

@@ -6,6 +6,7 @@
 //! means that anything may be active.
 
 use super::json_line;
+use harness_file::Replacement;
 use harness_node::supervisor::{Message, NodeState};
 use serde::{Deserialize, Serialize};
 use std::fs::{self, File};
@@ -147,9 +148,9 @@ impl Record {
             text.extend(json_line(&message)?);
         }
         // Only its owner can read such a file. Parameters may be passwords.
-        let mut file = tempfile::NamedTempFile::new_in(self.path.parent().unwrap_or(Path::new(".")))?;
-        file.write_all(&text)?;
-        Ok(file.persist(&self.path)?)
+        let new = Replacement::new(&self.path, 0o600)?;
+        new.file().write_all(&text)?;
+        new.rename()
     }
 }
 

@@ -8,10 +8,10 @@ use crate::priority;
 use crate::threads;
 use bzip2::Compression;
 use bzip2::write::BzEncoder;
+use harness_file::Replacement;
 use harness_node::{SavedInput, Series};
-use std::fs::{self, File, OpenOptions};
+use std::fs::{self, File};
 use std::io::{self, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 
@@ -92,20 +92,18 @@ fn next_number(folder: &Path, series: Series) -> u32 {
 fn save(folder: &Path, input: &SavedInput) -> io::Result<()> {
     fs::create_dir_all(folder)?;
     let path = folder.join(format!("{}.bz2", input.name()));
-    let made = path.with_extension("new");
-    write_private(&made, |file| {
+    write_private(&path, |file| {
         let mut packed = BzEncoder::new(file, Compression::best());
         packed.write_all(input.text().as_bytes())?;
         packed.finish().map(drop)
-    })
-    .and_then(|()| fs::rename(&made, &path))
-    .inspect_err(|_| drop(fs::remove_file(&made)))?;
-    write_private(&counter(folder, input.series), |file| writeln!(file, "{}", input.next))
+    })?;
+    write_private(&counter(folder, input.series), |mut file| writeln!(file, "{}", input.next))
 }
 
-fn write_private(path: &Path, write: impl FnOnce(&mut File) -> io::Result<()>) -> io::Result<()> {
-    let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)?;
-    write(&mut file)
+fn write_private(path: &Path, write: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
+    let new = Replacement::new(path, 0o600)?;
+    write(new.file())?;
+    new.rename().map(drop)
 }
 
 #[cfg(test)]

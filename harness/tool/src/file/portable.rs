@@ -13,10 +13,6 @@ pub(super) fn set_mode(_: &File, _: u32) -> io::Result<()> {
     Ok(())
 }
 
-pub(super) fn temporary(_: u32) -> tempfile::Builder<'static, 'static> {
-    tempfile::Builder::new()
-}
-
 pub(super) fn copy_owner(_: &File, _: &Metadata) -> io::Result<()> {
     Ok(())
 }

@@ -1,10 +1,11 @@
 //! Reads and writes the files of admin RPC, with their permissions.
 
 use crate::control::errand::{Access, Content, File, LARGEST_FILE};
+use harness_file::Replacement;
 use rustix::fs::{Mode, OFlags};
-use std::fs::{self, OpenOptions};
+use std::fs;
 use std::io::{self, ErrorKind, Read, Write};
-use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
+use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 /// The path with something added to its name.
@@ -105,24 +106,17 @@ impl File {
     /// Puts it at `path` as a whole or not at all. A symbolic link there is replaced: whoever made it must not choose
     /// what root writes to.
     pub(super) fn write(&self, path: &Path) -> io::Result<()> {
-        let new = with_suffix(path, ".metronome-new");
         let write = || {
             if fs::metadata(path).is_ok_and(|found| !found.is_file()) {
                 return Err(io::Error::other("not an ordinary file"));
             }
-            let folder = folder_of(path)?;
-            // It may be left from a crash.
-            let _ = fs::remove_file(&new);
-            let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
-            file.write_all(&self.content.0)?;
+            let new = Replacement::new(path, 0o600)?;
+            new.file().write_all(&self.content.0)?;
             let (user, group, acl) = (self.user.clone(), self.group.clone(), self.acl.clone());
-            Access { mode: self.mode & 0o777, user, group, acl }.apply(&file)?;
-            // Before the rename: otherwise a crash could leave an empty file under the real name.
-            file.sync_all()?;
-            fs::rename(&new, path)?;
-            fs::File::open(folder)?.sync_all()
+            Access { mode: self.mode & 0o777, user, group, acl }.apply(new.file())?;
+            new.commit().map(drop)
         };
-        write().inspect_err(|_| drop(fs::remove_file(&new))).map_err(|error| with_path(path, &error))
+        write().map_err(|error| with_path(path, &error))
     }
 }
 

@@ -9,10 +9,11 @@ use super::format::remove;
 use crate::threads;
 use cib_core::replica::Label;
 use cib_core::replica::store::{self, BACKUPS, FILE, SIGNATURE, first_files};
+use harness_file::Replacement;
 use sha2::{Digest, Sha256};
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt, fchown};
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError, mpsc};
 use std::thread;
@@ -197,14 +198,11 @@ pub(super) fn content(path: &Path) -> io::Result<Option<Vec<u8>>> {
 pub(super) fn put(folder: &Path, name: &str, content: &[u8]) -> io::Result<()> {
     folder.parent().map_or(Ok(()), fs::create_dir_all)?;
     fs::DirBuilder::new().recursive(true).mode(0o750).create(folder)?;
-    let (owner, new) = (fs::metadata(folder)?, folder.join(format!("{name}.new")));
-    remove(&new)?;
-    let mut file = fs::OpenOptions::new().write(true).create_new(true).mode(0o600).open(&new)?;
+    let (owner, new) = (fs::metadata(folder)?, Replacement::new(&folder.join(name), 0o600)?);
     // A node that is not root keeps the file for itself.
-    let _ = fchown(&file, Some(owner.uid()), Some(owner.gid()));
-    let written = file.write_all(content).and_then(|()| file.sync_all());
-    written.and_then(|()| fs::rename(&new, folder.join(name))).or_else(|error| remove(&new).and(Err(error)))?;
-    File::open(folder)?.sync_all()
+    let _ = fchown(new.file(), Some(owner.uid()), Some(owner.gid()));
+    new.file().write_all(content)?;
+    new.commit().map(drop)
 }
 
 #[cfg(test)]
