@@ -2,6 +2,7 @@
 
 use super::codec::{Malformed, Wire, take_format};
 use super::ledger::Bootstrap;
+use super::provenance::Provenance;
 use super::replica::{Record, Records, Replica, SnapshotBuilder, link};
 use super::{ClusterId, Commit, Config, Position, Services};
 use bytes::Bytes;
@@ -24,6 +25,14 @@ impl Backup {
     /// The last change that it includes.
     pub fn position(&self) -> Position {
         self.at
+    }
+
+    /// The position of a stored backup, from its first 128 bytes. The rest is not verified.
+    pub fn position_of(start: &[u8]) -> Option<Position> {
+        match Record::unframed(&mut records_of(&Bytes::copy_from_slice(start)).ok()?) {
+            Ok(Some(Record::Head { history })) => Some(history.at),
+            _ => None,
+        }
     }
 }
 
@@ -63,7 +72,7 @@ impl Services {
 pub struct Restored {
     /// The state file.
     pub state: Bytes,
-    /// Its commit record. The identity is new, and the same for all members that restore this backup.
+    /// Its commit record. The identity is that of the backup, until the first view chooses a new one.
     pub commit: Commit,
     /// The last change of the backup. The member's ring sequence must not be lower than its ring.
     pub position: Position,
@@ -87,13 +96,19 @@ impl Restored {
         let mut state = Vec::new();
         replica.records().for_each(|record| record.framed(&mut state));
         let (history, cluster) = (replica.history, Some(ClusterId { bits: digest as u64 }));
-        Ok(Self { state: state.into(), commit: Commit { history, cluster, diverged: false }, position: history.at })
+        let commit = Commit { history, cluster, diverged: false, provenance: Provenance::default() };
+        Ok(Self { state: state.into(), commit, position: history.at })
     }
 }
 
-fn read(backup: &Bytes) -> Result<(Replica, u128), Malformed> {
+fn records_of(backup: &Bytes) -> Result<Bytes, Malformed> {
     let mut rest = backup.slice_ref(backup.strip_prefix(MAGIC).ok_or(Malformed::NoBackup)?);
     take_format(&mut rest, FORMAT)?;
+    Ok(rest)
+}
+
+fn read(backup: &Bytes) -> Result<(Replica, u128), Malformed> {
+    let mut rest = records_of(backup)?;
     let (mut arriving, mut digest, mut complete) = (SnapshotBuilder::default(), 0, false);
     while !complete {
         let offset = backup.len() - rest.len();

@@ -1,12 +1,14 @@
 //! Which members' storage counts in a view. It precedes the [agreement](super::agreement), if all members have sent
 //! their details, and all conclude the same. [SV-19]
 
-use super::codec::{Wire, wire};
+use super::codec::{Malformed, Wire};
 use super::ledger::majority;
 use super::message::Hello;
+use super::provenance::Provenance;
 use super::replica::{History, link};
 use super::{ClusterId, Primary};
 use crate::wire::NodeId;
+use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// What a member says beside its `Hello`.
@@ -26,9 +28,41 @@ pub(super) struct Details {
     /// It takes no part in bootstrapping a cluster.
     pub(super) existing: bool,
     pub(super) state_version: u32,
+    /// `None` from release 0.4.0, and from drivers without commit records.
+    pub(super) provenance: Option<Provenance>,
+    /// Its replica is a restored backup that no view has used.
+    pub(super) restored: bool,
 }
 
-wire!(struct Details { cluster, nonce, unverified, damaged, diverged, slow, existing, state_version });
+impl Details {
+    fn is_bootstrapping(&self) -> bool {
+        self.provenance.is_some_and(|provenance| provenance.bootstrapping)
+    }
+
+    fn is_restoring(&self) -> bool {
+        self.is_bootstrapping() && self.backup().is_some()
+    }
+
+    fn backup(&self) -> Option<ClusterId> {
+        self.provenance?.backup
+    }
+}
+
+impl Wire for Details {
+    fn put(&self, out: &mut Vec<u8>) {
+        ((self.cluster, self.nonce), (self.unverified, self.damaged)).put(out);
+        ((self.diverged, self.slow), (self.existing, self.state_version)).put(out);
+        (self.provenance, self.restored).put(out);
+    }
+
+    fn take(from: &mut Bytes) -> Result<Self, Malformed> {
+        let ((cluster, nonce), (unverified, damaged)) = Wire::take(from)?;
+        let ((diverged, slow), (existing, state_version)) = Wire::take(from)?;
+        // The message of release 0.4.0 ends here.
+        let (provenance, restored) = if from.is_empty() { (None, false) } else { Wire::take(from)? };
+        Ok(Self { cluster, nonce, unverified, damaged, diverged, slow, existing, state_version, provenance, restored })
+    }
+}
 
 type Hellos = BTreeMap<NodeId, Hello>;
 
@@ -38,6 +72,8 @@ pub(super) struct Screening {
     /// Those of the members that take part.
     pub(super) details: BTreeMap<NodeId, Details>,
     pub(super) cluster: Option<ClusterId>,
+    /// That of the agreed state; `None` unless all members have sent theirs.
+    pub(super) provenance: Option<Provenance>,
     /// Members of other clusters than this member's.
     pub(super) foreign: Vec<(NodeId, ClusterId)>,
     /// Why the view must not act, whatever the histories say.
@@ -58,6 +94,12 @@ impl Screening {
     /// Removes the members that do not take part from `hellos`, and leaves only the histories that count.
     pub(super) fn of(me: NodeId, hellos: &mut Hellos, details: BTreeMap<NodeId, Details>) -> Self {
         let mut screening = Self { details, ..Self::default() };
+        // Release 0.4.0 does not know the rules that use the provenance, and all members must conclude the same.
+        let has_provenance = screening.details.values().all(|details| details.provenance.is_some())
+            && hellos.values().all(|hello| hello.remember);
+        if has_provenance {
+            screening.assign_restored(hellos);
+        }
         screening.exclude_foreign(me, hellos);
         if screening.blocked.is_some() {
             return screening;
@@ -65,8 +107,28 @@ impl Screening {
         if !screening.prefer_running(hellos) {
             screening.separate_unidentified(hellos);
         }
-        screening.decide(hellos);
+        screening.decide(hellos, has_provenance);
         screening
+    }
+
+    /// A member whose restore is incomplete belongs to the cluster that others have begun with the same backup.
+    fn assign_restored(&mut self, hellos: &mut Hellos) {
+        let begun = self.details.iter().filter(|(_, details)| !details.restored);
+        let begun: Vec<_> = begun.map(|(node, details)| (*details, hellos[node].history)).collect();
+        for (node, own) in self.details.iter_mut().filter(|(_, own)| own.is_restoring()) {
+            let related =
+                begun.iter().filter(|(other, _)| other.backup() == own.backup() || other.cluster == own.cluster);
+            let best = related.max_by_key(|(other, history)| {
+                ((!other.is_bootstrapping()).then_some(other.cluster == own.cluster), *history)
+            });
+            let cluster = best.map_or(own.backup(), |(other, _)| other.cluster);
+            let is_late = best.is_some_and(|(other, _)| !other.is_bootstrapping());
+            // It counts as empty: the restore may have replaced a directory with acknowledged changes.
+            if let Some(hello) = hellos.get_mut(node).filter(|_| is_late && (own.restored || own.cluster != cluster)) {
+                (hello.history, hello.continuous, own.unverified) = (None, false, None);
+            }
+            own.cluster = cluster;
+        }
     }
 
     /// The cluster with the most members here goes on without the others. After a tie none does.
@@ -122,7 +184,7 @@ impl Screening {
         }
     }
 
-    fn decide(&mut self, hellos: &mut Hellos) {
+    fn decide(&mut self, hellos: &mut Hellos, has_provenance: bool) {
         let rank = |(node, hello): &(&NodeId, &Hello)| {
             (
                 hello.history.filter(|_| has_history(hello)),
@@ -135,19 +197,58 @@ impl Screening {
         let Some(best) = hellos.iter().rev().max_by_key(rank).map(|(_, hello)| hello.clone()) else { return };
         let decided = hellos.values().any(|hello| hello.force_bootstrap);
         let is_complete = decided || best.voters.iter().all(|voter| hellos.contains_key(voter));
-        if !majority(&best.voters, &nodes(hellos, has_history)) {
-            self.blocked = self.obstacle(hellos, &best).filter(|_| !decided);
+        let is_forced = !majority(&best.voters, &nodes(hellos, has_history));
+        if is_forced {
+            let loss = self.possible_loss(hellos, &best.voters).filter(|_| has_provenance && is_complete);
+            self.blocked = self.obstacle(hellos, &best).or(loss).filter(|_| !decided);
             if self.blocked.is_none() {
                 self.use_unverified(hellos, &best.voters, decided);
             }
         }
         // Members that are no voters may have been a majority of their own list.
         self.regrant |= hellos.values().any(|hello| majority(&hello.voters, hello.voters.difference(&best.voters)));
+        if has_provenance {
+            self.agree_on_provenance(hellos, is_forced.then_some(best.ring.seq));
+        }
+        // Each restore of a backup is a cluster of its own.
+        let is_restore = self.provenance.is_some_and(|agreed| agreed.backup.is_some())
+            && self.stored(hellos).all(|details| details.restored);
         // With all voters here, no other identity can have been chosen before.
-        if self.cluster.is_none() && is_complete && best.remember {
+        if is_restore || (self.cluster.is_none() && is_complete && best.remember) {
             let nonces: Vec<u64> = self.details.values().map(|details| details.nonce).collect();
             self.cluster = Some(ClusterId { bits: link(0, &(best.ring, nonces).encoded()) as u64 });
         }
+    }
+
+    /// The details of the members that have a replica, trusted or not.
+    fn stored(&self, hellos: &Hellos) -> impl Iterator<Item = &Details> {
+        let stored = self.details.iter().filter(|(node, details)| details.damaged || self.has_copy(hellos, **node));
+        stored.map(|(_, details)| details)
+    }
+
+    /// `forced_ring` is this ring, if no majority trusts its replicas.
+    fn agree_on_provenance(&mut self, hellos: &Hellos, forced_ring: Option<u64>) {
+        let all = hellos.iter().filter_map(|(node, hello)| Some((hello.history?, self.details[node].provenance?)));
+        let (_, best) = all.max_by_key(|(history, provenance)| (*history, provenance.forced_ring)).unwrap_or_default();
+        let bootstrapping = self.stored(hellos).all(Details::is_bootstrapping);
+        let forced_ring = forced_ring.filter(|_| !bootstrapping).unwrap_or(best.forced_ring);
+        self.provenance = Some(Provenance { bootstrapping, forced_ring, ..best });
+        // Empty members have granted locks among themselves.
+        self.regrant |=
+            !bootstrapping && hellos.values().any(|hello| hello.history.is_some_and(History::is_provisional));
+    }
+
+    /// With all voters here: whether a majority of them may have lost a change that no other one has stored.
+    fn possible_loss(&self, hellos: &Hellos, voters: &BTreeSet<NodeId>) -> Option<Primary> {
+        let exists = self.details.values().any(|details| details.existing);
+        if self.stored(hellos).all(|details| details.restored || (details.is_bootstrapping() && !exists)) {
+            return None;
+        }
+        let untrusted = &nodes(hellos, |hello| !has_history(hello)) & voters;
+        let copies: Vec<_> = untrusted.iter().filter(|node| self.has_copy(hellos, **node)).collect();
+        // A majority of file copies is a cluster that has moved to other disks.
+        let is_possible = majority(voters, &untrusted) && !majority(voters, copies);
+        is_possible.then_some(Primary::Damaged { lost: untrusted.len(), voters: voters.len() })
     }
 
     /// What keeps a view from acting in which no majority trusts its copies.
@@ -195,6 +296,22 @@ impl Screening {
 
     /// Whether a member that is behind gets the whole state, even if the changes that it lacks are remembered.
     pub(super) fn needs_snapshot(&self, node: NodeId) -> bool {
-        self.details.get(&node).is_some_and(|details| details.diverged || details.slow)
+        // During a restore, single changes would be stored under the identity that the member had before.
+        self.details.get(&node).is_some_and(|details| details.diverged || details.slow || details.is_restoring())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn details_extend_those_of_release_0_4() {
+        let old = [0, 7, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 1, 3, 0, 0, 0];
+        let details = Details { nonce: 7, damaged: true, existing: true, state_version: 3, ..Details::default() };
+        assert_eq!(Details::decoded(old.to_vec().into()), Ok(details));
+        let details = Details { provenance: Some(Provenance::default()), restored: true, ..details };
+        assert!(details.encoded().starts_with(&old));
+        assert_eq!(Details::decoded(details.encoded().into()), Ok(details));
     }
 }

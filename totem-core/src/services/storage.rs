@@ -6,6 +6,7 @@
 
 use super::codec::{Malformed, Wire, wire};
 use super::ledger::{Change, EncodedChange};
+use super::provenance::Provenance;
 use super::replica::{FRAME, History, Record, Replica, SnapshotBuilder, link};
 use bytes::Bytes;
 use std::fmt;
@@ -39,24 +40,46 @@ pub struct Commit {
     pub(super) cluster: Option<ClusterId>,
     /// A user's state in the file differs from that of the other members.
     pub(super) diverged: bool,
+    pub(super) provenance: Provenance,
 }
-
-wire!(struct Commit { history, cluster, diverged });
 
 impl Commit {
     /// The bytes to store, always 128. `location` identifies the file that they go to, and differs for a copy of it.
     pub fn encode(&self, location: u64) -> Vec<u8> {
-        let mut bytes = (MAGIC, (*self, location)).encoded();
+        let mut bytes = (MAGIC, (self.history, self.cluster)).encoded();
+        ((self.diverged, location), self.provenance).put(&mut bytes);
         bytes.resize(COMMIT_LEN - CHECKSUM_LEN, 0);
         link(0, &bytes).put(&mut bytes);
         bytes
     }
 
+    /// Whether `record` is intact, and belongs to exactly this state file.
+    ///
+    /// To replace both files together, a driver syncs them under temporary names, then renames the state file, then the
+    /// record. If a crash leaves only the temporary record, and this returns true, it completes the second rename.
+    pub fn describes(record: &[u8], state: &Bytes) -> bool {
+        Self::decode(Bytes::copy_from_slice(record)).is_some_and(|(commit, _)| end_of(state) == Some(commit.history))
+    }
+
     fn decode(mut bytes: Bytes) -> Option<(Self, u64)> {
         let checksum = u128::decoded(bytes.split_off(bytes.len().checked_sub(CHECKSUM_LEN)?)).ok()?;
         let is_valid = checksum == link(0, &bytes) && u64::take(&mut bytes) == Ok(MAGIC);
-        Wire::take(&mut bytes).ok().filter(|_| is_valid)
+        let ((history, cluster), ((diverged, location), provenance)) = Wire::take(&mut bytes).ok()?;
+        is_valid.then_some((Self { history, cluster, diverged, provenance }, location))
     }
+}
+
+/// The history at the end of a state file; `None` if a record is broken.
+fn end_of(state: &Bytes) -> Option<History> {
+    let (mut rest, mut end) = (state.clone(), None);
+    while !rest.is_empty() {
+        match Record::unframed(&mut rest).ok()?? {
+            Record::Head { history } => end = Some(history),
+            Record::Change { bytes } => end = Some(end?.after(&Change::decoded(bytes.clone()).ok()?, &bytes)),
+            _ => {}
+        }
+    }
+    end
 }
 
 /// Why a member does not trust its stored state. It gets the state from the others.
@@ -119,7 +142,7 @@ pub(super) fn recover(
         // Anything broken after the committed position was never acknowledged. But copied files may be an old backup,
         // and their owner may have acknowledged more since.
         (Some((_, here)), Some((_, there))) if replay.reached_commit => (here != there).then_some(Defect::Unverified),
-        // A crash between replacing the file and writing its commit record.
+        // An older release has replaced the file, and not its commit record.
         (Some(_), Some((commit, _))) if is_newer(commit) => Some(Defect::Unverified),
         (Some(_), Some(_)) => Some(damage),
     };
@@ -183,7 +206,8 @@ mod tests {
             let next = EncodedChange::from(Change::Ready { node: NodeId(node) });
             replica.apply(&next, &mut Vec::new(), 0);
             Record::Change { bytes: next.bytes }.framed(&mut file);
-            (file.len(), Commit { history: replica.history, cluster: None, diverged: false }.encode(1).into())
+            let (history, provenance) = (replica.history, Provenance::default());
+            (file.len(), Commit { history, cluster: None, diverged: false, provenance }.encode(1).into())
         };
         let commits = (1..=5).map(write).collect();
         (file, commits)
@@ -217,6 +241,25 @@ mod tests {
         for bit in 0..COMMIT_LEN * 8 {
             assert_eq!(read(&file, Some(&flipped(commit, bit))), (Some(Defect::Commit), 5));
         }
+    }
+
+    #[test]
+    fn a_record_describes_only_the_file_that_ends_with_it() {
+        let (file, commits) = written();
+        let (end, record) = &commits[2];
+        for len in 0..=file.len() {
+            assert_eq!(Commit::describes(record, &Bytes::copy_from_slice(&file[..len])), len == *end);
+        }
+    }
+
+    #[test]
+    fn the_record_of_release_0_4_has_the_default_provenance() {
+        let (history, cluster) = (History::UNKNOWN, Some(ClusterId { bits: 5 }));
+        let mut old = (MAGIC, ((history, (cluster, true)), 9u64)).encoded();
+        old.resize(112, 0);
+        link(0, &old).put(&mut old);
+        let commit = Commit { history, cluster, diverged: true, provenance: Provenance::default() };
+        assert_eq!((commit.encode(9), Commit::decode(old.clone().into())), (old, Some((commit, 9))));
     }
 
     #[test]

@@ -5,6 +5,8 @@ use super::compaction::Compaction;
 use super::extension::Extension;
 use super::ledger::Change;
 use super::message::{Hello, Message};
+use super::provenance::{DurableReports, Provenance};
+use super::replica::History;
 use super::screening::{Details, Screening};
 use super::{Defect, Event, Participant, Primary, Services, View};
 use crate::ring::{ConfigurationChange, ConfigurationKind, Guarantee};
@@ -33,6 +35,7 @@ impl Services {
         (self.refused, self.sends) = (None, VecDeque::new());
         (self.inbound, self.outbound) = (None, None);
         self.forget_stores();
+        self.durable_reports = DurableReports::default();
         self.checks.end_view();
         self.compaction = Compaction::default();
         self.faults.behind.clear();
@@ -71,7 +74,17 @@ impl Services {
             force_bootstrap: self.force_bootstrap,
             failures: self.failures,
         };
-        let details = Details {
+        self.send_extension(&Extension::Details { serial: self.serial, details: self.own_details(history) });
+        self.send(&Message::Hello { hello: Box::new(hello) }, Guarantee::Safe);
+    }
+
+    fn own_details(&self, history: History) -> Details {
+        let restored = self.is_restored();
+        let provenance = self.provenance.map(|own| match restored {
+            true => Provenance { bootstrapping: true, backup: own.backup.or(self.cluster), ..own },
+            false => own,
+        });
+        Details {
             cluster: self.cluster,
             nonce: self.nonce,
             unverified: (self.initialised && self.defect.is_some()).then_some(history),
@@ -80,9 +93,14 @@ impl Services {
             slow: self.faults.slow,
             existing: self.config.existing,
             state_version: self.config.state_version,
-        };
-        self.send_extension(&Extension::Details { serial: self.serial, details });
-        self.send(&Message::Hello { hello: Box::new(hello) }, Guarantee::Safe);
+            provenance,
+            restored,
+        }
+    }
+
+    /// Whether the replica is a restored backup that no view has used: each activation opens sessions.
+    fn is_restored(&self) -> bool {
+        self.initialised && !self.is_damaged() && self.replica.ledger.sessions.is_empty()
     }
 
     pub(super) fn on_hello(&mut self, from: NodeId, hello: Hello) {
@@ -124,14 +142,28 @@ impl Services {
         self.defect.is_some_and(|defect| defect != Defect::Unverified)
     }
 
-    /// The copy is, or is about to be replaced by, the one that the members have agreed on.
-    pub(super) fn adopt_cluster(&mut self) {
-        let own = self.screening.details.get(&self.me).and_then(|details| details.unverified);
-        let best = self.hellos.values().filter_map(|hello| hello.history).max();
-        if self.is_damaged() || (!self.up_to_date && own > best) {
+    /// The replica is the one that the members have agreed on, or is about to be replaced by a snapshot of that.
+    pub(super) fn adopt_cluster(&mut self, by_snapshot: bool) {
+        let is_replaced = by_snapshot && self.initialised && !self.provisional;
+        if self.is_damaged() || (is_replaced && self.may_lose_changes()) {
             self.emit(Event::Discarded);
+        } else if is_replaced && self.provenance.is_some() {
+            self.emit(Event::Superseded);
         }
         (self.defect, self.cluster) = (None, self.screening.cluster.or(self.cluster));
+        let agreed = self.screening.provenance;
+        self.provenance = self.provenance.map(|own| agreed.unwrap_or(Provenance { bootstrapping: false, ..own }));
+    }
+
+    /// Whether there is evidence that this replica has acknowledged changes that the agreed one lacks.
+    fn may_lose_changes(&self) -> bool {
+        let own = self.screening.details.get(&self.me).and_then(|details| details.unverified);
+        let is_ahead = own > self.hellos.values().filter_map(|hello| hello.history).max();
+        let Some((own, agreed)) = self.provenance.zip(self.screening.provenance) else { return is_ahead };
+        // An intact replica of this cluster is ahead only by a view that never became durable.
+        (is_ahead && (self.defect.is_some() || self.cluster.is_none()))
+            || own.forced_ring != agreed.forced_ring
+            || (self.cluster != self.screening.cluster && !self.is_restored())
     }
 
     /// Activates the view as soon as a majority of the voters has the state.
@@ -144,7 +176,7 @@ impl Services {
                 self.provisional = agreement.provisional;
                 // If it has diverged, there is no better copy.
                 self.faults.diverged = false;
-                self.adopt_cluster();
+                self.adopt_cluster(false);
             }
             // Holders may have renewed their leases in this very ring, so the wait for them counts from here.
             if self.screening.regrant {

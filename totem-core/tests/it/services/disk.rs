@@ -5,7 +5,7 @@ use rand::RngExt;
 use rand::rngs::ChaCha8Rng;
 use std::collections::VecDeque;
 use std::time::Duration;
-use totem_core::services::{Commit, Write};
+use totem_core::services::{Commit, Event, Output, Write};
 
 /// What is written as a whole. Small, so that most writes have several.
 const SECTOR: usize = 64;
@@ -78,6 +78,9 @@ pub(crate) struct Disk {
     pub(crate) writes: VecDeque<Pending>,
     pub(crate) fails_until: Duration,
     pub(crate) hangs_until: Duration,
+    /// The state files that the driver was told to keep for good, and the last one that was superseded.
+    pub(crate) discarded: Vec<Vec<u8>>,
+    pub(crate) superseded: Vec<u8>,
     /// The last file that was replaced: its blocks are free.
     freed: Vec<u8>,
 }
@@ -85,6 +88,14 @@ pub(crate) struct Disk {
 impl Disk {
     pub(crate) fn due(&self) -> Option<Duration> {
         Some(self.writes.front()?.done.max(self.hangs_until))
+    }
+
+    pub(crate) fn handle_output(&mut self, output: &Output) {
+        match output {
+            Output::Event(Event::Discarded) => self.discarded.push(self.files.state.clone()),
+            Output::Event(Event::Superseded) => self.superseded.clone_from(&self.files.state),
+            _ => {}
+        }
     }
 
     /// Ends the next write, and returns its ticket; `None` if its sync fails.
@@ -104,7 +115,8 @@ impl Disk {
             Write::Replace(bytes) => self.freed = std::mem::replace(&mut self.files.state, bytes.to_vec()),
             _ => unreachable!("no other write exists"),
         }
-        if committed {
+        // A snapshot and its commit record replace the files together.
+        if committed || matches!(pending.write, Write::Replace(_)) {
             self.files.commit = Some(pending.commit.encode(self.files.location));
         }
     }

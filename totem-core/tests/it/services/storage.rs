@@ -8,8 +8,8 @@ use rand::RngExt;
 use std::sync::OnceLock;
 use totem_core::services::{Batch, Primary, Recovery, Request, Restored, Standing, Timing};
 
-/// Members with disks, which have bootstrapped a cluster.
-pub(super) fn bootstrapped(seed: u64, nodes: usize, adjust: impl FnOnce(&mut World)) -> World {
+/// Members with empty disks, none of which runs.
+pub(super) fn with_disks(seed: u64, nodes: usize) -> World {
     let mut world = World::new(seed, nodes, 1000, |config, timers| {
         (config.timing, config.patience) = (Timing::brief(timers), ms(3000));
         (config.durable, config.recovery, config.check_interval) = (true, Recovery::Remember, Some(ms(1000)));
@@ -18,6 +18,12 @@ pub(super) fn bootstrapped(seed: u64, nodes: usize, adjust: impl FnOnce(&mut Wor
         config.backlog = [1 << 28, 40_000][(seed / 20 % 2) as usize];
     });
     world.checker.nodes = nodes;
+    world
+}
+
+/// Members with disks, which have bootstrapped a cluster.
+pub(super) fn bootstrapped(seed: u64, nodes: usize, adjust: impl FnOnce(&mut World)) -> World {
+    let mut world = with_disks(seed, nodes);
     adjust(&mut world);
     (0..nodes).for_each(|i| world.start(i));
     world.settle(ms(20_000));
@@ -26,7 +32,7 @@ pub(super) fn bootstrapped(seed: u64, nodes: usize, adjust: impl FnOnce(&mut Wor
 }
 
 /// The files of another cluster with the same voters, and later rings.
-fn foreign(nodes: usize) -> Files {
+pub(super) fn foreign(nodes: usize) -> Files {
     static ALL: [OnceLock<Files>; 6] = [const { OnceLock::new() }; 6];
     let write = || {
         let mut world = bootstrapped(u64::MAX, nodes, |world| world.machines[0].disk.ring_sequence = 1 << 30);
@@ -34,6 +40,23 @@ fn foreign(nodes: usize) -> Files {
         world.machines[0].disk.files.clone()
     };
     ALL[nodes].get_or_init(write).clone()
+}
+
+/// Acts as the administrator if all members run, but refuse to continue because most of their disks are empty.
+pub(super) fn accept_loss_of_majority(world: &mut World) {
+    let (nodes, end) = (world.machines.len(), world.now + ms(90_000));
+    let empty = |world: &World| world.machines.iter().filter(|machine| machine.disk.files.state.is_empty()).count();
+    while world.config.durable && empty(world) * 2 > nodes && !world.is_whole() && world.now < end {
+        if matches!(world.checker.standings.last(), Some(Primary::Damaged { .. })) {
+            return force(world, 0);
+        }
+        world.run(ms(20));
+    }
+}
+
+pub(super) fn force(world: &mut World, i: usize) {
+    let now = world.clock(i);
+    world.with(i, |services| services.found(now));
 }
 
 /// Ends a member, and does something to its files.
@@ -166,14 +189,13 @@ fn damage_beyond_a_minority_stops_the_cluster_until_somebody_decides() {
         let standings = &world.checker.standings;
         assert!(matches!(standings.last(), Some(Primary::Damaged { .. })), "seed {seed}: {standings:?}");
         assert!(!standings.contains(&Primary::Yes) && !world.services(0).unwrap().has_state(), "seed {seed}");
-        let now = world.clock(0);
-        world.with(0, |services| services.found(now));
+        force(&mut world, 0);
         world.settle(ms(20_000));
         assert!(nodes < 3 || has(&world, 0, "kept"), "seed {seed}");
     }
 }
 
-fn restart_with(world: &mut World, i: usize, files: Files) {
+pub(super) fn restart_with(world: &mut World, i: usize, files: Files) {
     world.crash(i, false);
     world.machines[i].disk.files = files;
     world.start(i);
@@ -239,8 +261,7 @@ fn replacements_of_a_lost_majority_wait_or_have_their_tokens_exceeded() {
         let mut world = bootstrapped(5, 3, |_| {});
         (0..2).for_each(|i| world.crash(i, true));
         world.run(ms(8000));
-        let now = world.clock(2);
-        world.with(2, |services| services.found(now));
+        force(&mut world, 2);
         let survivor = world.request(2, Request::lock("one")).unwrap();
         until_held(&mut world, 2, survivor);
         world.partition(|i| u32::from(i == 2));
