@@ -44,6 +44,8 @@ pub(super) struct Disk {
     obsolete: usize,
     saving: Option<Saving>,
     stored: Position,
+    /// The commit record on disk says that the bootstrap is incomplete.
+    bootstrapping: bool,
     /// The position last announced, and whether that message is in flight.
     announced: Position,
     announcing: bool,
@@ -211,7 +213,8 @@ impl Services {
                 0
             }
         };
-        let commit = Commit { history: self.replica.history, cluster: self.cluster, diverged: self.faults.diverged };
+        let (history, provenance) = (self.replica.history, self.provenance.unwrap_or_default());
+        let commit = Commit { history, cluster: self.cluster, diverged: self.faults.diverged, provenance };
         self.disk.pending.push_back(Pending { commit, since: self.now, bytes });
         self.disk.pending_bytes += bytes;
         self.outputs.push_back(Output::Persist { ticket: self.disk.ticket, write });
@@ -226,6 +229,7 @@ impl Services {
             self.disk.pending_bytes -= write.bytes;
             // The position recorded with the write, not the current one: later changes are not durable yet.
             (self.disk.stored, self.disk.failures) = (write.commit.history.at, 0);
+            self.disk.bootstrapping = write.commit.provenance.bootstrapping;
             self.save_if_due();
         }
         debug_assert!(
@@ -238,6 +242,8 @@ impl Services {
     /// The commit record for a write; `None` if the write is no longer wanted. To have damage noticed and repaired, a
     /// driver syncs the write, then stores and syncs this record in a file of its own, and only then calls
     /// [`handle_stored`](Self::handle_stored). The last record of several writes is enough. [SV-17.4]
+    ///
+    /// A [`Write::Replace`] and its record should take effect together: see [`Commit::describes`].
     pub fn commit(&self, ticket: u64) -> Option<Commit> {
         let index = usize::try_from(ticket.checked_sub(self.disk.done() + 1)?).ok()?;
         Some(self.disk.pending.get(index)?.commit)
@@ -254,10 +260,10 @@ impl Services {
         (self.disk.pending_bytes, self.disk.failures) = (0, self.disk.failures.saturating_add(1));
     }
 
-    /// Whether this replica's first snapshot is durable, or none is needed.
+    /// Whether this replica's first snapshot and the end of the bootstrap are durable, or need not be.
     pub(super) fn is_stored(&self) -> bool {
         let is_written = self.disk.first_snapshot.is_some_and(|ticket| ticket <= self.disk.done());
-        is_written || !self.config.durable || self.provisional
+        (is_written && !self.disk.bootstrapping) || !self.config.durable || self.provisional
     }
 
     pub(super) fn writing_since(&self) -> Option<Duration> {
@@ -274,6 +280,9 @@ impl Services {
     /// Reports the durable position to all: in an open term directly, otherwise in the total order. [SV-18.6]
     pub(super) fn report_stored(&mut self) {
         let stored = self.stored();
+        if stored.is_some() {
+            self.report_durable();
+        }
         let (Some(term), Some(direct)) = (self.term, &mut self.disk.direct) else { return self.announce_stored() };
         let Some(at) = stored.filter(|at| *at > direct.reported) else { return };
         direct.reported = at;

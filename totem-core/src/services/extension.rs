@@ -46,6 +46,8 @@ pub(super) enum Extension {
     Behind {
         behind: bool,
     },
+    /// The sender has stored the activation of this view.
+    Durable,
 }
 
 wire!(enum Extension, "extension" {
@@ -55,6 +57,7 @@ wire!(enum Extension, "extension" {
     3 = NeedSnapshot { state, from },
     4 = Snapshot { state, at, offset, part, last },
     5 = Behind { behind },
+    8 = Durable,
 });
 
 impl Services {
@@ -76,6 +79,7 @@ impl Services {
                 self.on_snapshot_part(from, (state, at), offset, &part, last);
             }
             Extension::Behind { behind } => self.on_behind(from, behind),
+            Extension::Durable => self.on_durable(from),
         }
     }
 }

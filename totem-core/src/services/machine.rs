@@ -13,6 +13,7 @@ use super::lease::Lease;
 use super::ledger::{Answer, Change, Effect, EncodedChange, Verdict};
 use super::message::{Hello, Message, Messages, OutgoingMessage, Route};
 use super::mirror::Mirror;
+use super::provenance::{DurableReports, Provenance};
 use super::replica::Replica;
 use super::request::Operation;
 use super::requests::Requests;
@@ -86,6 +87,9 @@ pub struct Services {
     /// Why the stored state is not trusted.
     pub(super) defect: Option<Defect>,
     pub(super) cluster: Option<ClusterId>,
+    /// `None` unless the driver stores commit records.
+    pub(super) provenance: Option<Provenance>,
+    pub(super) durable_reports: DurableReports,
     pub(super) nonce: u64,
     /// The replica has applied everything that was delivered.
     pub(super) up_to_date: bool,
@@ -158,6 +162,8 @@ impl Services {
             initialised: false,
             defect: None,
             cluster: None,
+            provenance: None,
+            durable_reports: DurableReports::default(),
             nonce: identity.nonce,
             up_to_date: false,
             provisional: false,
@@ -191,6 +197,8 @@ impl Services {
         }
         (self.initialised, self.defect) = (found.initialised, found.defect);
         self.committed.at = self.delivered();
+        let provenance = found.commit.map(|commit| commit.provenance).unwrap_or_default();
+        self.provenance = (identity.commits && self.config.durable).then_some(provenance);
         if let Some(commit) = found.commit {
             (self.cluster, self.faults.diverged) = (commit.cluster, commit.diverged);
         }

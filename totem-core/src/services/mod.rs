@@ -116,6 +116,7 @@ mod message;
 mod mirror;
 mod names;
 mod output;
+mod provenance;
 mod recent;
 mod replica;
 mod request;

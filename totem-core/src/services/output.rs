@@ -101,6 +101,9 @@ pub enum Event {
     /// The next [`Write::Replace`] overwrites a file that is damaged, or has changes that the others do not. Keep that
     /// file under another name.
     Discarded,
+    /// The next [`Write::Replace`] overwrites a file that is behind the state of the others. It can have acknowledged
+    /// changes that they lack only if their disks were rolled back. Keep the latest such file under another name.
+    Superseded,
     /// [`Services::poll_job`](super::Services::poll_job) may have a job now.
     #[non_exhaustive]
     JobDue {

@@ -154,8 +154,8 @@ impl Services {
 
     fn install(&mut self, inbound: Inbound) {
         let Inbound { source, copy, queue, following, .. } = inbound;
+        self.adopt_cluster(following.is_none());
         self.provisional = self.is_provisional_view();
-        self.adopt_cluster();
         if let Some(place) = following {
             if place != self.replica.history {
                 return self.fail(source.0, Malformed::Digest { what: "the changes since this member was away" });

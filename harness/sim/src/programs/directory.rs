@@ -61,17 +61,17 @@ impl Directory {
             return Some(Err(Full));
         }
         let (ticket, _, commit) = self.writes[count - 1].clone();
-        self.commit = Some(commit);
         self.keep(count);
+        self.commit = Some(commit);
         self.syncing = (!self.writes.is_empty()).then_some((now + SYNC + disk.slow, self.writes.len()));
         Some(Ok(ticket))
     }
 
     fn keep(&mut self, count: usize) {
-        for (_, write, _) in self.writes.drain(..count) {
+        for (_, write, commit) in self.writes.drain(..count) {
             match write {
                 Write::Append(bytes) => self.state.extend_from_slice(&bytes),
-                Write::Replace(bytes) => self.state = bytes.into(),
+                Write::Replace(bytes) => (self.state, self.commit) = (bytes.into(), Some(commit)),
                 other => panic!("the simulator cannot carry out {other:?}"),
             }
         }

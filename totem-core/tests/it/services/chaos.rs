@@ -72,6 +72,7 @@ pub(crate) fn recover(mut world: World, faults: Tally) -> Report {
     }
     let awake = world.all_awake();
     world.run_until(awake);
+    super::storage::accept_loss_of_majority(&mut world);
     let healed = world.settle(ms(90_000));
     finish(&mut world);
     world.log.iter().flatten().for_each(|line| println!("{line}"));

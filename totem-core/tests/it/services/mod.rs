@@ -2,6 +2,7 @@
 
 mod chaos;
 mod checker;
+mod directories;
 mod disk;
 mod fast_path;
 mod fast_path_chaos;
@@ -397,7 +398,7 @@ fn most_of_new_members_begin_and_keep_nothing_before_all_were_here() {
 }
 
 /// Two directories are lost while the third member, which knows everything, is off: what was done is there again when
-/// it is back.
+/// it is back, and an administrator has accepted that it may be stale.
 #[test]
 fn what_only_one_remembers_comes_back_with_it() {
     let mut world = two_of_three(12);
@@ -410,6 +411,7 @@ fn what_only_one_remembers_comes_back_with_it() {
     until_held(&mut world, 1, lock);
     put(&mut world, 1, "instead");
     world.start(2);
+    storage::accept_loss_of_majority(&mut world);
     world.run(ms(8000));
     assert!((0..3).all(|i| has(&world, i, "kept") && !has(&world, i, "instead")));
     put(&mut world, 1, "more");

@@ -450,6 +450,7 @@ impl World {
                     self.machines[i].disk.writes.push_back(Pending { done, ticket, write, commit });
                 }
                 Told::Services(output) => {
+                    self.machines[i].disk.handle_output(&output);
                     if !matches!(output, Output::Event(Event::Changed { .. })) {
                         self.say(|| format!("{} {output:?}", id(i)));
                     }
