@@ -1,13 +1,21 @@
 //! Backs up a running fleet, and bootstraps a new fleet from a backup.
 
 use super::roster::Roster;
-use super::store::{Store, replace};
+use super::store::Store;
 use super::{Config, ConfigError, Fleet, Position, Refusal, StoreError, services_config};
+use harness_drive::locked::Locked;
 use harness_drive::threads;
-use std::io::{self, Write};
+use harness_file::{Replacement, directory_of, sync, sync_parent};
+use std::fs::{File, TryLockError};
+use std::io::{self, Read, Write};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 use thiserror::Error;
-use totem_core::services::{Malformed, Restored};
+use totem_core::services::{Backup, Malformed, Restored};
+
+/// How often, and at what interval, a backup tries to lock its directory.
+const LOCK_ATTEMPTS: u32 = 100;
+const LOCK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// An error from [`Fleet::backup`] or [`Fleet::restore`].
 #[derive(Error)]
@@ -44,23 +52,20 @@ impl Fleet {
     ///
     /// It includes every change committed before the call. The fleet keeps running. The file is not encrypted.
     ///
-    /// An existing file is replaced. Use a new path for each call: two that overlap, such as a cancelled one and its
-    /// retry, can destroy the file.
+    /// An existing file is replaced atomically, which may still happen after this future is cancelled. Calls with the
+    /// same path may overlap, also on different members: the file then holds the newest of their snapshots.
     ///
     /// # Errors
     /// No majority is reachable, or the file cannot be written.
     pub async fn backup(&self, file: impl AsRef<Path>) -> Result<Position, BackupError> {
+        let (path, failed) = (file.as_ref().to_owned(), StoreError::at(file.as_ref()));
+        let look = move || (position_in(&path), path);
+        let (before, path) = threads::blocking("fleet-backup", look).await.map_err(&failed)?;
         self.current().await?;
         let backup = self.look(|services| services.backup()).await.ok_or(Refusal::Withdrawn)?;
-        let mut backup = backup.ok_or(Refusal::TimedOut)?;
-        let (at, path) = (backup.position(), file.as_ref().to_owned());
-        let write = move || {
-            replace(&path, |file| {
-                let mut file = io::BufWriter::new(file);
-                backup.try_for_each(|bytes| file.write_all(&bytes)).and_then(|()| file.flush())
-            })
-        };
-        threads::blocking("fleet-backup", write).await.map_err(StoreError::at(file.as_ref()))??;
+        let backup = backup.ok_or(Refusal::TimedOut)?;
+        let at = backup.position();
+        threads::blocking("fleet-backup", move || save(backup, &path, before)).await.flatten().map_err(failed)?;
         Ok(at)
     }
 
@@ -82,7 +87,41 @@ impl Fleet {
     }
 }
 
-fn restore(config: &Config, path: PathBuf) -> Result<Position, BackupError> {
+/// The position of the backup in a file, if there is one.
+fn position_in(path: &Path) -> Option<Position> {
+    let mut start = Vec::new();
+    path.is_file().then(|| File::open(path)?.take(128).read_to_end(&mut start))?.ok()?;
+    Backup::position_of(&start)
+}
+
+/// Writes a backup, unless a newer one gets there first. `before` is what the file held before this one was taken,
+/// which is replaced in any case, since it may be of another fleet.
+pub(super) fn save(mut backup: Backup, path: &Path, before: Option<Position>) -> io::Result<()> {
+    let new = Replacement::new(path, 0o600)?;
+    let mut file = io::BufWriter::new(new.file());
+    backup.try_for_each(|bytes| file.write_all(&bytes))?;
+    sync(file.into_inner()?)?;
+    let lock = lock_directory(directory_of(path));
+    let present = position_in(path);
+    if present == before || present <= Some(backup.position()) {
+        new.rename()?;
+    }
+    drop(lock);
+    sync_parent(path)
+}
+
+/// Best effort: the file system may have no locks, or another program may hold this one. The backup is intact anyway.
+fn lock_directory(directory: &Path) -> Option<Locked> {
+    for _ in 0..LOCK_ATTEMPTS {
+        match Locked::new(File::open(directory).ok()?) {
+            Err(TryLockError::WouldBlock) => std::thread::sleep(LOCK_INTERVAL),
+            locked => return locked.ok(),
+        }
+    }
+    None
+}
+
+pub(super) fn restore(config: &Config, path: PathBuf) -> Result<Position, BackupError> {
     let directory = config.state_dir.as_ref().ok_or(BackupError::NoStateDir)?;
     let backup = std::fs::read(&path).map_err(StoreError::at(&path))?;
     let restored = Restored::new(&backup.into(), &services_config(config), |key| !Roster::is_member_key(key));

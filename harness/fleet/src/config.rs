@@ -360,7 +360,7 @@ impl Config {
     ///
     /// If this member has no stored state, it grants no leases until it reaches a member that has. This is required for
     /// replacements after [`go_on_without_majority`](super::Fleet::go_on_without_majority), and correct for every start
-    /// but the first.
+    /// but the first. It also keeps a fleet whose volumes are all unmounted from starting without its data.
     #[must_use]
     pub fn existing_fleet(mut self) -> Self {
         self.existing = true;

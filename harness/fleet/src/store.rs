@@ -6,14 +6,22 @@
 //! state-1            the state, as the services write it; 1 is the format version
 //! commit             how much of the state is durable, and the identity of its fleet
 //! cluster            the name of its fleet, as text
-//! state-1.discarded  the last state that was damaged or outvoted; nothing reads it
+//! state-1.discarded  a state that was damaged or outvoted; later ones end in .2, .3 and so on. Never read or deleted
+//! state-1.previous   the last other state that was replaced by a snapshot from the fleet. Never read
+//! NAME.new           the next content of a file
 //! ```
 //!
 //! Releases up to 0.3.0 have only the first three, and ignore the others.
 
+#[cfg(test)]
+mod crashes;
+#[cfg(test)]
+mod tests;
+
 use bytes::Bytes;
 use harness_drive::locked::Locked;
 use harness_drive::threads;
+use harness_file::{Replacement, rename, staged_path, sync, sync_data, sync_parent};
 use std::fs::{self, File, Metadata, OpenOptions, TryLockError};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
@@ -29,6 +37,7 @@ pub(super) const STATE: &str = "state-1";
 pub(super) const COMMIT: &str = "commit";
 const CLUSTER: &str = "cluster";
 pub(super) const DISCARDED: &str = "state-1.discarded";
+const PREVIOUS: &str = "state-1.previous";
 /// The delay before a failed write of the ring sequence number is retried.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How long a leaving member waits for a hung disk.
@@ -89,6 +98,8 @@ pub(super) enum Job {
     State(u64, Write, Commit),
     /// Keep the current state file when it is next replaced.
     Discard,
+    /// The same, but only until this is requested again.
+    Supersede,
 }
 
 /// The result of a write.
@@ -114,6 +125,7 @@ pub(super) struct Store {
     /// The file of the commit record, its location, and the last record.
     commit: Option<(File, u64, Commit)>,
     discards: bool,
+    supersedes: bool,
     _lock: Locked,
 }
 
@@ -130,33 +142,58 @@ fn read(path: &Path) -> Result<Option<Vec<u8>>, StoreError> {
     }
 }
 
-/// Makes a directory entry durable, which syncing its file does not (fsync(2)).
-fn sync_parent(path: &Path) -> io::Result<()> {
-    File::open(path.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new(".")))?.sync_all()
+/// Replaces a file atomically and durably.
+fn replace(path: &Path, mut content: impl io::Read) -> Result<(), StoreError> {
+    let write = |new: Replacement| io::copy(&mut content, &mut new.file()).and_then(|_| new.commit());
+    Replacement::staged(path, 0o600).and_then(write).map(drop).map_err(StoreError::at(path))
 }
 
-/// Replaces a file atomically and durably.
-pub(super) fn replace(path: &Path, fill: impl FnOnce(&mut File) -> io::Result<()>) -> Result<File, StoreError> {
-    let mut new = path.as_os_str().to_owned();
-    new.push(".new");
-    let write = || {
-        let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&new)?;
-        fill(&mut file)?;
-        // Sync before the rename, or a crash could leave the name pointing to incomplete data.
-        file.sync_all()?;
-        fs::rename(&new, path)?;
-        sync_parent(path).map(|()| file)
+/// Writes a commit record to a new file, and returns that with its location.
+fn stage_commit(path: &Path, commit: Commit) -> io::Result<(Replacement, u64)> {
+    let new = Replacement::staged(path, 0o600)?;
+    let here = location(&new.file().metadata()?);
+    new.file().write_all(&commit.encode(here))?;
+    Ok((new, here))
+}
+
+/// Completes [`Store::replace_state`], if that was interrupted between its two renames.
+fn finish_replacement(directory: &Path) -> Result<(), StoreError> {
+    let (state, commit) = (directory.join(STATE), directory.join(COMMIT));
+    let staged = staged_path(&commit);
+    if !staged.is_file() || staged_path(&state).exists() {
+        return Ok(());
+    }
+    if !Commit::describes(&read(&staged)?.unwrap_or_default(), &read(&state)?.unwrap_or_default().into()) {
+        return Ok(());
+    }
+    let finish = || {
+        sync(&File::open(&staged)?)?;
+        sync_parent(&state)?;
+        rename(&staged, &commit)?;
+        sync_parent(&commit)
     };
-    // Remove the temporary file, which could use up the last space on a full disk.
-    write().inspect_err(|_| _ = fs::remove_file(&new)).map_err(StoreError::at(path))
+    finish().map_err(StoreError::at(&commit))
+}
+
+/// Creates a directory durably, also if an earlier attempt was interrupted.
+fn create_directory(path: &Path) -> io::Result<()> {
+    fs::DirBuilder::new().recursive(true).mode(0o700).create(path)?;
+    let (path, device) = (path.canonicalize()?, path.metadata()?.dev());
+    let is_on_volume =
+        |path: &&Path| path.parent().and_then(|up| up.metadata().ok()).is_some_and(|up| up.dev() == device);
+    path.ancestors().take_while(is_on_volume).try_for_each(|path| match sync_parent(path) {
+        // The parent belongs to another user.
+        Err(error) if error.kind() == io::ErrorKind::PermissionDenied => Ok(()),
+        synced => synced,
+    })
 }
 
 impl Store {
     /// Opens and locks the directory, creating it if necessary.
     pub(super) fn open(path: &Path, cluster: &str) -> Result<(Store, Found), StoreError> {
-        let missing: Vec<_> = path.ancestors().take_while(|path| *path != Path::new("") && !path.exists()).collect();
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(path).map_err(StoreError::at(path))?;
-        missing.into_iter().try_for_each(sync_parent).map_err(StoreError::at(path))?;
+        if !path.join(LOCK).exists() {
+            create_directory(path).map_err(StoreError::at(path))?;
+        }
         let lock = OpenOptions::new().read(true).append(true).create(true).mode(0o600).open(path.join(LOCK));
         let lock = Locked::new(lock.map_err(StoreError::at(&path.join(LOCK)))?).map_err(|error| match error {
             TryLockError::WouldBlock => StoreError::InUse(path.to_owned()),
@@ -176,17 +213,19 @@ impl Store {
                 the file";
             StoreError::at(&path.join(RING))(io::Error::new(io::ErrorKind::InvalidData, text))
         })?;
+        finish_replacement(path)?;
         // The name is written after the first commit record, so a name without a record means that the record was lost.
         let commit = read(&path.join(COMMIT))?.or(named.as_ref().map(|_| Vec::new()));
         let commit = commit.map(|bytes| (bytes.into(), path.join(COMMIT).metadata().map_or(0, |file| location(&file))));
         let found = Found { ring, state: read(&path.join(STATE))?.unwrap_or_default(), commit };
         let cluster = named.is_none().then(|| cluster.to_owned());
-        Ok((Store { path: path.to_owned(), cluster, state: None, commit: None, discards: false, _lock: lock }, found))
+        let path = path.to_owned();
+        Ok((Store { path, cluster, state: None, commit: None, discards: false, supersedes: false, _lock: lock }, found))
     }
 
     /// Persists a ring sequence number.
     pub(super) fn write_ring(&self, number: u64) -> Result<(), StoreError> {
-        replace(&self.path.join(RING), |file| file.write_all(format!("{number}\n").as_bytes())).map(drop)
+        replace(&self.path.join(RING), format!("{number}\n").as_bytes())
     }
 
     /// Performs the writes with one sync, then stores the last commit record. Returns `false` if they were dropped
@@ -199,17 +238,14 @@ impl Store {
         let first = writes.iter().rposition(|(write, _)| matches!(write, Write::Replace(_))).unwrap_or(0);
         for (write, commit) in &writes[first..] {
             if let Write::Replace(bytes) = write {
-                self.keep_discarded();
-                file = Some(replace(&path, |file| file.write_all(bytes))?);
-                // Immediately: after a crash, the new file is not trusted without its record.
-                self.write_commit(*commit)?;
+                file = Some(self.replace_state(bytes, *commit)?);
             } else if let Write::Append(bytes) = write {
                 appended.extend_from_slice(bytes);
             }
         }
         let Some(mut file) = file else { return Ok(false) };
         if !appended.is_empty() {
-            file.write_all(&appended).and_then(|()| file.sync_data()).map_err(StoreError::at(&path))?;
+            file.write_all(&appended).and_then(|()| sync_data(&file)).map_err(StoreError::at(&path))?;
         }
         // Writes to an unlinked file succeed but are gone after a restart, so they must not be acknowledged.
         if file.metadata().map_err(StoreError::at(&path))?.nlink() == 0 {
@@ -217,42 +253,76 @@ impl Store {
             return Err(StoreError::at(&path)(io::Error::other("it was deleted or replaced while in use")));
         }
         // After the sync of the data: a record that is ahead of the file would look like data loss after a crash.
-        if self.commit.as_ref().is_none_or(|(_, _, last)| last != commit) {
-            self.write_commit(*commit)?;
-        }
+        self.write_commit(*commit).map_err(|error| StoreError::Io { path: self.path.join(COMMIT), error })?;
         self.state = Some(file);
         Ok(true)
     }
 
-    /// Best effort: the repair continues if the file is missing or the file system has no hard links.
-    fn keep_discarded(&mut self) {
-        if std::mem::take(&mut self.discards) {
-            let _ = fs::remove_file(self.path.join(DISCARDED));
-            let _ = fs::hard_link(self.path.join(STATE), self.path.join(DISCARDED));
+    /// Replaces the state file and its commit record together. Neither is trusted without the other, so both are
+    /// durable before the first rename, and [`finish_replacement`] can make up for the second.
+    fn replace_state(&mut self, bytes: &[u8], commit: Commit) -> Result<File, StoreError> {
+        self.commit = None;
+        finish_replacement(&self.path)?;
+        self.set_aside()?;
+        let path = self.path.join(STATE);
+        let write = || {
+            let state = Replacement::staged(&path, 0o600)?;
+            state.file().write_all(bytes)?;
+            sync(state.file())?;
+            let (mut record, here) = stage_commit(&self.path.join(COMMIT), commit)?;
+            sync(record.file())?;
+            sync_parent(&path)?;
+            let state = state.rename()?;
+            record.keep_on_drop();
+            sync_parent(&path)?;
+            let record = record.rename()?;
+            sync_parent(&path).map(|()| (state, record, here))
+        };
+        let (state, record, here) = write().map_err(StoreError::at(&path))?;
+        if let Some(name) = &self.cluster {
+            replace(&self.path.join(CLUSTER), format!("{name}\n").as_bytes())?;
         }
+        (self.commit, self.cluster) = (Some((record, here, commit)), None);
+        Ok(state)
     }
 
-    /// The first record of each run creates a new file, so that an older copy of the directory can be detected.
-    fn write_commit(&mut self, commit: Commit) -> Result<(), StoreError> {
-        let path = self.path.join(COMMIT);
-        let (file, here) = if let Some((file, here, _)) = self.commit.take() {
-            file.write_all_at(&commit.encode(here), 0)
-                .and_then(|()| file.sync_data())
-                .map_err(StoreError::at(&path))?;
-            (file, here)
-        } else {
-            let mut here = 0;
-            let file = replace(&path, |file| {
-                here = location(&file.metadata()?);
-                file.write_all(&commit.encode(here))
-            })?;
-            (file, here)
-        };
-        if let Some(name) = &self.cluster {
-            replace(&self.path.join(CLUSTER), |file| writeln!(file, "{name}"))?;
+    /// Gives the state file a second name, if that was requested.
+    fn set_aside(&mut self) -> Result<(), StoreError> {
+        let path = self.path.join(STATE);
+        if (self.discards || self.supersedes) && path.try_exists().map_err(StoreError::at(&path))? {
+            let inode = |path: &Path| path.metadata().ok().map(|file| file.ino());
+            let (mut kept, mut number) = (self.path.join(if self.discards { DISCARDED } else { PREVIOUS }), 1);
+            // An interrupted attempt may have linked this very file.
+            while self.discards && kept.exists() && inode(&kept) != inode(&path) {
+                number += 1;
+                kept.set_file_name(format!("{DISCARDED}.{number}"));
+            }
+            let _ = fs::remove_file(&kept);
+            // Not every file system has hard links.
+            if fs::hard_link(&path, &kept).is_err() {
+                replace(&kept, File::open(&path).map_err(StoreError::at(&path))?)?;
+            }
         }
-        (self.commit, self.cluster) = (Some((file, here, commit)), None);
+        (self.discards, self.supersedes) = (false, false);
         Ok(())
+    }
+
+    /// Overwrites the commit record, unless it is unchanged.
+    fn write_commit(&mut self, commit: Commit) -> io::Result<()> {
+        if let Some((file, here, _)) = self.commit.take_if(|(_, _, last)| *last != commit) {
+            file.write_all_at(&commit.encode(here), 0)?;
+            sync_data(&file)?;
+            self.commit = Some((file, here, commit));
+        }
+        Ok(())
+    }
+
+    /// Recreates the commit record, so that copies made during this run are detected too, and unlocks the directory.
+    fn close(self) {
+        if let Some((_, _, commit)) = self.commit {
+            // On failure the old one stays valid.
+            let _ = stage_commit(&self.path.join(COMMIT), commit).and_then(|(new, _)| new.commit());
+        }
     }
 
     /// Writes a batch of jobs. `ring` is a sequence number that is not durable yet.
@@ -262,6 +332,7 @@ impl Store {
             match job {
                 Job::Ring(number) => *ring = Some(number),
                 Job::Discard => self.discards = true,
+                Job::Supersede => self.supersedes = true,
                 Job::State(ticket, write, commit) => {
                     writes.push((write, commit));
                     last = ticket;
@@ -295,13 +366,9 @@ impl Store {
                 };
                 self.write(first.into_iter().chain(waiting.try_iter()), &mut ring, &done);
             }
-            // Recreate the record, so that copies made during this run are detected too. On failure the old one stays
-            // valid.
-            if let Some((_, _, commit)) = self.commit.take() {
-                let _ = self.write_commit(commit);
-            }
             // Unlock the directory before signalling the end, so that it can be reopened immediately.
-            drop((self, end));
+            self.close();
+            drop(end);
         };
         threads::spawn("fleet-disk", work)?;
         Ok(Writer { jobs: Some(jobs), ended })

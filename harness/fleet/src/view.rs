@@ -74,7 +74,8 @@ impl fmt::Display for View {
                 Primary::Damaged { lost, voters, .. } => write!(
                     f,
                     "they cannot act: {lost} of {voters} state directories are damaged or empty, so acknowledged \
-                     changes may be lost. Restore a backup, or accept the loss with go_on_without_majority"
+                     changes may be lost. Restart those members with their own volumes, restore a backup, or accept \
+                     the loss with go_on_without_majority"
                 )?,
                 _ => f.write_str("they cannot act")?,
             }

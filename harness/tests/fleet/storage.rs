@@ -158,3 +158,27 @@ pub(super) async fn a_fleet_with_a_damaged_majority_stops_and_is_restored_from_a
     assert_eq!(all[1].queue("jobs").next().await.unwrap().payload(), "job");
     assert!(all[1].lock("one").await.unwrap().token() > lock.token());
 }
+
+#[tokio::main(flavor = "current_thread")]
+pub(super) async fn empty_members_of_an_existing_fleet_wait_for_their_volumes() {
+    let site = Site::new();
+    let [n1, n2, n3] = site.start().await;
+    n3.leave().await;
+    put(&n1, "paid").await;
+    leave([n1, n2]).await;
+
+    let unmounted = async |n| Fleet::join(site.config(n).state_dir(site.dir(10 + n)).existing_fleet()).await.unwrap();
+    let (n1, n2) = (unmounted(1).await, unmounted(2).await);
+    until("they meet", async || n1.view().members.len() == 2).await;
+    assert!(matches!(n1.view().standing, Primary::NoMemory { remember: 0, .. }), "{}", n1.view());
+    assert!(n1.lock_within("one", LONG * 2).await.is_err());
+    let n3 = site.join(3).await;
+    until("all meet", async || n3.view().members.len() == 3).await;
+    let health = n3.health().await;
+    assert!(!health.ready && health.to_string().contains("with their own volumes"), "{health}");
+
+    n1.leave().await;
+    let n1 = site.join(1).await;
+    together(&[&n1, &n2, &n3]).await;
+    assert_eq!(value(&n2).await.unwrap(), "paid");
+}
