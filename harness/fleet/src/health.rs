@@ -59,6 +59,7 @@ fn is_of_services(trouble: &Trouble) -> bool {
 impl Core {
     /// Copies the health of the services into the view. Returns whether the member is ready.
     pub(super) fn check_health(&mut self, now: Duration) -> bool {
+        self.resume_voter_update();
         let (health, roster) = (self.services.health(), self.roster.borrow().clone());
         let hangs = health.writing_since.is_some_and(|since| now > since + WRITE_TIMEOUT);
         let writable = self.shared.can_act() && self.shared.view.borrow().iter().all(|view| view.awaited.is_empty());

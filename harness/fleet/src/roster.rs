@@ -9,7 +9,7 @@ use super::ring::RingCommand;
 use super::telemetry::Level;
 use super::{Addresses, Config, ConfigError, Fleet, Outcome, Refusal, Request};
 use bytes::Bytes;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -195,6 +195,10 @@ fn name_in(key: &[u8]) -> String {
 pub(super) struct Reconfiguration {
     /// This member's pending voter change.
     votes: Option<RequestId>,
+    /// The voters as of this member's last request. They are committed once that has succeeded.
+    confirmed: BTreeSet<NodeId>,
+    /// The voters are to be checked as soon as this member has stored the state.
+    postponed: bool,
     /// A member was removed, and the ring does not know yet.
     removed: bool,
     /// When to retry the voter change and reconfigure the ring.
@@ -305,30 +309,60 @@ impl Core {
 
     /// Adds this member as a voter, or removes a voter that no member lists any more.
     pub(super) fn update_voters(&mut self) {
-        if self.reconfiguration.votes.is_some() || self.leave_deadline.is_some() || !self.services.is_primary() {
+        if self.reconfiguration.votes.is_some() || self.leave_deadline.is_some() {
+            return;
+        }
+        // After a crash, a new voter that has stored nothing would look like one that has lost its data.
+        self.reconfiguration.postponed = !(self.services.is_primary() && self.services.health().caught_up);
+        if self.reconfiguration.postponed {
             return;
         }
         let (me, voters) = (Config::number(&self.roster.borrow().config.name), self.services.voters());
-        // A member whose name does not resolve is missing from the ring's lists, but must remain a voter.
-        let configured = |node: NodeId| self.roster.borrow().configured.keys().any(|name| Config::number(name) == node);
-        let gone =
-            |node: &&NodeId| !configured(**node) && self.lists.is_listed(**node, voters.iter().copied()) == Some(false);
-        let request = match voters.iter().find(gone) {
+        let request = match self.unlisted_voter(&voters) {
             _ if !voters.contains(&me) => Request::add_voter(me),
-            Some(gone) => Request::remove_voter(*gone),
+            // The last change must be committed first: majorities that are two changes apart need not intersect.
+            Some(_) if self.reconfiguration.confirmed != voters => Request::current(),
+            Some(gone) => Request::remove_voter(gone),
             None => return,
         };
         let now = self.clock.now();
-        self.reconfiguration.votes = Some(self.services.request(now, request));
+        (self.reconfiguration.votes, self.reconfiguration.confirmed) =
+            (Some(self.services.request(now, request)), voters);
+    }
+
+    pub(super) fn resume_voter_update(&mut self) {
+        if self.reconfiguration.postponed {
+            self.update_voters();
+        }
+    }
+
+    /// A voter that none of the remaining voters lists. Those are the ones that this member lists, the ones that they
+    /// list, and so on: members that are removed together do not keep each other.
+    fn unlisted_voter(&self, voters: &BTreeSet<NodeId>) -> Option<NodeId> {
+        // A member whose name does not resolve is missing from the ring's lists, but must remain a voter.
+        let configured = self.roster.borrow().configured.keys().map(|name| Config::number(name)).collect();
+        let mut remaining = voters & &configured;
+        loop {
+            let may_be_listed = |node: &&NodeId| self.lists.is_listed(**node, remaining.iter().copied()) != Some(false);
+            let Some(&listed) = voters.difference(&remaining).find(may_be_listed) else { break };
+            remaining.insert(listed);
+        }
+        // A minority with a wrong list must not remove the others.
+        voters.difference(&remaining).next().copied().filter(|_| remaining.len() * 2 > voters.len())
     }
 
     /// Returns whether `request` is the pending voter change. A failed one, as after a concurrent change, is retried.
     pub(super) fn handle_voter_outcome(&mut self, request: RequestId, outcome: &Outcome) -> bool {
-        let handle_voter_outcome = self.reconfiguration.votes.take_if(|asked| *asked == request).is_some();
-        if handle_voter_outcome && !matches!(outcome, Outcome::Done { .. }) {
+        if self.reconfiguration.votes.take_if(|asked| *asked == request).is_none() {
+            return false;
+        }
+        if matches!(outcome, Outcome::Done { .. }) {
+            self.update_voters();
+        } else {
+            self.reconfiguration.confirmed.clear();
             self.reconfiguration.retry_at = Some(self.clock.now() + RETRY_INTERVAL);
         }
-        handle_voter_outcome
+        true
     }
 
     fn change_secret(&mut self, secret: Vec<u8>, answer: oneshot::Sender<Result<(), ChangeError>>) {
@@ -390,11 +424,11 @@ impl Fleet {
     /// # Errors
     /// There is no such member, or too few of the others are reachable.
     pub async fn remove_member(&self, name: &str) -> Result<(), ChangeError> {
-        let roster = self.roster();
-        if !roster.all().any(|other| other == name) {
+        let (roster, node) = (self.roster(), Config::number(name));
+        let is_voter = || self.look(move |services| services.voters().contains(&node));
+        if !roster.all().any(|other| other == name) && is_voter().await != Some(true) {
             return Err(ChangeError::NoMember { name: name.to_owned(), members: roster.names() });
         }
-        let node = Config::number(name);
         done(self.request(Request::remove_voter(node)).await)?;
         self.write_member(name, String::new()).await?;
         if name == self.name() {
@@ -408,7 +442,7 @@ impl Fleet {
         };
         tokio::time::timeout(REMOVAL_TIMEOUT, stops).await.map_err(|_| ChangeError::AtWork(name.to_owned()))?;
         // It may have added itself as a voter again before it saw the entry.
-        if self.look(move |services| services.voters().contains(&node)).await == Some(true) {
+        if is_voter().await == Some(true) {
             done(self.request(Request::remove_voter(node)).await)?;
         }
         Ok(())
