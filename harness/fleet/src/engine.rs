@@ -462,6 +462,7 @@ impl Core {
             Ok(None) => {}
             Err(_) => self.services.handle_store_failed(self.clock.now()),
         }
+        self.resume_voter_update();
         self.set_issues(
             |trouble| matches!(trouble, Trouble::Disk { .. }),
             done.err().map(|error| Trouble::Disk { reason: error.to_string() }),
@@ -474,11 +475,13 @@ impl Core {
             Output::Event(Event::Discarded) => {
                 let file = self.config.state_file(store::DISCARDED);
                 (self.log)(&format!(
-                    "this member has the state of the fleet again; what it had is kept as {}",
+                    "this member has the state of the fleet again; what it had is kept as {}, or with the next free \
+                     number appended",
                     file.display()
                 ));
                 return Some(Job::Discard);
             }
+            Output::Event(Event::Superseded) => return Some(Job::Supersede),
             Output::Answer { request, outcome } => self.handle_outcome(request, outcome),
             Output::Event(event) => self.handle_event(event),
             _ => {}

@@ -5,6 +5,7 @@
 
 mod production;
 mod readers;
+mod resizing;
 mod services;
 mod starved;
 mod states;
@@ -61,6 +62,9 @@ fn main() -> ExitCode {
         states::a_new_member_reads_nothing_before_it_has_the_state,
         states::senders_wait_for_a_member_that_falls_behind,
         storage::a_damaged_or_old_directory_makes_no_majority_and_is_repaired,
+        resizing::a_fleet_grows_and_moves_to_other_members,
+        resizing::two_members_that_are_removed_together_lose_their_votes,
+        storage::empty_members_of_an_existing_fleet_wait_for_their_volumes,
         storage::a_foreign_directory_is_refused_untouched,
         storage::a_fleet_with_a_damaged_majority_stops_and_is_restored_from_a_backup,
         readers::readers_that_lag_are_told_so_and_get_the_latest_values,
