@@ -230,6 +230,7 @@ use std::fmt;
 use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::net::{SocketAddr, TcpListener};
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -362,8 +363,12 @@ impl Fleet {
     /// Calls a closure with the underlying [`Services`]. It must not block. Returns `None` if the member has left.
     ///
     /// It does not wait for a replica: check [`Services::has_state`] before you read data.
+    ///
+    /// # Panics
+    /// If the closure panics. The member continues.
     pub async fn look<T: Send + 'static>(&self, look: impl FnOnce(&Services) -> T + Send + 'static) -> Option<T> {
-        self.call(move |core| look(&core.services)).await
+        let result = self.call(move |core| catch_unwind(AssertUnwindSafe(|| look(&core.services)))).await?;
+        Some(result.unwrap_or_else(|panic| resume_unwind(panic)))
     }
 
     async fn call<T: Send + 'static>(&self, f: impl FnOnce(&mut Core) -> T + Send + 'static) -> Option<T> {

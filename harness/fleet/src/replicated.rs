@@ -6,11 +6,11 @@ use super::engine::{Core, Mailbox};
 use super::state_task::{Blocking, StateTask, TaskState, Work};
 use super::{AsyncState, Config, Fleet, JoinError, Outcome, Refusal, Request, State};
 use bytes::Bytes;
-use harness_drive::threads;
 use std::any::Any;
 use std::fmt;
 use std::io;
 use std::marker::PhantomData;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::Arc;
 use std::task::{Context, Wake};
 use std::thread::{self, Thread};
@@ -66,9 +66,14 @@ impl<S: Any> Replicated<S> {
     ///
     /// A member without the state waits during a state transfer, and during its first ten seconds. Returns `None` if
     /// the state does not arrive or has [stopped](super::Trouble::Stopped), or if the member has left.
+    ///
+    /// # Panics
+    /// If the closure panics. The state and the member continue.
     pub async fn read<T: Send + 'static>(&self, read: impl FnOnce(&S) -> T + Send + 'static) -> Option<T> {
         let name = self.inner.name.clone();
-        self.inner.fleet.read_state(name.clone(), move |core| look(core, &name, read)).await?.await.ok().flatten()
+        let read = |state: &S| catch_unwind(AssertUnwindSafe(|| read(state)));
+        let result = self.inner.fleet.read_state(name.clone(), move |core| look(core, &name, read)).await?.await.ok()??;
+        Some(result.unwrap_or_else(|panic| resume_unwind(panic)))
     }
 
     /// A linearizable read: it sees every change committed before the call.
@@ -243,5 +248,6 @@ fn in_thread(mut task: Task) -> io::Result<()> {
             thread::park();
         }
     };
-    threads::spawn("fleet-slow", work).map(drop)
+    // Dropping a deeply nested state recurses. Only the pages in use take memory.
+    thread::Builder::new().name("fleet-slow".into()).stack_size(64 << 20).spawn(work).map(drop)
 }
