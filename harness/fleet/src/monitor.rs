@@ -268,7 +268,7 @@ impl Core {
     }
 
     /// Replaces all health issues that match `kind`.
-    pub(super) fn set_issues(&mut self, kind: fn(&Trouble) -> bool, new: impl IntoIterator<Item = Trouble>) {
+    pub(super) fn set_issues(&mut self, kind: impl Fn(&Trouble) -> bool, new: impl IntoIterator<Item = Trouble>) {
         self.troubles.send_if_modified(|before| {
             let mut all: Vec<_> = before.iter().filter(|trouble| !kind(trouble)).cloned().chain(new).collect();
             all.sort();

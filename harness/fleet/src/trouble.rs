@@ -82,6 +82,15 @@ pub enum Trouble {
         /// The others.
         members: Vec<String>,
     },
+    /// A typed state holds a value that serde cannot read back unchanged. It keeps working, and its commands are kept
+    /// instead of a snapshot. It stops when they take 256 MiB.
+    #[non_exhaustive]
+    NoSnapshot {
+        /// Its name.
+        state: String,
+        /// What is wrong with the value.
+        reason: String,
+    },
 }
 
 impl fmt::Display for Trouble {
@@ -110,6 +119,10 @@ impl fmt::Display for Trouble {
             Self::Stopped { state, fault } => {
                 write!(f, "the state '{state}' has stopped at this member: {fault}. Correct that, and restart it")
             }
+            Self::NoSnapshot { state, reason } => write!(
+                f,
+                "the state '{state}' cannot be saved, so its log grows: {reason}. Remove the value or correct its type"
+            ),
             Self::Differs { state, members } => write!(
                 f,
                 "the state '{state}' differs from that of {}: look for what makes `apply` or `snapshot` differ",
