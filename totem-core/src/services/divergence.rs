@@ -1,17 +1,16 @@
 //! Finds users' states that differ between members, by comparing digests at one position in the total order. [SV-20.1]
 
-use super::codec::{Wire, wire};
+use super::codec::wire;
 use super::extension::Extension;
-use super::replica::link;
-use super::{Context, Position, Services, Snapshot, StateFault};
+use super::fingerprint::Digest;
+use super::{Position, Report, Services, StateFault};
 use crate::wire::NodeId;
-use bytes::Bytes;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// Larger snapshots are not compared: making them would hold up the member.
-const LARGEST_SNAPSHOT: usize = 4 << 20;
+/// The bytes of an external state that are hashed per check, on average.
+const BYTES_PER_CHECK: usize = 8 << 20;
 /// A report may be this many checks late.
 const OPEN_CHECKS: u64 = 32;
 
@@ -24,56 +23,12 @@ pub struct Check {
 
 wire!(struct Check { at, number });
 
-/// What a member tells the others about one state, from [`Fingerprint::report`].
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Report {
-    /// The first command since the last check, and how many there were.
-    commands: (Position, u64),
-    replies: u64,
-    content: Option<u64>,
-    state_version: u32,
-}
-
-wire!(struct Report { commands, replies, content, state_version });
-
-/// The digest of what a state has answered. Begin a new one when the state is restored.
-#[derive(Clone, Debug, Default)]
-pub struct Fingerprint {
-    next: Report,
-    too_large: bool,
-}
-
-impl Fingerprint {
-    /// The state has applied a command.
-    pub fn add(&mut self, context: &Context, reply: &Result<Bytes, Bytes>) {
-        let Report { commands: (first, count), replies, content, .. } = &mut self.next;
-        if *count == 0 {
-            (*first, *content) = (context.at, None);
-        }
-        let (Ok(bytes) | Err(bytes)) = reply;
-        (*count, *replies) = (*count + 1, link((*replies ^ u64::from(reply.is_ok())).into(), bytes) as u64);
+impl Check {
+    /// Whether this check compares the content of an external state of `size` bytes. Large ones skip some checks.
+    pub fn includes(self, size: usize) -> bool {
+        // With powers of two, members that disagree about the size still have checks in common.
+        self.number.is_multiple_of(size.div_ceil(BYTES_PER_CHECK).next_power_of_two() as u64)
     }
-
-    /// Sums up the commands since the last call, and the state: by its [checksum](super::State::checksum), or else by
-    /// its snapshot.
-    pub fn report(&mut self, checksum: Option<u64>, snapshot: impl FnOnce() -> Snapshot) -> Report {
-        let mut content = checksum.or(self.next.content);
-        if content.is_none() && !self.too_large {
-            content = digest(snapshot());
-            self.too_large = content.is_none();
-        }
-        Report { content, ..std::mem::replace(&mut self.next, Report { content, ..Report::default() }) }
-    }
-}
-
-/// Ignores the order of the bytes, because equal states may list their entries in the order of a hash map.
-fn digest(snapshot: Snapshot) -> Option<u64> {
-    let (mut counts, mut capacity) = (vec![0_u32; 256], LARGEST_SNAPSHOT);
-    for piece in snapshot {
-        capacity = capacity.checked_sub(piece.len())?;
-        piece.iter().for_each(|&byte| counts[usize::from(byte)] += 1);
-    }
-    Some(link(0, &counts.encoded()) as u64)
 }
 
 type Reports = BTreeMap<NodeId, Report>;
@@ -88,6 +43,7 @@ pub(super) struct Checks {
     matched: BTreeMap<(String, NodeId), u64>,
     /// By state: who differed from this member at the last check.
     pub(super) differing: BTreeMap<String, Vec<NodeId>>,
+    pub(super) formats: super::formats::Formats,
 }
 
 impl Checks {
@@ -133,6 +89,7 @@ impl Services {
         if !self.is_open() || self.config.check_interval.is_none() {
             return;
         }
+        self.announce_formats();
         // Some members have not reported: they are slow, or do not have the state.
         for ((check, state), reports) in std::mem::take(&mut self.checks.reports) {
             self.compare(&state, &reports);
@@ -147,7 +104,11 @@ impl Services {
     /// The answer of an external state to [`Step::Check`](super::Step::Check).
     pub fn handle_report(&mut self, state: &str, check: Check, report: Report) {
         if self.is_open() && self.replica.copies.is_registered(state) {
-            let report = Report { state_version: self.config.state_version, ..report };
+            let mut report = Box::new(report);
+            report.state_version = self.config.state_version;
+            if report.deferred {
+                self.check_later();
+            }
             self.send_extension(&Extension::Report { state: state.to_owned(), check, report });
         }
     }
@@ -170,12 +131,13 @@ impl Services {
 
     fn compare(&mut self, state: &str, reports: &Reports) {
         let Some(&own) = reports.get(&self.me) else {
-            let source = reference(reports, |report| Some(report.replies ^ report.content.unwrap_or_default()));
+            let source = reference(reports, |report| Some(report.summary()));
             return source.first().into_iter().for_each(|&source| self.ask_for_snapshot(state, source));
         };
-        let replies = |report: &Report| (report.commands == own.commands).then_some(report.replies);
-        let content =
-            |report: &Report| own.content.and(report.content).filter(|_| report.state_version == own.state_version);
+        type Part = fn(&Report, &Report) -> Option<Digest>;
+        let evidence = |part: Part| move |report: &Report| part(report, &own)?.evidence(&part(&own, &own)?);
+        let matches = |part: Part, report: &Report| Some(part(report, &own)?.matches(&part(&own, &own)?));
+        let (replies, content) = (evidence(Report::replies), evidence(Report::content));
         let run = |node: &NodeId| self.hellos.get(node).map(|hello| hello.run);
         // Two programs may write equal states differently. That is not the cause if they once wrote the same, and
         // others still do.
@@ -185,8 +147,12 @@ impl Services {
             || (!by_content.contains(&self.me) && by_content.len() > 1 && by_content.iter().any(has_matched));
         let mut differing = Vec::new();
         for (node, report) in reports {
-            let has_same_content = content(report).map(|content| Some(content) == own.content);
-            if has_same_content == Some(false) || replies(report).is_some_and(|replies| replies != own.replies) {
+            let has_differed = self.checks.differing.get(state).is_some_and(|nodes| nodes.contains(node));
+            let has_same_content = matches(Report::content, report);
+            if has_same_content == Some(false)
+                || matches(Report::replies, report) == Some(false)
+                || (has_differed && (own.deferred || report.deferred))
+            {
                 differing.push(*node);
             } else if let Some(run) = has_same_content.and(run(node)) {
                 self.checks.matched.insert((state.to_owned(), *node), run);

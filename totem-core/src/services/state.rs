@@ -58,7 +58,8 @@ pub trait State: Any + Send + Sync {
     }
 
     /// A number that is equal for equal states, and quick to get. Members compare it every few seconds while commands
-    /// come. Without one they compare snapshots of up to 4 MiB, ignoring the order of the bytes.
+    /// come. Without one they compare snapshots, ignoring the order of the bytes; above 4 MiB, only those of a slow or
+    /// async state.
     fn checksum(&self) -> Option<u64> {
         None
     }
