@@ -4,11 +4,10 @@
 //! This one ignores unknown kinds, and bytes behind the fields that it knows.
 
 use super::codec::{Wire, wire};
-use super::divergence::{Check, Report};
 use super::message::Message;
 use super::replica::Record;
 use super::screening::Details;
-use super::{Position, Services};
+use super::{Check, Position, Report, Services};
 use crate::ring::Guarantee;
 use crate::wire::NodeId;
 use bytes::Bytes;
@@ -27,7 +26,7 @@ pub(super) enum Extension {
     Report {
         state: String,
         check: Check,
-        report: Report,
+        report: Box<Report>,
     },
     /// The sender has not registered this state, and asks a member for its snapshot.
     NeedSnapshot {
@@ -48,6 +47,10 @@ pub(super) enum Extension {
     },
     /// The sender has stored the activation of this view.
     Durable,
+    /// The newest format of typed values that the sender reads.
+    Formats {
+        typed: u8,
+    },
 }
 
 wire!(enum Extension, "extension" {
@@ -58,6 +61,7 @@ wire!(enum Extension, "extension" {
     4 = Snapshot { state, at, offset, part, last },
     5 = Behind { behind },
     8 = Durable,
+    6 = Formats { typed },
 });
 
 impl Services {
@@ -73,13 +77,14 @@ impl Services {
             Extension::Details { serial, details } => drop(self.details.insert(from, (serial, details))),
             _ if self.agreement.is_none() => {}
             Extension::Check { number } => self.on_check(number),
-            Extension::Report { state, check, report } => self.on_report(from, state, check, report),
+            Extension::Report { state, check, report } => self.on_report(from, state, check, *report),
             Extension::NeedSnapshot { state, from } => self.on_snapshot_needed(state, from),
             Extension::Snapshot { state, at, offset, part, last } => {
                 self.on_snapshot_part(from, (state, at), offset, &part, last);
             }
             Extension::Behind { behind } => self.on_behind(from, behind),
             Extension::Durable => self.on_durable(from),
+            Extension::Formats { typed } => self.on_formats(from, typed),
         }
     }
 }
