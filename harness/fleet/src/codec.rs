@@ -1,16 +1,69 @@
 //! Typed values as bytes: a format number, then CBOR, which names fields and variants. [SV-22.1]
+//!
+//! Format 1 is that of `ciborium`, and is written whenever it preserves the value. A request is refused otherwise.
+//! States and replies come from `apply` and cannot be refused, so they have format 2 as well.
+
+/// Implements serde's traits for sequences and tuples with the methods `element` and `finish`.
+macro_rules! serialize_elements {
+    ($type:ident, $ok:ty) => {
+        serialize_elements!($type, $ok, SerializeSeq, serialize_element);
+        serialize_elements!($type, $ok, SerializeTuple, serialize_element);
+        serialize_elements!($type, $ok, SerializeTupleStruct, serialize_field);
+        serialize_elements!($type, $ok, SerializeTupleVariant, serialize_field);
+    };
+    ($type:ident, $ok:ty, $trait:ident, $method:ident) => {
+        impl serde::ser::$trait for $type<'_> {
+            type Ok = $ok;
+            type Error = Error;
+
+            fn $method<T: Serialize + ?Sized>(&mut self, value: &T) -> Result<(), Error> {
+                self.element(value)
+            }
+
+            fn end(self) -> Result<$ok, Error> {
+                self.finish()
+            }
+        }
+    };
+}
+
+mod digest;
+mod missing;
+mod reader;
+#[cfg(test)]
+mod tests;
+mod tokens;
+mod writer;
+
+pub(super) use digest::{Schema, mix};
 
 use super::{Bytes, NotDone, Outcome, Position, Refusal};
-use ciborium::Value;
 use serde::Serialize;
-use serde::de::DeserializeOwned;
+use serde::de::value::Error;
+use serde::de::{DeserializeOwned, Error as _};
 use std::any::type_name;
-use thiserror::Error;
+use std::collections::BTreeSet;
+use tokens::Tokens;
+use writer::Writer;
 
-const FORMAT: u8 = 1;
+/// Every struct, collection, variant and `Some` is a level.
+const MAX_DEPTH: usize = 10_000;
+/// A generous estimate for derived code without optimization. Only the pages in use take memory.
+const STACK_PER_LEVEL: usize = 32 << 10;
+/// How many missing scalars of a value are examined, two per field. Each takes a decoding of the whole value.
+const MAX_PROBES: usize = 256;
+
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) enum Format {
+    One,
+    Two { marks_some: bool },
+}
+
+/// In order of preference.
+const FORMATS: [Format; 3] = [Format::One, Format::Two { marks_some: true }, Format::Two { marks_some: false }];
 
 /// A value cannot be converted to or from bytes.
-#[derive(Clone, PartialEq, Eq, Error)]
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum CodecError {
     /// The value cannot be serialized, or does not survive a round trip.
@@ -34,7 +87,7 @@ pub enum CodecError {
 }
 
 /// An error from a typed request.
-#[derive(Clone, PartialEq, Eq, Error)]
+#[derive(Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum RequestError {
     /// The request was refused and had no effect.
@@ -59,50 +112,125 @@ pub(super) fn result(outcome: Outcome) -> Result<(Position, Bytes), RequestError
     }
 }
 
-pub(super) fn encode_unchecked<T: Serialize>(value: &T) -> Result<Bytes, CodecError> {
-    let mut bytes = vec![FORMAT];
-    ciborium::into_writer(value, &mut bytes).map_err(unencodable::<T>)?;
+impl Format {
+    fn split(bytes: &[u8]) -> Result<(Self, &[u8]), Error> {
+        match bytes {
+            [1, item @ ..] => Ok((Self::One, item)),
+            [2, item @ ..] => Ok((Self::Two { marks_some: true }, item)),
+            _ => Err(Error::custom("it is not a typed value")),
+        }
+    }
+
+    fn write<T: Serialize>(self, value: &T, out: &mut Vec<u8>) -> Result<(), Error> {
+        match self {
+            Self::One => ciborium::into_writer(value, out).map_err(Error::custom),
+            Self::Two { marks_some } => value.serialize(Writer { out, marks_some }),
+        }
+    }
+
+    fn read<T: DeserializeOwned>(self, item: &[u8]) -> Result<T, Error> {
+        let mut rest = Tokens(item);
+        let value = match self {
+            Self::One => ciborium::from_reader(&mut rest.0).map_err(|error| match error {
+                ciborium::de::Error::Semantic(_, reason) => Error::custom(reason),
+                ciborium::de::Error::RecursionLimitExceeded => Error::custom("it is nested more than 256 levels deep"),
+                other => Error::custom(other),
+            }),
+            Self::Two { .. } => T::deserialize(&mut rest),
+        }?;
+        if rest.0.is_empty() { Ok(value) } else { Err(Error::custom("bytes follow the value")) }
+    }
+
+    /// Whether an item decodes to a value with this exact digest.
+    fn reads_as<T: Serialize + DeserializeOwned>(self, item: &[u8], exact: u64) -> Result<bool, Error> {
+        Ok(Schema::default().digest(&self.read::<T>(item)?)?.exact == exact)
+    }
+}
+
+/// The stack is reserved in advance because serde recurses by itself in tagged enums, and so does dropping a value.
+fn with_stack<T>(levels: usize, work: impl FnOnce() -> T) -> T {
+    let needed = levels * STACK_PER_LEVEL;
+    stacker::maybe_grow(needed, needed + (1 << 20), work)
+}
+
+/// Appends a value in the first of these formats from which it comes back unchanged.
+fn append<T: Serialize + DeserializeOwned>(value: &T, formats: &[Format], out: &mut Vec<u8>) -> Result<Format, Error> {
+    let (mut schema, start, mut error) = (Schema::default(), out.len(), None);
+    let exact = schema.digest(value)?.exact;
+    for &format in formats {
+        out.push(if format == Format::One { 1 } else { 2 });
+        let round_trip = || format.write(value, out).and_then(|()| format.reads_as::<T>(&out[start + 1..], exact));
+        match with_stack(schema.depth, round_trip) {
+            Ok(true) => return Ok(format),
+            failed => error = failed.err(),
+        }
+        out.truncate(start);
+    }
+    Err(match error {
+        Some(error) => Error::custom(format_args!("it cannot be read back: {error}")),
+        None => Error::custom("it would be read back as another value; check nested options and serde attributes"),
+    })
+}
+
+/// Encodes a command, map value or job.
+pub(super) fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Result<Bytes, CodecError> {
+    let mut bytes = Vec::new();
+    append(value, &[Format::One], &mut bytes).map_err(unencodable::<T>)?;
     Ok(bytes.into())
 }
 
-/// Encodes a value for storage, and checks that it can be decoded again.
-pub(super) fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Result<Bytes, CodecError> {
-    let bytes = encode_unchecked(value)?;
-    decode_lossless::<T>(&bytes).map_err(unencodable::<T>)?;
-    Ok(bytes)
+/// Appends a state or reply. After an error, `out` is unchanged.
+pub(super) fn encode_any_format<T: Serialize + DeserializeOwned>(
+    value: &T,
+    out: &mut Vec<u8>,
+) -> Result<Format, CodecError> {
+    append(value, &FORMATS, out).map_err(unencodable::<T>)
 }
 
+/// Decodes a map value or job.
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
-    let mut rest = bytes.strip_prefix(&[FORMAT]).ok_or_else(|| undecodable::<T>("it is not a typed value"))?;
-    let value = ciborium::from_reader(&mut rest).map_err(|error| match error {
-        ciborium::de::Error::Semantic(_, reason) => undecodable::<T>(reason),
-        other => undecodable::<T>(other),
-    })?;
-    if rest.is_empty() { Ok(value) } else { Err(undecodable::<T>("bytes follow the value")) }
+    let item = bytes.strip_prefix(&[1]).ok_or_else(|| undecodable::<T>("it is not a typed value"))?;
+    Format::One.read(item).map_err(undecodable::<T>)
 }
 
-/// Also fails on data in fields that `T` lacks: serde skips those, so the replica would diverge.
+pub(super) fn decode_reply<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
+    if bytes.is_empty() {
+        return Err(unencodable::<T>("it does not survive a round trip; check its serde attributes"));
+    }
+    decode_with(bytes, Format::read)
+}
+
+/// Decodes a command or state. Also fails on data that `T` ignores, since the replica would diverge.
 pub(super) fn decode_lossless<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
-    let value = decode(bytes)?;
-    let kept = encode_unchecked(&value)?;
-    if kept != bytes && scalars(&decode(&kept)?) < scalars(&decode(bytes)?) {
-        return Err(undecodable::<T>("it has data in fields that this program does not know"));
+    decode_with(bytes, read_lossless)
+}
+
+fn decode_with<T>(bytes: &[u8], read: fn(Format, &[u8]) -> Result<T, Error>) -> Result<T, CodecError> {
+    let value =
+        Format::split(bytes).and_then(|(format, item)| with_stack(Tokens(item).depth()?, || read(format, item)));
+    value.map_err(undecodable::<T>)
+}
+
+/// serde does not tell a decoder what it skips under `flatten`, `tag` or `untagged`. So the value is encoded again. A
+/// scalar that is missing then may have been read under an alias, or converted: it is lost if changing it has no
+/// effect.
+fn read_lossless<T: Serialize + DeserializeOwned>(format: Format, item: &[u8]) -> Result<T, Error> {
+    let (value, mut kept) = (format.read(item)?, Vec::with_capacity(item.len()));
+    format.write(&value, &mut kept)?;
+    if kept == item {
+        return Ok(value);
+    }
+    let mut schema = Schema { names: Some(BTreeSet::new()), ..Schema::default() };
+    let exact = schema.digest(&value)?.exact;
+    let missing = missing::missing(item, &kept, &schema.names.unwrap_or_default())?;
+    drop(kept);
+    for scalar in missing.into_iter().take(MAX_PROBES) {
+        if scalar.variations(item).all(|varied| format.reads_as::<T>(&varied, exact) == Ok(true)) {
+            let name = String::from_utf8_lossy(scalar.name);
+            return Err(Error::custom(format_args!("it has data in fields that this program does not know: '{name}'")));
+        }
     }
     Ok(value)
-}
-
-/// Counts the scalars that are not defaults. The decoder has limited the depth.
-fn scalars(value: &Value) -> usize {
-    match value {
-        Value::Array(items) => items.iter().map(scalars).sum(),
-        Value::Map(fields) => fields.iter().map(|(_, value)| scalars(value)).sum(),
-        Value::Null | Value::Bool(false) => 0,
-        Value::Integer(number) => usize::from(i128::from(*number) != 0),
-        Value::Float(number) => usize::from(*number != 0.0),
-        Value::Text(text) => usize::from(!text.is_empty()),
-        Value::Bytes(bytes) => usize::from(!bytes.is_empty()),
-        _ => 1,
-    }
 }
 
 fn unencodable<T>(reason: impl ToString) -> CodecError {

@@ -1,12 +1,12 @@
 //! Runs a slow or async state in its own task or thread, which applies commands in their total order. [SV-17.5]
 
 use super::engine::{Core, Mailbox};
-use super::{Bytes, CodecError, Context, Outcome, Position, Refusal, Snapshot, State};
+use super::{Bytes, CodecError, Context, Outcome, Position, Refusal, Snapshot, State, Trouble};
 use std::any::Any;
 use std::collections::VecDeque;
 use thiserror::Error;
 use tokio::sync::{mpsc, oneshot};
-use totem_core::services::{Fingerprint, Step};
+use totem_core::services::{Check, Fingerprint, Report, Step};
 use totem_core::wire::NodeId;
 
 /// The bytes counted per retained command in addition to its payload.
@@ -71,6 +71,13 @@ pub(super) enum Failure {
     Codec(#[from] CodecError),
 }
 
+/// A whole snapshot.
+pub(super) struct Saved {
+    pub(super) bytes: Bytes,
+    /// Release 0.4.0 cannot read it.
+    pub(super) needs_upgrade: bool,
+}
+
 /// What a [`StateTask`] runs: an [`AsyncState`], or a typed state, whose every step can fail.
 pub(super) trait TaskState: Send + 'static {
     /// Applies a command, and adds the reply to the digest.
@@ -81,13 +88,12 @@ pub(super) trait TaskState: Send + 'static {
         digest: &mut Fingerprint,
     ) -> impl Future<Output = Result<Reply, Failure>> + Send;
 
-    fn save(&self) -> Result<Snapshot, Failure>;
+    fn save(&self) -> Result<Saved, CodecError>;
 
     fn load(&mut self, snapshot: Bytes) -> Result<(), Failure>;
 
-    fn own_checksum(&self) -> Option<u64> {
-        None
-    }
+    /// Answers a check. `size` is about that of a snapshot.
+    fn report(&mut self, check: Check, size: usize, fingerprint: &mut Fingerprint) -> Report;
 }
 
 impl<S: AsyncState> TaskState for S {
@@ -97,16 +103,16 @@ impl<S: AsyncState> TaskState for S {
         Ok(reply)
     }
 
-    fn save(&self) -> Result<Snapshot, Failure> {
-        Ok(self.snapshot())
+    fn save(&self) -> Result<Saved, CodecError> {
+        Ok(Saved { bytes: self.snapshot().collect::<Vec<_>>().concat().into(), needs_upgrade: false })
     }
 
     fn load(&mut self, snapshot: Bytes) -> Result<(), Failure> {
         self.restore(snapshot).map_err(Failure::Snapshot)
     }
 
-    fn own_checksum(&self) -> Option<u64> {
-        self.checksum()
+    fn report(&mut self, check: Check, size: usize, fingerprint: &mut Fingerprint) -> Report {
+        fingerprint.report_paced(check, size, self.checksum(), || Fingerprint::of_snapshot(self.snapshot()))
     }
 }
 
@@ -119,6 +125,18 @@ pub(super) enum Work {
     /// The command at this position is committed: send its reply to the caller.
     Answer(Position, oneshot::Sender<Outcome>),
     Read(Read),
+}
+
+/// A snapshot is due when the commands since the last one add up to its size, so the amortized cost per command is
+/// constant.
+#[derive(Default)]
+struct Schedule {
+    /// The bytes of the last snapshot, and of the commands from there to the last attempt.
+    size: usize,
+    /// The bytes of the commands since the last attempt.
+    applied: usize,
+    due: usize,
+    has_failed: bool,
 }
 
 /// A state and its work queue.
@@ -150,36 +168,37 @@ impl<S: TaskState> StateTask<S> {
     }
 
     async fn process(&mut self) -> Result<(), Failure> {
-        let initial = self.snapshot()?;
+        let initial = self.state.save()?.bytes;
         let (mut replies, mut steps) = (VecDeque::new(), 0);
-        // Take a snapshot when the commands since the last one add up to its size, so the amortized cost per command is
-        // constant.
-        let (mut until_snapshot, mut fingerprint) = (0, Fingerprint::default());
+        let (mut schedule, mut fingerprint) = (Schedule::default(), Fingerprint::default());
         while let Some(work) = self.work.recv().await {
             steps += u64::from(matches!(work, Work::Step(Step::Restore(_) | Step::Apply(..))));
             match work {
                 Work::Step(Step::Restore(snapshot)) => {
                     let snapshot = snapshot.unwrap_or_else(|| initial.clone());
-                    until_snapshot = snapshot.len();
+                    if schedule.has_failed {
+                        self.set_snapshot_error(None);
+                    }
+                    schedule = Schedule { size: snapshot.len(), due: snapshot.len(), ..Schedule::default() };
                     replies.clear();
                     fingerprint = Fingerprint::default();
                     self.state.load(snapshot)?;
                 }
                 Work::Step(Step::Apply(command, context)) => {
-                    until_snapshot = until_snapshot.saturating_sub(OVERHEAD + command.len());
+                    schedule.applied += OVERHEAD + command.len();
                     let reply = self.state.step(command, &context, &mut fingerprint).await?;
                     replies.extend((context.from.node == self.me).then_some((context.at, reply)));
-                    if until_snapshot == 0 {
-                        let (name, snapshot) = (self.name.clone(), self.snapshot()?);
-                        until_snapshot = snapshot.len() + 64 * OVERHEAD;
-                        self.mailbox.submit(move |core| core.services.handle_snapshot(&name, steps, snapshot));
+                    if schedule.applied >= schedule.due {
+                        self.snapshot(steps, &mut schedule);
                     }
                 }
                 Work::Step(Step::Check(check)) => {
-                    // A state that cannot be saved stops at its next snapshot.
-                    let snapshot = || self.state.save().unwrap_or_else(|_| Bytes::new().into());
-                    let (name, report) = (self.name.clone(), fingerprint.report(self.state.own_checksum(), snapshot));
+                    let (name, report) = (self.name.clone(), self.state.report(check, schedule.size, &mut fingerprint));
                     self.mailbox.submit(move |core| core.services.handle_report(&name, check, report));
+                    // A command may have removed the value that could not be saved.
+                    if schedule.has_failed && schedule.applied > 0 && check.includes(schedule.size) {
+                        self.snapshot(steps, &mut schedule);
+                    }
                 }
                 Work::Step(_) => {}
                 Work::Answer(at, caller) => _ = caller.send(outcome(&mut replies, at)),
@@ -189,8 +208,26 @@ impl<S: TaskState> StateTask<S> {
         Ok(())
     }
 
-    fn snapshot(&self) -> Result<Bytes, Failure> {
-        Ok(self.state.save()?.collect::<Vec<_>>().concat().into())
+    /// Nothing is lost if this fails: the services keep the last snapshot and the commands since.
+    fn snapshot(&self, steps: u64, schedule: &mut Schedule) {
+        let (name, saved) = (self.name.clone(), self.state.save());
+        if schedule.has_failed || saved.is_err() {
+            self.set_snapshot_error(saved.as_ref().err());
+        }
+        let size = saved.as_ref().map_or(schedule.size + schedule.applied, |saved| saved.bytes.len());
+        *schedule = Schedule { size, applied: 0, due: size + 64 * OVERHEAD, has_failed: saved.is_err() };
+        let Ok(Saved { bytes, needs_upgrade }) = saved else { return };
+        self.mailbox.submit(move |core| match needs_upgrade {
+            true => core.services.handle_upgraded_snapshot(&name, steps, bytes),
+            false => core.services.handle_snapshot(&name, steps, bytes),
+        });
+    }
+
+    fn set_snapshot_error(&self, error: Option<&CodecError>) {
+        let name = self.name.clone();
+        let new = error.map(|error| Trouble::NoSnapshot { state: name.clone(), reason: error.to_string() });
+        let is_old = move |trouble: &Trouble| matches!(trouble, Trouble::NoSnapshot { state, .. } if *state == name);
+        self.mailbox.submit(move |core| core.set_issues(is_old, new));
     }
 }
 

@@ -1,16 +1,21 @@
 //! Replicated state with typed commands, replies and snapshots, and idempotency keys.
 
-use super::codec::{decode, decode_lossless, encode, encode_unchecked, result, undecodable};
-use super::state_task::{Failure, Reply, TaskState};
-use super::{Bytes, Context, Fleet, JoinError, Refusal, Replicated, RequestError, Snapshot};
+use super::codec::{
+    Format, Schema, decode_lossless, decode_reply, encode, encode_any_format, mix, result, undecodable,
+};
+use super::state_task::{Failure, Reply, Saved, TaskState};
+use super::{Bytes, CodecError, Context, Fleet, JoinError, Refusal, Replicated, RequestError};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use totem_core::services::{Fingerprint, IdempotencyTable};
+use totem_core::services::{Check, Fingerprint, IdempotencyTable, Report, Structure};
 
 /// A replicated state machine, for [`Fleet::state`]. Snapshots use serde, so all of its state must be serialized.
 ///
 /// A member that cannot decode a command or snapshot, or would lose data in it, does not skip it: its state
 /// [stops](Refusal::Stopped), and it keeps the commands for a program that can.
+///
+/// While the state holds a value that serde cannot read back unchanged, members keep its commands instead of taking
+/// snapshots, and report [`Trouble::NoSnapshot`](super::Trouble::NoSnapshot).
 pub trait StateMachine: Serialize + DeserializeOwned + Send + 'static {
     /// The command type, usually an enum.
     type Command: Serialize + DeserializeOwned;
@@ -25,39 +30,76 @@ pub trait StateMachine: Serialize + DeserializeOwned + Send + 'static {
     fn since_version(_command: &Self::Command) -> u32 {
         0
     }
+
+    /// A number that is equal for equal states, and quick to get. Members compare it every few seconds while commands
+    /// come. Without one they compare a digest of everything that the state serializes.
+    fn checksum(&self) -> Option<u64> {
+        None
+    }
 }
 
 #[derive(Debug)]
 struct Machine<S> {
     state: S,
     keys: IdempotencyTable,
+    /// The ordered digest and the schema of the replies since the last check.
+    replies: (u64, Schema),
+    /// The structure of the state when it was last hashed.
+    content: Structure,
+}
+
+impl<S> Machine<S> {
+    fn new(state: S, keys: IdempotencyTable) -> Self {
+        Machine { state, keys, replies: Default::default(), content: Structure::default() }
+    }
 }
 
 impl<S: StateMachine> TaskState for Machine<S> {
-    async fn step(&mut self, command: Bytes, context: &Context, digest: &mut Fingerprint) -> Result<Reply, Failure> {
+    async fn step(
+        &mut self,
+        command: Bytes,
+        context: &Context,
+        fingerprint: &mut Fingerprint,
+    ) -> Result<Reply, Failure> {
+        // The reply to a duplicate is not hashed again: another program may have recorded it.
+        let ((ordered, schema), mut digest) = (&mut self.replies, Default::default());
         let applied = self.keys.apply(command, |command| {
-            let reply = self.state.apply(decode_lossless(&command)?, context);
+            let (reply, mut bytes) = (self.state.apply(decode_lossless(&command)?, context), Vec::new());
             // The command has been applied, so the state continues. The sender gets `RequestError::Reply`.
-            Ok::<_, Failure>(encode_unchecked(&reply).unwrap_or_default())
+            _ = encode_any_format(&reply, &mut bytes);
+            digest = schema.digest(&reply).unwrap_or_default();
+            Ok::<_, Failure>(bytes.into())
         });
         // Every member rejects this, whatever its types are, so the replicas stay equal.
         let Ok(reply) = applied else { return Ok(Err("not a typed command".into())) };
-        let reply = reply?;
-        // Ignore byte order: equal replies may serialize a hash map in different orders.
-        let mut sorted = reply.to_vec();
-        sorted.sort_unstable();
-        digest.add(context, &Ok(sorted.into()));
-        Ok(Ok(reply))
+        *ordered = mix(*ordered, digest.ordered);
+        fingerprint.add(context, &Ok(Bytes::copy_from_slice(&digest.unordered.to_le_bytes())));
+        reply.map(Ok)
     }
 
-    fn save(&self) -> Result<Snapshot, Failure> {
-        Ok(self.keys.snapshot(&encode(&self.state)?).into())
+    fn save(&self) -> Result<Saved, CodecError> {
+        let mut bytes = Vec::from(self.keys.snapshot(&[]));
+        let needs_upgrade = encode_any_format(&self.state, &mut bytes)? != Format::One;
+        Ok(Saved { bytes: bytes.into_boxed_slice().into(), needs_upgrade })
     }
 
     fn load(&mut self, snapshot: Bytes) -> Result<(), Failure> {
         let (keys, state) = IdempotencyTable::restore(snapshot).map_err(undecodable::<S>)?;
-        *self = Machine { state: decode_lossless(&state)?, keys };
+        *self = Machine::new(decode_lossless(&state)?, keys);
         Ok(())
+    }
+
+    fn report(&mut self, check: Check, size: usize, fingerprint: &mut Fingerprint) -> Report {
+        let checksum = self.state.checksum();
+        let report = fingerprint.report_paced(check, size, checksum, || {
+            let mut schema = Schema::default();
+            let digest = schema.digest(&self.state).ok()?;
+            self.content = Structure::new(digest.ordered, &schema.layouts);
+            Some(digest.unordered)
+        });
+        let (ordered, schema) = std::mem::take(&mut self.replies);
+        let content = if checksum.is_some() { Structure::default() } else { self.content };
+        report.with_structure(Structure::new(ordered, &schema.layouts), content)
     }
 }
 
@@ -91,7 +133,7 @@ impl<S: StateMachine> TypedState<S> {
     async fn send(&self, key: Option<&[u8]>, command: &S::Command) -> Result<S::Reply, RequestError> {
         let bytes = IdempotencyTable::command(key, &encode(command)?);
         let (_, reply) = result(self.0.command_since(S::since_version(command), bytes).await)?;
-        decode(&reply).map_err(RequestError::Reply)
+        decode_reply(&reply).map_err(RequestError::Reply)
     }
 
     /// Reads the local replica, which may be stale, like [`Replicated::read`].
@@ -118,9 +160,10 @@ impl Fleet {
     /// it is independent of any [`State`](super::State) called `NAME`.
     ///
     /// # Errors
-    /// This program cannot decode the stored snapshot or commands, or has used the name already.
+    /// This program cannot decode the stored snapshot or commands, or has used the name already, or `initial` does
+    /// not survive a round trip.
     pub async fn state<S: StateMachine>(&self, name: &str, initial: S) -> Result<TypedState<S>, JoinError> {
-        let machine = Machine { state: initial, keys: IdempotencyTable::default() };
+        let machine = Machine::new(initial, IdempotencyTable::default());
         self.register_blocking(format!("typed/{name}"), machine).await.map(TypedState)
     }
 }

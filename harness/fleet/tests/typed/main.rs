@@ -1,0 +1,249 @@
+//! Typed states on real members: unusual values, divergence, reads that panic, and data of release 0.4.0.
+
+mod shop;
+
+use harness_fleet::{AsyncState, Bytes, Config, Context, Fleet, Retry, Snapshot, State, StateMachine, Trouble};
+use serde::{Deserialize, Serialize};
+use shop::{Order, Shop, order};
+use std::collections::{BTreeMap, HashMap, HashSet};
+use std::fs;
+use std::net::UdpSocket;
+use std::path::Path;
+use std::time::Duration;
+
+async fn until(mut condition: impl AsyncFnMut() -> bool) {
+    let wait = async {
+        while !condition().await {
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(120), wait).await.unwrap();
+}
+
+async fn start(folder: &Path, count: usize) -> Vec<Fleet> {
+    let free: Vec<_> = (1..=count).map(|n| (format!("n{n}"), UdpSocket::bind("127.0.0.1:0").unwrap())).collect();
+    let listed: Vec<_> = free.into_iter().map(|(name, free)| (name, free.local_addr().unwrap().to_string())).collect();
+    let mut all = Vec::new();
+    for (name, _) in &listed {
+        let config = Config::new(name).members(listed.clone()).suspect_after(Duration::from_secs(4));
+        all.push(Fleet::join(config.state_dir(folder.join(name))).await.unwrap());
+    }
+    for fleet in &all {
+        until(async || fleet.health().await.ready).await;
+    }
+    all
+}
+
+/// Declares a state whose command is a number.
+macro_rules! machine {
+    ($name:ident $fields:tt, |$state:ident, $command:pat_param| -> $reply:ty $apply:block $($more:item)?) => {
+        #[derive(Clone, Default, Serialize, Deserialize)]
+        struct $name $fields
+
+        impl StateMachine for $name {
+            type Command = u8;
+            type Reply = $reply;
+
+            fn apply(&mut $state, $command: u8, _: &Context) -> $reply $apply
+
+            $($more)?
+        }
+    };
+}
+
+#[tokio::test]
+async fn typed_data_of_release_0_4_0_opens_whole() {
+    let folder = tempfile::tempdir().unwrap();
+    let fixture = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/state/fleet-0.4.0-typed");
+    for name in ["n1", "n2", "n3"] {
+        fs::create_dir(folder.path().join(name)).unwrap();
+        for file in fs::read_dir(fixture.join(name)).unwrap().map(Result::unwrap) {
+            fs::copy(file.path(), folder.path().join(name).join(file.file_name())).unwrap();
+        }
+    }
+    let all = start(folder.path(), 3).await;
+    for fleet in &all {
+        let shop = fleet.state("shop", Shop::default()).await.unwrap();
+        for n in [0, 9] {
+            assert_eq!(shop.command_once(&n.to_string(), &order(99)).await, Ok((usize::from(n) + 1, order(n))));
+        }
+        assert_eq!(shop.read_current(|shop| shop.0.clone()).await, Ok((0..10).map(order).collect()));
+        assert_eq!(fleet.map("orders").typed::<Order>().get("7").await.unwrap().unwrap().value, order(7));
+    }
+    let jobs = all[0].jobs::<Order>("orders", Retry::new(3, Duration::ZERO));
+    assert_eq!(jobs.next().await.unwrap().job(), Ok(order(8)));
+}
+
+#[tokio::test]
+async fn values_that_apply_makes_survive_a_backup() {
+    #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+    #[serde(untagged)]
+    enum Number {
+        Small(u8),
+        Large(u64),
+    }
+    machine!(Odd { patch: Option<Option<u8>>, number: Option<Number> }, |self, n| -> Option<Option<u8>> {
+        (self.patch, self.number) = (Some(None), (n > 0).then_some(Number::Large(n.into())));
+        self.patch
+    });
+    let is_unsaved = |fleet: &Fleet| fleet.view().troubles.iter().any(|it| matches!(it, Trouble::NoSnapshot { .. }));
+
+    for n in [0, 1] {
+        let folder = tempfile::tempdir().unwrap();
+        let fleet = start(&folder.path().join("old"), 1).await.remove(0);
+        let odd = fleet.state("odd", Odd::default()).await.unwrap();
+        for _ in 0..300 {
+            assert_eq!(odd.command_once("key", &n).await, Ok(Some(None)));
+        }
+        let backup = folder.path().join("backup");
+        fleet.backup(&backup).await.unwrap();
+        let keeps_commands = fs::metadata(&backup).unwrap().len() > 10_000;
+        assert_eq!((is_unsaved(&fleet), keeps_commands), (n == 1, n == 1));
+        odd.command(&0).await.unwrap();
+        until(async || !is_unsaved(&fleet)).await;
+
+        let config = Config::new("n1").members([("n1", "127.0.0.1")]).state_dir(folder.path().join("n1"));
+        Fleet::restore(&config, &backup).await.unwrap();
+        let odd = start(folder.path(), 1).await[0].state("odd", Odd::default()).await.unwrap();
+        assert_eq!(odd.command_once("key", &7).await, Ok(Some(None)));
+        let Odd { patch, number } = odd.read_current(Odd::clone).await.unwrap();
+        assert_eq!((patch, number), (Some(None), (n == 1).then_some(Number::Large(1))));
+    }
+}
+
+machine!(Counter { count: u8 }, |self, n| -> () { self.count += n });
+
+#[derive(PartialEq, Debug)]
+enum Verdict {
+    Equal,
+    Reported,
+    Stopped,
+}
+
+/// Runs `A` on two members and `B` on the third, and waits for the third's verdict on one command.
+async fn compare<A, B>(expected: Verdict)
+where
+    A: StateMachine<Command = u8> + Default,
+    B: StateMachine<Command = u8> + Default,
+{
+    let folder = tempfile::tempdir().unwrap();
+    let all = start(folder.path(), 3).await;
+    let verdict = async |fleet: &Fleet, name: &str| {
+        let of_state = |trouble| match trouble {
+            Trouble::Stopped { state, .. } if state == name => Some(Verdict::Stopped),
+            Trouble::Differs { state, .. } if state == name => Some(Verdict::Reported),
+            _ => None,
+        };
+        fleet.health().await.view.troubles.into_iter().find_map(of_state).unwrap_or(Verdict::Equal)
+    };
+    // A state that differs from the start shows when a check has taken place.
+    let check = async |name: &str| {
+        for (fleet, count) in all.iter().zip(0..) {
+            fleet.state(name, Counter { count }).await.unwrap().command(&0).await.unwrap();
+        }
+        until(async || verdict(&all[2], &format!("typed/{name}")).await == Verdict::Reported).await;
+    };
+    let state = all[0].state("it", A::default()).await.unwrap();
+    all[1].state("it", A::default()).await.unwrap();
+    all[2].state("it", B::default()).await.unwrap();
+    check("before").await;
+    state.command(&50).await.unwrap();
+    if expected != Verdict::Stopped {
+        check("after").await;
+    }
+    until(async || verdict(&all[2], "typed/it").await == expected).await;
+    assert!(all[0].health().await.live && all[1].health().await.live);
+}
+
+#[tokio::test]
+async fn hash_tables_are_equal_in_any_order() {
+    machine!(Sets { all: HashMap<u8, HashSet<u8>> }, |self, n| -> Self {
+        self.all.extend((0..n).map(|n| (n, (0..n).collect())));
+        self.clone()
+    });
+    compare::<Sets, Sets>(Verdict::Equal).await;
+}
+
+#[tokio::test]
+async fn swapped_values_stop_the_state_at_any_size() {
+    machine!(Up { seats: BTreeMap<u8, u8>, text: String }, |self, n| -> () {
+        (self.seats, self.text) = ((0..n).zip(0..n).collect(), "x".repeat(9 << 20));
+    });
+    machine!(Down { seats: BTreeMap<u8, u8>, text: String }, |self, n| -> () {
+        (self.seats, self.text) = ((0..n).rev().zip(0..n).collect(), "x".repeat(9 << 20));
+    });
+    compare::<Up, Down>(Verdict::Stopped).await;
+}
+
+#[tokio::test]
+async fn another_reply_stops_the_state() {
+    machine!(Accepts {}, |self, count| -> Result<Counter, String> { Ok(Counter { count }) });
+    machine!(Refuses {}, |self, _| -> Result<Counter, String> { Err("no".into()) });
+    compare::<Accepts, Refuses>(Verdict::Stopped).await;
+}
+
+#[tokio::test]
+async fn the_order_of_a_list_is_reported_and_a_checksum_decides() {
+    machine!(Listed { list: Vec<u8> }, |self, n| -> () { self.list.extend((0..n).collect::<HashSet<_>>()) });
+    machine!(Up { list: Vec<u8> }, |self, n| -> () { self.list.extend(0..n) }
+        fn checksum(&self) -> Option<u64> { Some(self.list.first().map_or(0, |&n| n.into())) });
+    machine!(Down { list: Vec<u8> }, |self, n| -> () { self.list.extend((0..n).rev()) }
+        fn checksum(&self) -> Option<u64> { Some(self.list.first().map_or(0, |&n| n.into())) });
+    tokio::join!(compare::<Listed, Listed>(Verdict::Reported), compare::<Up, Down>(Verdict::Stopped));
+}
+
+#[tokio::test]
+async fn a_new_field_stops_nothing() {
+    machine!(Old { count: u8 }, |self, count| -> Self {
+        self.count = count;
+        self.clone()
+    });
+    machine!(Empty { count: u8, note: Option<u8> }, |self, count| -> Self { self.count = count; self.clone() });
+    machine!(Filled { count: u8, note: Option<u8> }, |self, count| -> Self {
+        *self = Self { count, note: Some(1) };
+        self.clone()
+    });
+    tokio::join!(compare::<Old, Empty>(Verdict::Equal), compare::<Old, Filled>(Verdict::Reported));
+}
+
+#[tokio::test]
+async fn a_read_that_panics_affects_only_its_caller() {
+    struct Raw;
+    macro_rules! implement {
+        ($trait:ident $($async:ident)?) => {
+            impl $trait for Raw {
+                $($async)? fn apply(&mut self, command: Bytes, _: &Context) -> Result<Bytes, Bytes> {
+                    Ok(command)
+                }
+                fn snapshot(&self) -> Snapshot {
+                    Bytes::new().into()
+                }
+                fn restore(&mut self, _: Bytes) -> Result<(), String> {
+                    Ok(())
+                }
+            }
+        };
+    }
+    implement!(State);
+    implement!(AsyncState async);
+    macro_rules! assert_panics {
+        ($handle:ident: $($read:ident),*) => {$(
+            let handle = $handle.clone();
+            let caller = tokio::spawn(async move { handle.$read::<()>(|_| panic!("a bug")).await });
+            assert_eq!(caller.await.unwrap_err().into_panic().downcast_ref(), Some(&"a bug"));
+        )*};
+    }
+
+    let folder = tempfile::tempdir().unwrap();
+    let fleet = start(folder.path(), 1).await.remove(0);
+    assert_panics!(fleet: look);
+    let typed = fleet.state("typed", Counter::default()).await.unwrap();
+    assert_panics!(typed: read, read_current);
+    typed.command(&1).await.unwrap();
+    let (plain, slow) = (fleet.replicated("plain", Raw).await, fleet.replicated_slow("slow", Raw).await);
+    for raw in [plain, slow, fleet.replicated_async("async", Raw).await].map(Result::unwrap) {
+        assert_panics!(raw: read, read_current);
+        raw.command("").await.done().unwrap();
+    }
+    assert!(fleet.health().await.live);
+}
