@@ -72,7 +72,8 @@ impl<S: Any> Replicated<S> {
     pub async fn read<T: Send + 'static>(&self, read: impl FnOnce(&S) -> T + Send + 'static) -> Option<T> {
         let name = self.inner.name.clone();
         let read = |state: &S| catch_unwind(AssertUnwindSafe(|| read(state)));
-        let result = self.inner.fleet.read_state(name.clone(), move |core| look(core, &name, read)).await?.await.ok()??;
+        let result =
+            self.inner.fleet.read_state(name.clone(), move |core| look(core, &name, read)).await?.await.ok()??;
         Some(result.unwrap_or_else(|panic| resume_unwind(panic)))
     }
 

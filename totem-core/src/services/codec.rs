@@ -112,6 +112,14 @@ macro_rules! number {
 }
 number!(u8: get_u8, u32: get_u32_le, u64: get_u64_le, u128: get_u128_le);
 
+/// The value of a map that is used as a set.
+impl Wire for () {
+    fn put(&self, _: &mut Vec<u8>) {}
+    fn take(_: &mut Bytes) -> Result<Self, Malformed> {
+        Ok(())
+    }
+}
+
 impl Wire for bool {
     fn put(&self, out: &mut Vec<u8>) {
         out.push(u8::from(*self));
@@ -203,7 +211,7 @@ impl<A: Wire, B: Wire> Wire for (A, B) {
 }
 
 /// Reads as many values as are announced; each takes a byte at least, so the bytes bound the work.
-fn take_all<T: Wire, C: FromIterator<T>>(from: &mut Bytes) -> Result<C, Malformed> {
+pub(super) fn take_all<T: Wire, C: FromIterator<T>>(from: &mut Bytes) -> Result<C, Malformed> {
     let len = u32::take(from)? as usize;
     if len > from.len() {
         return Err(Malformed::Short { what: "a list" });

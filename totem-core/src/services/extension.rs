@@ -11,6 +11,7 @@ use super::{Check, Position, Report, Services};
 use crate::ring::Guarantee;
 use crate::wire::NodeId;
 use bytes::Bytes;
+use std::time::Duration;
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Extension {
@@ -45,11 +46,15 @@ pub(super) enum Extension {
     Behind {
         behind: bool,
     },
-    /// The sender has stored the activation of this view.
-    Durable,
     /// The newest format of typed values that the sender reads.
     Formats {
         typed: u8,
+    },
+    /// The sender has stored the activation of this view.
+    Durable,
+    /// The changes up to each position were applied at least this long ago.
+    Ages {
+        ages: Vec<(Position, Duration)>,
     },
 }
 
@@ -60,8 +65,9 @@ wire!(enum Extension, "extension" {
     3 = NeedSnapshot { state, from },
     4 = Snapshot { state, at, offset, part, last },
     5 = Behind { behind },
-    8 = Durable,
     6 = Formats { typed },
+    7 = Durable,
+    8 = Ages { ages },
 });
 
 impl Services {
@@ -85,6 +91,7 @@ impl Services {
             Extension::Behind { behind } => self.on_behind(from, behind),
             Extension::Durable => self.on_durable(from),
             Extension::Formats { typed } => self.on_formats(from, typed),
+            Extension::Ages { ages } => self.on_ages(from, ages),
         }
     }
 }

@@ -202,7 +202,7 @@ impl Services {
         if let Some(commit) = found.commit {
             (self.cluster, self.faults.diverged) = (commit.cluster, commit.diverged);
         }
-        self.expiries.reset(self.now, self.replica.ledger.dues());
+        self.reset_expiries();
         Ok(())
     }
 
@@ -359,7 +359,7 @@ impl Services {
     pub fn poll_timeout(&self) -> Option<Duration> {
         earliest(&[
             self.next_end(),
-            self.expiries.next(),
+            self.next_expiry(),
             self.requests.next_timeout(),
             self.next_reminder(),
             self.next_save(),
@@ -493,9 +493,7 @@ impl Services {
         let at = self.replica.history.at;
         self.initialised = true;
         self.persist(next);
-        if let Change::Due { due } = &next.change {
-            self.expiries.forget(due);
-        }
+        self.expiries.take_effects(self.now, &mut effects);
         if is_committed {
             self.committed.at = at;
         }
@@ -557,7 +555,7 @@ impl Services {
         self.apply_committed();
         self.initialised = true;
         self.rewrite_file();
-        self.expiries.reset(self.now, self.replica.ledger.dues());
+        self.reset_expiries();
     }
 
     /// State transfer is complete.
@@ -594,21 +592,8 @@ impl Services {
         (self.initialised, self.up_to_date, self.provisional) = (false, false, false);
         self.committed.abandon(std::mem::take(&mut self.replica.ledger.map));
         self.replica.reset();
+        self.reset_expiries();
         self.abandon_file();
-    }
-
-    // ---- deadlines ---------------------------------------------------------------------------------------------
-
-    /// Proposes expired deadlines. One member does so for all. [SV-1.4] rule 2
-    fn fire(&mut self) {
-        let ledger = &self.replica.ledger;
-        self.expiries.advance(self.now, |due| ledger.is_pending(due));
-        if !self.is_open() || self.replica.ledger.ready.first() != Some(&self.me) {
-            return;
-        }
-        while let Some(due) = self.expiries.take_late() {
-            self.send(&Message::Propose { change: Change::Due { due } }, Guarantee::Safe);
-        }
     }
 
     /// The answer that a request of this session has got.

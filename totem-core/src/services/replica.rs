@@ -171,13 +171,11 @@ impl Replica {
 
     /// A snapshot of the current state. It is encoded lazily, while the replica keeps changing.
     pub(super) fn records(&self) -> Records {
-        let mut ledger = self.ledger.clone();
-        let map = std::mem::take(&mut ledger.map);
         let states = self.copies.snapshots().into_iter();
         Records {
             head: Some(Record::Head { history: self.history }),
-            core: ledger.encoded().into(),
-            entries: map.into_entries().into_iter(),
+            core: Box::new(self.ledger.parts()),
+            entries: self.ledger.map.entries().clone().into_iter(),
             states: states.map(|(name, snapshot, kept)| (Some(name), snapshot, kept.into_iter())).collect(),
             part: Bytes::new(),
             ended: false,
@@ -188,8 +186,8 @@ impl Replica {
 /// The records of a snapshot.
 pub(super) struct Records {
     head: Option<Record>,
-    core: Bytes,
-    entries: std::collections::btree_map::IntoIter<Bytes, Entry>,
+    core: Box<dyn Iterator<Item = Vec<u8>> + Send + Sync>,
+    entries: super::cow_map::IntoIter<Bytes, Entry>,
     /// Each with its name until that has been told.
     states: VecDeque<(Option<String>, Option<Snapshot>, std::vec::IntoIter<BufferedCommand>)>,
     part: Bytes,
@@ -198,8 +196,13 @@ pub(super) struct Records {
 
 impl Records {
     fn core(&mut self) -> Option<Record> {
-        let part = self.core.split_to(self.core.len().min(PART));
-        (!part.is_empty()).then_some(Record::Core { part })
+        let mut part = Vec::new();
+        while part.len() < PART
+            && let Some(more) = self.core.next()
+        {
+            part.extend(more);
+        }
+        (!part.is_empty()).then(|| Record::Core { part: part.into() })
     }
 
     fn entries(&mut self) -> Option<Record> {

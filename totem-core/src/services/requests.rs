@@ -16,6 +16,8 @@ pub(super) const WAITING: usize = 65_536;
 const LARGEST: u64 = 16 * 1024 * 1024;
 /// Requests that are under way at most.
 const MAX_IN_FLIGHT: usize = 1024;
+/// No request is sent while this many bytes are under way: a lease is renewed only after they have been applied.
+const MAX_BYTES_IN_FLIGHT: usize = 512 * 1024;
 
 struct Pending {
     id: RequestId,
@@ -44,6 +46,7 @@ pub(super) struct Requests {
     /// Numbered ones first, in order.
     pending: VecDeque<Pending>,
     in_flight: usize,
+    bytes_in_flight: usize,
     last_number: u64,
     interests: BTreeMap<RequestId, Interest>,
     by_number: BTreeMap<u64, RequestId>,
@@ -192,7 +195,9 @@ impl Services {
         if !self.is_open() || self.session.is_none() {
             return;
         }
-        while self.requests.in_flight < MAX_IN_FLIGHT.min(self.requests.pending.len()) {
+        while self.requests.in_flight < MAX_IN_FLIGHT.min(self.requests.pending.len())
+            && self.requests.bytes_in_flight < MAX_BYTES_IN_FLIGHT
+        {
             let place = self.requests.in_flight;
             if !self.faults.behind.is_empty() && self.requests.pending[place].request.state_name().is_some() {
                 return;
@@ -218,6 +223,7 @@ impl Services {
                 self.requests.by_number.insert(number, pending.id);
             }
             self.requests.in_flight += 1;
+            self.requests.bytes_in_flight += pending.request.size();
             self.send_request(place);
         }
     }
@@ -250,10 +256,10 @@ impl Services {
             self.session = session;
             self.begin_session();
         }
-        self.expiries.propose_again();
         for (claim, queue, message) in self.session.iter().flat_map(|s| self.replica.ledger.queues.taken_by(*s)) {
             self.committed.defer(self.replica.history.at, Effect::Taken { claim, queue: queue.clone(), message });
         }
+        self.exchange_ages();
         self.answer();
         let ids: Vec<_> = self.requests.interests.keys().copied().collect();
         ids.into_iter().for_each(|id| self.refresh_lock(id));
@@ -273,7 +279,7 @@ impl Services {
     /// unknown outcome. [SV-10.4]
     fn begin_session(&mut self) {
         let requests = &mut self.requests;
-        (requests.last_number, requests.in_flight) = (0, 0);
+        (requests.last_number, requests.in_flight, requests.bytes_in_flight) = (0, 0, 0);
         requests.by_number.clear();
         let mut events = Vec::new();
         for (id, interest) in &mut requests.interests {
@@ -326,6 +332,7 @@ impl Services {
                 return;
             }
             self.requests.in_flight -= 1;
+            self.requests.bytes_in_flight -= self.requests.pending[0].request.size();
             let request = self.requests.pending.pop_front().map(|pending| pending.request.what);
             let outcome = match (answer, &request) {
                 (
@@ -460,7 +467,7 @@ impl Services {
                 }
             }
             Effect::Taken { claim, queue, message } => self.take(claim, &queue, message),
-            Effect::Armed { due, after } => self.expiries.arm(due, self.now.saturating_add(after)),
+            Effect::Deadline { .. } => {}
             Effect::Entry { key, .. } => self.emit_entry(key, at),
             Effect::Length { .. } => {}
             Effect::Published { topic, payload, from } => self.emit_published(topic, payload, from, at),

@@ -37,6 +37,7 @@ impl Services {
         self.forget_stores();
         self.durable_reports = DurableReports::default();
         self.checks.end_view();
+        self.expiries.end_view();
         self.compaction = Compaction::default();
         self.faults.behind.clear();
     }

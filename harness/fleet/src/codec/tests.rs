@@ -76,7 +76,8 @@ fn values() -> impl Strategy<Value = Value> {
             btree_map("[a-c]", inner.clone(), 0..3).prop_map(|rest| Value::Flattened(Flattened { id: 1, rest })),
             proptest::option::of(boxed()).prop_map(|value| Value::Newtype(Newtype(value))),
             (any::<char>(), boxed()).prop_map(|(letter, value)| Value::Pair(Pair(letter, value))),
-            (boxed(), any::<Option<Option<u8>>>()).prop_map(|(first_value, patch)| Value::Fields(Fields { first_value, patch })),
+            (boxed(), any::<Option<Option<u8>>>())
+                .prop_map(|(first_value, patch)| Value::Fields(Fields { first_value, patch })),
             boxed().prop_map(|value| Value::Internal(Internal::Struct { value })),
             boxed().prop_map(|value| Value::Adjacent(Adjacent::Newtype(value))),
             boxed().prop_map(|value| Value::Untagged(Untagged::Struct { value })),

@@ -51,7 +51,7 @@ impl Services {
             return None;
         }
         if !self.jobs.due.contains_key(queue) {
-            self.jobs.due.insert(queue.to_owned(), self.live_jobs(queue));
+            self.jobs.due.insert(queue.to_owned(), self.unleased_jobs(queue));
         }
         loop {
             let id = self.jobs.due.get_mut(queue)?.pop_first()?;
@@ -92,8 +92,12 @@ impl Services {
         id
     }
 
-    fn live_jobs(&self, queue: &str) -> BTreeSet<Id> {
-        self.entries(&Table::Live.key(queue, &[])).filter_map(|(key, _)| key.last_chunk().copied()).collect()
+    fn unleased_jobs(&self, queue: &str) -> BTreeSet<Id> {
+        let ids = |table: Table| -> BTreeSet<Id> {
+            let prefix = table.key(queue, &[]);
+            self.entries(&prefix).filter_map(|(key, _)| key[prefix.len()..].first_chunk().copied()).collect()
+        };
+        &ids(Table::Live) - &ids(Table::Lease)
     }
 
     /// A record of an unknown format is left to members that know it.

@@ -1,7 +1,8 @@
 //! Locks: FIFO queues, shared and exclusive modes, fencing tokens, and poisoning when a holder dies. [SV-6] [SV-13]
 
 use super::{Claim, Effect, SessionState, bounds};
-use crate::services::codec::wire;
+use crate::services::codec::{Wire, wire};
+use crate::services::cow_map::CowMap;
 use crate::services::{Limits, Position, Refusal, Session, Token};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -19,19 +20,44 @@ wire!(struct Hold { names, shared, token, poisoned });
 
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 struct Lock {
-    holders: BTreeSet<Claim>,
+    /// One exclusive holder, or any number of shared ones.
+    holders: CowMap<Claim, ()>,
     queue: VecDeque<Claim>,
     poisoned: Option<Token>,
 }
 
 wire!(struct Lock { holders, queue, poisoned });
 
+impl Lock {
+    fn dequeue(&mut self, claim: Claim) {
+        if let Some(index) = self.queue.iter().position(|waiting| *waiting == claim) {
+            self.queue.remove(index);
+        }
+        if self.queue.is_empty() {
+            self.queue.shrink_to_fit();
+        }
+    }
+
+    /// An exclusive holder poisons the lock if it died, and otherwise clears the poison.
+    fn release(&mut self, claim: Claim, hold: &Hold, died: bool) {
+        if self.holders.remove(&claim).is_none() {
+            self.dequeue(claim);
+        } else if !hold.shared {
+            self.poisoned = hold.token.filter(|_| died);
+        }
+    }
+
+    fn is_unused(&self) -> bool {
+        self.holders.is_empty() && self.queue.is_empty() && self.poisoned.is_none()
+    }
+}
+
 /// All locks. One that is not held, awaited or poisoned is removed.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(in crate::services) struct Locks {
     grants: u64,
-    locks: BTreeMap<String, Lock>,
-    holds: BTreeMap<Claim, Hold>,
+    locks: CowMap<String, Lock>,
+    holds: CowMap<Claim, Hold>,
 }
 
 wire!(struct Locks { grants, locks, holds });
@@ -45,7 +71,7 @@ impl Locks {
 
     /// Who holds a lock.
     pub(in crate::services) fn holders(&self, name: &str) -> impl Iterator<Item = (Claim, &Hold)> {
-        let claims = self.locks.get(name).into_iter().flat_map(|lock| &lock.holders);
+        let claims = self.locks.get(name).into_iter().flat_map(|lock| lock.holders.keys());
         claims.filter_map(|claim| Some((*claim, self.holds.get(claim)?)))
     }
 
@@ -89,7 +115,7 @@ impl Locks {
             return Err(Refusal::Taken { name: names[0].clone() });
         }
         for name in names {
-            self.locks.entry(name.clone()).or_default().queue.push_back(claim);
+            self.locks.get_or_default(name.clone()).queue.push_back(claim);
         }
         self.holds.insert(claim, Hold { names: names.to_vec(), shared, token: None, poisoned: None });
         Ok(())
@@ -97,7 +123,7 @@ impl Locks {
 
     fn admits(&self, lock: &Lock, shared: bool) -> bool {
         let is_shared = |claim| self.holds.get(claim).is_some_and(|hold| hold.shared);
-        lock.holders.is_empty() || shared && lock.holders.iter().all(is_shared)
+        lock.holders.keys().next().is_none_or(|holder| shared && is_shared(holder))
     }
 
     /// The first waiter whose member is present. Absent ones do not block the queue.
@@ -109,16 +135,21 @@ impl Locks {
     /// Grants these locks where possible, and then any others that this unblocks.
     pub(super) fn settle(&mut self, names: &[String], at: Position, sessions: &Sessions, effects: &mut Vec<Effect>) {
         let mut open: Vec<String> = names.iter().rev().cloned().collect();
+        // How many of its first locks each request can get. No other grant changes that, so each is checked once.
+        let mut checked = BTreeMap::<Claim, usize>::new();
         while let Some(name) = open.pop() {
             while let Some(claim) = self.next(&name, sessions) {
                 let Some(hold) = self.holds.get(&claim) else { break };
-                let grantable = |name: &String| {
+                let grantable = |name: &&String| {
                     self.next(name, sessions) == Some(claim)
-                        && self.locks.get(name).is_some_and(|l| self.admits(l, hold.shared))
+                        && self.locks.get(*name).is_some_and(|l| self.admits(l, hold.shared))
                 };
+                let free = checked.remove(&claim).unwrap_or_default();
+                let free = free + hold.names[free..].iter().take_while(grantable).count();
                 // All locks at once or none. Requests enter all their queues in one total order, so they cannot
                 // deadlock.
-                if !hold.names.iter().all(grantable) {
+                if free < hold.names.len() {
+                    checked.insert(claim, free);
                     break;
                 }
                 open.extend(hold.names.iter().filter(|other| **other != name).cloned());
@@ -140,8 +171,8 @@ impl Locks {
         hold.token = Some(Token { ring: at.ring, grant: self.grants });
         for name in &hold.names {
             let Some(lock) = self.locks.get_mut(name) else { continue };
-            lock.queue.retain(|waiting| *waiting != claim);
-            lock.holders.insert(claim);
+            lock.dequeue(claim);
+            lock.holders.insert(claim, ());
             hold.poisoned = hold.poisoned.max(lock.poisoned);
         }
         effects.push(Effect::Lock(claim));
@@ -159,27 +190,30 @@ impl Locks {
         }
     }
 
-    /// Removes a held or waiting request, and returns the locks that may be free now. An exclusive holder poisons them
-    /// if it died, and otherwise clears the poison.
-    pub(super) fn release(&mut self, claim: Claim, died: bool, effects: &mut Vec<Effect>) -> Vec<String> {
+    /// Removes a held or waiting request, and returns the locks that may be free now.
+    pub(super) fn release(&mut self, claim: Claim) -> Vec<String> {
         let Some(hold) = self.holds.remove(&claim) else { return Vec::new() };
-        for name in &hold.names {
-            let Some(lock) = self.locks.get_mut(name) else { continue };
-            lock.queue.retain(|waiting| *waiting != claim);
-            if lock.holders.remove(&claim) && !hold.shared {
-                lock.poisoned = if died { hold.token } else { None };
-            }
-            if lock.holders.is_empty() && lock.queue.is_empty() && lock.poisoned.is_none() {
-                self.locks.remove(name);
-            }
-        }
-        effects.push(Effect::Lock(claim));
+        release_all(&mut self.locks, claim, &hold, false);
         hold.names
     }
 
-    pub(super) fn end(&mut self, session: Session, died: bool, effects: &mut Vec<Effect>) {
-        let range = Claim { session, number: 0 }..=Claim { session, number: u64::MAX };
-        let claims: Vec<_> = self.holds.range(range).map(|(claim, _)| *claim).collect();
-        claims.into_iter().for_each(|claim| drop(self.release(claim, died, effects)));
+    pub(super) fn end(&mut self, session: Session, died: bool) {
+        let removed = |claim, hold| release_all(&mut self.locks, claim, &hold, died);
+        self.holds.remove_where(|claim, _| claim.session == session, removed);
+    }
+
+    pub(super) fn parts(&self) -> impl Iterator<Item = Vec<u8>> + use<> {
+        let Self { grants, locks, holds } = self.clone();
+        std::iter::once(grants.encoded()).chain(locks.into_parts()).chain(holds.into_parts())
+    }
+}
+
+fn release_all(locks: &mut CowMap<String, Lock>, claim: Claim, hold: &Hold, died: bool) {
+    for name in &hold.names {
+        let Some(lock) = locks.get_mut(name) else { continue };
+        lock.release(claim, hold, died);
+        if lock.is_unused() {
+            locks.remove(name);
+        }
     }
 }

@@ -1,7 +1,8 @@
 //! The map: entries with versions, written together or not at all. [SV-4]
 
-use super::{Due, Effect, bounds, own};
+use super::{Due, Effect, bounds};
 use crate::services::codec::{Malformed, Wire, wire};
+use crate::services::cow_map::CowMap;
 use crate::services::request::{Batch, Expected};
 use crate::services::{Entry, Limits, Position, Refusal, Session};
 use bytes::Bytes;
@@ -10,13 +11,34 @@ use std::time::Duration;
 
 wire!(struct Entry { value, version, owner, lifetime });
 
+/// A value up to this size shares an allocation with its key.
+const SMALL: usize = 256;
+
+/// Copies a key and its value, so that they do not pin the other writes of their batch.
+fn own(key: &[u8], value: &[u8]) -> (Bytes, Bytes) {
+    if value.len() > SMALL {
+        return (Bytes::copy_from_slice(key), Bytes::copy_from_slice(value));
+    }
+    let mut both = Bytes::from([key, value].concat());
+    (both.split_to(key.len()), both)
+}
+
+/// Reports that an entry was written or deleted, and cancels the deadline that it had.
+fn report(key: Bytes, before: Option<Entry>, effects: &mut Vec<Effect>) {
+    if let Some(Entry { version, lifetime: Some(_), .. }) = before {
+        effects.push(Effect::Deadline { due: Due::Entry { key: key.clone(), version }, after: None });
+    }
+    effects.push(Effect::Entry { key, before });
+}
+
 /// Entries by key.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(in crate::services) struct Map {
-    entries: BTreeMap<Bytes, Entry>,
+    entries: CowMap<Bytes, Entry>,
     /// Of keys and values.
     bytes: u64,
-    owned: BTreeMap<Session, BTreeSet<Bytes>>,
+    /// How many entries each session has.
+    owned: BTreeMap<Session, u64>,
 }
 
 /// Only the entries: the rest follows from them.
@@ -32,7 +54,7 @@ impl Wire for Map {
 }
 
 impl Map {
-    pub(in crate::services) fn entries(&self) -> &BTreeMap<Bytes, Entry> {
+    pub(in crate::services) fn entries(&self) -> &CowMap<Bytes, Entry> {
         &self.entries
     }
 
@@ -40,7 +62,7 @@ impl Map {
         self.bytes
     }
 
-    pub(in crate::services) fn into_entries(self) -> BTreeMap<Bytes, Entry> {
+    pub(in crate::services) fn into_entries(self) -> CowMap<Bytes, Entry> {
         self.entries
     }
 
@@ -50,27 +72,25 @@ impl Map {
     }
 
     fn insert(&mut self, key: Bytes, entry: Entry) -> Option<Entry> {
-        let before = self.remove(&key);
-        self.bytes += (key.len() + entry.value.len()) as u64;
+        let key_len = key.len();
+        self.bytes += (key_len + entry.value.len()) as u64;
         if let Some(owner) = entry.owner {
-            self.owned.entry(owner).or_default().insert(key.clone());
+            *self.owned.entry(owner).or_default() += 1;
         }
-        self.entries.insert(key, entry);
-        before
+        self.entries.insert(key, entry).inspect(|before| self.subtract(key_len, before))
     }
 
     fn remove(&mut self, key: &Bytes) -> Option<Entry> {
-        let entry = self.entries.remove(key)?;
-        self.bytes -= (key.len() + entry.value.len()) as u64;
+        self.entries.remove(key).inspect(|before| self.subtract(key.len(), before))
+    }
+
+    fn subtract(&mut self, key_len: usize, entry: &Entry) {
+        self.bytes -= (key_len + entry.value.len()) as u64;
         if let Some(owner) = entry.owner
-            && let Some(keys) = self.owned.get_mut(&owner)
+            && let Some(count @ 2..) = self.owned.remove(&owner)
         {
-            keys.remove(key);
-            if keys.is_empty() {
-                self.owned.remove(&owner);
-            }
+            self.owned.insert(owner, count - 1);
         }
-        Some(entry)
     }
 
     /// All changes of a batch, or none.
@@ -95,18 +115,16 @@ impl Map {
         }
         self.check_capacity(batch, limits)?;
         for (key, content) in &batch.changes {
-            let before = match content {
-                Some(content) => {
-                    let (value, lifetime) = (own(&content.value), content.lifetime);
-                    let owner = content.bound.then_some(from);
-                    if let Some(after) = lifetime {
-                        effects.push(Effect::Armed { due: Due::Entry { key: key.clone(), version: at }, after });
-                    }
-                    self.insert(own(key), Entry { value, version: at, owner, lifetime })
-                }
-                None => self.remove(key),
+            let Some(content) = content else {
+                report(key.clone(), self.remove(key), effects);
+                continue;
             };
-            effects.push(Effect::Entry { key: key.clone(), before });
+            let ((key, value), lifetime) = (own(key, &content.value), content.lifetime);
+            let entry = Entry { value, version: at, owner: content.bound.then_some(from), lifetime };
+            report(key.clone(), self.insert(key.clone(), entry), effects);
+            if lifetime.is_some() {
+                effects.push(Effect::Deadline { due: Due::Entry { key, version: at }, after: lifetime });
+            }
         }
         Ok(())
     }
@@ -130,19 +148,22 @@ impl Map {
 
     pub(super) fn expire(&mut self, key: &Bytes, version: Position, effects: &mut Vec<Effect>) {
         if self.entries.get(key).is_some_and(|entry| entry.version == version) {
-            effects.push(Effect::Entry { key: key.clone(), before: self.remove(key) });
+            report(key.clone(), self.remove(key), effects);
         }
     }
 
     pub(super) fn end(&mut self, session: Session, effects: &mut Vec<Effect>) {
-        for key in self.owned.get(&session).cloned().unwrap_or_default() {
-            effects.push(Effect::Entry { before: self.remove(&key), key });
+        if self.owned.remove(&session).is_some() {
+            let removed = |key: Bytes, entry: Entry| {
+                self.bytes -= (key.len() + entry.value.len()) as u64;
+                report(key, Some(entry), effects);
+            };
+            self.entries.remove_where(|_, entry| entry.owner == Some(session), removed);
         }
     }
 
-    pub(super) fn dues(&self) -> impl Iterator<Item = (Due, Duration)> {
-        self.entries
-            .iter()
-            .filter_map(|(key, entry)| Some((Due::Entry { key: key.clone(), version: entry.version }, entry.lifetime?)))
+    pub(super) fn dues(&self) -> impl Iterator<Item = Option<(Due, Duration)>> + use<> {
+        let due = |(key, entry): (_, Entry)| Some((Due::Entry { key, version: entry.version }, entry.lifetime?));
+        self.entries.clone().into_iter().map(due)
     }
 }

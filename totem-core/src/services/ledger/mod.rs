@@ -19,7 +19,7 @@ pub(super) use sessions::{Answer, Arrival, LeaseWait, SessionState, Verdict};
 pub(super) use timers::{Due, Timers};
 
 use super::bounds;
-use super::codec::wire;
+use super::codec::{Wire, wire};
 use super::copies::States;
 use super::request::Operation;
 use super::{Context, Limits, Position, Refusal, Session, Token};
@@ -36,6 +36,13 @@ pub(super) struct Claim {
 }
 
 wire!(struct Claim { session, number });
+
+impl Claim {
+    /// All claims of a session.
+    fn all_of(session: Session) -> std::ops::RangeInclusive<Self> {
+        Self { session, number: 0 }..=Self { session, number: u64::MAX }
+    }
+}
 
 /// One step of the state, at one position in the total order.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -91,7 +98,7 @@ pub(super) struct Bootstrap {
 
 wire!(struct Bootstrap { voters, limits, wait });
 
-impl super::codec::Wire for Change {
+impl Wire for Change {
     fn put(&self, out: &mut Vec<u8>) {
         match self {
             Self::Activate { ring, members, ready, continuous, bootstrap } => {
@@ -124,7 +131,6 @@ impl super::codec::Wire for Change {
 
     #[inline]
     fn take(from: &mut Bytes) -> Result<Self, super::Malformed> {
-        use super::codec::Wire;
         Ok(match u8::take(from)? {
             0 => Self::Activate {
                 ring: Wire::take(from)?,
@@ -151,7 +157,7 @@ pub(super) struct EncodedChange {
 
 impl From<Change> for EncodedChange {
     fn from(change: Change) -> Self {
-        let bytes = super::codec::Wire::encoded(&change).into();
+        let bytes = Wire::encoded(&change).into();
         Self { change, bytes }
     }
 }
@@ -159,7 +165,7 @@ impl From<Change> for EncodedChange {
 /// The effects of a change that users can observe.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Effect {
-    /// A lock was granted, or is gone.
+    /// A lock was granted.
     Lock(Claim),
     /// Somebody waits for what this claim holds.
     Wanted(Claim),
@@ -184,10 +190,10 @@ pub(super) enum Effect {
         queue: String,
         message: Position,
     },
-    /// Something becomes due after this time.
-    Armed {
+    /// Something becomes due after this time; `None` if it no longer does.
+    Deadline {
         due: Due,
-        after: Duration,
+        after: Option<Duration>,
     },
 }
 
@@ -312,7 +318,7 @@ impl Ledger {
                 }),
             Operation::Release { number } => {
                 let claim = Claim { number: *number, ..claim };
-                let names = self.locks.release(claim, false, effects);
+                let names = self.locks.release(claim);
                 if self.unknown_holders.is_none() {
                     self.locks.settle(&names, at, &self.sessions, effects);
                 }
@@ -410,9 +416,25 @@ impl Ledger {
         }
     }
 
-    /// All deadlines with their full durations, for a member that has just received the state.
-    pub(super) fn dues(&self) -> impl Iterator<Item = (Due, Duration)> {
-        self.map.dues().chain(self.timers.dues())
+    /// For each entry and timer of the present state: its deadline with the full duration, if it has one.
+    pub(super) fn dues(&self) -> impl Iterator<Item = Option<(Due, Duration)>> + use<> {
+        self.map.dues().chain(self.timers.dues().map(Some))
+    }
+
+    /// The encoding of the present state with an empty map, in small parts that are made on demand.
+    pub(super) fn parts(&self) -> impl Iterator<Item = Vec<u8>> + use<> {
+        let head = [
+            self.ring.encoded(),
+            self.era.encoded(),
+            self.voters.encoded(),
+            self.voters_changed.encoded(),
+            self.ready.encoded(),
+            self.limits.encoded(),
+            self.unknown_holders.encoded(),
+            self.sessions.encoded(),
+        ];
+        let tables = self.locks.parts().chain(self.queues.parts()).chain(self.timers.parts());
+        head.into_iter().chain(tables).chain([Map::default().encoded()])
     }
 }
 

@@ -2,7 +2,8 @@
 //! [SV-7]
 
 use super::{Claim, Effect, SessionState, bounds};
-use crate::services::codec::wire;
+use crate::services::codec::{Malformed, Wire, wire};
+use crate::services::cow_map::CowMap;
 use crate::services::{Limits, Position, Refusal, Session};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
@@ -24,20 +25,50 @@ wire!(struct QueuedMessage { payload, attempts, taken });
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 struct Queue {
     /// By position, so that a returned message keeps its place in the queue.
-    letters: BTreeMap<Position, QueuedMessage>,
+    letters: CowMap<Position, QueuedMessage>,
     receivers: VecDeque<Claim>,
 }
 
 wire!(struct Queue { letters, receivers });
 
+impl Queue {
+    fn remove_receiver(&mut self, claim: Claim) {
+        if let Some(index) = self.receivers.iter().position(|receiver| *receiver == claim) {
+            self.receivers.remove(index);
+        }
+    }
+
+    fn is_unused(&self) -> bool {
+        self.letters.is_empty() && self.receivers.is_empty()
+    }
+}
+
 /// All queues. One without messages and receivers is forgotten.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(in crate::services) struct Queues {
-    queues: BTreeMap<String, Queue>,
+    queues: CowMap<String, Queue>,
     bytes: u64,
+    /// The queue at which each receiver waits.
+    waiting: BTreeMap<Claim, String>,
+    /// The queue of each message that a receiver has.
+    taken: BTreeMap<Claim, (String, Position)>,
 }
 
-wire!(struct Queues { queues, bytes });
+/// Without the indexes, which follow from the queues.
+impl Wire for Queues {
+    fn put(&self, out: &mut Vec<u8>) {
+        self.parts().for_each(|part| out.extend(part));
+    }
+    fn take(from: &mut Bytes) -> Result<Self, Malformed> {
+        let mut all = Self { queues: Wire::take(from)?, bytes: Wire::take(from)?, ..Self::default() };
+        for (name, queue) in all.queues.iter() {
+            all.waiting.extend(queue.receivers.iter().map(|claim| (*claim, name.clone())));
+            all.taken
+                .extend(queue.letters.iter().filter_map(|(at, letter)| Some((letter.taken?, (name.clone(), *at)))));
+        }
+        Ok(all)
+    }
+}
 
 type Sessions = BTreeMap<Session, SessionState>;
 
@@ -49,7 +80,7 @@ impl Queues {
 
     /// Messages in all queues, and their bytes.
     pub(in crate::services) fn usage(&self) -> (u64, u64) {
-        (self.queues.values().map(|queue| queue.letters.len() as u64).sum(), self.bytes)
+        (self.queues.iter().map(|(_, queue)| queue.letters.len() as u64).sum(), self.bytes)
     }
 
     pub(in crate::services) fn letter(&self, name: &str, message: Position) -> Option<&QueuedMessage> {
@@ -58,11 +89,7 @@ impl Queues {
 
     /// What a session has taken and not confirmed.
     pub(in crate::services) fn taken_by(&self, session: Session) -> impl Iterator<Item = (Claim, &String, Position)> {
-        self.queues.iter().flat_map(move |(name, queue)| {
-            queue.letters.iter().filter_map(move |(at, letter)| {
-                letter.taken.filter(|claim| claim.session == session).map(|claim| (claim, name, *at))
-            })
-        })
+        self.taken.range(Claim::all_of(session)).map(|(claim, (name, message))| (*claim, name, *message))
     }
 
     pub(super) fn send(&mut self, at: Position, name: &str, payload: Bytes, limits: &Limits) -> Result<(), Refusal> {
@@ -74,7 +101,7 @@ impl Queues {
         self.check_new(name, limits)?;
         self.bytes += size;
         let letter = QueuedMessage { payload, attempts: 0, taken: None };
-        self.queues.entry(name.to_owned()).or_default().letters.insert(at, letter);
+        self.queues.get_or_default(name.to_owned()).letters.insert(at, letter);
         Ok(())
     }
 
@@ -87,9 +114,10 @@ impl Queues {
 
     pub(super) fn receive(&mut self, name: &str, claim: Claim, limits: &Limits) -> Result<(), Refusal> {
         self.check_new(name, limits)?;
-        let queue = self.queues.entry(name.to_owned()).or_default();
-        bounds::count(queue.receivers.len() as u64 + 1, limits.waiting, "receivers", "one queue")?;
-        queue.receivers.push_back(claim);
+        let count = self.queues.get(name).map_or(0, |queue| queue.receivers.len() as u64);
+        bounds::count(count + 1, limits.waiting, "receivers", "one queue")?;
+        self.queues.get_or_default(name.to_owned()).receivers.push_back(claim);
+        self.waiting.insert(claim, name.to_owned());
         Ok(())
     }
 
@@ -97,21 +125,25 @@ impl Queues {
     pub(super) fn settle(&mut self, name: &str, sessions: &Sessions, effects: &mut Vec<Effect>) {
         let Some(queue) = self.queues.get_mut(name) else { return };
         let present = |claim: &Claim| sessions.get(&claim.session).is_some_and(|session_state| session_state.present);
-        while let Some((&message, letter)) = queue.letters.iter_mut().find(|(_, letter)| letter.taken.is_none())
-            && let Some(next) = queue.receivers.iter().position(present)
-            && let Some(claim) = queue.receivers.remove(next)
-        {
+        let free = queue.letters.iter().filter(|(_, letter)| letter.taken.is_none()).map(|(message, _)| *message);
+        let pairs: Vec<_> = queue.receivers.iter().copied().filter(present).zip(free).collect();
+        for (claim, message) in pairs {
+            queue.remove_receiver(claim);
+            self.waiting.remove(&claim);
+            self.taken.insert(claim, (name.to_owned(), message));
+            let Some(letter) = queue.letters.get_mut(&message) else { continue };
             letter.taken = Some(claim);
             letter.attempts = letter.attempts.saturating_add(1);
             effects.push(Effect::Taken { claim, queue: name.to_owned(), message });
         }
-        if queue.letters.is_empty() && queue.receivers.is_empty() {
+        if queue.is_unused() {
             self.queues.remove(name);
         }
     }
 
     pub(super) fn settle_all(&mut self, sessions: &Sessions, effects: &mut Vec<Effect>) {
-        let names: Vec<_> = self.queues.keys().cloned().collect();
+        let busy = self.queues.iter().filter(|(_, queue)| !queue.letters.is_empty() && !queue.receivers.is_empty());
+        let names: Vec<_> = busy.map(|(name, _)| name.clone()).collect();
         names.iter().for_each(|name| self.settle(name, sessions, effects));
     }
 
@@ -120,14 +152,13 @@ impl Queues {
         let missing = || Refusal::Missing { what: "message taken by this member".to_owned() };
         let letters = &mut self.queues.get_mut(name).ok_or_else(missing)?.letters;
         let letter = letters.get_mut(&Position { number: message.number & !UNSEEN, ..message }).ok_or_else(missing)?;
-        if letter.taken.is_none_or(|claim| claim.session != by) {
-            return Err(missing());
-        }
+        let claim = letter.taken.filter(|claim| claim.session == by).ok_or_else(missing)?;
         if message.number & UNSEEN != 0 {
             letter.attempts = letter.attempts.saturating_sub(1);
             return Ok(());
         }
         letter.taken = None;
+        self.taken.remove(&claim);
         if done {
             self.bytes -= letter.payload.len() as u64;
             letters.remove(&message);
@@ -136,19 +167,30 @@ impl Queues {
     }
 
     pub(super) fn withdraw(&mut self, claim: Claim) {
-        self.queues.retain(|_, queue| {
-            queue.receivers.retain(|receiver| *receiver != claim);
-            !queue.letters.is_empty() || !queue.receivers.is_empty()
-        });
+        let Some(name) = self.waiting.remove(&claim) else { return };
+        let Some(queue) = self.queues.get_mut(&name) else { return };
+        queue.remove_receiver(claim);
+        if queue.is_unused() {
+            self.queues.remove(&name);
+        }
     }
 
     pub(super) fn end(&mut self, session: Session) {
-        self.queues.retain(|_, queue| {
-            queue.receivers.retain(|receiver| receiver.session != session);
-            for letter in queue.letters.values_mut().filter(|l| l.taken.is_some_and(|c| c.session == session)) {
+        while let Some((&claim, _)) = self.waiting.range(Claim::all_of(session)).next() {
+            self.withdraw(claim);
+        }
+        while let Some((&claim, (name, message))) = self.taken.range(Claim::all_of(session)).next() {
+            if let Some(letter) = self.queues.get_mut(name).and_then(|queue| queue.letters.get_mut(message)) {
                 letter.taken = None;
             }
-            !queue.letters.is_empty() || !queue.receivers.is_empty()
+            self.taken.remove(&claim);
+        }
+    }
+
+    pub(super) fn parts(&self) -> impl Iterator<Item = Vec<u8>> + use<> {
+        let queues = self.queues.clone().into_iter().flat_map(|(name, queue)| {
+            std::iter::once(name.encoded()).chain(queue.letters.into_parts()).chain([queue.receivers.encoded()])
         });
+        std::iter::once(self.queues.encoded_len()).chain(queues).chain([self.bytes.encoded()])
     }
 }

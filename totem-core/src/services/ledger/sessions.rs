@@ -179,7 +179,7 @@ impl Ledger {
 
     /// Releases everything that a session owns. If it `died`, its locks are poisoned.
     pub(super) fn clear(&mut self, session: Session, died: bool, effects: &mut Vec<Effect>) {
-        self.locks.end(session, died, effects);
+        self.locks.end(session, died);
         self.queues.end(session);
         self.map.end(session, effects);
     }

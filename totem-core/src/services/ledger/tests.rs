@@ -11,11 +11,13 @@ struct Table {
     ledger: Ledger,
     copies: States,
     number: u64,
+    deadlines: BTreeMap<Due, Duration>,
 }
 
 impl Table {
     fn new(limits: Limits) -> Self {
-        let mut table = Self { ledger: Ledger::default(), copies: States::default(), number: 0 };
+        let mut table =
+            Self { ledger: Ledger::default(), copies: States::default(), number: 0, deadlines: BTreeMap::new() };
         let voters: BTreeSet<_> = (1..=3).map(NodeId).collect();
         let bootstrap = Bootstrap { voters, limits, wait: Duration::from_secs(1) };
         table.view(5, &[1, 2, 3], Some(bootstrap));
@@ -27,6 +29,12 @@ impl Table {
         self.number += 1;
         let (at, mut effects) = (Position { ring: self.ledger.ring.seq, number: self.number }, Vec::new());
         self.ledger.apply(at, change, &mut self.copies, &mut effects);
+        for effect in &effects {
+            if let Effect::Deadline { due, after } = effect {
+                self.deadlines.remove(due);
+                self.deadlines.extend(after.map(|after| (due.clone(), after)));
+            }
+        }
         effects
     }
 
@@ -133,7 +141,7 @@ impl Claim {
 fn a_batch_is_written_whole_or_not_at_all() {
     let mut table = Table::new(Limits { entries: 3, bytes: 20, ..Limits::default() });
     assert_eq!(table.ask(1, Request::write(Batch::new().if_absent("a").put("a", "1").put("b", "1"))).1, done());
-    let version = table.ledger.map.entries()[&b"a"[..]].version;
+    let version = table.ledger.map.entries().get(&b"a"[..]).unwrap().version;
     let stale = Batch::new().if_version("a", Position { ring: 1, number: 1 }).put("b", "2");
     assert_eq!(
         table.ask(2, Request::write(stale)).1,
@@ -182,14 +190,14 @@ fn a_timer_fires_once_for_each_time_it_was_set() {
     let mut table = Table::new(Limits::default());
     let set = || Request::timer("t", Duration::from_secs(1), "q", "now");
     table.ask(1, set());
-    let old = table.ledger.dues().next().unwrap().0;
+    let old = table.ledger.dues().flatten().next().unwrap().0;
     table.ask(1, set().again_and_again());
     table.apply(&Change::Due { due: old });
     assert_eq!(table.ledger.queues.len("q"), 0, "it was set anew");
-    let due = table.ledger.dues().next().unwrap().0;
+    let due = table.ledger.dues().flatten().next().unwrap().0;
     table.apply(&Change::Due { due: due.clone() });
     table.apply(&Change::Due { due });
-    assert_eq!((table.ledger.queues.len("q"), table.ledger.dues().count()), (1, 1));
+    assert_eq!((table.ledger.queues.len("q"), table.ledger.dues().flatten().count()), (1, 1));
 }
 
 /// Any two majorities, before and after a change of voters, share a member that knows of it.
@@ -210,7 +218,6 @@ fn voters_change_one_at_a_time_and_only_with_those_who_know() {
 /// What is written of the state is read as the same state.
 #[test]
 fn the_state_travels() {
-    use crate::services::codec::Wire;
     let mut table = Table::new(Limits::default());
     table.ask(1, Request::lock("a"));
     table.ask(2, Request::lock("a").shared());
@@ -220,5 +227,32 @@ fn the_state_travels() {
     );
     table.ask(3, Request::send("q", "x"));
     table.ask(3, Request::timer("t", Duration::from_secs(1), "q", "now"));
+    table.ask(1, Request::receive("q"));
+    table.ask(2, Request::receive("q"));
+    let without_map = Ledger { map: Map::default(), ..table.ledger.clone() };
+    assert_eq!(table.ledger.parts().flatten().collect::<Vec<_>>(), without_map.encoded());
     assert_eq!(Ledger::decoded(table.ledger.encoded().into()), Ok(table.ledger));
+}
+
+/// Members track deadlines by these effects, so one that is not cancelled would stay in memory.
+#[test]
+fn the_effects_leave_exactly_the_pending_deadlines() {
+    let (mut table, hour) = (Table::new(Limits::default()), Duration::from_secs(3600));
+    let (put, timer) = (|| Batch::new().put("k", "").for_time(hour), || Request::timer("t", hour, "q", ""));
+    let writes = [put(), put(), put().delete("k"), put().put("k", ""), put().with_session()].map(Request::write);
+    let others = [Request::leave(), timer(), timer(), Request::cancel_timer("t")];
+    for request in writes.into_iter().chain(others) {
+        table.ask(1, request);
+        assert_eq!(table.deadlines, table.ledger.dues().flatten().collect());
+    }
+}
+
+#[test]
+fn a_request_for_very_many_locks_waits_for_the_last_of_them() {
+    let mut table = Table::new(Limits::default());
+    let last = table.ask(1, Request::lock("99999")).0;
+    let all = table.ask(2, Request::locks((50_000..100_000).map(|number| number.to_string()))).0;
+    assert!(table.held(all).is_none());
+    table.release(last);
+    assert!(table.held(all).is_some());
 }

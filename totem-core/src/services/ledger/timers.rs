@@ -2,10 +2,10 @@
 
 use super::{Effect, bounds, own};
 use crate::services::codec::wire;
+use crate::services::cow_map::CowMap;
 use crate::services::request::TimerSpec;
 use crate::services::{Limits, Position, Refusal};
 use bytes::Bytes;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// A deadline, with the version for which it was set. Its expiry has no effect on a later version.
@@ -17,10 +17,22 @@ pub(in crate::services) enum Due {
 
 wire!(enum Due, "due thing" { 0 = Entry { key, version }, 1 = Timer { name, version } });
 
+impl Due {
+    /// The change from which it counts.
+    pub(in crate::services) fn version(&self) -> Position {
+        let (Self::Entry { version, .. } | Self::Timer { version, .. }) = self;
+        *version
+    }
+}
+
+fn deadline(name: &str, version: Position, after: Option<Duration>) -> Effect {
+    Effect::Deadline { due: Due::Timer { name: name.to_owned(), version }, after }
+}
+
 /// Timers by name, with the place where each began.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub(in crate::services) struct Timers {
-    timers: BTreeMap<String, (Position, TimerSpec)>,
+    timers: CowMap<String, (Position, TimerSpec)>,
 }
 
 wire!(struct Timers { timers });
@@ -34,15 +46,14 @@ impl Timers {
         limits: &Limits,
         effects: &mut Vec<Effect>,
     ) -> Result<(), Refusal> {
-        let Some(timer) = timer else {
-            self.timers.remove(name);
-            return Ok(());
-        };
-        if !self.timers.contains_key(name) {
+        let before = self.timers.remove(name);
+        effects.extend(before.iter().map(|(version, _)| deadline(name, *version, None)));
+        let Some(timer) = timer else { return Ok(()) };
+        if before.is_none() {
             bounds::count(self.timers.len() as u64 + 1, limits.entries, "timers", "all members together")?;
         }
         self.timers.insert(name.to_owned(), (at, TimerSpec { payload: own(&timer.payload), ..timer.clone() }));
-        effects.push(Effect::Armed { due: Due::Timer { name: name.to_owned(), version: at }, after: timer.after });
+        effects.push(deadline(name, at, Some(timer.after)));
         Ok(())
     }
 
@@ -56,10 +67,10 @@ impl Timers {
     ) -> Option<(String, Bytes)> {
         let (began, timer) = self.timers.get_mut(name).filter(|timer| timer.0 == version)?;
         let message = (timer.queue.clone(), timer.payload.clone());
+        effects.push(deadline(name, version, None));
         if timer.again {
             *began = at;
-            let due = Due::Timer { name: name.to_owned(), version: at };
-            effects.push(Effect::Armed { due, after: timer.after });
+            effects.push(deadline(name, at, Some(timer.after)));
         } else {
             self.timers.remove(name);
         }
@@ -70,9 +81,11 @@ impl Timers {
         self.timers.get(name).is_some_and(|timer| timer.0 == version)
     }
 
-    pub(super) fn dues(&self) -> impl Iterator<Item = (Due, Duration)> {
-        self.timers
-            .iter()
-            .map(|(name, (version, timer))| (Due::Timer { name: name.clone(), version: *version }, timer.after))
+    pub(super) fn dues(&self) -> impl Iterator<Item = (Due, Duration)> + use<> {
+        self.timers.clone().into_iter().map(|(name, (version, timer))| (Due::Timer { name, version }, timer.after))
+    }
+
+    pub(super) fn parts(&self) -> impl Iterator<Item = Vec<u8>> + use<> {
+        self.timers.clone().into_parts()
     }
 }

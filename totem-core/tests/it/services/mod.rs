@@ -2,6 +2,7 @@
 
 mod chaos;
 mod checker;
+mod deadlines;
 mod directories;
 mod disk;
 mod fast_path;
