@@ -13,6 +13,8 @@ use std::time::Duration;
 use thiserror::Error;
 use totem_core::services::{Backup, Malformed, Restored};
 
+/// How many changes of the membership a backup tolerates.
+const SNAPSHOT_ATTEMPTS: u32 = 5;
 /// How often, and at what interval, a backup tries to lock its directory.
 const LOCK_ATTEMPTS: u32 = 100;
 const LOCK_INTERVAL: Duration = Duration::from_millis(10);
@@ -61,12 +63,24 @@ impl Fleet {
         let (path, failed) = (file.as_ref().to_owned(), StoreError::at(file.as_ref()));
         let look = move || (position_in(&path), path);
         let (before, path) = threads::blocking("fleet-backup", look).await.map_err(&failed)?;
-        self.current().await?;
-        let backup = self.look(|services| services.backup()).await.ok_or(Refusal::Withdrawn)?;
-        let backup = backup.ok_or(Refusal::TimedOut)?;
+        let backup = self.committed_snapshot().await?;
         let at = backup.position();
         threads::blocking("fleet-backup", move || save(backup, &path, before)).await.flatten().map_err(failed)?;
         Ok(at)
+    }
+
+    /// A snapshot may end with uncommitted changes. They are committed once a later request of the same ring is.
+    async fn committed_snapshot(&self) -> Result<Backup, Refusal> {
+        self.current().await?;
+        for _ in 0..SNAPSHOT_ATTEMPTS {
+            let backup = self.look(|services| services.backup()).await.ok_or(Refusal::Withdrawn)?;
+            self.current().await?;
+            let committed = self.look(|services| services.position()).await.ok_or(Refusal::Withdrawn)?;
+            if let Some(backup) = backup.filter(|backup| backup.position().ring == committed.ring) {
+                return Ok(backup);
+            }
+        }
+        Err(Refusal::TimedOut)
     }
 
     /// Verifies a [backup](Fleet::backup) and restores it into the empty state directory of `config`.
