@@ -388,9 +388,9 @@ impl Core {
     /// Sends the existing entries under `prefix`, then every change to them.
     pub(super) fn watch(&mut self, prefix: bytes::Bytes, changes: feed::Sender<feed::Changes>) {
         self.remove_closed_readers();
-        for (key, entry) in self.services.entries(&prefix) {
-            changes.send(Change { key: key.clone(), entry: Some(entry.clone()), at: entry.version, lagged: false });
-        }
+        let change =
+            |(key, entry): (_, super::Entry)| Change { key, at: entry.version, entry: Some(entry), lagged: false };
+        changes.begin_with(self.services.snapshot_entries(&prefix).map(change));
         self.watches.push((prefix.clone(), changes));
         self.services.watch(prefix, None);
     }

@@ -2,6 +2,7 @@
 
 use super::{Bytes, Change, News, Position};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::mpsc;
 
@@ -9,6 +10,8 @@ use tokio::sync::mpsc;
 const LIMIT: usize = 16 << 20;
 /// The bytes counted per item in addition to its content.
 const OVERHEAD: usize = 160;
+/// The bytes of changes that may wait for each initial entry of a watch.
+const BYTES_PER_INITIAL: usize = 16;
 
 /// The items queued for one reader.
 pub(super) trait Buffer: Default {
@@ -36,7 +39,11 @@ pub(super) fn channel<B: Buffer>() -> (Sender<B>, Receiver<B>) {
 
 impl<B: Buffer> Sender<B> {
     pub(super) fn send(&self, item: B::Item) {
-        self.buffer.lock().unwrap_or_else(PoisonError::into_inner).push(item);
+        self.update(|buffer| buffer.push(item));
+    }
+
+    fn update(&self, update: impl FnOnce(&mut B)) {
+        update(&mut self.buffer.lock().unwrap_or_else(PoisonError::into_inner));
         // Fails if the reader is already woken, or gone.
         let _ = self.wake.try_send(());
     }
@@ -109,6 +116,28 @@ pub(super) struct Changes {
     overflow: BTreeMap<Bytes, Change>,
     /// Whether changes in the overflow were coalesced.
     skipped: bool,
+    initial: Option<Initial>,
+}
+
+/// The entries that existed when a watch began. They are queued gradually, so that many do not stall the loop.
+struct Initial {
+    entries: Box<dyn Iterator<Item = Change> + Send>,
+    /// The changes that follow them.
+    later: VecDeque<Change>,
+}
+
+impl fmt::Debug for Initial {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Initial").finish_non_exhaustive()
+    }
+}
+
+impl Sender<Changes> {
+    /// Sends these before any change.
+    pub(super) fn begin_with(&self, entries: impl Iterator<Item = Change> + Send + 'static) {
+        let initial = Initial { entries: Box::new(entries.fuse()), later: VecDeque::new() };
+        self.update(|changes| changes.initial = Some(initial));
+    }
 }
 
 fn size_of_change(change: &Change) -> usize {
@@ -127,12 +156,18 @@ impl Changes {
         self.bytes += size_of_change(&change);
         self.queue.push_back(change);
     }
-}
 
-impl Buffer for Changes {
-    type Item = Change;
+    /// Takes up to `count` of the initial entries and of the changes that wait for them.
+    fn advance_initial(&mut self, count: usize) {
+        let Some(mut initial) = self.initial.take() else { return };
+        for _ in 0..count {
+            let Some(change) = initial.entries.next().or_else(|| initial.later.pop_front()) else { return };
+            self.add(change);
+        }
+        self.initial = Some(initial);
+    }
 
-    fn push(&mut self, change: Change) {
+    fn add(&mut self, change: Change) {
         if self.bytes < LIMIT && self.overflow.is_empty() {
             return self.enqueue(change);
         }
@@ -141,13 +176,41 @@ impl Buffer for Changes {
             self.overflow.insert(change.key.clone(), change);
         }
     }
+}
+
+impl Buffer for Changes {
+    type Item = Change;
+
+    fn push(&mut self, change: Change) {
+        let Some(initial) = &mut self.initial else { return self.add(change) };
+        let count = size_of_change(&change) / BYTES_PER_INITIAL;
+        initial.later.push_back(change);
+        self.advance_initial(count);
+    }
 
     fn pop(&mut self) -> Option<Change> {
+        self.advance_initial(1);
         if self.queue.is_empty() {
             let mut latest: Vec<Change> = std::mem::take(&mut self.overflow).into_values().collect();
             latest.sort_by_key(|change| change.at);
             latest.into_iter().for_each(|change| self.enqueue(change));
         }
         self.queue.pop_front().inspect(|change| self.bytes -= size_of_change(change))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn changes_follow_the_initial_entries_of_a_watch() {
+        let change = |number| Change { key: "k".into(), entry: None, at: Position { ring: 1, number }, lagged: false };
+        for initial in [0, 1, 50, 990] {
+            let (sender, receiver) = channel::<Changes>();
+            sender.begin_with((0..initial).map(change));
+            (initial..1000).for_each(|number| sender.send(change(number)));
+            assert!(std::iter::from_fn(|| receiver.buffer.lock().unwrap().pop()).eq((0..1000).map(change)));
+        }
     }
 }

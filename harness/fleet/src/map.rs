@@ -108,11 +108,12 @@ impl Map {
 
     /// Returns the entries whose keys start with `prefix`, sorted by key. It reads and waits like [`get`](Self::get).
     pub async fn entries(&self, prefix: impl AsRef<[u8]>) -> Vec<(Bytes, Entry)> {
-        let cut = self.prefix.len();
-        let entries = self.read(self.key(prefix), move |services, prefix| {
-            services.entries(prefix).map(|(key, entry)| (key.slice(cut..), entry.clone())).collect()
-        });
-        entries.await
+        let mut entries = Vec::new();
+        for (key, entry) in self.read(self.key(prefix), Services::snapshot_entries).await {
+            entries.push((key.slice(self.prefix.len()..), entry));
+            tokio::task::consume_budget().await;
+        }
+        entries
     }
 
     async fn read<T: Send + 'static>(

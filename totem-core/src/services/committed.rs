@@ -18,6 +18,17 @@ fn from(prefix: &[u8]) -> (Bound<&[u8]>, Bound<&[u8]>) {
     (Bound::Included(prefix), Bound::Unbounded)
 }
 
+/// Replaces applied entries with what they were before. Both are in key order.
+fn undone<K: Ord, V>(
+    applied: impl Iterator<Item = (K, V)>,
+    before: impl Iterator<Item = (K, Option<V>)>,
+) -> impl Iterator<Item = (K, V)> {
+    applied.merge_join_by(before, |a, b| a.0.cmp(&b.0)).filter_map(|either| match either {
+        EitherOrBoth::Left(unchanged) => Some(unchanged),
+        EitherOrBoth::Both(_, (key, before)) | EitherOrBoth::Right((key, before)) => Some((key, before?)),
+    })
+}
+
 impl Undo {
     pub(super) fn get<'a>(&'a self, map: &'a Map, key: &[u8]) -> Option<&'a Entry> {
         self.0.get(key).map_or_else(|| map.entries().get(key), |before| before.front()?.as_ref())
@@ -29,10 +40,12 @@ impl Undo {
         prefix: &'a [u8],
     ) -> impl Iterator<Item = (&'a Bytes, &'a Entry)> {
         let applied = map.entries().range::<[u8], _>(from(prefix)).take_while(move |(key, _)| key.starts_with(prefix));
-        applied.merge_join_by(self.changed(prefix), |a, b| a.0.cmp(b.0)).filter_map(|either| match either {
-            EitherOrBoth::Left(unchanged) => Some(unchanged),
-            EitherOrBoth::Both(_, (key, before)) | EitherOrBoth::Right((key, before)) => Some((key, before?)),
-        })
+        undone(applied, self.changed(prefix))
+    }
+
+    pub(super) fn snapshot(&self, map: &Map, prefix: &[u8]) -> impl Iterator<Item = (Bytes, Entry)> + use<> {
+        let changed: Vec<_> = self.changed(prefix).map(|(key, before)| (key.clone(), before.cloned())).collect();
+        undone(map.entries().snapshot(Bytes::copy_from_slice(prefix)), changed.into_iter())
     }
 
     fn changed<'a>(&'a self, prefix: &'a [u8]) -> impl Iterator<Item = (&'a Bytes, Option<&'a Entry>)> {

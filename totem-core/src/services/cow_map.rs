@@ -181,6 +181,17 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
     }
 }
 
+impl<K: Ord + Clone + Borrow<[u8]>, V: Clone> CowMap<K, V> {
+    /// The entries with a key prefix as they are now. They are copied only as the iterator advances.
+    pub(super) fn snapshot(&self, prefix: K) -> impl Iterator<Item = (K, V)> + use<K, V> {
+        let (Ok((first, _)) | Err((first, _))) = self.search::<K>(&prefix);
+        let matches = move |(key, _): &(K, V)| <K as Borrow<[u8]>>::borrow(key).starts_with(prefix.borrow());
+        let later = self.chunks.iter().skip(first + 1).take_while(|chunk| matches(&chunk[0]));
+        let chunks: Vec<_> = self.chunks.get(first).into_iter().chain(later).cloned().collect();
+        chunks.into_iter().flat_map(Arc::unwrap_or_clone).filter(matches)
+    }
+}
+
 impl<K, V> Default for CowMap<K, V> {
     fn default() -> Self {
         Self { chunks: Vec::new(), len: 0 }
@@ -272,6 +283,16 @@ mod tests {
             assert!(!model.iter().any(|(key, value)| matches(key, value)));
             assert_eq!(map.encoded(), model.encoded());
             assert_eq!(clone.into_parts().flatten().collect::<Vec<_>>(), cloned.encoded());
+        }
+    }
+
+    #[test]
+    fn a_snapshot_has_the_keys_with_its_prefix() {
+        let key = |number: u32| number.to_string().into_bytes();
+        let map: CowMap<_, _> = (0..3000).step_by(7).map(|number| (key(number), ())).collect();
+        for prefix in (0..400).map(key).chain([vec![], b"a".into()]) {
+            let expected = map.keys().filter(|key| key.starts_with(&prefix)).cloned();
+            assert!(map.snapshot(prefix.clone()).map(|(key, ())| key).eq(expected));
         }
     }
 }

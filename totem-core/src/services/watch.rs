@@ -45,6 +45,11 @@ impl Services {
         self.committed.undo.entries(&self.replica.ledger.map, prefix)
     }
 
+    /// The same entries, to be read later or on another thread. The call itself is quick even for a million entries.
+    pub fn snapshot_entries(&self, prefix: &[u8]) -> impl Iterator<Item = (Bytes, Entry)> + Send + use<> {
+        self.committed.undo.snapshot(&self.replica.ledger.map, prefix)
+    }
+
     /// A registered state, as this member knows it.
     pub fn state<S: Any>(&self, name: &str) -> Option<&S> {
         self.replica.copies.get(name).and_then(<dyn Any>::downcast_ref)

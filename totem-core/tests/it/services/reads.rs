@@ -36,6 +36,10 @@ fn digest(services: &Services) -> u64 {
         assert_eq!(services.get(key), Some(entry));
         (key, entry.value.len(), entry.version).hash(&mut hasher);
     }
+    for prefix in [&b""[..], b"key", b"key2"] {
+        let owned = services.entries(prefix).map(|(key, entry)| (key.clone(), entry.clone()));
+        assert!(services.snapshot_entries(prefix).eq(owned));
+    }
     (0..4).for_each(|n| services.get(format!("key{n}").as_bytes()).is_some().hash(&mut hasher));
     (services.queue_len("queue"), services.job_count("jobs")).hash(&mut hasher);
     services.state::<Journal>("journal").map(|journal| journal.digest).hash(&mut hasher);
