@@ -50,8 +50,9 @@ use writer::Writer;
 const MAX_DEPTH: usize = 10_000;
 /// A generous estimate for derived code without optimization. Only the pages in use take memory.
 const STACK_PER_LEVEL: usize = 32 << 10;
-/// How many missing scalars of a value are examined, two per field. Each takes a decoding of the whole value.
-const MAX_PROBES: usize = 256;
+/// Missing scalars are examined until both limits are reached. Each takes a decoding of the whole value.
+const PROBES: usize = 256;
+const PROBED_BYTES: usize = 256 << 20;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Format {
@@ -84,6 +85,9 @@ pub enum CodecError {
         /// What is wrong.
         reason: String,
     },
+    /// There is nothing to decode, and the entry may exist all the same.
+    #[error("cannot read: this member has left the fleet without a replica")]
+    NoReplica,
 }
 
 /// An error from a typed request.
@@ -212,8 +216,8 @@ fn decode_with<T>(bytes: &[u8], read: fn(Format, &[u8]) -> Result<T, Error>) -> 
 }
 
 /// serde does not tell a decoder what it skips under `flatten`, `tag` or `untagged`. So the value is encoded again. A
-/// scalar that is missing then may have been read under an alias, or converted: it is lost if changing it has no
-/// effect.
+/// scalar that is missing then may have been read under an alias, or converted: it is lost if it can be replaced
+/// with something invalid.
 fn read_lossless<T: Serialize + DeserializeOwned>(format: Format, item: &[u8]) -> Result<T, Error> {
     let (value, mut kept) = (format.read(item)?, Vec::with_capacity(item.len()));
     format.write(&value, &mut kept)?;
@@ -224,8 +228,11 @@ fn read_lossless<T: Serialize + DeserializeOwned>(format: Format, item: &[u8]) -
     let exact = schema.digest(&value)?.exact;
     let missing = missing::missing(item, &kept, &schema.names.unwrap_or_default())?;
     drop(kept);
-    for scalar in missing.into_iter().take(MAX_PROBES) {
-        if scalar.variations(item).all(|varied| format.reads_as::<T>(&varied, exact) == Ok(true)) {
+    // A default such as the present time makes each decoding different.
+    let is_repeatable = missing.is_empty() || format.reads_as::<T>(item, exact)?;
+    for scalar in missing.into_iter().take(PROBES.max(PROBED_BYTES / item.len())) {
+        let is_accepted = |probe: Vec<u8>| format.reads_as::<T>(&probe, exact).is_ok_and(|same| same || !is_repeatable);
+        if scalar.probes(item).any(is_accepted) {
             let name = String::from_utf8_lossy(scalar.name);
             return Err(Error::custom(format_args!("it has data in fields that this program does not know: '{name}'")));
         }

@@ -92,8 +92,9 @@ impl Services {
         self.announce_formats();
         // Some members have not reported: they are slow, or do not have the state.
         for ((check, state), reports) in std::mem::take(&mut self.checks.reports) {
-            self.compare(&state, &reports);
-            if (number.saturating_sub(OPEN_CHECKS)..number).contains(&check.number) {
+            let is_open = (number.saturating_sub(OPEN_CHECKS)..number).contains(&check.number);
+            self.compare(&state, &reports, if is_open { self.hellos.len().saturating_sub(reports.len()) } else { 0 });
+            if is_open {
                 self.checks.reports.insert((check, state), reports);
             }
         }
@@ -121,7 +122,7 @@ impl Services {
         let mut reports = self.checks.reports.remove(&key).unwrap_or_default();
         reports.insert(from, report);
         if reports.len() == self.hellos.len() {
-            return self.compare(&key.1, &reports);
+            return self.compare(&key.1, &reports, 0);
         }
         if report.commands.1 > 0 {
             self.check_later();
@@ -129,7 +130,8 @@ impl Services {
         self.checks.reports.insert(key, reports);
     }
 
-    fn compare(&mut self, state: &str, reports: &Reports) {
+    /// `awaited` more reports may still come.
+    fn compare(&mut self, state: &str, reports: &Reports, awaited: usize) {
         let Some(&own) = reports.get(&self.me) else {
             let source = reference(reports, |report| Some(report.summary()));
             return source.first().into_iter().for_each(|&source| self.ask_for_snapshot(state, source));
@@ -143,8 +145,15 @@ impl Services {
         // others still do.
         let by_content = reference(reports, content);
         let has_matched = |node: &NodeId| self.checks.matched.get(&(state.to_owned(), *node)).copied() == run(node);
-        let is_odd = !reference(reports, replies).contains(&self.me)
-            || (!by_content.contains(&self.me) && by_content.len() > 1 && by_content.iter().any(has_matched));
+        let by_replies = reference(reports, replies);
+        let lead = |group: &BTreeSet<NodeId>, part: Part| {
+            let same = reports.values().filter(|report| evidence(part)(report) == evidence(part)(&own)).count();
+            (!group.contains(&self.me)).then(|| group.len().saturating_sub(same))
+        };
+        let counts_content = by_content.len() > 1 && by_content.iter().any(has_matched);
+        // By how many reports this member is outvoted.
+        let lead =
+            lead(&by_replies, Report::replies).max(lead(&by_content, Report::content).filter(|_| counts_content));
         let mut differing = Vec::new();
         for (node, report) in reports {
             let has_differed = self.checks.differing.get(state).is_some_and(|nodes| nodes.contains(node));
@@ -159,8 +168,10 @@ impl Services {
             }
         }
         self.checks.differing.insert(state.to_owned(), differing);
-        if is_odd {
-            self.stop_state(state, StateFault::Diverged);
+        match lead {
+            Some(lead) if awaited == 0 || lead > awaited => self.stop_state(state, StateFault::Diverged),
+            Some(_) => self.check_later(),
+            None => {}
         }
     }
 }

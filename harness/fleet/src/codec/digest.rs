@@ -9,8 +9,6 @@ use twox_hash::XxHash3_128;
 /// Sequences whose order is part of their value. Any other may come from a hash table or a heap.
 const ORDERED: [&str; 4] =
     ["alloc::vec::", "[", "alloc::collections::vec_deque::", "alloc::collections::linked_list::"];
-/// Strings that are stored as they are written. Any other may have been joined from a hash table.
-const LITERAL: [&str; 5] = ["alloc::string::", "std::path::", "bytes::", "serde_bytes::", "serde_json::value::"];
 const POINTERS: [&str; 4] = ["&", "alloc::boxed::Box<", "alloc::sync::Arc<", "alloc::rc::Rc<"];
 
 pub(crate) fn hash(bytes: impl AsRef<[u8]>) -> u64 {
@@ -94,8 +92,7 @@ impl Digest {
 /// What the values that were hashed show of their types.
 #[derive(Debug, Default)]
 pub(crate) struct Schema {
-    /// For each struct, hashes of the field or variant that holds it, and of the names of its own fields. For each
-    /// string, the former and how it was hashed.
+    /// For each struct, hashes of the field or variant that holds it, and of the names of its own fields.
     pub(crate) layouts: BTreeSet<(u64, u64)>,
     /// If set, collects hashes of the names of fields and variants.
     pub(super) names: Option<BTreeSet<u64>>,
@@ -137,12 +134,12 @@ impl<'a> Hasher<'a> {
         if depth.is_multiple_of(16) { with_stack(16, || value.serialize(hasher)) } else { value.serialize(hasher) }
     }
 
-    fn is_one_of(&self, types: &[&str]) -> bool {
+    fn is_ordered(&self) -> bool {
         let mut name = self.declared;
         while let Some(target) = POINTERS.iter().find_map(|pointer| name.strip_prefix(pointer)) {
             name = target;
         }
-        types.iter().any(|prefix| name.starts_with(prefix))
+        ORDERED.iter().any(|prefix| name.starts_with(prefix))
     }
 
     fn compound(self, kind: Kind, name: &str) -> Result<Compound<'a>, Error> {
@@ -214,12 +211,10 @@ impl<'a> ser::Serializer for Hasher<'a> {
 
     fn serialize_bytes(self, bytes: &[u8]) -> Result<Digest, Error> {
         let literal = Digest { is_empty: bytes.is_empty(), ..Digest::scalar(Kind::String, hash(bytes)) };
-        let is_literal = self.declared == "str" || self.is_one_of(&LITERAL);
-        // A deploy may wrap a string in a type of its own, which changes the digest.
-        self.schema.layouts.insert((self.holder, u64::MAX - u64::from(is_literal)));
-        if is_literal {
+        if self.declared == "str" {
             return Ok(literal);
         }
+        // Any string other than a name may have been joined from a hash table.
         let sum = bytes.iter().fold(0, |sum, &byte| mix(0, byte.into()).wrapping_add(sum));
         Ok(Digest { ordered: literal.ordered, ..Digest::scalar(Kind::String, sum) })
     }
@@ -264,7 +259,7 @@ impl<'a> ser::Serializer for Hasher<'a> {
     }
 
     fn serialize_seq(self, _: Option<usize>) -> Result<Compound<'a>, Error> {
-        let kind = if self.is_one_of(&ORDERED) { Kind::List } else { Kind::Set };
+        let kind = if self.is_ordered() { Kind::List } else { Kind::Set };
         self.compound(kind, "")
     }
 
@@ -322,6 +317,10 @@ impl Compound<'_> {
     fn field<T: Serialize + ?Sized>(&mut self, name: Digest, value: &T) -> Result<(), Error> {
         self.declare(name);
         let value = self.hasher.child(name.unordered, value)?;
+        // The tag of an enum: each variant has its own layout.
+        if type_name::<T>() == "str" && !self.is_variant {
+            self.hasher.holder = mix(self.hasher.holder, value.ordered);
+        }
         let all = self.items.plus(name.then(value));
         self.items = if value.is_empty { Digest { exact: all.exact, ..self.items } } else { all };
         Ok(())

@@ -6,50 +6,68 @@ use super::tokens::Tokens;
 use ciborium_ll::{Header, simple};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A scalar other than null, zero, `false` or an empty string.
-#[derive(Clone, Copy)]
+/// `[{{null: null}: null}, null]`, which has the wrong type for any ordinary field.
+const INVALID: &[u8] = b"\x82\xa1\xa1\xf6\xf6\xf6\xf6";
+/// The text `?`, which is the name of no variant.
+const UNKNOWN_VARIANT: &[u8] = b"\x61?";
+
+/// A value without parts. An empty collection is one too.
+#[derive(Clone, Copy, Default)]
 pub(super) struct Scalar<'a> {
-    /// The offsets of its first and last byte.
-    first: usize,
-    last: usize,
+    /// The range of its bytes.
+    start: usize,
+    end: usize,
     /// The name of the field that holds it.
     pub(super) name: &'a [u8],
     /// A hash of the names that lead to it. It is the same for all items of a collection.
     field: u64,
+    /// A hash of what may be the tags of the enums around it, whose variants can have fields of the same name.
+    tags: u64,
     /// A hash of all keys that lead to it, and of its value.
     identity: u64,
+    /// It is null, zero, `false`, or an empty string or collection.
+    is_empty: bool,
+    /// Its hash, if it is a text that may name a variant.
+    variant: Option<u64>,
 }
 
 impl Scalar<'_> {
-    /// Copies of the item in which this scalar has another value of its type: a close one, and an empty one.
-    pub(super) fn variations(self, item: &[u8]) -> impl Iterator<Item = Vec<u8>> {
-        let empty = match item[self.first] {
-            0xf9..=0xfb => vec![0xf9, 0, 0], // floats
-            0xf5 => vec![0xf4],              // true
-            initial => vec![initial & 0xe0],
-        };
-        let changes = [(self.last, vec![item[self.last] ^ 1]), (self.first, empty)];
-        changes.into_iter().map(move |(start, new)| [&item[..start], &new, &item[self.last + 1..]].concat())
+    /// Copies of the item that decode only if this scalar is skipped, or is read as `#[serde(other)]`. They fail before
+    /// a user's conversion could see invented data.
+    pub(super) fn probes(self, item: &[u8]) -> impl Iterator<Item = Vec<u8>> {
+        let replacements = std::iter::once(INVALID).chain(self.variant.map(|_| UNKNOWN_VARIANT));
+        replacements.map(move |new| [&item[..self.start], new, &item[self.end..]].concat())
     }
 }
 
-/// Compares two items of CBOR, and returns the first and last missing scalar of each field. `names` has hashes of the
-/// names of fields and variants in `kept`.
+/// Compares two items of CBOR, and returns the first and last missing scalar of each field, and each missing variant.
+/// `names` has hashes of the names of fields and variants in `kept`.
+///
+/// Empty scalars count only if `kept` has a new name, as after a renaming. Otherwise they are what a newer program
+/// writes for a field that it has added.
 pub(super) fn missing<'a>(stored: &'a [u8], kept: &[u8], names: &BTreeSet<u64>) -> Result<Vec<Scalar<'a>>, Error> {
-    let (mut keys, mut sums) = (Vec::new(), BTreeMap::<u64, u64>::new());
+    let (mut keys, mut new_names, mut enums) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
+    let mut sums = BTreeMap::<u64, u64>::new();
     let mut add =
         |field, term: u64| _ = sums.entry(field).and_modify(|sum| *sum = sum.wrapping_add(term)).or_insert(term);
     let mut collect_keys = |key| {
         let is_name = names.contains(&key);
-        keys.extend((!is_name).then_some(key));
+        if is_name {
+            new_names.extend([key])
+        } else {
+            keys.push(key)
+        }
         is_name
     };
-    walk(kept, names, &mut collect_keys, &mut |scalar| add(scalar.field, scalar.identity))?;
+    walk(kept, names, &mut collect_keys, &mut |scalar| {
+        add(scalar.field, scalar.identity);
+        enums.extend(scalar.variant.filter(|text| names.contains(text)).map(|_| scalar.field));
+    })?;
     keys.sort_unstable();
     // A key that has vanished may be the name of an unknown field.
     let mut is_name = |key| keys.binary_search(&key).is_err();
     let mut changed = BTreeSet::new();
-    walk(stored, names, &mut is_name, &mut |scalar| {
+    walk(stored, names, &mut |key| new_names.remove(&key) || is_name(key), &mut |scalar| {
         add(scalar.field, scalar.identity.wrapping_neg());
         changed.insert(scalar.field);
     })?;
@@ -58,27 +76,23 @@ pub(super) fn missing<'a>(stored: &'a [u8], kept: &[u8], names: &BTreeSet<u64>) 
         return Ok(Vec::new());
     }
 
-    let (mut counts, mut missing) = (BTreeMap::<_, usize>::new(), BTreeMap::new());
-    walk(kept, names, &mut is_name, &mut |scalar| {
-        if changed.contains(&scalar.field) {
-            *counts.entry(mix(scalar.field, scalar.identity)).or_default() += 1;
-        }
-    })?;
-    let mut lacking = BTreeSet::new();
-    walk(stored, names, &mut is_name, &mut |scalar| match counts.get_mut(&mix(scalar.field, scalar.identity)) {
-        Some(0) => _ = lacking.insert(scalar.identity),
-        Some(count) => *count -= 1,
-        None => {}
-    })?;
+    let (mut surplus, mut missing) = (BTreeMap::<_, isize>::new(), BTreeMap::new());
+    for (item, term) in [(stored, 1), (kept, -1)] {
+        walk(item, names, &mut is_name, &mut |scalar| {
+            if changed.contains(&scalar.field) {
+                *surplus.entry(scalar.identity).or_default() += term;
+            }
+        })?;
+    }
     // Of several equal scalars, any may be the missing one.
-    walk(stored, names, &mut is_name, &mut |scalar| {
-        let is_kept = counts.contains_key(&mix(scalar.field, scalar.identity)) && !lacking.contains(&scalar.identity);
-        if changed.contains(&scalar.field) && !is_kept {
-            missing.entry(scalar.field).or_insert([scalar; 2])[1] = scalar;
+    walk(stored, names, &mut is_name, &mut |mut scalar| {
+        if surplus.get(&scalar.identity) > Some(&0) && !(scalar.is_empty && new_names.is_empty()) {
+            scalar.variant.take_if(|text| names.contains(text) || !enums.contains(&scalar.field));
+            missing.entry((scalar.variant, scalar.field, scalar.tags)).or_insert([scalar; 2])[1] = scalar;
         }
     })?;
     let mut missing: Vec<_> = missing.into_values().flatten().collect();
-    missing.dedup_by_key(|scalar| scalar.last);
+    missing.dedup_by_key(|scalar| scalar.end);
     Ok(missing)
 }
 
@@ -88,8 +102,7 @@ fn walk<'a>(
     is_name: &mut dyn FnMut(u64) -> bool,
     visit: &mut dyn FnMut(Scalar<'a>),
 ) -> Result<(), Error> {
-    let root = Scalar { first: 0, last: 0, name: b"", field: 0, identity: 0 };
-    Walk { item, tokens: Tokens(item), names, is_name, visit }.value(root)
+    Walk { item, tokens: Tokens(item), names, is_name, visit }.value(Scalar::default())
 }
 
 struct Walk<'a, 'b> {
@@ -106,35 +119,41 @@ impl<'a> Walk<'a, '_> {
     }
 
     fn value(&mut self, mut at: Scalar<'a>) -> Result<(), Error> {
-        let start = self.offset();
-        match self.tokens.pull()?.0 {
+        let (start, mut has_parts) = (self.offset(), false);
+        while matches!(self.tokens.peek()?, Header::Tag(_)) {
+            self.tokens.pull()?;
+        }
+        let (header, bytes) = self.tokens.pull()?;
+        let mut is_empty = true;
+        match header {
             Header::Array(mut left) => {
                 while self.tokens.has_item(&mut left)? {
+                    has_parts = true;
                     self.value(at)?;
                 }
             }
             Header::Map(mut left) => {
-                let mut is_first = true;
                 while self.tokens.has_item(&mut left)? {
                     let entry = self.key(at)?;
-                    // The tag of an enum comes first. Each variant has its own fields.
-                    if std::mem::take(&mut is_first)
+                    // The tag of an enum comes first.
+                    if !std::mem::replace(&mut has_parts, true)
                         && let (Header::Text(_), tag) = { self.tokens }.pull()?
                         && self.names.contains(&hash(tag))
                     {
-                        at.field = mix(at.field, hash(tag));
+                        at.tags = mix(at.tags, hash(tag));
                     }
                     self.value(entry)?;
                 }
             }
-            Header::Tag(_) => self.value(at)?,
             Header::Positive(0) | Header::Float(0.0) | Header::Text(Some(0)) | Header::Bytes(Some(0)) => {}
             Header::Simple(simple::FALSE | simple::NULL | simple::UNDEFINED) => {}
-            _ => {
-                let end = self.offset();
-                let identity = mix(at.identity, hash(&self.item[start..end]));
-                (self.visit)(Scalar { first: start, last: end - 1, identity, ..at });
-            }
+            _ => is_empty = false,
+        }
+        if !has_parts {
+            let end = self.offset();
+            let identity = mix(at.identity, hash(&self.item[start..end]));
+            let variant = matches!(header, Header::Text(_)).then(|| hash(bytes));
+            (self.visit)(Scalar { start, end, identity, is_empty, variant, ..at });
         }
         Ok(())
     }

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BinaryHeap, HashMap, HashSet};
 use std::ffi::CString;
 use std::fmt::Debug;
 use std::net::{IpAddr, SocketAddr};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 macro_rules! types {
     ($($item:item)*) => { $(#[derive(Clone, PartialEq, Debug, Serialize, Deserialize)] $item)* };
@@ -179,19 +180,35 @@ proptest! {
 #[test]
 fn a_changed_type_opens_unless_it_ignores_data() {
     types! {
-        enum Currency { Euro, #[serde(other)] Other }
+        enum Currency { #[serde(alias = "Eur")] Euro, #[serde(other)] Other }
+        struct Older {}
+        struct Stamped { #[serde(default = "unique")] created: u64 }
         #[serde(from = "f64")]
         struct Cents(u64);
     }
+    fn unique() -> u64 {
+        static NEXT: AtomicU64 = AtomicU64::new(0);
+        NEXT.fetch_add(1, Ordering::Relaxed)
+    }
     impl From<f64> for Cents {
         fn from(euros: f64) -> Self {
+            assert_eq!(euros, 0.1, "a conversion sees only what was stored");
             Cents((euros * 100.0).round() as u64)
         }
     }
     assert!(!opens::<_, Renamed>(Account { balance: 1000 }));
     assert!(!opens::<_, Renamed>(Account { balance: euro() }));
     assert!(!opens::<_, Account<Currency>>(Account { balance: "Yen".to_owned() }));
-    assert!(opens::<_, Renamed>(Account { balance: (0, false, String::new(), None::<u8>) }));
+    assert!(!opens::<_, Account<Vec<Currency>>>(Account { balance: ["Eur", "Yen", "Eur"].map(String::from) }));
+    assert!(!opens::<_, Stamped>(Account { balance: 1000 }));
+    let empty = Account { balance: (0, false, String::new(), None::<u8>) };
+    assert!(opens::<_, Older>(empty.clone()) && !opens::<_, Older>(Account { balance: 1 }));
+    assert!(!opens::<_, Renamed>(empty));
+    assert!(!opens::<_, Renamed>(Account { balance: BTreeMap::from([(euro(), Vec::<u8>::new())]) }));
+    let all = (0..9).map(|n| (n.to_string(), [Currency::Euro, Currency::Other][n % 2].clone()));
+    let all = Account { balance: all.collect::<HashMap<_, _>>() };
+    assert!(opens::<_, Account<HashMap<String, Currency>>>(all.clone()));
+    assert!(opens::<_, Aliased<HashMap<String, Currency>>>(all));
     assert!(opens::<_, Aliased<Option<u64>>>(Account { balance: 1000 }));
     assert!(opens::<_, Account<Cents>>(Account { balance: 0.1 }));
 }
@@ -255,9 +272,9 @@ fn collections_without_an_order_have_equal_digests() {
     let set = || (0..50).collect::<HashSet<u8>>();
     let all = || digest(&(set(), Listed(set()), BinaryHeap::from_iter(set())));
     assert_eq!(all(), all());
-    let joined = || digest(&format_args!("{:?}", set())).0;
+    let joined = || digest(&format!("{:?}", set())).0;
     assert_eq!(joined(), joined());
-    assert_ne!(digest(&"ab".to_owned()).0, digest(&"ba".to_owned()).0);
+    assert_ne!(digest(&"ab".to_owned()).1, digest(&"ba".to_owned()).1);
 }
 
 #[test]
