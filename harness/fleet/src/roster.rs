@@ -195,8 +195,6 @@ fn name_in(key: &[u8]) -> String {
 pub(super) struct Reconfiguration {
     /// This member's pending voter change.
     votes: Option<RequestId>,
-    /// The voters as of this member's last request. They are committed once that has succeeded.
-    confirmed: BTreeSet<NodeId>,
     /// The voters are to be checked as soon as this member has stored the state.
     postponed: bool,
     /// A member was removed, and the ring does not know yet.
@@ -320,14 +318,11 @@ impl Core {
         let (me, voters) = (Config::number(&self.roster.borrow().config.name), self.services.voters());
         let request = match self.unlisted_voter(&voters) {
             _ if !voters.contains(&me) => Request::add_voter(me),
-            // The last change must be committed first: majorities that are two changes apart need not intersect.
-            Some(_) if self.reconfiguration.confirmed != voters => Request::current(),
             Some(gone) => Request::remove_voter(gone),
             None => return,
         };
         let now = self.clock.now();
-        (self.reconfiguration.votes, self.reconfiguration.confirmed) =
-            (Some(self.services.request(now, request)), voters);
+        self.reconfiguration.votes = Some(self.services.request(now, request));
     }
 
     pub(super) fn resume_voter_update(&mut self) {
@@ -359,7 +354,6 @@ impl Core {
         if matches!(outcome, Outcome::Done { .. }) {
             self.update_voters();
         } else {
-            self.reconfiguration.confirmed.clear();
             self.reconfiguration.retry_at = Some(self.clock.now() + RETRY_INTERVAL);
         }
         true

@@ -4,7 +4,7 @@ use super::bounds;
 use super::ledger::{Answer, Change, Claim, Command, Effect, Hold, UNSEEN, Verdict};
 use super::message::Message;
 use super::request::{Operation, What};
-use super::{Event, Holder, Outcome, Output, Refusal, Request, RequestId, Services, Standing, Taken, Token};
+use super::{Event, Holder, Outcome, Output, Position, Refusal, Request, RequestId, Services, Standing, Taken, Token};
 use crate::ring::Guarantee;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -161,8 +161,8 @@ impl Services {
     }
 
     /// Gives back a message that no user has seen. That does not count as an [attempt](Taken::attempts).
-    pub fn give_back_unseen(&mut self, queue: &str, message: super::Position) {
-        self.request_quietly(Request::give_back(queue, super::Position { number: message.number | UNSEEN, ..message }));
+    pub fn give_back_unseen(&mut self, queue: &str, message: Position) {
+        self.request_quietly(Request::give_back(queue, Position { number: message.number | UNSEEN, ..message }));
         self.request_quietly(Request::give_back(queue, message));
     }
 
@@ -202,6 +202,11 @@ impl Services {
             if !self.faults.behind.is_empty() && self.requests.pending[place].request.state_name().is_some() {
                 return;
             }
+            if matches!(self.requests.pending[place].request.what, What::Operation(Operation::Voter { .. }))
+                && self.committed_voter_change().is_none()
+            {
+                return;
+            }
             if let What::Release(of) = self.requests.pending[place].request.what
                 && self.requests.interests.get(&of).is_none_or(|interest| interest.number.is_none())
             {
@@ -228,13 +233,21 @@ impl Services {
         }
     }
 
+    /// The last change of the voters, if this view has committed it. The next one must wait for that: majorities that
+    /// are two changes apart need not intersect. [SV-12.8]
+    fn committed_voter_change(&self) -> Option<Position> {
+        Some(self.replica.ledger.voters_changed).filter(|at| Some(*at) <= self.safe_position())
+    }
+
     fn send_request(&mut self, place: usize) {
-        let (requests, ledger) = (&self.requests, &self.replica.ledger);
+        let requests = &self.requests;
         let (Some(session), Some(pending)) = (self.session, requests.pending.get(place)) else { return };
         let Some(number) = pending.number else { return };
         let operation = match &pending.request.what {
             What::Operation(Operation::Voter { node, votes, .. }) => {
-                Operation::Voter { node: *node, votes: *votes, after: ledger.voters_changed }
+                // A request that is resent in a new view cannot wait, because it has its number. It is refused.
+                let after = self.committed_voter_change().unwrap_or(Position { ring: u64::MAX, number: u64::MAX });
+                Operation::Voter { node: *node, votes: *votes, after }
             }
             What::Operation(operation) => operation.clone(),
             What::Release(of) => {
@@ -437,7 +450,7 @@ impl Services {
         }
     }
 
-    fn take(&mut self, claim: Claim, queue: &str, message: super::Position) {
+    fn take(&mut self, claim: Claim, queue: &str, message: Position) {
         let Some(id) = self.mine(claim) else { return };
         let Some(letter) = self.replica.ledger.queues.letter(queue, message) else { return };
         let (attempts, payload) = (letter.attempts.saturating_sub(1), letter.payload.clone());
@@ -452,7 +465,7 @@ impl Services {
     }
 
     /// Tells this member's users what a change means to them.
-    pub(super) fn emit_effect(&mut self, at: super::Position, effect: Effect) {
+    pub(super) fn emit_effect(&mut self, at: Position, effect: Effect) {
         match effect {
             Effect::Lock(claim) => {
                 if let Some(id) = self.mine(claim) {

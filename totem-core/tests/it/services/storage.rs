@@ -302,3 +302,17 @@ fn a_backup_begins_a_new_cluster_and_any_damage_to_it_is_refused() {
     restart_with(&mut world, 2, files);
     assert!(has(&world, 0, "before") && !has(&world, 0, "after") && world.services(0).unwrap().health().cluster != old);
 }
+
+/// Otherwise the two new voters would be a majority that the disk of the old one knows nothing of.
+#[test]
+fn a_second_voter_is_added_only_when_the_first_is_on_disk() {
+    let mut world = bootstrapped(1, 3, |world| world.config.voters.truncate(1));
+    world.machines[0].disk.hangs_until = world.now + ms(1500);
+    for i in [1, 2] {
+        world.request(i, Request::add_voter(super::id(i)));
+        world.run(ms(500));
+        assert_eq!(world.services(0).unwrap().voters().len(), 2);
+    }
+    world.run(ms(1500));
+    assert_eq!(world.services(0).unwrap().voters().len(), 3);
+}
