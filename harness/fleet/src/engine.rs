@@ -426,6 +426,11 @@ impl Core {
         self.request(Request::leave(), answer);
     }
 
+    /// Whether this member holds a lock, or may regain one by renewing its lease.
+    pub(super) fn has_grants(&self) -> bool {
+        self.claims.values().any(|claim| matches!(*claim.borrow(), Claim::Granted { .. }))
+    }
+
     /// Whether leaving has completed or timed out.
     pub(super) fn has_left(&self) -> bool {
         self.leave_deadline.is_some_and(|until| self.answers.is_empty() || self.clock.now() >= until)
@@ -595,10 +600,12 @@ impl Core {
         match standing {
             Standing::Waiting => {}
             Standing::Held { token, poisoned, .. } => {
+                self.reads.granted_at = self.services.delivered();
                 status.send_replace(Claim::Granted { token, poisoned });
                 self.note_grant(request, token);
             }
             Standing::Doubtful { token } => {
+                self.reads.granted_at = self.services.delivered();
                 status.send_replace(Claim::Granted { token, poisoned: None });
                 self.note_grant(request, token);
             }

@@ -11,6 +11,7 @@ use harness_drive::{queues, threads};
 use std::collections::VecDeque;
 use std::io;
 use std::net::TcpListener;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, mpsc};
 use std::time::Duration;
 use totem_core::link::Lapse;
@@ -81,9 +82,11 @@ impl Engine {
 
 impl Loop {
     fn run(mut self, end: mpsc::Sender<()>) {
-        while self.run_once().is_some() {}
+        // After a panic too, reads continue on the last replica.
+        let result = catch_unwind(AssertUnwindSafe(|| while self.run_once().is_some() {}));
         self.end();
         drop(end);
+        result.unwrap_or_else(|panic| resume_unwind(panic));
     }
 
     /// Runs one iteration. Returns `None` when the member has left.

@@ -205,7 +205,7 @@ mod tests {
 
     #[test]
     fn changes_follow_the_initial_entries_of_a_watch() {
-        let change = |number| Change { key: "k".into(), entry: None, at: Position { ring: 1, number }, lagged: false };
+        let change = |n: u32| Change { key: n.to_string().into(), entry: None, at: Position::default(), lagged: false };
         for initial in [0, 1, 50, 990] {
             let (sender, receiver) = channel::<Changes>();
             sender.begin_with((0..initial).map(change));

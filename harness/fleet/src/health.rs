@@ -63,7 +63,7 @@ impl Core {
         let (health, roster) = (self.services.health(), self.roster.borrow().clone());
         let hangs = health.writing_since.is_some_and(|since| now > since + WRITE_TIMEOUT);
         let writable = self.shared.can_act() && self.shared.view.borrow().iter().all(|view| view.awaited.is_empty());
-        let has_state = if self.upstream.is_some() { self.services.has_state() } else { health.caught_up };
+        let has_state = self.services.has_state() && (self.upstream.is_some() || health.caught_up);
         let ready = writable && has_state && self.leave_deadline.is_none() && !hangs && health.stopped.is_empty();
 
         let mut troubles =

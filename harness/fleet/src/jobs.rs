@@ -3,6 +3,7 @@
 use super::codec::{decode, encode, result};
 use super::engine::Startup;
 use super::lock::RETRY_INTERVAL;
+use super::reads::or_pending;
 use super::{CodecError, Fleet, Outcome, Position, Refusal, RequestError, Retry};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -206,7 +207,7 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
     /// It waits for a replica like [`Map::get`](super::Map::get).
     pub async fn len(&self) -> usize {
         let name = self.name.clone();
-        self.fleet.read_data(|_| true, move |services| services.job_count(&name)).await
+        or_pending(self.fleet.read_data(|_| true, move |services| services.job_count(&name)).await).await
     }
 
     /// Whether no job is waiting or running.
@@ -223,7 +224,7 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
         let name = self.name.clone();
         let all = self.fleet.read_data(|_| false, move |services| services.dead_letters(&name, limit)).await;
         let letter = |stored| DeadLetter { fleet: self.fleet.clone(), stored, job: PhantomData };
-        Ok(all.into_iter().map(letter).collect())
+        Ok(all.ok_or(Refusal::Withdrawn)?.into_iter().map(letter).collect())
     }
 }
 

@@ -1,5 +1,6 @@
 //! A replicated map with versions and watches.
 
+use super::reads::or_pending;
 use super::{Batch, Entry, Fleet, Outcome, Position, Refusal, Request, Services, feed};
 use bytes::{BufMut, Bytes, BytesMut};
 use tokio::sync::oneshot;
@@ -101,15 +102,21 @@ impl Map {
     /// Reads a committed entry from the local replica, which may be stale. [`Map::current`] makes it linearizable.
     ///
     /// `None` always means that there was no such entry. After a start it therefore waits, without a timeout, until the
-    /// member has met a majority. A member that has left reads its last replica.
+    /// member has met a majority. A member that has left reads its last replica. If it left without one, this never
+    /// returns, while [`TypedMap::get`](super::TypedMap::get) fails.
     pub async fn get(&self, key: impl AsRef<[u8]>) -> Option<Entry> {
+        or_pending(self.try_get(key).await).await
+    }
+
+    /// `None` if the member has left without a replica.
+    pub(super) async fn try_get(&self, key: impl AsRef<[u8]>) -> Option<Option<Entry>> {
         self.read(self.key(key), |services, key| services.get(key).cloned()).await
     }
 
     /// Returns the entries whose keys start with `prefix`, sorted by key. It reads and waits like [`get`](Self::get).
     pub async fn entries(&self, prefix: impl AsRef<[u8]>) -> Vec<(Bytes, Entry)> {
         let mut entries = Vec::new();
-        for (key, entry) in self.read(self.key(prefix), Services::snapshot_entries).await {
+        for (key, entry) in or_pending(self.read(self.key(prefix), Services::snapshot_entries).await).await {
             entries.push((key.slice(self.prefix.len()..), entry));
             tokio::task::consume_budget().await;
         }
@@ -120,7 +127,7 @@ impl Map {
         &self,
         prefix: Bytes,
         read: impl FnOnce(&Services, &[u8]) -> T + Clone + Send + 'static,
-    ) -> T {
+    ) -> Option<T> {
         let concerned = prefix.clone();
         let is_changing = move |services: &Services| services.has_uncommitted_writes(&concerned);
         self.fleet.read_data(is_changing, move |services| read(services, &prefix)).await

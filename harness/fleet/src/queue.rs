@@ -1,6 +1,7 @@
 //! Untyped work queues.
 
 use super::engine::Core;
+use super::reads::or_pending;
 use super::{Fleet, Outcome, Position, Request};
 use bytes::Bytes;
 use tokio::sync::oneshot;
@@ -105,7 +106,7 @@ impl Queue {
     /// The number of messages in the local replica, including unacknowledged ones.
     pub async fn len(&self) -> usize {
         let name = self.name.clone();
-        self.fleet.read_data(|_| true, move |services| services.queue_len(&name)).await
+        or_pending(self.fleet.read_data(|_| true, move |services| services.queue_len(&name)).await).await
     }
 
     /// Whether the queue has no messages.

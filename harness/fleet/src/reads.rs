@@ -1,8 +1,8 @@
 //! When a read is answered. It shows only committed data, and waits while the member has none.
 //!
 //! Another member may acknowledge a write a moment before this one learns of its commit. So a read also waits for the
-//! delivered changes that concern it, while they are likely to be committed: the next holder of a lock then sees what
-//! the last one wrote.
+//! delivered changes that concern it, while they are likely to be committed. The holder of a lock waits for those before
+//! its grant however long that takes, so it sees what the last holder wrote.
 
 use super::engine::{Command, Core};
 use super::{Fleet, Position, Primary, STARTUP_TIMEOUT, Services};
@@ -27,6 +27,8 @@ pub(super) struct Reads {
     waiting: Mutex<Vec<Read>>,
     /// The committed position, and since when reads have waited for it to advance.
     progress: Option<(Position, Duration)>,
+    /// The last change that had been delivered when this member was last granted a lock.
+    pub(super) granted_at: Position,
 }
 
 impl Reads {
@@ -53,6 +55,7 @@ impl Core {
 
     /// Runs the reads whose wait is over. Returns whether any has ended.
     pub(super) fn serve_reads(&mut self, now: Duration) -> bool {
+        self.reads.progress.take_if(|_| !self.shared.can_act());
         let mut waiting = std::mem::take(self.reads.waiting());
         let before = waiting.len();
         if before == 0 {
@@ -60,7 +63,9 @@ impl Core {
         }
         if self.services.has_state() {
             let is_stalled = self.reads.stalled_for(&self.services, now) >= self.config.suspect_after;
-            let (runs_all, position) = (is_stalled || !self.shared.can_act(), self.services.position());
+            let position = self.services.position();
+            let runs_all =
+                (is_stalled || !self.shared.can_act()) && (self.reads.granted_at <= position || !self.has_grants());
             waiting.extract_if(.., |read| runs_all || read.after <= position).for_each(|read| (read.run)(self));
         } else {
             let is_coming = self.expects_state(now);
@@ -79,22 +84,18 @@ impl Core {
 }
 
 impl Fleet {
-    /// Reads maps or queues, however long that takes: an empty result would mean "no such entry". A member that has
-    /// left reads its last replica. `is_changing` says whether uncommitted changes may concern the read.
+    /// Reads maps or queues, however long that takes. A member that has ended reads its last replica, and returns `None`
+    /// if it has none. `is_changing` says whether uncommitted changes may concern the read.
     pub(super) async fn read_data<T: Send + 'static>(
         &self,
         is_changing: impl FnOnce(&Services) -> bool + Send + 'static,
         read: impl FnOnce(&Services) -> T + Clone + Send + 'static,
-    ) -> T {
+    ) -> Option<T> {
         let on_loop = read.clone();
-        let result = self.submit_read(false, is_changing, |core| on_loop(&core.services)).await.or_else(|| {
+        self.submit_read(false, is_changing, |core| on_loop(&core.services)).await.or_else(|| {
             let last = self.handle.shared.last_replica.get()?.lock().unwrap_or_else(PoisonError::into_inner);
             last.has_state().then(|| read(&last))
-        });
-        match result {
-            Some(result) => result,
-            None => std::future::pending().await,
-        }
+        })
     }
 
     /// Reads a user's state. Returns `None` if it does not arrive, or the member has left.
@@ -122,5 +123,13 @@ impl Fleet {
             core.reads.waiting().push(Read { run: Box::new(run), after, caller: Some(caller), can_fail });
         });
         answer.await.ok()
+    }
+}
+
+/// For a read that cannot return an error, and whose empty result would mean "no such entry".
+pub(super) async fn or_pending<T>(result: Option<T>) -> T {
+    match result {
+        Some(result) => result,
+        None => std::future::pending().await,
     }
 }

@@ -101,7 +101,7 @@ impl<V: Serialize + DeserializeOwned> TypedMap<V> {
 
     /// Reads the local replica, like [`Map::get`].
     pub async fn get(&self, key: &str) -> Result<Option<Versioned<V>>, CodecError> {
-        self.map.get(key).await.map(versioned).transpose()
+        self.map.try_get(key).await.ok_or(CodecError::NoReplica)?.map(versioned).transpose()
     }
 
     /// Returns the entries whose keys start with `prefix`, sorted by key.

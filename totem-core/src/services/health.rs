@@ -80,7 +80,9 @@ impl Services {
         // After a restart nobody knows which of the states has diverged.
         let has_diverged = self.faults.diverged && self.faults.stopped.is_empty();
         let is_committed = self.committed.is_known && !self.provisional;
-        is_committed && self.defect.is_none() && !has_diverged && self.screening.blocked != Some(Primary::Foreign)
+        // A directory may be here by mistake, but a backup was restored for this member.
+        let is_foreign = self.screening.blocked == Some(Primary::Foreign) && !self.is_restored();
+        is_committed && self.defect.is_none() && !has_diverged && !is_foreign
     }
 
     /// Checks that a state has not stopped at this member.

@@ -196,7 +196,8 @@ impl Services {
             return Err(Malformed::Digest { what: "a stored record" });
         }
         (self.initialised, self.defect) = (found.initialised, found.defect);
-        self.committed.at = self.delivered();
+        // A backup has only committed changes.
+        (self.committed.at, self.committed.is_known) = (self.delivered(), self.is_restored());
         let provenance = found.commit.map(|commit| commit.provenance).unwrap_or_default();
         self.provenance = (identity.commits && self.config.durable).then_some(provenance);
         if let Some(commit) = found.commit {

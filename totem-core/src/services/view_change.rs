@@ -100,7 +100,7 @@ impl Services {
     }
 
     /// Whether the replica is a restored backup that no view has used: each activation opens sessions.
-    fn is_restored(&self) -> bool {
+    pub(super) fn is_restored(&self) -> bool {
         self.initialised && !self.is_damaged() && self.replica.ledger.sessions.is_empty()
     }
 

@@ -183,6 +183,45 @@ async fn another_reply_stops_the_state() {
 }
 
 #[tokio::test]
+async fn so_does_another_variant_of_a_tagged_reply() {
+    #[derive(Serialize, Deserialize)]
+    #[serde(tag = "type")]
+    enum Sale {
+        Sold { seat: u8 },
+        SoldOut,
+    }
+    machine!(Accepts {}, |self, seat| -> Sale { Sale::Sold { seat } });
+    machine!(Refuses {}, |self, _| -> Sale { Sale::SoldOut });
+    compare::<Accepts, Refuses>(Verdict::Stopped).await;
+}
+
+#[tokio::test]
+async fn a_late_report_breaks_a_tie() {
+    machine!(Echo { reply: u8 }, |self, _| -> u8 { self.reply });
+    let folder = tempfile::tempdir().unwrap();
+    for wrong in [0, 1] {
+        let (all, mut states) = (start(&folder.path().join(wrong.to_string()), 3).await, Vec::new());
+        for (index, fleet) in all.iter().enumerate() {
+            states.push(fleet.state("it", Echo { reply: (index == wrong).into() }).await.unwrap());
+        }
+        let busy = states[2].read(|_| std::thread::sleep(Duration::from_secs(6)));
+        tokio::join!(busy, states[0].command(&0)).1.unwrap();
+        until(async || !all[wrong].health().await.live).await;
+        assert!(all[1 - wrong].health().await.live && all[2].health().await.live);
+    }
+}
+
+#[tokio::test]
+async fn a_typed_read_fails_on_a_member_that_left_without_a_replica() {
+    let [own, silent] = [(); 2].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap());
+    let members = [("n1", &own), ("n2", &silent)].map(|(name, it)| (name, it.local_addr().unwrap().to_string()));
+    drop(own);
+    let fleet = Fleet::join(Config::new("n1").members(members)).await.unwrap();
+    let map = fleet.map("it").typed::<u8>();
+    assert_eq!(tokio::join!(map.get("key"), fleet.leave()).0, Err(harness_fleet::CodecError::NoReplica));
+}
+
+#[tokio::test]
 async fn the_order_of_a_list_is_reported_and_a_checksum_decides() {
     machine!(Listed { list: Vec<u8> }, |self, n| -> () { self.list.extend((0..n).collect::<HashSet<_>>()) });
     machine!(Up { list: Vec<u8> }, |self, n| -> () { self.list.extend(0..n) }

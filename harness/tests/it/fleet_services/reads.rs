@@ -125,3 +125,27 @@ fn the_next_holder_of_a_lock_reads_what_the_last_one_wrote() {
     };
     fleet_of(program, |count| assert_eq!(*count, 60)).until(SECONDS(15)).test();
 }
+
+#[test]
+fn so_does_a_holder_that_returns_from_a_partition_to_slow_disks() {
+    let program = |fleet: Fleet, read: Arc<History<Option<u32>>>| async move {
+        let map = fleet.map("counter").typed::<u32>();
+        pause(12_000).await;
+        if fleet.name() == NODES[0] {
+            let _lock = fleet.lock("counter").await.unwrap();
+            map.put("", &1).await.unwrap();
+        } else if fleet.name() == NODES[2] {
+            while !fleet.view().can_act {
+                pause(10).await;
+            }
+            let _lock = fleet.lock("counter").await.unwrap();
+            let value = map.get("").await.unwrap().map(|entry| entry.value);
+            read.with(|read| *read = value);
+        }
+        std::future::pending().await
+    };
+    let cut = Event::Partition(vec![vec!["n1".into(), "n2".into()], vec!["n3".into()]]);
+    let test = fleet_of(program, |read| assert_eq!(*read, Some(1))).at(SECONDS(4), cut);
+    let slow = |test: Builder, node: &str| test.at(SECONDS(22), Event::Disk(node.into(), DiskFault::Slow(SECONDS(4))));
+    NODES.into_iter().fold(test, slow).at(SECONDS(23), Event::Heal).until(SECONDS(70)).test();
+}

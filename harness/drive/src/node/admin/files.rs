@@ -110,6 +110,7 @@ impl File {
             if fs::metadata(path).is_ok_and(|found| !found.is_file()) {
                 return Err(io::Error::other("not an ordinary file"));
             }
+            folder_of(path)?;
             let new = Replacement::new(path, 0o600)?;
             new.file().write_all(&self.content.0)?;
             let (user, group, acl) = (self.user.clone(), self.group.clone(), self.acl.clone());
