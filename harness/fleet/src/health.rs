@@ -30,6 +30,9 @@ impl fmt::Display for Health {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let state = match (self.live, self.ready) {
             (true, true) => "ready",
+            (true, false) if self.view.can_act && self.view.awaited.is_empty() && self.view.troubles.is_empty() => {
+                "not ready; it is leaving, or waits for the state or for a majority of the disks"
+            }
             (true, false) => "not ready",
             (false, _) => "not live: this member has left, hangs or has moved, or one of its states has stopped",
         };
