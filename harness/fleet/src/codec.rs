@@ -227,6 +227,7 @@ fn read_lossless<T: Serialize + DeserializeOwned>(format: Format, item: &[u8]) -
     let mut schema = Schema { names: Some(BTreeSet::new()), ..Schema::default() };
     let exact = schema.digest(&value)?.exact;
     let missing = missing::missing(item, &kept, &schema.names.unwrap_or_default())?;
+    let has_shrunk = !missing.is_empty() && missing::count(&kept)? < missing::count(item)?;
     drop(kept);
     // A default such as the present time makes each decoding different.
     let is_repeatable = missing.is_empty() || format.reads_as::<T>(item, exact)?;
@@ -237,7 +238,8 @@ fn read_lossless<T: Serialize + DeserializeOwned>(format: Format, item: &[u8]) -
             return Err(Error::custom(format_args!("it has data in fields that this program does not know: '{name}'")));
         }
     }
-    Ok(value)
+    // A value can be read and then dropped, as by a set.
+    if has_shrunk { Err(Error::custom("it has more values than this program would keep")) } else { Ok(value) }
 }
 
 fn unencodable<T>(reason: impl ToString) -> CodecError {

@@ -41,6 +41,8 @@ pub(super) struct Checks {
     reports: BTreeMap<(Check, String), Reports>,
     /// By state and member: the run of that member whose content has once been equal to this member's.
     matched: BTreeMap<(String, NodeId), u64>,
+    /// By state: the members that have ever reported on it.
+    reporters: BTreeMap<String, BTreeSet<NodeId>>,
     /// By state: who differed from this member at the last check.
     pub(super) differing: BTreeMap<String, Vec<NodeId>>,
     pub(super) formats: super::formats::Formats,
@@ -48,7 +50,8 @@ pub(super) struct Checks {
 
 impl Checks {
     pub(super) fn end_view(&mut self) {
-        *self = Self { matched: std::mem::take(&mut self.matched), ..Self::default() };
+        let Self { matched, reporters, .. } = std::mem::take(self);
+        *self = Self { matched, reporters, ..Self::default() };
     }
 }
 
@@ -93,7 +96,9 @@ impl Services {
         // Some members have not reported: they are slow, or do not have the state.
         for ((check, state), reports) in std::mem::take(&mut self.checks.reports) {
             let is_open = (number.saturating_sub(OPEN_CHECKS)..number).contains(&check.number);
-            self.compare(&state, &reports, if is_open { self.hellos.len().saturating_sub(reports.len()) } else { 0 });
+            let runs_it = |node: &NodeId| self.checks.reporters.get(&state).is_some_and(|all| all.contains(node));
+            let awaited = self.hellos.keys().filter(|node| is_open && runs_it(node) && !reports.contains_key(node));
+            self.compare(&state, &reports, awaited.count());
             if is_open {
                 self.checks.reports.insert((check, state), reports);
             }
@@ -118,6 +123,7 @@ impl Services {
         if !self.is_open() || self.config.check_interval.is_none() {
             return;
         }
+        self.checks.reporters.entry(state.clone()).or_default().insert(from);
         let key = (check, state);
         let mut reports = self.checks.reports.remove(&key).unwrap_or_default();
         reports.insert(from, report);

@@ -318,7 +318,9 @@ impl Compound<'_> {
         self.declare(name);
         let value = self.hasher.child(name.unordered, value)?;
         // The tag of an enum: each variant has its own layout.
-        if type_name::<T>() == "str" && !self.is_variant {
+        if (type_name::<T>() == "str" || type_name::<T>().ends_with("::AdjacentlyTaggedEnumVariant"))
+            && !self.is_variant
+        {
             self.hasher.holder = mix(self.hasher.holder, value.ordered);
         }
         let all = self.items.plus(name.then(value));

@@ -43,23 +43,19 @@ impl Scalar<'_> {
 /// Compares two items of CBOR, and returns the first and last missing scalar of each field, and each missing variant.
 /// `names` has hashes of the names of fields and variants in `kept`.
 ///
-/// Empty scalars count only if `kept` has a new name, as after a renaming. Otherwise they are what a newer program
+/// Empty scalars count only if `kept` has a new field, as after a renaming. Otherwise they are what a newer program
 /// writes for a field that it has added.
 pub(super) fn missing<'a>(stored: &'a [u8], kept: &[u8], names: &BTreeSet<u64>) -> Result<Vec<Scalar<'a>>, Error> {
-    let (mut keys, mut new_names, mut enums) = (Vec::new(), BTreeSet::new(), BTreeSet::new());
+    let (mut keys, mut enums) = (Vec::new(), BTreeSet::new());
     let mut sums = BTreeMap::<u64, u64>::new();
     let mut add =
         |field, term: u64| _ = sums.entry(field).and_modify(|sum| *sum = sum.wrapping_add(term)).or_insert(term);
     let mut collect_keys = |key| {
         let is_name = names.contains(&key);
-        if is_name {
-            new_names.extend([key])
-        } else {
-            keys.push(key)
-        }
+        keys.extend((!is_name).then_some(key));
         is_name
     };
-    walk(kept, names, &mut collect_keys, &mut |scalar| {
+    let kept_fields = walk(kept, names, &mut collect_keys, &mut |scalar| {
         add(scalar.field, scalar.identity);
         enums.extend(scalar.variant.filter(|text| names.contains(text)).map(|_| scalar.field));
     })?;
@@ -67,10 +63,11 @@ pub(super) fn missing<'a>(stored: &'a [u8], kept: &[u8], names: &BTreeSet<u64>) 
     // A key that has vanished may be the name of an unknown field.
     let mut is_name = |key| keys.binary_search(&key).is_err();
     let mut changed = BTreeSet::new();
-    walk(stored, names, &mut |key| new_names.remove(&key) || is_name(key), &mut |scalar| {
+    let stored_fields = walk(stored, names, &mut is_name, &mut |scalar| {
         add(scalar.field, scalar.identity.wrapping_neg());
         changed.insert(scalar.field);
     })?;
+    let has_new_field = !kept_fields.is_subset(&stored_fields);
     changed.retain(|field| sums[field] != 0);
     if changed.is_empty() {
         return Ok(Vec::new());
@@ -86,8 +83,8 @@ pub(super) fn missing<'a>(stored: &'a [u8], kept: &[u8], names: &BTreeSet<u64>) 
     }
     // Of several equal scalars, any may be the missing one.
     walk(stored, names, &mut is_name, &mut |mut scalar| {
-        if surplus.get(&scalar.identity) > Some(&0) && !(scalar.is_empty && new_names.is_empty()) {
-            scalar.variant.take_if(|text| names.contains(text) || !enums.contains(&scalar.field));
+        if surplus.get(&scalar.identity) > Some(&0) && (has_new_field || !scalar.is_empty) {
+            scalar.variant.take_if(|_| !enums.contains(&scalar.field));
             missing.entry((scalar.variant, scalar.field, scalar.tags)).or_insert([scalar; 2])[1] = scalar;
         }
     })?;
@@ -96,13 +93,21 @@ pub(super) fn missing<'a>(stored: &'a [u8], kept: &[u8], names: &BTreeSet<u64>) 
     Ok(missing)
 }
 
+/// The number of scalars in an item, without the empty ones.
+pub(super) fn count(item: &[u8]) -> Result<usize, Error> {
+    let mut count = 0;
+    walk(item, &BTreeSet::new(), &mut |_| false, &mut |scalar| count += usize::from(!scalar.is_empty)).map(|_| count)
+}
+
+/// Visits each scalar, and returns all fields.
 fn walk<'a>(
     item: &'a [u8],
     names: &BTreeSet<u64>,
     is_name: &mut dyn FnMut(u64) -> bool,
     visit: &mut dyn FnMut(Scalar<'a>),
-) -> Result<(), Error> {
-    Walk { item, tokens: Tokens(item), names, is_name, visit }.value(Scalar::default())
+) -> Result<BTreeSet<u64>, Error> {
+    let mut walk = Walk { item, tokens: Tokens(item), names, is_name, visit, fields: BTreeSet::new() };
+    walk.value(Scalar::default()).map(|()| walk.fields)
 }
 
 struct Walk<'a, 'b> {
@@ -111,6 +116,7 @@ struct Walk<'a, 'b> {
     names: &'b BTreeSet<u64>,
     is_name: &'b mut dyn FnMut(u64) -> bool,
     visit: &'b mut dyn FnMut(Scalar<'a>),
+    fields: BTreeSet<u64>,
 }
 
 impl<'a> Walk<'a, '_> {
@@ -135,6 +141,7 @@ impl<'a> Walk<'a, '_> {
             Header::Map(mut left) => {
                 while self.tokens.has_item(&mut left)? {
                     let entry = self.key(at)?;
+                    self.fields.insert(entry.field);
                     // The tag of an enum comes first.
                     if !std::mem::replace(&mut has_parts, true)
                         && let (Header::Text(_), tag) = { self.tokens }.pull()?

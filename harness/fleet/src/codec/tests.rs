@@ -201,6 +201,9 @@ fn a_changed_type_opens_unless_it_ignores_data() {
     assert!(!opens::<_, Account<Currency>>(Account { balance: "Yen".to_owned() }));
     assert!(!opens::<_, Account<Vec<Currency>>>(Account { balance: ["Eur", "Yen", "Eur"].map(String::from) }));
     assert!(!opens::<_, Stamped>(Account { balance: 1000 }));
+    assert!(!opens::<_, Account<HashSet<u8>>>(Account { balance: vec![50, 50, 20] }));
+    let elsewhere = (Account { balance: 0 }, Aliased { cents: 1, currency: euro() });
+    assert!(!opens::<_, (Renamed, Renamed)>(elsewhere));
     let empty = Account { balance: (0, false, String::new(), None::<u8>) };
     assert!(opens::<_, Older>(empty.clone()) && !opens::<_, Older>(Account { balance: 1 }));
     assert!(!opens::<_, Renamed>(empty));
@@ -282,5 +285,5 @@ fn format_2_and_the_digests_are_stable() {
     let value = Account { balance: (Some(None::<u8>), (), IpAddr::from([1, 2, 3, 4]), vec![Ok(-1), Err(euro())]) };
     let bytes = b"\x02\xbfgbalance\x9f\xd8\x7a\xf6\xf7g1.2.3.4\x9f\xa1bOk\x20\xa1cErrcEUR\xff\xff\xff";
     assert_eq!(saved(&value).unwrap(), bytes);
-    assert_eq!(digest(&value), (17_532_270_629_204_939_106, 15_781_739_739_056_005_266));
+    assert_eq!(digest(&value), (18_321_637_195_922_895_581, 15_781_739_739_056_005_266));
 }

@@ -192,7 +192,15 @@ async fn so_does_another_variant_of_a_tagged_reply() {
     }
     machine!(Accepts {}, |self, seat| -> Sale { Sale::Sold { seat } });
     machine!(Refuses {}, |self, _| -> Sale { Sale::SoldOut });
-    compare::<Accepts, Refuses>(Verdict::Stopped).await;
+    #[derive(Serialize, Deserialize)]
+    #[serde(tag = "type", content = "seat")]
+    enum Adjacent {
+        Sold(u8),
+        SoldOut,
+    }
+    machine!(Sells {}, |self, seat| -> Adjacent { Adjacent::Sold(seat) });
+    machine!(Declines {}, |self, _| -> Adjacent { Adjacent::SoldOut });
+    tokio::join!(compare::<Accepts, Refuses>(Verdict::Stopped), compare::<Sells, Declines>(Verdict::Stopped));
 }
 
 #[tokio::test]
@@ -204,6 +212,8 @@ async fn a_late_report_breaks_a_tie() {
         for (index, fleet) in all.iter().enumerate() {
             states.push(fleet.state("it", Echo { reply: (index == wrong).into() }).await.unwrap());
         }
+        // The others learn from its first report that it has the state.
+        until(async || !all[2].health().await.view.troubles.is_empty()).await;
         let busy = states[2].read(|_| std::thread::sleep(Duration::from_secs(6)));
         tokio::join!(busy, states[0].command(&0)).1.unwrap();
         until(async || !all[wrong].health().await.live).await;
