@@ -101,8 +101,8 @@ impl Map {
 
     /// Reads a committed entry from the local replica, which may be stale. [`Map::current`] makes it linearizable.
     ///
-    /// `None` always means that there was no such entry. After a start it therefore waits, without a timeout, until the
-    /// member has met a majority. A member that has left reads its last replica. If it left without one, this never
+    /// `None` always means that there was no such entry. So it waits, without a timeout, while the member has no
+    /// committed replica. A member that has left reads its last replica. If it left without one, this never
     /// returns, while [`TypedMap::get`](super::TypedMap::get) fails.
     pub async fn get(&self, key: impl AsRef<[u8]>) -> Option<Entry> {
         or_pending(self.try_get(key).await).await

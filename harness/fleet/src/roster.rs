@@ -21,6 +21,8 @@ use totem_core::wire::NodeId;
 
 /// The delay before a failed voter change is retried.
 const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a running member that has lost its vote waits for the entry that removes it.
+const REJOIN_DELAY: Duration = Duration::from_secs(5);
 /// How often, and for how long, to check that a removed member has stopped. Without quorum this cannot be determined.
 const REMOVAL_POLL_INTERVAL: Duration = Duration::from_millis(20);
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
@@ -197,6 +199,9 @@ pub(super) struct Reconfiguration {
     votes: Option<RequestId>,
     /// The voters are to be checked as soon as this member has stored the state.
     postponed: bool,
+    /// Whether this member was a voter at the last check, and when it may ask for a vote that it has lost.
+    is_voter: bool,
+    may_vote_at: Duration,
     /// A member was removed, and the ring does not know yet.
     removed: bool,
     /// When to retry the voter change and reconfigure the ring.
@@ -211,7 +216,9 @@ impl Core {
         let name = name_in(key);
         let mut roster = (**self.roster.borrow()).clone();
         if name == roster.config.name {
-            if addresses.is_empty() {
+            // A member that catches up may have been added again since.
+            let is_removed = self.services.get(key).is_none_or(|entry| entry.value.is_empty());
+            if addresses.is_empty() && is_removed {
                 (self.log)(
                     "this member was removed from the fleet, and leaves; add_member at another one lets it in again",
                 );
@@ -316,13 +323,22 @@ impl Core {
             return;
         }
         let (me, voters) = (Config::number(&self.roster.borrow().config.name), self.services.voters());
+        let now = self.clock.now();
+        if std::mem::replace(&mut self.reconfiguration.is_voter, voters.contains(&me)) && !voters.contains(&me) {
+            self.reconfiguration.may_vote_at = now + REJOIN_DELAY;
+        }
         let request = match self.unlisted_voter(&voters) {
+            _ if !voters.contains(&me) && self.may_be_removed(now) => return self.reconfiguration.postponed = true,
             _ if !voters.contains(&me) => Request::add_voter(me),
             Some(gone) => Request::remove_voter(gone),
             None => return,
         };
-        let now = self.clock.now();
         self.reconfiguration.votes = Some(self.services.request(now, request));
+    }
+
+    /// Whether this member may be between the two steps of [`Fleet::remove_member`].
+    fn may_be_removed(&self, now: Duration) -> bool {
+        now < self.reconfiguration.may_vote_at || self.services.has_uncommitted_writes(PREFIX)
     }
 
     pub(super) fn resume_voter_update(&mut self) {
@@ -423,7 +439,7 @@ impl Fleet {
         if !roster.all().any(|other| other == name) && is_voter().await != Some(true) {
             return Err(ChangeError::NoMember { name: name.to_owned(), members: roster.names() });
         }
-        done(self.request(Request::remove_voter(node)).await)?;
+        self.remove_voter(node).await?;
         self.write_member(name, String::new()).await?;
         if name == self.name() {
             return Ok(());
@@ -437,9 +453,17 @@ impl Fleet {
         tokio::time::timeout(REMOVAL_TIMEOUT, stops).await.map_err(|_| ChangeError::AtWork(name.to_owned()))?;
         // It may have added itself as a voter again before it saw the entry.
         if is_voter().await == Some(true) {
-            done(self.request(Request::remove_voter(node)).await)?;
+            self.remove_voter(node).await?;
         }
         Ok(())
+    }
+
+    /// A change of the voters is refused while the view or the last change is uncommitted, but not after that answer.
+    async fn remove_voter(&self, node: NodeId) -> Result<(), ChangeError> {
+        match self.request(Request::remove_voter(node)).await {
+            Outcome::Refused(Refusal::Voters { .. }) => done(self.request(Request::remove_voter(node)).await),
+            outcome => done(outcome),
+        }
     }
 
     /// Replaces a permanently lost member: [`remove_member`](Fleet::remove_member), then

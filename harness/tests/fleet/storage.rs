@@ -104,7 +104,8 @@ pub(super) async fn a_foreign_directory_is_refused_untouched() {
     assert!(
         member == "n3" && !health.ready && [theirs, ours].iter().all(|id| health.to_string().contains(&id.to_string()))
     );
-    assert_eq!((value(&n2).await, value(&n3).await), (Some("ours".into()), None));
+    assert_eq!(value(&n2).await, Some("ours".into()));
+    assert!(tokio::time::timeout(std::time::Duration::from_secs(1), value(&n3)).await.is_err(), "a read waits");
     put(&n2, "more").await;
     n3.leave().await;
     assert!(files(&twin.dir(3)).iter().all(|(path, bytes)| path.ends_with("ring") || before[path] == *bytes));

@@ -96,7 +96,8 @@ impl Restored {
         let mut state = Vec::new();
         replica.records().for_each(|record| record.framed(&mut state));
         let (history, cluster) = (replica.history, Some(ClusterId { bits: digest as u64 }));
-        let commit = Commit { history, cluster, diverged: false, provenance: Provenance::default() };
+        let commit =
+            Commit { history, cluster, diverged: false, provenance: Provenance::default(), readable: Some(history.at) };
         Ok(Self { state: state.into(), commit, position: history.at })
     }
 }

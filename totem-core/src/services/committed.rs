@@ -145,6 +145,12 @@ impl Services {
         self.committed.is_known && at <= self.committed.at
     }
 
+    /// The committed position, if no later change concerns what users read.
+    pub(super) fn readable(&self) -> Option<Position> {
+        let Committed { at, is_known, effects, .. } = &self.committed;
+        (*is_known && effects.is_empty() && !self.replica.copies.has_commands_after(*at)).then_some(*at)
+    }
+
     /// Whether delivery alone commits the next change.
     pub(super) fn commits_at_once(&self) -> bool {
         !self.waits_for_disks() && self.is_open() && self.is_committed(self.delivered())
@@ -156,6 +162,9 @@ impl Services {
             self.safe_position().into_iter().for_each(|safe| self.commit_up_to(safe));
         }
         self.await_stores();
+        if self.disk.is_leaving {
+            self.record_readable();
+        }
     }
 
     pub(super) fn commit_up_to(&mut self, limit: Position) {

@@ -190,6 +190,10 @@ impl States {
         applied
     }
 
+    pub(super) fn has_commands_after(&self, at: Position) -> bool {
+        self.copies.keys().any(|name| self.last_waiting(name) > Some(at))
+    }
+
     /// The position of the last command that a state may not have applied.
     pub(super) fn last_waiting(&self, name: &str) -> Option<Position> {
         let last = match self.copies.get(name)? {

@@ -46,6 +46,10 @@ pub(super) struct Disk {
     stored: Position,
     /// The commit record on disk says that the bootstrap is incomplete.
     bootstrapping: bool,
+    /// The time of the last write, if its commit record has no readable position.
+    unreadable_since: Option<Duration>,
+    /// The member has asked to leave, so this may be its last write.
+    pub(super) is_leaving: bool,
     /// The position last announced, and whether that message is in flight.
     announced: Position,
     announcing: bool,
@@ -152,6 +156,20 @@ impl Services {
         }
     }
 
+    /// When to record that the stored data is committed, so that it can be read after a restart without a majority. That
+    /// costs a sync, so it waits for a pause in the writes.
+    pub(super) fn next_readable_record(&self) -> Option<Duration> {
+        let since = self.disk.unreadable_since.filter(|_| self.disk.log > 0 && self.provenance.is_some())?;
+        let delay = if self.disk.is_leaving { Duration::ZERO } else { self.config.timing.length };
+        self.readable().map(|_| self.now.max(since.saturating_add(delay)))
+    }
+
+    pub(super) fn record_readable(&mut self) {
+        if self.next_readable_record().is_some_and(|due| due <= self.now) {
+            self.renew_commit();
+        }
+    }
+
     fn save_if_due(&mut self) {
         let disk = &self.disk;
         let is_due = disk.log == 0 || disk.log.max(disk.obsolete) > self.config.log;
@@ -214,7 +232,10 @@ impl Services {
             }
         };
         let (history, provenance) = (self.replica.history, self.provenance.unwrap_or_default());
-        let commit = Commit { history, cluster: self.cluster, diverged: self.faults.diverged, provenance };
+        // The effects of a change that is being appended are not known yet.
+        let readable = self.readable().filter(|_| matches!(&write, Write::Append(bytes) if bytes.is_empty()));
+        self.disk.unreadable_since = readable.is_none().then_some(self.now);
+        let commit = Commit { history, cluster: self.cluster, diverged: self.faults.diverged, provenance, readable };
         self.disk.pending.push_back(Pending { commit, since: self.now, bytes });
         self.disk.pending_bytes += bytes;
         self.outputs.push_back(Output::Persist { ticket: self.disk.ticket, write });

@@ -75,7 +75,7 @@ impl Services {
     }
 
     /// Whether this member's copy is a committed state of its cluster, though perhaps an old one. Until then nothing
-    /// should be read. A copy from the disk or from another member counts once a primary view has committed it.
+    /// should be read. A copy from the disk or from another member counts once it is known to be committed.
     pub fn has_state(&self) -> bool {
         // After a restart nobody knows which of the states has diverged.
         let has_diverged = self.faults.diverged && self.faults.stopped.is_empty();

@@ -196,8 +196,8 @@ impl Services {
             return Err(Malformed::Digest { what: "a stored record" });
         }
         (self.initialised, self.defect) = (found.initialised, found.defect);
-        // A backup has only committed changes.
-        (self.committed.at, self.committed.is_known) = (self.delivered(), self.is_restored());
+        let readable = found.commit.filter(|it| it.history == self.replica.history).and_then(|it| it.readable);
+        (self.committed.at, self.committed.is_known) = (readable.unwrap_or(self.delivered()), readable.is_some());
         let provenance = found.commit.map(|commit| commit.provenance).unwrap_or_default();
         self.provenance = (identity.commits && self.config.durable).then_some(provenance);
         if let Some(commit) = found.commit {
@@ -348,6 +348,7 @@ impl Services {
         self.expire_requests();
         self.remind();
         self.continue_saving();
+        self.record_readable();
         if self.next_check().is_some_and(|due| due <= self.now) {
             self.check_now();
         }
@@ -364,6 +365,7 @@ impl Services {
             self.requests.next_timeout(),
             self.next_reminder(),
             self.next_save(),
+            self.next_readable_record(),
             self.next_check(),
             self.resigns_at(),
         ])

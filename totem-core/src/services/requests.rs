@@ -90,6 +90,8 @@ impl Services {
             }
             What::Operation(Operation::Leave) => {
                 self.requests.interests.values_mut().for_each(|interest| interest.released = true);
+                self.disk.is_leaving = true;
+                self.record_readable();
             }
             What::Operation(_) => {}
         }
@@ -202,11 +204,6 @@ impl Services {
             if !self.faults.behind.is_empty() && self.requests.pending[place].request.state_name().is_some() {
                 return;
             }
-            if matches!(self.requests.pending[place].request.what, What::Operation(Operation::Voter { .. }))
-                && self.committed_voter_change().is_none()
-            {
-                return;
-            }
             if let What::Release(of) = self.requests.pending[place].request.what
                 && self.requests.interests.get(&of).is_none_or(|interest| interest.number.is_none())
             {
@@ -233,7 +230,7 @@ impl Services {
         }
     }
 
-    /// The last change of the voters, if this view has committed it. The next one must wait for that: majorities that
+    /// The last change of the voters, if this view has committed it. The next one requires that: majorities that
     /// are two changes apart need not intersect. [SV-12.8]
     fn committed_voter_change(&self) -> Option<Position> {
         Some(self.replica.ledger.voters_changed).filter(|at| Some(*at) <= self.safe_position())
@@ -245,7 +242,7 @@ impl Services {
         let Some(number) = pending.number else { return };
         let operation = match &pending.request.what {
             What::Operation(Operation::Voter { node, votes, .. }) => {
-                // A request that is resent in a new view cannot wait, because it has its number. It is refused.
+                // Waiting would hold up later requests. So one that is too early names no change, and is refused.
                 let after = self.committed_voter_change().unwrap_or(Position { ring: u64::MAX, number: u64::MAX });
                 Operation::Voter { node: *node, votes: *votes, after }
             }

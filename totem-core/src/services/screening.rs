@@ -32,6 +32,8 @@ pub(super) struct Details {
     pub(super) provenance: Option<Provenance>,
     /// Its replica is a restored backup that no view has used.
     pub(super) restored: bool,
+    /// It runs release 0.4.0, which sends neither of these.
+    pub(super) is_older: bool,
 }
 
 impl Details {
@@ -59,8 +61,21 @@ impl Wire for Details {
         let ((cluster, nonce), (unverified, damaged)) = Wire::take(from)?;
         let ((diverged, slow), (existing, state_version)) = Wire::take(from)?;
         // The message of release 0.4.0 ends here.
-        let (provenance, restored) = if from.is_empty() { (None, false) } else { Wire::take(from)? };
-        Ok(Self { cluster, nonce, unverified, damaged, diverged, slow, existing, state_version, provenance, restored })
+        let is_older = from.is_empty();
+        let (provenance, restored) = if is_older { (None, false) } else { Wire::take(from)? };
+        Ok(Self {
+            cluster,
+            nonce,
+            unverified,
+            damaged,
+            diverged,
+            slow,
+            existing,
+            state_version,
+            provenance,
+            restored,
+            is_older,
+        })
     }
 }
 
@@ -97,6 +112,10 @@ impl Screening {
         // Release 0.4.0 does not know the rules that use the provenance, and all members must conclude the same.
         let has_provenance = screening.details.values().all(|details| details.provenance.is_some())
             && hellos.values().all(|hello| hello.remember);
+        // A member without a disk must not make the others accept the loss of what they have stored.
+        if hellos.values().any(|hello| hello.remember) && !screening.details.values().any(|details| details.is_older) {
+            hellos.values_mut().for_each(|hello| hello.remember = true);
+        }
         if has_provenance {
             screening.assign_restored(hellos);
         }
@@ -309,7 +328,7 @@ mod tests {
     fn details_extend_those_of_release_0_4() {
         let old = [0, 7, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0, 0, 1, 3, 0, 0, 0];
         let details = Details { nonce: 7, damaged: true, existing: true, state_version: 3, ..Details::default() };
-        assert_eq!(Details::decoded(old.to_vec().into()), Ok(details));
+        assert_eq!(Details::decoded(old.to_vec().into()), Ok(Details { is_older: true, ..details }));
         let details = Details { provenance: Some(Provenance::default()), restored: true, ..details };
         assert!(details.encoded().starts_with(&old));
         assert_eq!(Details::decoded(details.encoded().into()), Ok(details));

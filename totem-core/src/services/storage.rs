@@ -4,6 +4,7 @@
 //! ever acknowledged. The commit record does: it is written after each sync of the state file, and before anybody is
 //! told.
 
+use super::Position;
 use super::codec::{Malformed, Wire, wire};
 use super::ledger::{Change, EncodedChange};
 use super::provenance::Provenance;
@@ -41,13 +42,15 @@ pub struct Commit {
     /// A user's state in the file differs from that of the other members.
     pub(super) diverged: bool,
     pub(super) provenance: Provenance,
+    /// A committed position, if no later change in the file concerns what users read.
+    pub(super) readable: Option<Position>,
 }
 
 impl Commit {
     /// The bytes to store, always 128. `location` identifies the file that they go to, and differs for a copy of it.
     pub fn encode(&self, location: u64) -> Vec<u8> {
         let mut bytes = (MAGIC, (self.history, self.cluster)).encoded();
-        ((self.diverged, location), self.provenance).put(&mut bytes);
+        ((self.diverged, location), (self.provenance, self.readable)).put(&mut bytes);
         bytes.resize(COMMIT_LEN - CHECKSUM_LEN, 0);
         link(0, &bytes).put(&mut bytes);
         bytes
@@ -64,8 +67,8 @@ impl Commit {
     fn decode(mut bytes: Bytes) -> Option<(Self, u64)> {
         let checksum = u128::decoded(bytes.split_off(bytes.len().checked_sub(CHECKSUM_LEN)?)).ok()?;
         let is_valid = checksum == link(0, &bytes) && u64::take(&mut bytes) == Ok(MAGIC);
-        let ((history, cluster), ((diverged, location), provenance)) = Wire::take(&mut bytes).ok()?;
-        is_valid.then_some((Self { history, cluster, diverged, provenance }, location))
+        let ((history, cluster), ((diverged, location), (provenance, readable))) = Wire::take(&mut bytes).ok()?;
+        is_valid.then_some((Self { history, cluster, diverged, provenance, readable }, location))
     }
 }
 
@@ -207,7 +210,10 @@ mod tests {
             replica.apply(&next, &mut Vec::new(), 0);
             Record::Change { bytes: next.bytes }.framed(&mut file);
             let (history, provenance) = (replica.history, Provenance::default());
-            (file.len(), Commit { history, cluster: None, diverged: false, provenance }.encode(1).into())
+            (
+                file.len(),
+                Commit { history, cluster: None, diverged: false, provenance, readable: None }.encode(1).into(),
+            )
         };
         let commits = (1..=5).map(write).collect();
         (file, commits)
@@ -258,7 +264,7 @@ mod tests {
         let mut old = (MAGIC, ((history, (cluster, true)), 9u64)).encoded();
         old.resize(112, 0);
         link(0, &old).put(&mut old);
-        let commit = Commit { history, cluster, diverged: true, provenance: Provenance::default() };
+        let commit = Commit { history, cluster, diverged: true, provenance: Provenance::default(), readable: None };
         assert_eq!((commit.encode(9), Commit::decode(old.clone().into())), (old, Some((commit, 9))));
     }
 

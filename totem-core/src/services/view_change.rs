@@ -96,6 +96,7 @@ impl Services {
             state_version: self.config.state_version,
             provenance,
             restored,
+            is_older: false,
         }
     }
 

@@ -64,13 +64,9 @@ fn restart(volume: &Volume, image: &Image) -> (Option<services::Position>, u64) 
     let (_, found) = Store::open(&volume.directory(), NAME).unwrap();
     let identity = Identity::new(NODE, 2).with_stored(found.state.into()).with_commit(found.commit);
     let services = Services::new(settings(), identity, Duration::ZERO).unwrap();
-    let health = services.health();
-    assert!(
-        health.defect.is_none() && health.cluster.is_some() == services.has_state(),
-        "{health:?} {:?}",
-        image.keys()
-    );
-    (services.has_state().then(|| services.position()), found.ring)
+    let (health, stored) = (services.health(), Some(services.delivered()).filter(|at| at.number > 0));
+    assert!(health.defect.is_none() && health.cluster.is_some() == stored.is_some(), "{health:?} {:?}", image.keys());
+    (stored, found.ring)
 }
 
 /// The directory after an undisturbed run.

@@ -314,5 +314,22 @@ fn a_second_voter_is_added_only_when_the_first_is_on_disk() {
         assert_eq!(world.services(0).unwrap().voters().len(), 2);
     }
     world.run(ms(1500));
+    world.request(2, Request::add_voter(super::id(2)));
+    world.run(ms(500));
     assert_eq!(world.services(0).unwrap().voters().len(), 3);
+}
+
+#[test]
+fn a_restarted_member_reads_alone_unless_its_last_write_may_be_lost() {
+    for others_hang in [false, true] {
+        let mut world = bootstrapped(1, 3, |_| {});
+        if others_hang {
+            (1..3).for_each(|i| world.machines[i].disk.hangs_until = world.now + ms(10_000));
+        }
+        world.request(0, Request::write(Batch::new().put("last", "yes")));
+        world.run(ms(2500));
+        (0..3).for_each(|i| world.crash(i, false));
+        world.start(0);
+        assert_eq!(world.services(0).unwrap().has_state(), !others_hang);
+    }
 }
