@@ -19,8 +19,8 @@ pub struct Health {
     /// isolated because its host name resolves to another address, or has a [stopped](Trouble::Stopped) state. Missing
     /// peers do not affect liveness.
     pub live: bool,
-    /// Whether the member has the state, a working disk and quorum. A [read-only](super::Config::read_only) member is
-    /// ready if it follows such a member. Leadership does not affect readiness.
+    /// Whether the member has the state, a vote, a working disk and quorum. A [read-only](super::Config::read_only)
+    /// member is ready if it follows such a member. Leadership does not affect readiness.
     pub ready: bool,
     /// The details.
     pub view: View,
@@ -31,7 +31,7 @@ impl fmt::Display for Health {
         let state = match (self.live, self.ready) {
             (true, true) => "ready",
             (true, false) if self.view.can_act && self.view.awaited.is_empty() && self.view.troubles.is_empty() => {
-                "not ready; it is leaving, or waits for the state or for a majority of the disks"
+                "not ready; it is leaving, or waits for the state, its vote or a majority of the disks"
             }
             (true, false) => "not ready",
             (false, _) => "not live: this member has left, hangs or has moved, or one of its states has stopped",
@@ -66,7 +66,7 @@ impl Core {
         let (health, roster) = (self.services.health(), self.roster.borrow().clone());
         let hangs = health.writing_since.is_some_and(|since| now > since + WRITE_TIMEOUT);
         let writable = self.shared.can_act() && self.shared.view.borrow().iter().all(|view| view.awaited.is_empty());
-        let has_state = self.services.has_state() && (self.upstream.is_some() || health.caught_up);
+        let has_state = self.services.has_state() && (self.upstream.is_some() || (health.caught_up && self.has_vote()));
         let ready = writable && has_state && self.leave_deadline.is_none() && !hangs && health.stopped.is_empty();
 
         let mut troubles =

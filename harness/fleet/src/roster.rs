@@ -336,9 +336,18 @@ impl Core {
         self.reconfiguration.votes = Some(self.services.request(now, request));
     }
 
-    /// Whether this member may be between the two steps of [`Fleet::remove_member`].
+    /// Whether this member has been removed, or may be between the two steps of [`Fleet::remove_member`].
     fn may_be_removed(&self, now: Duration) -> bool {
-        now < self.reconfiguration.may_vote_at || self.services.has_uncommitted_writes(PREFIX)
+        let own = self.services.get(&[PREFIX, self.config.name.as_bytes()].concat());
+        own.is_some_and(|entry| entry.value.is_empty())
+            || now < self.reconfiguration.may_vote_at
+            || self.services.has_uncommitted_writes(PREFIX)
+    }
+
+    /// Whether this member counts towards the majority, by a committed change.
+    pub(super) fn has_vote(&self) -> bool {
+        let is_pending = self.reconfiguration.votes.is_some() && !self.reconfiguration.is_voter;
+        !is_pending && self.services.voters().contains(&Config::number(&self.config.name))
     }
 
     pub(super) fn resume_voter_update(&mut self) {

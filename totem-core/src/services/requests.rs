@@ -72,6 +72,10 @@ impl Services {
         self.enter(now);
         self.requests.last_id += 1;
         let id = RequestId(self.requests.last_id);
+        if matches!(request.what, What::Operation(Operation::Leave)) {
+            self.disk.is_leaving = true;
+            self.record_readable();
+        }
         if let Err(refusal) = self.admit(&request).and_then(|()| self.admit_version(request.version)) {
             self.conclude(id, Outcome::Refused(refusal));
             return id;
@@ -90,8 +94,6 @@ impl Services {
             }
             What::Operation(Operation::Leave) => {
                 self.requests.interests.values_mut().for_each(|interest| interest.released = true);
-                self.disk.is_leaving = true;
-                self.record_readable();
             }
             What::Operation(_) => {}
         }
