@@ -20,6 +20,8 @@ const ENCODE_CHUNK: usize = 1024 * 1024;
 const AHEAD: usize = 4;
 /// The first reminder comes after this part of a lease, and each further one twice as late, up to a whole lease.
 const REMINDER_DIVISOR: u32 = 32;
+/// How long after its last write a disk counts as idle.
+const IDLE_AFTER: Duration = Duration::from_secs(1);
 /// The shortest time between two reminders.
 const MIN_REMINDER_INTERVAL: Duration = Duration::from_millis(1);
 
@@ -46,7 +48,7 @@ pub(super) struct Disk {
     stored: Position,
     /// The commit record on disk says that the bootstrap is incomplete.
     bootstrapping: bool,
-    /// The time of the last write, if its commit record has no readable position.
+    /// When the last write began or ended, if its commit record has no readable position.
     unreadable_since: Option<Duration>,
     /// The member has asked to leave, so this may be its last write.
     pub(super) is_leaving: bool,
@@ -160,8 +162,8 @@ impl Services {
     /// costs a sync, so it waits for a pause in the writes.
     pub(super) fn next_readable_record(&self) -> Option<Duration> {
         let since = self.disk.unreadable_since.filter(|_| self.disk.log > 0 && self.provenance.is_some())?;
-        let delay = if self.disk.is_leaving { Duration::ZERO } else { self.config.timing.length };
-        self.readable().map(|_| self.now.max(since.saturating_add(delay)))
+        let idle = self.disk.pending.is_empty().then(|| self.now.max(since.saturating_add(IDLE_AFTER)));
+        self.disk.is_leaving.then_some(self.now).or(idle).filter(|_| self.readable().is_some())
     }
 
     pub(super) fn record_readable(&mut self) {
@@ -251,6 +253,7 @@ impl Services {
             // The position recorded with the write, not the current one: later changes are not durable yet.
             (self.disk.stored, self.disk.failures) = (write.commit.history.at, 0);
             self.disk.bootstrapping = write.commit.provenance.bootstrapping;
+            self.disk.unreadable_since = self.disk.unreadable_since.and(Some(self.now));
             self.save_if_due();
         }
         debug_assert!(

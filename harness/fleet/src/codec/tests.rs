@@ -202,8 +202,8 @@ fn a_changed_type_opens_unless_it_ignores_data() {
     assert!(!opens::<_, Account<Vec<Currency>>>(Account { balance: ["Eur", "Yen", "Eur"].map(String::from) }));
     assert!(!opens::<_, Stamped>(Account { balance: 1000 }));
     assert!(!opens::<_, Account<HashSet<u8>>>(Account { balance: vec![50, 50, 20] }));
-    let elsewhere = (Account { balance: 0 }, Aliased { cents: 1, currency: euro() });
-    assert!(!opens::<_, (Renamed, Renamed)>(elsewhere));
+    let elsewhere = (Account { balance: 0 }, Account { balance: Aliased { cents: 1, currency: euro() } });
+    assert!(!opens::<_, (Renamed, Account<Renamed>)>(elsewhere));
     let empty = Account { balance: (0, false, String::new(), None::<u8>) };
     assert!(opens::<_, Older>(empty.clone()) && !opens::<_, Older>(Account { balance: 1 }));
     assert!(!opens::<_, Renamed>(empty));

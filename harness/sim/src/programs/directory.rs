@@ -84,7 +84,7 @@ impl Directory {
             let whole = rng.random_range(0..=count);
             self.keep(whole);
             if let Some((_, Write::Append(bytes), _)) = self.writes.first().filter(|_| whole < count) {
-                self.state.extend_from_slice(&bytes[..rng.random_range(0..bytes.len())]);
+                self.state.extend_from_slice(&bytes[..rng.random_range(0..bytes.len().max(1))]);
             }
         }
         self.writes.clear();

@@ -327,7 +327,7 @@ fn a_restarted_member_reads_alone_unless_its_last_write_may_be_lost() {
             (1..3).for_each(|i| world.machines[i].disk.hangs_until = world.now + ms(10_000));
         }
         world.request(0, Request::write(Batch::new().put("last", "yes")));
-        world.run(ms(2500));
+        world.run(ms(5000));
         (0..3).for_each(|i| world.crash(i, false));
         world.start(0);
         assert_eq!(world.services(0).unwrap().has_state(), !others_hang);
