@@ -46,7 +46,7 @@ impl Scalar<'_> {
 /// Empty scalars count only if `kept` has a new field, as after a renaming. Otherwise they are what a newer program
 /// writes for a field that it has added.
 pub(super) fn missing<'a>(stored: &'a [u8], kept: &[u8], names: &BTreeSet<u64>) -> Result<Vec<Scalar<'a>>, Error> {
-    let (mut keys, mut enums) = (Vec::new(), BTreeSet::new());
+    let mut keys = Vec::new();
     let mut sums = BTreeMap::<u64, u64>::new();
     let mut add =
         |field, term: u64| _ = sums.entry(field).and_modify(|sum| *sum = sum.wrapping_add(term)).or_insert(term);
@@ -55,10 +55,7 @@ pub(super) fn missing<'a>(stored: &'a [u8], kept: &[u8], names: &BTreeSet<u64>) 
         keys.extend((!is_name).then_some(key));
         is_name
     };
-    let kept_fields = walk(kept, names, &mut collect_keys, &mut |scalar| {
-        add(scalar.field, scalar.identity);
-        enums.extend(scalar.variant.filter(|text| names.contains(text)).map(|_| scalar.field));
-    })?;
+    let kept_fields = walk(kept, names, &mut collect_keys, &mut |scalar| add(scalar.field, scalar.identity))?;
     keys.sort_unstable();
     // A key that has vanished may be the name of an unknown field.
     let mut is_name = |key| keys.binary_search(&key).is_err();
@@ -81,6 +78,12 @@ pub(super) fn missing<'a>(stored: &'a [u8], kept: &[u8], names: &BTreeSet<u64>) 
             }
         })?;
     }
+    // The fields in which something has become a variant.
+    let mut enums = BTreeSet::new();
+    walk(kept, names, &mut is_name, &mut |scalar| {
+        let is_new = surplus.get(&scalar.identity).is_some_and(|count| *count < 0);
+        enums.extend(scalar.variant.filter(|text| is_new && names.contains(text)).map(|_| scalar.field));
+    })?;
     // Of several equal scalars, any may be the missing one.
     walk(stored, names, &mut is_name, &mut |mut scalar| {
         if surplus.get(&scalar.identity) > Some(&0) && (has_new_field || !scalar.is_empty) {

@@ -150,9 +150,11 @@ fn faults_of_a_minority_lose_nothing() {
 }
 
 #[test]
-#[should_panic = "lacks line"]
 fn without_commit_records_the_sweep_finds_a_loss() {
-    (1..200).for_each(|seed| drop(run(seed, |world| world.ignores_commits = true)));
+    // Some seeds fail in other ways without them.
+    let failure = |seed| std::panic::catch_unwind(|| run(seed, |world| world.ignores_commits = true)).err();
+    let mut messages = (0..200).filter_map(|seed| failure(seed)?.downcast::<String>().ok());
+    assert!(messages.any(|message| message.contains("lacks line")));
 }
 
 #[test]
