@@ -166,6 +166,8 @@ fn append<T: Serialize + DeserializeOwned>(value: &T, formats: &[Format], out: &
         let round_trip = || format.write(value, out).and_then(|()| format.reads_as::<T>(&out[start + 1..], exact));
         match with_stack(schema.depth, round_trip) {
             Ok(true) => return Ok(format),
+            // A value that is written differently each time, as with a fresh nonce, cannot be compared.
+            Ok(false) if schema.digest(value)?.exact != exact => return Ok(format),
             failed => error = failed.err(),
         }
         out.truncate(start);
@@ -181,6 +183,14 @@ pub(super) fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Result<Bytes
     let mut bytes = Vec::new();
     append(value, &[Format::One], &mut bytes).map_err(unencodable::<T>)?;
     Ok(bytes.into())
+}
+
+/// Encodes a value in format 1 without reading it back.
+pub(super) fn encode_unchecked<T: Serialize>(value: &T) -> Result<Vec<u8>, CodecError> {
+    let (mut schema, mut bytes) = (Schema::default(), vec![1]);
+    schema.digest(value).map_err(unencodable::<T>)?;
+    with_stack(schema.depth, || Format::One.write(value, &mut bytes)).map_err(unencodable::<T>)?;
+    Ok(bytes)
 }
 
 /// Appends a state or reply. After an error, `out` is unchanged.

@@ -190,6 +190,10 @@ impl Buffer for Changes {
 
     fn pop(&mut self) -> Option<Change> {
         self.advance_initial(1);
+        // A deletion may cancel the only change in the overflow.
+        while self.queue.is_empty() && self.overflow.is_empty() && self.initial.is_some() {
+            self.advance_initial(1);
+        }
         if self.queue.is_empty() {
             let mut latest: Vec<Change> = std::mem::take(&mut self.overflow).into_values().collect();
             latest.sort_by_key(|change| change.at);
@@ -212,5 +216,15 @@ mod tests {
             (initial..1000).for_each(|number| sender.send(change(number)));
             assert!(std::iter::from_fn(|| receiver.buffer.lock().unwrap().pop()).eq((0..1000).map(change)));
         }
+    }
+
+    #[test]
+    fn a_deletion_that_empties_the_overflow_hides_no_later_change() {
+        let change =
+            |key: &'static str| Change { key: key.into(), entry: None, at: Position::default(), lagged: false };
+        let later = [change("gone"), change("next")].into();
+        let initial = Some(Initial { entries: Box::new(std::iter::empty()), later });
+        let mut changes = Changes { initial, overflow: [("gone".into(), change("gone"))].into(), ..Changes::default() };
+        assert_eq!(changes.pop().unwrap().key, "next");
     }
 }

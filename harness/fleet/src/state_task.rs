@@ -90,6 +90,11 @@ pub(super) trait TaskState: Send + 'static {
 
     fn save(&self) -> Result<Saved, CodecError>;
 
+    /// Saves the state before its first command.
+    fn save_initial(&self) -> Result<Bytes, CodecError> {
+        Ok(self.save()?.bytes)
+    }
+
     fn load(&mut self, snapshot: Bytes) -> Result<(), Failure>;
 
     /// Answers a check. `size` is about that of a snapshot.
@@ -168,18 +173,20 @@ impl<S: TaskState> StateTask<S> {
     }
 
     async fn process(&mut self) -> Result<(), Failure> {
-        let initial = self.state.save()?.bytes;
+        let initial = self.state.save_initial()?;
         let (mut replies, mut steps) = (VecDeque::new(), 0);
         let (mut schedule, mut fingerprint) = (Schedule::default(), Fingerprint::default());
         while let Some(work) = self.work.recv().await {
             steps += u64::from(matches!(work, Work::Step(Step::Restore(_) | Step::Apply(..))));
             match work {
                 Work::Step(Step::Restore(snapshot)) => {
+                    // The first command is followed by a snapshot, after which the initial value no longer matters.
+                    let due = snapshot.as_ref().map_or(0, Bytes::len);
                     let snapshot = snapshot.unwrap_or_else(|| initial.clone());
                     if schedule.has_failed {
                         self.set_snapshot_error(None);
                     }
-                    schedule = Schedule { size: snapshot.len(), due: snapshot.len(), ..Schedule::default() };
+                    schedule = Schedule { size: snapshot.len(), due, ..Schedule::default() };
                     replies.clear();
                     fingerprint = Fingerprint::default();
                     self.state.load(snapshot)?;

@@ -1,7 +1,8 @@
 //! Replicated state with typed commands, replies and snapshots, and idempotency keys.
 
 use super::codec::{
-    Format, Schema, decode_lossless, decode_reply, encode, encode_any_format, mix, result, undecodable,
+    Format, Schema, decode_lossless, decode_reply, encode, encode_any_format, encode_unchecked, mix, result,
+    undecodable,
 };
 use super::state_task::{Failure, Reply, Saved, TaskState};
 use super::{Bytes, CodecError, Context, Fleet, JoinError, Refusal, Replicated, RequestError};
@@ -83,6 +84,12 @@ impl<S: StateMachine> TaskState for Machine<S> {
         Ok(Saved { bytes: bytes.into_boxed_slice().into(), needs_upgrade })
     }
 
+    /// Release 0.4.0 has applied stored commands to whatever the initial value reads back as.
+    fn save_initial(&self) -> Result<Bytes, CodecError> {
+        let unchecked = |_| Ok(self.keys.snapshot(&encode_unchecked(&self.state)?));
+        self.save().map(|saved| saved.bytes).or_else(unchecked)
+    }
+
     fn load(&mut self, snapshot: Bytes) -> Result<(), Failure> {
         let (keys, state) = IdempotencyTable::restore(snapshot).map_err(undecodable::<S>)?;
         *self = Machine::new(decode_lossless(&state)?, keys);
@@ -154,14 +161,15 @@ impl<S: StateMachine> TypedState<S> {
 }
 
 impl Fleet {
-    /// Registers a replicated state machine. All members must use the same name and initial value.
+    /// Registers a replicated state machine. All members must use the same name and initial value. That value counts
+    /// only until the first command has been applied and stored, and is used as serde reads it back.
     ///
     /// It runs on its own thread, as with [`replicated_slow`](Fleet::replicated_slow). Logs call it `typed/NAME`, and
     /// it is independent of any [`State`](super::State) called `NAME`.
     ///
     /// # Errors
-    /// This program cannot decode the stored snapshot or commands, or has used the name already, or `initial` does
-    /// not survive a round trip.
+    /// This program cannot decode the stored snapshot or commands, or has used the name already, or needs `initial`
+    /// and cannot read it back.
     pub async fn state<S: StateMachine>(&self, name: &str, initial: S) -> Result<TypedState<S>, JoinError> {
         let machine = Machine::new(initial, IdempotencyTable::default());
         self.register_blocking(format!("typed/{name}"), machine).await.map(TypedState)

@@ -36,8 +36,9 @@ impl Services {
     }
 
     pub(super) fn ask_for_snapshot(&mut self, state: &str, from: NodeId) {
-        if self.compaction.receiving.is_none() && self.replica.copies.overgrown(self.config.log / 8).any(|s| s == state)
-        {
+        let copies = &self.replica.copies;
+        let is_needed = copies.lacks_snapshot(state) || copies.overgrown(self.config.log / 8).any(|s| s == state);
+        if self.compaction.receiving.is_none() && is_needed {
             self.compaction.receiving = Some((from, state.to_owned(), Vec::new()));
             self.send_extension(&Extension::NeedSnapshot { state: state.to_owned(), from });
         }

@@ -88,6 +88,9 @@ pub(super) struct States {
     kept: bool,
     /// The change that is being applied is committed, like all before it.
     pub(super) is_committed: bool,
+    /// A state has got its first snapshot since the file was last rewritten. Commands alone do not determine it: the
+    /// next program may begin with another initial value.
+    pub(super) has_first_snapshot: bool,
 }
 
 /// The results of [`States::apply_up_to`].
@@ -180,7 +183,7 @@ impl States {
                 let check = checks.front().copied().filter(|check| check.at <= limit);
                 let count = waiting.partition_point(|kept| kept.at <= check.map_or(limit, |check| check.at));
                 for kept in waiting.drain(..count) {
-                    *used = true;
+                    self.has_first_snapshot |= !std::mem::replace(used, true);
                     applied.verdicts.push((kept.clone(), run(&mut **state, fingerprint, kept)));
                 }
                 let Some(check) = check.and_then(|_| checks.pop_front()) else { break };
@@ -227,8 +230,16 @@ impl States {
         let Some(Copy::Buffered(kept)) = self.copies.get_mut(name) else { return 0 };
         match kept.commands.partition_point(|command| command.at <= at) {
             0 => 0,
-            count => kept.compact(count, snapshot),
+            count => {
+                self.has_first_snapshot |= kept.base.is_none();
+                kept.compact(count, snapshot)
+            }
         }
+    }
+
+    /// Whether an unregistered state has commands, and no snapshot.
+    pub(super) fn lacks_snapshot(&self, name: &str) -> bool {
+        matches!(self.copies.get(name), Some(Copy::Buffered(kept)) if kept.base.is_none() && !kept.commands.is_empty())
     }
 
     pub(super) fn external(&mut self, name: &str) -> Option<&mut External> {
@@ -261,7 +272,7 @@ impl States {
         let kept = BufferedCommand { at: context.at, from: context.from, number, command };
         match self.copies.get_mut(name) {
             Some(Copy::Live { state, used, fingerprint, .. }) if self.is_committed => {
-                *used = true;
+                self.has_first_snapshot |= !std::mem::replace(used, true);
                 return run(&mut **state, fingerprint, kept);
             }
             Some(Copy::Live { waiting, .. }) => waiting.push_back(kept),

@@ -175,17 +175,23 @@ impl Services {
     fn save_if_due(&mut self) {
         let disk = &self.disk;
         let is_due = disk.log == 0 || disk.log.max(disk.obsolete) > self.config.log;
-        // One snapshot at a time is in memory.
-        let is_free = disk.saving.is_none() && disk.paused.is_none() && disk.last_snapshot <= disk.done();
-        if is_due && is_free && self.config.durable && !self.provisional && self.initialised {
-            self.disk.obsolete = 0;
+        if (is_due || self.replica.copies.has_first_snapshot) && self.may_save() {
+            (self.disk.obsolete, self.replica.copies.has_first_snapshot) = (0, false);
             self.save();
         }
     }
 
+    fn may_save(&self) -> bool {
+        let disk = &self.disk;
+        // One snapshot at a time is in memory.
+        let is_free = disk.saving.is_none() && disk.paused.is_none() && disk.last_snapshot <= disk.done();
+        is_free && self.waits_for_disks() && self.initialised
+    }
+
     /// When to [continue](Self::continue_saving).
     pub(super) fn next_save(&self) -> Option<Duration> {
-        self.disk.saving.as_ref().map(|_| self.now).or(self.disk.paused.filter(|_| self.disk.pending.is_empty()))
+        let is_due = self.disk.saving.is_some() || (self.replica.copies.has_first_snapshot && self.may_save());
+        is_due.then_some(self.now).or(self.disk.paused.filter(|_| self.disk.pending.is_empty()))
     }
 
     pub(super) fn continue_saving(&mut self) {

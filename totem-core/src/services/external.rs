@@ -93,7 +93,9 @@ impl Services {
     /// A snapshot of such a state after so many steps, counted from its registration. The commands before it are
     /// forgotten.
     pub fn handle_snapshot(&mut self, name: &str, steps: u64, snapshot: Bytes) {
-        self.replica.copies.external(name).and_then(|external| external.shorten(steps, snapshot));
+        let Some(external) = self.replica.copies.external(name) else { return };
+        let is_first = external.kept.base.is_none();
+        self.replica.copies.has_first_snapshot |= external.shorten(steps, snapshot).is_some() && is_first;
     }
 }
 

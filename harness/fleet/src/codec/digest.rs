@@ -32,7 +32,7 @@ pub(crate) struct Digest {
     pub(crate) ordered: u64,
     /// Ignores only order.
     pub(super) exact: u64,
-    /// It is `None`, zero, `false` or empty, or a struct or tuple of such values.
+    /// It is `None`, zero, `false` or empty, or `Some`, a struct or a tuple of such values.
     is_empty: bool,
     /// It is `None` or `()`, inside any number of `Some`.
     is_null: bool,
@@ -67,6 +67,13 @@ impl Digest {
     /// The bits of a NaN depend on the processor.
     fn float(number: f64) -> Self {
         Self::scalar(Kind::Float, if number.is_nan() { u64::MAX } else { number.to_bits() })
+    }
+
+    /// Any text other than the name of a field may have been joined from a hash table. A character or a variant is
+    /// encoded like a string, so a program may change one into another.
+    fn text(bytes: &[u8]) -> Self {
+        let sum = bytes.iter().fold(0, |sum, &byte| mix(0, byte.into()).wrapping_add(sum));
+        Self { ordered: Self::scalar(Kind::String, hash(bytes)).ordered, ..Self::scalar(Kind::String, sum) }
     }
 
     fn of_type(self, id: u64) -> Self {
@@ -198,7 +205,7 @@ impl<'a> ser::Serializer for Hasher<'a> {
     }
 
     fn serialize_char(self, letter: char) -> Result<Digest, Error> {
-        Ok(Digest::scalar(Kind::String, hash(letter.encode_utf8(&mut [0; 4]))).of_type(1))
+        Ok(Digest::text(letter.encode_utf8(&mut [0; 4]).as_bytes()).of_type(1))
     }
 
     fn serialize_str(self, text: &str) -> Result<Digest, Error> {
@@ -210,13 +217,10 @@ impl<'a> ser::Serializer for Hasher<'a> {
     }
 
     fn serialize_bytes(self, bytes: &[u8]) -> Result<Digest, Error> {
-        let literal = Digest { is_empty: bytes.is_empty(), ..Digest::scalar(Kind::String, hash(bytes)) };
-        if self.declared == "str" {
-            return Ok(literal);
-        }
-        // Any string other than a name may have been joined from a hash table.
-        let sum = bytes.iter().fold(0, |sum, &byte| mix(0, byte.into()).wrapping_add(sum));
-        Ok(Digest { ordered: literal.ordered, ..Digest::scalar(Kind::String, sum) })
+        Ok(match self.declared {
+            "str" => Digest { is_empty: bytes.is_empty(), ..Digest::scalar(Kind::String, hash(bytes)) },
+            _ => Digest::text(bytes),
+        })
     }
 
     fn serialize_none(self) -> Result<Digest, Error> {
@@ -227,7 +231,7 @@ impl<'a> ser::Serializer for Hasher<'a> {
         let inner = self.child(self.holder, value)?;
         Ok(match inner.is_null {
             true => Digest { is_null: true, ..Digest::scalar(Kind::Some, 0).then(inner) },
-            false => Digest { is_empty: false, ..inner.of_type(Kind::Some as u64) },
+            false => inner.of_type(Kind::Some as u64),
         })
     }
 
@@ -240,7 +244,7 @@ impl<'a> ser::Serializer for Hasher<'a> {
     }
 
     fn serialize_unit_variant(self, name: &str, _: u32, variant: &str) -> Result<Digest, Error> {
-        Ok(Digest::scalar(Kind::String, self.schema.name(variant)).of_type(hash(name)))
+        Ok(Digest::text(variant.as_bytes()).of_type(self.schema.name(variant)).of_type(hash(name)))
     }
 
     fn serialize_newtype_struct<T: Serialize + ?Sized>(mut self, name: &str, value: &T) -> Result<Digest, Error> {

@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// `[{{null: null}: null}, null]`, which has the wrong type for any ordinary field.
 const INVALID: &[u8] = b"\x82\xa1\xa1\xf6\xf6\xf6\xf6";
+const NULL: &[u8] = b"\xf6";
 /// The text `?`, which is the name of no variant.
 const UNKNOWN_VARIANT: &[u8] = b"\x61?";
 
@@ -44,7 +45,7 @@ impl Scalar<'_> {
 /// `names` has hashes of the names of fields and variants in `kept`.
 ///
 /// Empty scalars count only if `kept` has a new field, as after a renaming. Otherwise they are what a newer program
-/// writes for a field that it has added.
+/// writes for a field that it has added. A null never counts.
 pub(super) fn missing<'a>(stored: &'a [u8], kept: &[u8], names: &BTreeSet<u64>) -> Result<Vec<Scalar<'a>>, Error> {
     let mut keys = Vec::new();
     let mut sums = BTreeMap::<u64, u64>::new();
@@ -86,7 +87,8 @@ pub(super) fn missing<'a>(stored: &'a [u8], kept: &[u8], names: &BTreeSet<u64>) 
     })?;
     // Of several equal scalars, any may be the missing one.
     walk(stored, names, &mut is_name, &mut |mut scalar| {
-        if surplus.get(&scalar.identity) > Some(&0) && (has_new_field || !scalar.is_empty) {
+        let has_value = !scalar.is_empty || (has_new_field && stored[scalar.start..scalar.end] != *NULL);
+        if surplus.get(&scalar.identity) > Some(&0) && has_value {
             scalar.variant.take_if(|_| !enums.contains(&scalar.field));
             missing.entry((scalar.variant, scalar.field, scalar.tags)).or_insert([scalar; 2])[1] = scalar;
         }

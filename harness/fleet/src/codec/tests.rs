@@ -207,6 +207,7 @@ fn a_changed_type_opens_unless_it_ignores_data() {
     let empty = Account { balance: (0, false, String::new(), None::<u8>) };
     assert!(opens::<_, Older>(empty.clone()) && !opens::<_, Older>(Account { balance: 1 }));
     assert!(!opens::<_, Renamed>(empty));
+    assert!(opens::<_, Renamed>(Account { balance: None::<u8> }));
     assert!(!opens::<_, Renamed>(Account { balance: BTreeMap::from([(euro(), Vec::<u8>::new())]) }));
     let all = (0..9).map(|n| (n.to_string(), [Currency::Euro, Currency::Other][n % 2].clone()));
     let all = Account { balance: all.collect::<HashMap<_, _>>() };
@@ -235,6 +236,37 @@ fn unusual_values_survive() {
         let (back, _): ([f64; 4], Option<()>) = decode_lossless(&saved(&(floats, unit)).unwrap()).unwrap();
         assert_eq!(back.map(f64::to_bits), floats.map(f64::to_bits));
     }
+}
+
+#[test]
+fn a_value_may_be_written_differently_each_time() {
+    types! {
+        #[serde(into = "(u64, u64)", from = "(u64, u64)")]
+        struct Sealed(u64);
+    }
+    impl From<Sealed> for (u64, u64) {
+        fn from(Sealed(plain): Sealed) -> Self {
+            static NONCE: AtomicU64 = AtomicU64::new(1);
+            let nonce = NONCE.fetch_add(1, Ordering::Relaxed);
+            (nonce, plain ^ nonce)
+        }
+    }
+    impl From<(u64, u64)> for Sealed {
+        fn from((nonce, sealed): (u64, u64)) -> Self {
+            Sealed(sealed ^ nonce)
+        }
+    }
+    let value = Account { balance: Sealed(1000) };
+    assert_eq!(decode(&encode(&value).unwrap()), Ok(value.clone()));
+    assert_eq!(decode_lossless(&saved(&value).unwrap()), Ok(value));
+}
+
+#[test]
+fn types_with_the_same_encoding_have_equal_digests() {
+    types! { enum Status { Open } }
+    assert_eq!(digest(&Account { balance: 0_u32 }), digest(&Account { balance: Some(0_u64) }));
+    assert_eq!(digest(&Account { balance: Status::Open }), digest(&Account { balance: "Open".to_owned() }));
+    assert_eq!(digest(&Account { balance: 'a' }), digest(&Account { balance: "a".to_owned() }));
 }
 
 #[test]

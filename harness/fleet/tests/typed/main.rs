@@ -113,6 +113,39 @@ async fn values_that_apply_makes_survive_a_backup() {
 
 machine!(Counter { count: u8 }, |self, n| -> () { self.count += n });
 
+#[tokio::test]
+async fn another_initial_value_changes_no_stored_state() {
+    let folder = tempfile::tempdir().unwrap();
+    let all = start(folder.path(), 3).await;
+    let counter = all[0].state("it", Counter { count: 100 }).await.unwrap();
+    assert_eq!(counter.command(&1).await, Ok(()));
+    // The other two only vote.
+    let has_snapshot = |name: &str| {
+        let file = fs::read(folder.path().join(name).join("state-1")).unwrap();
+        file.windows(7).any(|bytes| bytes == b"count\x18\x65")
+    };
+    until(async || ["n1", "n2", "n3"].into_iter().all(has_snapshot)).await;
+    for fleet in all {
+        fleet.leave().await;
+    }
+    for fleet in start(folder.path(), 3).await {
+        let counter = fleet.state("it", Counter::default()).await.unwrap();
+        assert_eq!(counter.read_current(|counter| counter.count).await, Ok(101));
+    }
+}
+
+#[tokio::test]
+async fn an_initial_value_may_read_back_as_another() {
+    #[derive(Clone, Serialize, Deserialize)]
+    struct Limits {
+        daily: Option<u8>,
+    }
+    machine!(Account { #[serde(flatten)] limits: Option<Limits> }, |self, _| -> bool { self.limits.is_some() });
+    let folder = tempfile::tempdir().unwrap();
+    let fleet = start(folder.path(), 1).await.remove(0);
+    assert_eq!(fleet.state("it", Account::default()).await.unwrap().command(&0).await, Ok(true));
+}
+
 #[derive(PartialEq, Debug)]
 enum Verdict {
     Equal,
@@ -138,9 +171,11 @@ where
     };
     // A state that differs from the start shows when a check has taken place.
     let check = async |name: &str| {
+        let mut counters = Vec::new();
         for (fleet, count) in all.iter().zip(0..) {
-            fleet.state(name, Counter { count }).await.unwrap().command(&0).await.unwrap();
+            counters.push(fleet.state(name, Counter { count }).await.unwrap());
         }
+        counters[0].command(&0).await.unwrap();
         until(async || verdict(&all[2], &format!("typed/{name}")).await == Verdict::Reported).await;
     };
     let state = all[0].state("it", A::default()).await.unwrap();
