@@ -13,7 +13,7 @@ use std::time::Duration;
 const SHARED_DISK: &str = "/dev/shared";
 
 impl Simulation {
-    fn is_detailed(&self) -> bool {
+    pub(super) fn is_detailed(&self) -> bool {
         self.oracles.is_some()
     }
 
@@ -50,9 +50,10 @@ impl Simulation {
                 self.check.fenced(at);
                 let reset = SimEvent::Release(Step::Process(name, ProcessFault::Reset));
                 self.schedule(self.now + Duration::from_secs(5), reset);
-                self.compare_instances();
             }
         }
+        // Also after unfencing, which gives the disk back to whatever still runs.
+        self.compare_instances();
     }
 
     /// The active instances, without those on machines that storage fencing has isolated.

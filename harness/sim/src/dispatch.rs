@@ -48,6 +48,7 @@ impl Simulation {
             SimEvent::Wakes { node, boot, duration } => {
                 if self.hosts[node].boot == boot {
                     self.hosts[node].clock.stand(duration);
+                    self.note_resumption(node);
                     self.resume(node, true);
                 }
             }

@@ -177,11 +177,12 @@ impl Simulation {
     }
 
     fn begin_supervision(&mut self, at: NodeIx) {
+        let is_detailed = self.is_detailed();
         let host = &mut self.hosts[at];
         let processes = &mut host.processes;
-        let Some(node) = host.node.as_mut().filter(|_| processes.guarded || processes.watchdog.is_some()) else {
-            return;
-        };
+        // `metronome node` always records its active resources.
+        let has_record = processes.guarded || processes.watchdog.is_some() || is_detailed;
+        let Some(node) = host.node.as_mut().filter(|_| has_record) else { return };
         node.parts().1.supervise(&std::mem::take(&mut processes.node_state), true);
         let others =
             processes.supervisors.keys().copied().filter(|supervisor| Some(*supervisor) != processes.connected);

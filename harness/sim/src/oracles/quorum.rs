@@ -1,9 +1,26 @@
 //! Safety rule 16: no two partitions have quorum, unless the cluster is configured so.
 
 use crate::{NodeIx, Simulation};
+use std::time::Duration;
 use totem_core::ring::State;
 
+/// How long the vote of a quorum device counts without being renewed: the default of `device.timeout`.
+const VOTE_LIFETIME: Duration = Duration::from_secs(10);
+
 impl Simulation {
+    pub(crate) fn note_resumption(&mut self, at: NodeIx) {
+        if let Some(oracles) = &mut self.oracles {
+            oracles.resumed.insert(self.hosts[at].name.clone(), self.now);
+        }
+    }
+
+    /// Whether the vote of a quorum device may have expired while the node's clock stood still. No node can know that.
+    fn may_have_stale_vote(&self, at: NodeIx) -> bool {
+        let resumed = self.oracles.as_ref().and_then(|oracles| oracles.resumed.get(&self.hosts[at].name));
+        resumed.is_some_and(|resumed| self.now < *resumed + VOTE_LIFETIME)
+            && self.corosync.quorum.iter().any(|(key, _)| key == "device.model")
+    }
+
     pub(crate) fn judge_quorum(&mut self, at: NodeIx) {
         let is_partial = |node: &harness_node::Node| node.group().len() < self.hosts.len();
         if self.oracles.is_none() || !self.hosts[at].node().is_some_and(is_partial) || self.allows_two_quorums() {
@@ -39,7 +56,8 @@ impl Simulation {
     /// The members of a node's ring, if that works and has quorum by the whole node list.
     fn quorate_group(&self, at: NodeIx) -> Option<&[u32]> {
         let host = &self.hosts[at];
-        let node = host.node().filter(|_| host.paused.is_none() && self.check.has_settled(at, self.now))?;
+        let can_know = host.paused.is_none() && !self.may_have_stale_vote(at);
+        let node = host.node().filter(|_| can_know && self.check.has_settled(at, self.now))?;
         let member = node.member().status();
         // The node hears of the result of a synchronisation a moment after its member.
         let works = member.ring.state == State::Operational && !member.synchronising && member.quorate;

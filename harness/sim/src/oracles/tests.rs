@@ -62,6 +62,17 @@ fn two_quorums_are_found_unless_they_are_configured() {
 }
 
 #[test]
+fn a_resumed_machine_is_excused_only_until_the_vote_of_a_device_expires() {
+    let statements = "nodes n1 n2\nquorum two_node 1\nat 20s cut n2\nat 58s suspend n1 for 1s";
+    let mut simulation = after(60, statements, "property stonith-enabled=false");
+    simulation.corosync.quorum = vec![("device.model".into(), "net".into())];
+    simulation.run_until(Duration::from_secs(68));
+    assert_eq!(broken_rule(&simulation), None);
+    simulation.run_until(Duration::from_secs(80));
+    assert_eq!(broken_rule(&simulation), Some(16));
+}
+
+#[test]
 fn an_old_list_excuses_a_watchdog_but_not_a_device() {
     let split = "nodes n1 n2\nquorum auto_tie_breaker 1\nat 20s list n2 n2\nat 21s crash n2\nat 22s boot n2";
     let restart = format!("{split}\nat 80s crash n1\nat 81s boot n1");

@@ -174,7 +174,7 @@ impl Controller {
         if self.repetitions.must_wait(now, &graph) {
             return self.become_idle(now);
         }
-        self.last_quorum.counts |= self.quorate;
+        self.note_use_of_quorum();
         let mut transition = Transition::of(graph);
         transition.add_orderings();
         self.transitions.begin(transition, source);

@@ -100,7 +100,7 @@ impl Controller {
 
     /// Gives an operation its number, cancels the one that it replaces, records it as pending and has it executed.
     fn begin(&mut self, now: Duration, mut operation: Operation) {
-        self.last_quorum.counts |= self.quorate;
+        self.note_use_of_quorum();
         self.last_quorum.is_new = false;
         let remote = operation.remote.clone();
         let Some(lrm) = self.lrm(remote.as_deref()) else { return };

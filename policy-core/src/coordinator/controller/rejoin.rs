@@ -4,6 +4,7 @@
 //! any present or future coordinator expects that.
 
 use super::{CibWrite, Controller, Expected, NodeId, WriteEnd};
+use crate::coordinator::transition::Transition;
 use cib_core::rules::is_true;
 use cib_core::xml::{Document, XmlNode};
 use std::collections::BTreeSet;
@@ -59,6 +60,19 @@ impl SurvivableFencing {
 }
 
 impl Controller {
+    /// This node carries out a plan or an operation.
+    pub(super) fn note_use_of_quorum(&mut self) {
+        // A quorum that returns while one of its members is being reset ends with that reset.
+        let is_member = |name: &str| self.peers.named(name).is_some_and(|peer| peer.online);
+        let mut fencing = self
+            .transitions
+            .superseded()
+            .flat_map(Transition::unfinished)
+            .filter(|action| action.element.operation == "stonith" && action.meta("stonith_action") != Some("on"));
+        self.last_quorum.counts |=
+            self.quorate && !fencing.any(|action| action.element.node.as_ref().is_some_and(|it| is_member(&it.name)));
+    }
+
     /// A controller has joined the group.
     pub(super) fn note_arrival(&mut self, id: NodeId) {
         if !self.quorate {

@@ -6,7 +6,8 @@ use super::remote::{Connection, connection_state};
 use super::unfence;
 use crate::scheduler::collectives;
 use crate::scheduler::model::{
-    ActionFlags, Kind, Kinds, Model, NodeFlags, NodeIx, NodeKind, ProbeMode, ResourceFlags, ResourceIx, Role, Task,
+    ActionFlags, HistoryIx, Kind, Kinds, Model, NodeFlags, NodeIx, NodeKind, ProbeMode, ResourceFlags, ResourceIx,
+    Role, Task,
 };
 use crate::scheduler::ordering::order;
 
@@ -67,14 +68,28 @@ pub(crate) fn is_discoverable(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
         && (discovers(m, r, node) || may_be_active(m, r, node))
 }
 
+/// The histories of a resource on a node, except shutdown locks.
+fn histories(m: &Model, r: ResourceIx, node: NodeIx) -> impl Iterator<Item = HistoryIx> {
+    // Anonymous instances have no number in the history.
+    let names = [Some(m.id(r)), m.id(r).split_once(':').map(|(name, _)| name)];
+    let named = move |name: Option<&str>| m.histories_of.get(&(m[node].name, m.symbols.find(name?)?));
+    names.into_iter().filter_map(named).flatten().copied().filter(|&h| m[h].lock == 0)
+}
+
 /// Whether the node has an empty history of the resource, by which it says that it has lost track of it.
 pub(crate) fn may_be_active(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
-    let is_empty = |name: &str| {
-        let histories = m.symbols.find(name).and_then(|name| m.histories_of.get(&(m[node].name, name)));
-        histories.is_some_and(|all| all.iter().any(|&h| m[h].entries.is_empty() && m[h].lock == 0))
-    };
-    // Anonymous instances have no number in the history.
-    m.strict.enabled && (is_empty(m.id(r)) || m.id(r).split_once(':').is_some_and(|(name, _)| is_empty(name)))
+    m.strict.enabled && histories(m, r, node).any(|h| m[h].entries.is_empty())
+}
+
+/// Whether an unprobed resource may have survived the storage fencing of a member, and runs elsewhere by now.
+/// Unfencing would give both copies the disk.
+fn may_have_survived_fencing(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
+    m.strict.enabled
+        && m[r].is(ResourceFlags::NEEDS_UNFENCING)
+        && !m[node].is_remote_type()
+        && !unfence::is_unfenced(m, node)
+        && histories(m, r, node).next().is_some()
+        && m.locations_of(m.top(r), true, true, false).iter().any(|&other| other != node)
 }
 
 fn probe_primitive(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
@@ -84,7 +99,13 @@ fn probe_primitive(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
     let probe = create_op(m, r, Task::Monitor, Some(node), false);
     // Unmanaged resources are probed, too.
     m[probe].flags.remove(ActionFlags::OPTIONAL);
-    unfence::order_after(m, r, node, probe, Kinds::ORDERED);
+    if may_have_survived_fencing(m, r, node) {
+        // If the probe finds it, the next plan stops it before the unfencing.
+        let on = unfence::on_action(m, node);
+        m.relate(probe, on, Kinds::ORDERED);
+    } else {
+        unfence::order_after(m, r, node, probe, Kinds::ORDERED);
+    }
     if !m[r].active.contains(&node) {
         set_meta(m, probe, "op_target_rc", "7");
     } else if m[r].role == Role::Promoted {

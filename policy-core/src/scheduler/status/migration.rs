@@ -58,11 +58,29 @@ fn non_monitor_after(m: &Model, case: &Case, node: Symbol, entry: EntryIx) -> bo
     has_newer_change(m, histories(m, case, node), entry)
 }
 
-/// Whether an instance of an anonymous clone was stopped or started after this entry. Its history has no number, so the
-/// other rules do not find it, and would take a finished migration to a remote node for a failed one.
+/// Whether the resource is an instance of an anonymous clone, whose history has no number.
+fn is_anonymous(m: &Model, case: &Case) -> bool {
+    m.history_name(case.r) != m[case.r].id
+}
+
+/// Whether an instance of an anonymous clone was stopped or started after this entry. The other rules do not find its
+/// history, and would take a finished migration to a remote node for a failed one.
 fn is_superseded(m: &Model, case: &Case, node: Symbol) -> bool {
-    let name = m.history_name(case.r);
-    name != m[case.r].id && m.histories_of.get(&(node, name)).is_some_and(|all| has_newer_change(m, all, case.entry))
+    let histories = m.histories_of.get(&(node, m.history_name(case.r)));
+    is_anonymous(m, case) && histories.is_some_and(|all| has_newer_change(m, all, case.entry))
+}
+
+/// Recovers an anonymous instance whose source has not been stopped after its migration. The history of the target
+/// belongs to another instance, so the migration cannot be continued.
+fn recover_anonymous(m: &mut Model, case: &Case, target: Symbol) {
+    m[case.r].role = Role::Started;
+    fail(m, case.r);
+    if !is_superseded(m, case, target) {
+        suspect(m, case, target);
+        if let Some(node) = online_node(m, target) {
+            add_active(m, case, node, true);
+        }
+    }
 }
 
 fn has_newer_change(m: &Model, histories: &[HistoryIx], entry: EntryIx) -> bool {
@@ -160,6 +178,9 @@ pub(super) fn migrate_to_succeeded(m: &mut Model, case: &Case) {
     let has_arrived = from.is_some() || (m.strict.enabled && is_found_running(m, case, target));
     if (has_arrived && source_newer) || is_superseded(m, case, source) {
         return;
+    }
+    if m.strict.enabled && is_anonymous(m, case) {
+        return recover_anonymous(m, case, target);
     }
     let rc = from.and_then(|f| m[f].rc).unwrap_or(0);
     let from_status = from.and_then(|f| m[f].status).unwrap_or(status::PENDING);
