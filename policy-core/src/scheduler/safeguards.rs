@@ -62,6 +62,7 @@ impl Model {
         let mut safeguards = Safeguards::default();
         for step in &graph.steps {
             let a = action_of(step);
+            safeguards.stop_after_notifications(self, a);
             if self[a].task == Task::Stonith {
                 safeguards.fence_after_probes(self, a);
             } else if self[a].task == Task::DoShutdown {
@@ -138,6 +139,19 @@ impl Safeguards {
 
     fn order(&mut self, first: ActionIx, then: ActionIx) {
         self.inputs.entry(then.number()).or_default().push(first.number());
+    }
+
+    /// A stop or demotion waits for the notifications that end those of a clone that depends on it. The graph lacks that
+    /// input if the clone goes down only because of another ordering.
+    fn stop_after_notifications(&mut self, m: &Model, a: ActionIx) {
+        let Some(r) = m[a].resource.filter(|_| matches!(m[a].task, Task::Stop | Task::Demote)) else { return };
+        for first in m[a].before.iter().filter(|it| !it.graphed && !it.kinds.is_empty()).map(|it| it.first) {
+            let is_of_another = m[first].resource.is_some_and(|other| m.top_with_bundle(other) != m.top_with_bundle(r));
+            let may_migrate = m[first].flags.has(ActionFlags::MIGRATABLE);
+            if m[first].task == Task::Notified && is_of_another && is_planned(m, first) && !may_migrate {
+                self.order(first, a);
+            }
+        }
     }
 
     /// A guest counts as fenced only when the probes of its launcher have not found it elsewhere.
