@@ -167,7 +167,9 @@ fn append<T: Serialize + DeserializeOwned>(value: &T, formats: &[Format], out: &
         match with_stack(schema.depth, round_trip) {
             Ok(true) => return Ok(format),
             // A value that is written differently each time, as with a fresh nonce, cannot be compared.
-            Ok(false) if schema.digest(value)?.exact != exact => return Ok(format),
+            Ok(false) if schema.digest(value)?.exact != exact && (format != Format::One || !schema.has_some_null) => {
+                return Ok(format);
+            }
             failed => error = failed.err(),
         }
         out.truncate(start);
@@ -237,7 +239,10 @@ fn read_lossless<T: Serialize + DeserializeOwned>(format: Format, item: &[u8]) -
     let mut schema = Schema { names: Some(BTreeSet::new()), ..Schema::default() };
     let exact = schema.digest(&value)?.exact;
     let missing = missing::missing(item, &kept, &schema.names.unwrap_or_default())?;
-    let has_shrunk = !missing.is_empty() && missing::count(&kept)? < missing::count(item)?;
+    // The count says nothing about a value that is written differently each time.
+    let has_shrunk = !missing.is_empty()
+        && missing::count(&kept)? < missing::count(item)?
+        && Schema::default().digest(&value)?.exact == exact;
     drop(kept);
     // A default such as the present time makes each decoding different.
     let is_repeatable = missing.is_empty() || format.reads_as::<T>(item, exact)?;

@@ -68,7 +68,9 @@ impl<S: StateMachine> TaskState for Machine<S> {
             let (reply, mut bytes) = (self.state.apply(decode_lossless(&command)?, context), Vec::new());
             // The command has been applied, so the state continues. The sender gets `RequestError::Reply`.
             _ = encode_any_format(&reply, &mut bytes);
-            digest = schema.digest(&reply).unwrap_or_default();
+            // A reply that is written differently each time, as with a fresh nonce, is no evidence.
+            let [first, second] = [(); 2].map(|()| schema.digest(&reply).ok());
+            digest = first.filter(|_| first == second).unwrap_or_default();
             Ok::<_, Failure>(bytes.into())
         });
         // Every member rejects this, whatever its types are, so the replicas stay equal.

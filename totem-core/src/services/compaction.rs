@@ -5,6 +5,7 @@ use super::extension::Extension;
 use super::{Position, Services, Snapshot};
 use crate::wire::NodeId;
 use bytes::Bytes;
+use std::collections::VecDeque;
 
 /// Bytes of a snapshot in one message. The next is sent when this one is delivered.
 const PART: usize = 256 * 1024;
@@ -18,6 +19,8 @@ pub(super) struct Compaction {
     sending: Option<Sending>,
     /// Whom this member has asked for which state, and what has arrived.
     receiving: Option<(NodeId, String, Vec<u8>)>,
+    /// The states to ask for next, and whom.
+    wanted: VecDeque<(String, NodeId)>,
 }
 
 struct Sending {
@@ -41,6 +44,8 @@ impl Services {
         if self.compaction.receiving.is_none() && is_needed {
             self.compaction.receiving = Some((from, state.to_owned(), Vec::new()));
             self.send_extension(&Extension::NeedSnapshot { state: state.to_owned(), from });
+        } else if is_needed && self.compaction.wanted.iter().all(|(wanted, _)| wanted != state) {
+            self.compaction.wanted.push_back((state.to_owned(), from));
         }
     }
 
@@ -85,6 +90,11 @@ impl Services {
         if last {
             let freed = self.replica.copies.compact(&state, subject.1, bytes.into());
             self.note_obsolete(freed);
+            while self.compaction.receiving.is_none()
+                && let Some((state, from)) = self.compaction.wanted.pop_front()
+            {
+                self.ask_for_snapshot(&state, from);
+            }
         } else {
             self.compaction.receiving = Some((from, state, bytes));
         }

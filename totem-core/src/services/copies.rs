@@ -68,6 +68,15 @@ enum Copy {
 }
 
 impl Copy {
+    fn is_unused(&self) -> bool {
+        match self {
+            Self::Live { used, waiting, .. } => !used && waiting.is_empty(),
+            Self::Buffered(kept) | Self::External(External { kept, .. }) => {
+                kept.base.is_none() && kept.commands.is_empty()
+            }
+        }
+    }
+
     fn to_buffered(&self) -> Buffered {
         match self {
             Self::Live { state, used, waiting, .. } => {
@@ -91,6 +100,8 @@ pub(super) struct States {
     /// A state has got its first snapshot since the file was last rewritten. Commands alone do not determine it: the
     /// next program may begin with another initial value.
     pub(super) has_first_snapshot: bool,
+    /// Where a state last got its first command. For the same reason, a member that is behind this needs snapshots.
+    pub(super) last_begun: Position,
 }
 
 /// The results of [`States::apply_up_to`].
@@ -270,6 +281,9 @@ impl States {
 
     pub(super) fn apply(&mut self, name: &str, command: Bytes, context: &Context, number: u64) -> Verdict {
         let kept = BufferedCommand { at: context.at, from: context.from, number, command };
+        if self.copies.get(name).is_none_or(Copy::is_unused) {
+            self.last_begun = context.at;
+        }
         match self.copies.get_mut(name) {
             Some(Copy::Live { state, used, fingerprint, .. }) if self.is_committed => {
                 self.has_first_snapshot |= !std::mem::replace(used, true);

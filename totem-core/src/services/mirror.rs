@@ -83,7 +83,9 @@ impl Services {
 
     /// How far this copy is, for [`Feed::new`] at a member.
     pub fn bookmark(&self) -> Bytes {
-        if self.needs_snapshot() { History::UNKNOWN } else { self.replica.history }.encoded().into()
+        // A new member would replay the first commands of a state on its own initial value.
+        let needs_copy = self.needs_snapshot() || !self.committed.is_known;
+        if needs_copy { History::UNKNOWN } else { self.replica.history }.encoded().into()
     }
 
     /// Takes the next [`Portion`]. Only services that are [`read_only`](super::Config::read_only) do; others ignore it.

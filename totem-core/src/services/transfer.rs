@@ -50,9 +50,9 @@ impl Services {
             self.inbound = Some(Inbound { source, number: 0, digest: 0, copy, following: None, queue, bytes: 0 });
         } else if source.0 == self.me {
             let behind = self.hellos.iter().filter(|(node, _)| !agreement.ready.contains(node));
-            let changes = self
-                .replica
-                .since(behind.map(|(node, hello)| hello.history.filter(|_| !self.screening.needs_snapshot(*node))));
+            let may_follow = |node, at| at >= self.replica.copies.last_begun && !self.screening.needs_snapshot(node);
+            let places = behind.map(|(node, hello)| hello.history.filter(|history| may_follow(*node, history.at)));
+            let changes = self.replica.since(places);
             let records: Box<dyn Iterator<Item = Record> + Send + Sync> = match changes {
                 Some(changes) => Box::new(changes.into_iter()),
                 None => Box::new(self.replica.records()),

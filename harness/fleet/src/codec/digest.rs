@@ -104,6 +104,8 @@ pub(crate) struct Schema {
     /// If set, collects hashes of the names of fields and variants.
     pub(super) names: Option<BTreeSet<u64>>,
     pub(super) depth: usize,
+    /// There is a `Some(None)` or `Some(())`, which format 1 turns into `None`.
+    pub(super) has_some_null: bool,
 }
 
 impl Schema {
@@ -229,6 +231,7 @@ impl<'a> ser::Serializer for Hasher<'a> {
 
     fn serialize_some<T: Serialize + ?Sized>(mut self, value: &T) -> Result<Digest, Error> {
         let inner = self.child(self.holder, value)?;
+        self.schema.has_some_null |= inner.is_null;
         Ok(match inner.is_null {
             true => Digest { is_null: true, ..Digest::scalar(Kind::Some, 0).then(inner) },
             false => inner.of_type(Kind::Some as u64),

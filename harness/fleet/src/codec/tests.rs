@@ -259,6 +259,13 @@ fn a_value_may_be_written_differently_each_time() {
     let value = Account { balance: Sealed(1000) };
     assert_eq!(decode(&encode(&value).unwrap()), Ok(value.clone()));
     assert_eq!(decode_lossless(&saved(&value).unwrap()), Ok(value));
+    let nested = (Sealed(1000), Some(None::<u8>));
+    assert!(encode(&nested).is_err());
+    assert_eq!(decode_lossless(&saved(&nested).unwrap()), Ok(nested));
+    // Some of these are written as zero, which counts as no value.
+    for plain in (0..50).map(|_| Sealed(<(u64, u64)>::from(Sealed(0)).0 + 4)) {
+        assert_eq!(decode_lossless(&saved(&plain).unwrap()), Ok(plain));
+    }
 }
 
 #[test]

@@ -117,20 +117,24 @@ machine!(Counter { count: u8 }, |self, n| -> () { self.count += n });
 async fn another_initial_value_changes_no_stored_state() {
     let folder = tempfile::tempdir().unwrap();
     let all = start(folder.path(), 3).await;
-    let counter = all[0].state("it", Counter { count: 100 }).await.unwrap();
-    assert_eq!(counter.command(&1).await, Ok(()));
+    let names = ["a", "b", "c", "d"];
+    for name in names {
+        assert_eq!(all[0].state(name, Counter { count: 100 }).await.unwrap().command(&1).await, Ok(()));
+    }
     // The other two only vote.
     let has_snapshot = |name: &str| {
         let file = fs::read(folder.path().join(name).join("state-1")).unwrap();
-        file.windows(7).any(|bytes| bytes == b"count\x18\x65")
+        file.windows(7).filter(|bytes| bytes == b"count\x18\x65").count() == names.len()
     };
     until(async || ["n1", "n2", "n3"].into_iter().all(has_snapshot)).await;
     for fleet in all {
         fleet.leave().await;
     }
     for fleet in start(folder.path(), 3).await {
-        let counter = fleet.state("it", Counter::default()).await.unwrap();
-        assert_eq!(counter.read_current(|counter| counter.count).await, Ok(101));
+        for name in names {
+            let counter = fleet.state(name, Counter::default()).await.unwrap();
+            assert_eq!(counter.read_current(|counter| counter.count).await, Ok(101));
+        }
     }
 }
 
