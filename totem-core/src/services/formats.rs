@@ -25,6 +25,11 @@ impl Services {
 
     pub(super) fn on_formats(&mut self, from: NodeId, typed: u8) {
         self.checks.formats.upgraded.extend((typed >= TYPED).then_some(from));
+        for name in self.replica.copies.registered() {
+            if let Some((steps, snapshot)) = self.replica.copies.external(&name).and_then(|it| it.held.take()) {
+                self.handle_upgraded_snapshot(&name, steps, snapshot);
+            }
+        }
     }
 
     /// Like [`handle_snapshot`](Self::handle_snapshot), for one that release 0.4.0 cannot read. The commands are kept
@@ -36,6 +41,8 @@ impl Services {
         let is_full = self.replica.copies.external(name).is_some_and(|it| it.kept.exceeds(self.config.backlog / 4));
         if all_read_it || is_full || self.config.read_only {
             self.handle_snapshot(name, steps, snapshot);
+        } else if let Some(external) = self.replica.copies.external(name).filter(|it| it.kept.base.is_none()) {
+            external.held = Some((steps, snapshot));
         }
     }
 }

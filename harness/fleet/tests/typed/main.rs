@@ -21,12 +21,20 @@ async fn until(mut condition: impl AsyncFnMut() -> bool) {
 }
 
 async fn start(folder: &Path, count: usize) -> Vec<Fleet> {
+    join(&configure(folder, count)).await
+}
+
+fn configure(folder: &Path, count: usize) -> Vec<Config> {
     let free: Vec<_> = (1..=count).map(|n| (format!("n{n}"), UdpSocket::bind("127.0.0.1:0").unwrap())).collect();
     let listed: Vec<_> = free.into_iter().map(|(name, free)| (name, free.local_addr().unwrap().to_string())).collect();
+    let config = |name| Config::new(name).members(listed.clone()).suspect_after(Duration::from_secs(4));
+    listed.iter().map(|(name, _)| config(name).state_dir(folder.join(name))).collect()
+}
+
+async fn join(configs: &[Config]) -> Vec<Fleet> {
     let mut all = Vec::new();
-    for (name, _) in &listed {
-        let config = Config::new(name).members(listed.clone()).suspect_after(Duration::from_secs(4));
-        all.push(Fleet::join(config.state_dir(folder.join(name))).await.unwrap());
+    for config in configs {
+        all.push(Fleet::join(config.clone()).await.unwrap());
     }
     for fleet in &all {
         until(async || fleet.health().await.ready).await;
@@ -136,6 +144,23 @@ async fn another_initial_value_changes_no_stored_state() {
             assert_eq!(counter.read_current(|counter| counter.count).await, Ok(101));
         }
     }
+}
+
+#[tokio::test]
+async fn a_first_snapshot_that_was_held_back_is_stored_when_all_members_are_back() {
+    machine!(Odd { patched: Option<Option<u8>> }, |self, _| -> () { self.patched = Some(None) });
+    let folder = tempfile::tempdir().unwrap();
+    let configs = configure(folder.path(), 3);
+    let mut all = join(&configs).await;
+    all.remove(2).leave().await;
+    until(async || all[0].view().members.len() == 2).await;
+    all[0].state("it", Odd::default()).await.unwrap().command(&0).await.unwrap();
+    let file = folder.path().join("n1/state-1");
+    let has_snapshot = || fs::read(&file).unwrap().windows(7).any(|bytes| bytes == b"patched");
+    assert!(!has_snapshot());
+    let back = join(&configs[2..]).await;
+    back[0].state("it", Odd::default()).await.unwrap();
+    until(async || has_snapshot()).await;
 }
 
 #[tokio::test]
