@@ -4,12 +4,12 @@
 //! running, for example when the cluster software of its host is restarted. And it takes a resource whose probe has
 //! failed to be active, which lets a partition without quorum start it.
 
-use super::actions::{first, is_discoverable, launcher};
+use super::actions::{first, is_discoverable, is_unfenced, launcher};
 use super::graph::sequence::Sequence;
 use super::graph::{Action, CompactGraph, ElementKind, Step};
 use super::model::{
     ActionFlags, ActionIx, ActionKey, Document, EntryIx, Model, Needs, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags,
-    ResourceIx, Task, sym,
+    ResourceIx, Role, Task, sym,
 };
 use crate::Options;
 use cib_core::rules::is_true;
@@ -65,6 +65,9 @@ impl Model {
             safeguards.stop_after_notifications(self, a);
             if self[a].task == Task::Stonith {
                 safeguards.fence_after_probes(self, a);
+                if step.action.meta("stonith_action") == Some("on") {
+                    safeguards.keep_duplicates_fenced(self, a);
+                }
             } else if self[a].task == Task::DoShutdown {
                 safeguards.leave_after_probes(self, &graph, a);
             } else if step.action.element.kind == ElementKind::Resource {
@@ -161,6 +164,25 @@ impl Safeguards {
             if m[a].key == ActionKey::of(Task::Monitor) {
                 self.order(a, fencing);
             }
+        }
+    }
+
+    /// Blocks the unfencing of a node with a second copy of a resource that the plan does not stop, as in maintenance.
+    fn keep_duplicates_fenced(&mut self, m: &Model, unfencing: ActionIx) {
+        let Some(node) = m[unfencing].node.filter(|&node| !is_unfenced(m, node)) else { return };
+        let has_disk = |r: ResourceIx| m[r].active.iter().any(|&other| is_unfenced(m, other));
+        let is_duplicate = |r: ResourceIx| {
+            let is_promoted = |&it: &ResourceIx| m[it].role == Role::Promoted && m[it].xml_id == m[r].xml_id;
+            let primaries = || m.leaves(m.top(r)).into_iter().filter(is_promoted).filter(|&it| has_disk(it)).count();
+            let limit = m[m.top(r)].clone_state().and_then(|clone| usize::try_from(clone.promoted_max).ok());
+            has_disk(r) || (is_promoted(&r) && limit.is_some_and(|limit| primaries() >= limit))
+        };
+        let stays = |r: ResourceIx| !first(m, r, Task::Stop, Some(node)).is_some_and(|stop| is_planned(m, stop));
+        let mut active = m[node].active.iter().copied().filter(|&r| m[r].is(ResourceFlags::NEEDS_UNFENCING));
+        if let Some(r) = active.find(|&r| is_duplicate(r) && stays(r)) {
+            let (name, id) = (m.node_name(node), m.id(r));
+            let reason = format!("the unfencing of {name} is blocked: {id} is active there and on another node");
+            self.blocked.insert(unfencing.number(), reason);
         }
     }
 

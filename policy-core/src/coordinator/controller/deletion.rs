@@ -75,8 +75,9 @@ impl Controller {
     fn delete_now(&mut self, now: Duration, from: NodeId, deletion: &Deletion) {
         let (place, remote) = self.place_of_deletion(deletion);
         let mut places = vec![place.uuid.clone()];
-        // An active resource keeps an empty history, or else it might not be probed again.
-        let name = deletion.resource.as_ref().filter(|_| self.limits_discovery && !deletion.cib_only);
+        // An active resource keeps an empty history, or else it might not be probed again, or only after an unfencing.
+        let keeps_track = self.limits_discovery || self.survivable_fencing.by_storage;
+        let name = deletion.resource.as_ref().filter(|_| keeps_track && !deletion.cib_only);
         let history = name.and_then(|name| self.lrm(remote.as_deref())?.remembered.get(name));
         let kept = history.filter(|history| history.may_be_active).map(|history| history.agent.clone());
         // Only the CIB knows what an earlier holder of a connection has started.

@@ -74,6 +74,11 @@ impl Controller {
         let place = action.element.node.as_ref().map_or(self.me.name.as_str(), |p| p.name.as_str());
         operation.remote = (!place.eq_ignore_ascii_case(&self.me.name)).then(|| place.to_owned());
         if let Some(reason) = self.missing_connection(operation.remote.as_deref()) {
+            if operation.task == "cancel" {
+                // The operation has ended with the connection. Its entry would have it cancelled in every plan.
+                self.delete_entry(operation.remote.as_deref(), &action.element.key, None);
+                return self.reply(&operation, Report::default());
+            }
             let report = self.failed_now(now, 1, op_status::NOT_CONNECTED, reason);
             return self.synthesize(&operation, report);
         }

@@ -38,7 +38,7 @@ impl LastQuorum {
 #[derive(Clone, Debug, Default)]
 pub(super) struct SurvivableFencing {
     pub(super) by_watchdog: bool,
-    by_storage: bool,
+    pub(super) by_storage: bool,
     /// The nodes on which the cluster cannot have started anything: those in maintenance, and those with the permanent
     /// attribute `watchdog=stopped`, which a node replaces as soon as it is back.
     stopped: BTreeSet<NodeId>,

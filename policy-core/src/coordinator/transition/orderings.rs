@@ -8,12 +8,13 @@ use std::collections::{BTreeMap, BTreeSet};
 fn is_dispensable(first: &Action, then: &Action) -> bool {
     let fences_guest = first.element.kind == ElementKind::Pseudo && first.element.operation == "stonith";
     let takes_down = matches!(then.element.operation.as_str(), "stop" | "demote");
+    let is_down = matches!(then.element.operation.as_str(), "stopped" | "demoted");
     let is_elsewhere = then.element.router.is_none() && primitive(first) != primitive(then);
     // Connections never run on guests. A probe comes before another stop only to avoid a needless restart, and the
     // connection to a resource's next node only to shorten its outage.
     (fences_guest && then.connects())
         || (first.connects() && takes_down && is_elsewhere)
-        || (first.is_probe() && takes_down && instance(first) != instance(then))
+        || (first.is_probe() && (takes_down || is_down) && instance(first) != instance(then))
 }
 
 /// The primitive of an action, without the number that instances of a unique clone have in their id.

@@ -81,15 +81,18 @@ pub(crate) fn may_be_active(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
     m.strict.enabled && histories(m, r, node).any(|h| m[h].entries.is_empty())
 }
 
-/// Whether an unprobed resource may have survived the storage fencing of a member, and runs elsewhere by now.
+/// Whether an unprobed resource may have survived the storage fencing of a member, and may run elsewhere by now.
 /// Unfencing would give both copies the disk.
 fn may_have_survived_fencing(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
+    let has_no_result = |h: HistoryIx| m[h].entries().all(|entry| m[entry].call_id < 0);
+    let is_unknown = |other| histories(m, r, other).any(has_no_result);
     m.strict.enabled
         && m[r].is(ResourceFlags::NEEDS_UNFENCING)
         && !m[node].is_remote_type()
         && !unfence::is_unfenced(m, node)
         && histories(m, r, node).next().is_some()
-        && m.locations_of(m.top(r), true, true, false).iter().any(|&other| other != node)
+        && (m.locations_of(m.top(r), true, true, false).iter().any(|&other| other != node)
+            || m.nodes_in_order().any(|other| other != node && unfence::is_unfenced(m, other) && is_unknown(other)))
 }
 
 fn probe_primitive(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {

@@ -73,13 +73,15 @@ fn is_superseded(m: &Model, case: &Case, node: Symbol) -> bool {
 /// Recovers an anonymous instance whose source has not been stopped after its migration. The history of the target
 /// belongs to another instance, so the migration cannot be continued.
 fn recover_anonymous(m: &mut Model, case: &Case, target: Symbol) {
+    if is_superseded(m, case, target) {
+        m[case.r].role = Role::Stopped;
+        return dangle(m, case);
+    }
     m[case.r].role = Role::Started;
     fail(m, case.r);
-    if !is_superseded(m, case, target) {
-        suspect(m, case, target);
-        if let Some(node) = online_node(m, target) {
-            add_active(m, case, node, true);
-        }
+    suspect(m, case, target);
+    if let Some(node) = online_node(m, target) {
+        add_active(m, case, node, true);
     }
 }
 
