@@ -8,10 +8,11 @@ use crate::priority;
 use crate::threads;
 use bzip2::Compression;
 use bzip2::write::BzEncoder;
-use harness_file::Replacement;
+use harness_file::{Replacement, directory_of};
 use harness_node::{SavedInput, Series};
 use std::fs::{self, File};
 use std::io::{self, Write};
+use std::os::unix::fs::{MetadataExt, fchown};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 
@@ -101,7 +102,9 @@ fn save(folder: &Path, input: &SavedInput) -> io::Result<()> {
 }
 
 fn write_private(path: &Path, write: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
-    let new = Replacement::new(path, 0o600)?;
+    let (new, owner) = (Replacement::new(path, 0o600)?, fs::metadata(directory_of(path))?);
+    // Pacemaker must be able to continue the series. A node that is not root keeps the file for itself.
+    let _ = fchown(new.file(), Some(owner.uid()), Some(owner.gid()));
     write(new.file())?;
     new.rename().map(drop)
 }

@@ -138,7 +138,7 @@ async fn another_initial_value_changes_no_stored_state() {
     for fleet in all {
         fleet.leave().await;
     }
-    for fleet in start(folder.path(), 3).await {
+    for fleet in &start(folder.path(), 3).await {
         for name in names {
             let counter = fleet.state(name, Counter::default()).await.unwrap();
             assert_eq!(counter.read_current(|counter| counter.count).await, Ok(101));
