@@ -26,6 +26,12 @@ fn unique_clone(action: &Action) -> Option<&str> {
     Some(action.primitive.as_ref()?.id.split_once(':')?.0)
 }
 
+/// The unique clone of an action, and its node or the target of its migration.
+fn clone_on_target(action: &Action) -> Option<(&str, &str)> {
+    let target = action.meta("migrate_target").filter(|_| action.element.operation == "migrate_to");
+    Some((unique_clone(action)?, target.or(Some(&action.element.node.as_ref()?.name))?))
+}
+
 fn instance(action: &Action) -> Option<(&str, &str)> {
     Some((&action.primitive.as_ref()?.id, &action.element.node.as_ref()?.name))
 }
@@ -41,6 +47,8 @@ impl Transition {
             self.pairs(primitive, Action::is_probe, does("promote")),
             // An instance beyond a lowered `clone-max` is stopped as an orphan, apart from its clone.
             self.pairs(unique_clone, does("stop"), does("start")),
+            // Unlike a start, a migration does not wait for the stops that keep its target within `clone-node-max`.
+            self.pairs(clone_on_target, does("stop"), does("migrate_to")),
             // With `on-fail=demote` an unpromoted instance may be demoted again, which would cancel its new monitor.
             self.pairs(instance, does("demote"), monitors),
         ];
