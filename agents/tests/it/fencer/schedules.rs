@@ -5,6 +5,7 @@ use super::cluster::{Agent, Cluster, Run, START};
 use agents::fencer::Request;
 use core::time::Duration;
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 use std::collections::{BTreeMap, BTreeSet};
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
@@ -256,7 +257,12 @@ fn pass(c: &mut Cluster, time: Duration, dies: &mut Option<(&'static str, Durati
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 20_000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig {
+        cases: 20_000,
+        rng_seed: RngSeed::Fixed(1),
+        failure_persistence: None,
+        ..ProptestConfig::default()
+    })]
 
     /// Whatever devices do, and whoever falls silent or dies: each request of a node that lives on is answered exactly
     /// once and in bounded time, nothing waits forever, no node acts against itself unless it may, and levels,
