@@ -167,7 +167,7 @@ impl Safeguards {
         }
     }
 
-    /// Blocks the unfencing of a node with a second copy of a resource that the plan does not stop, as in maintenance.
+    /// Blocks the unfencing of a node with a second copy of a resource that may not be stopped, as in maintenance.
     fn keep_duplicates_fenced(&mut self, m: &Model, unfencing: ActionIx) {
         let Some(node) = m[unfencing].node.filter(|&node| !is_unfenced(m, node)) else { return };
         let has_disk = |r: ResourceIx| m[r].active.iter().any(|&other| is_unfenced(m, other));
@@ -177,7 +177,7 @@ impl Safeguards {
             let limit = m[m.top(r)].clone_state().and_then(|clone| usize::try_from(clone.promoted_max).ok());
             has_disk(r) || (is_promoted(&r) && limit.is_some_and(|limit| primaries() >= limit))
         };
-        let stays = |r: ResourceIx| !first(m, r, Task::Stop, Some(node)).is_some_and(|stop| is_planned(m, stop));
+        let stays = |r: ResourceIx| !m[r].is(ResourceFlags::MANAGED) || m[r].is(ResourceFlags::BLOCKED);
         let mut active = m[node].active.iter().copied().filter(|&r| m[r].is(ResourceFlags::NEEDS_UNFENCING));
         if let Some(r) = active.find(|&r| is_duplicate(r) && stays(r)) {
             let (name, id) = (m.node_name(node), m.id(r));
