@@ -170,9 +170,10 @@ impl Controller {
     /// coordinator writes the status.
     fn learn_missing(&mut self, now: Duration, doc: &Document) {
         let Some(status) = doc.child(doc.root(), "status") else { return };
-        let before = self.peers.len();
+        let mut learned = false;
         for state in doc.children_named(status, "node_state") {
-            let is_new = |&id: &NodeId| id != self.me.id && self.peers.get(id).is_none();
+            // A node that was in the group, but in no view, has no name yet.
+            let is_new = |&id: &NodeId| id != self.me.id && self.peers.get(id).is_none_or(|peer| peer.name.is_empty());
             let Some(id) = doc.id(state).and_then(|id| id.parse().ok()).filter(is_new) else { continue };
             let Some(name) = doc.attr(state, "uname").filter(|_| doc.attr(state, "remote_node").is_none()) else {
                 continue;
@@ -181,10 +182,11 @@ impl Controller {
             if self.peers.named(name).is_none() && !(away("in_ccm") && away("crmd")) {
                 self.peers.learn(id, name).state = Some(Membership::Lost);
                 self.arrived.insert(id);
+                learned = true;
             }
         }
         // At the end of a join, all nodes are written anyway.
-        if self.is_dc && self.peers.len() > before && !matches!(self.state, State::Integration | State::FinalizeJoin) {
+        if self.is_dc && learned && !matches!(self.state, State::Integration | State::FinalizeJoin) {
             self.write_all_nodes(now, super::status::Fields::ALL);
         }
     }

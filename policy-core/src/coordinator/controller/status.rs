@@ -238,9 +238,10 @@ impl Controller {
         self.write(writes, WriteEnd::Nothing);
     }
 
+    /// Writes the entries of these nodes in `nodes`. A peer that was in the group, but in no view, has no name to write.
     pub(super) fn nodes_write(&self, ids: &[NodeId]) -> CibWrite {
         CibWrite::merge("nodes", |doc, root| {
-            for peer in ids.iter().filter_map(|&id| self.peers.get(id)) {
+            for peer in ids.iter().filter_map(|&id| self.peers.get(id)).filter(|peer| !peer.name.is_empty()) {
                 let element = doc.append(root, "node");
                 doc.set_attr(element, "id", &peer.xml_id());
                 doc.set_attr(element, "uname", &peer.name);

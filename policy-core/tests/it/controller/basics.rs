@@ -230,6 +230,24 @@ fn a_member_that_was_never_seen_is_lost() {
     }
 }
 
+/// A ring can end before its quorum is known, so a controller can join and leave the group without being in a view.
+#[test]
+fn a_member_that_was_only_in_the_group_keeps_its_name_and_is_lost() {
+    let mut cluster = Cluster::new(DUMMY).up(2);
+    for id in 1..=2 {
+        cluster.with(id, |controller, now| controller.handle_group(now, &[5], &[]));
+        cluster.with(id, |controller, now| controller.handle_group(now, &[], &[5]));
+    }
+    cluster.view();
+    cluster.pass(10);
+    assert_eq!(cluster.value("//nodes/node[@id='5']", "uname"), None);
+    let state = r#"<node_state id="5" uname="n5" in_ccm="100" crmd="100" join="member" expected="member"/>"#;
+    cluster.change(CibWrite::Merge { xml: format!("<status>{state}</status>") });
+    cluster.pass(10);
+    assert_eq!(cluster.value("//nodes/node[@id='5']", "uname").as_deref(), Some("n5"));
+    assert_eq!(cluster.value("//node_state[@id='5']", "in_ccm").as_deref(), Some("0"));
+}
+
 /// A node whose controller was never seen may run resources if the CIB has shown it as a member, even one that was
 /// shutting down. The loss of that entry does not stop them.
 #[test]
