@@ -16,7 +16,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Bytes of expiries that are proposed together. The next ones follow when these are delivered.
-const WINDOW: usize = 32 * 1024;
+const WINDOW: usize = 8 * 1024;
 /// Entries and timers that are scanned in one call.
 const SCAN_STEP: usize = 1024;
 

@@ -17,7 +17,7 @@ const LARGEST: u64 = 16 * 1024 * 1024;
 /// Requests that are under way at most.
 const MAX_IN_FLIGHT: usize = 1024;
 /// No request is sent while this many bytes are under way: a lease is renewed only after they have been applied.
-const MAX_BYTES_IN_FLIGHT: usize = 512 * 1024;
+const MAX_BYTES_IN_FLIGHT: usize = 128 * 1024;
 
 struct Pending {
     id: RequestId,

@@ -9,10 +9,11 @@ use bytes::Bytes;
 use std::time::Duration;
 
 /// A deadline, with the version for which it was set. Its expiry has no effect on a later version.
+/// It is ordered by version first, so that new deadlines are appended to an index, and keys are rarely compared.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(in crate::services) enum Due {
-    Entry { key: Bytes, version: Position },
-    Timer { name: String, version: Position },
+    Entry { version: Position, key: Bytes },
+    Timer { version: Position, name: String },
 }
 
 wire!(enum Due, "due thing" { 0 = Entry { key, version }, 1 = Timer { name, version } });
