@@ -58,6 +58,10 @@ impl Simulation {
         let host = &self.hosts[at];
         let can_know = host.paused.is_none() && !self.may_have_stale_vote(at);
         let node = host.node().filter(|_| can_know && self.check.has_settled(at, self.now))?;
+        // A process that continues after a pause has yet to handle its expired timers.
+        if node.member().poll_timeout().is_some_and(|due| due < host.clock.local(self.now)) {
+            return None;
+        }
         let member = node.member().status();
         // The node hears of the result of a synchronisation a moment after its member.
         let works = member.ring.state == State::Operational && !member.synchronising && member.quorate;

@@ -73,6 +73,17 @@ fn a_resumed_machine_is_excused_only_until_the_vote_of_a_device_expires() {
 }
 
 #[test]
+fn a_paused_process_is_excused_only_until_it_has_handled_its_timers() {
+    let statements = "nodes n1 n2\nquorum two_node 1\nat 20s cut n2\nat 50s pause n1 for 11s";
+    let mut simulation = after(60, statements, "property stonith-enabled=false");
+    simulation.corosync.quorum.clear();
+    simulation.run_until(Duration::from_millis(60_900));
+    assert_eq!(broken_rule(&simulation), None);
+    simulation.run_until(Duration::from_secs(70));
+    assert_eq!(broken_rule(&simulation), Some(16));
+}
+
+#[test]
 fn an_old_list_excuses_a_watchdog_but_not_a_device() {
     let split = "nodes n1 n2\nquorum auto_tie_breaker 1\nat 20s list n2 n2\nat 21s crash n2\nat 22s boot n2";
     let restart = format!("{split}\nat 80s crash n1\nat 81s boot n1");
