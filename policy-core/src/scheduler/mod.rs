@@ -41,6 +41,7 @@ pub(crate) mod sources;
 #[deprecated(since = "0.3.0", note = "a pass of the scheduler: use `Cluster`, `schedule` or `Model`")]
 pub mod status;
 mod strict;
+mod survivors;
 mod withhold;
 
 pub use prepare::{PrepareError, ScheduleRequest, exclude_newcomers, prepare, prepare_for};

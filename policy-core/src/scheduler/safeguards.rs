@@ -9,8 +9,9 @@ use super::graph::sequence::Sequence;
 use super::graph::{Action, CompactGraph, ElementKind, Step};
 use super::model::{
     ActionFlags, ActionIx, ActionKey, Document, EntryIx, Model, Needs, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags,
-    ResourceIx, Role, Task, sym,
+    ResourceIx, Task, sym,
 };
+use super::survivors;
 use crate::Options;
 use cib_core::rules::is_true;
 use std::collections::{BTreeMap, BTreeSet};
@@ -167,22 +168,21 @@ impl Safeguards {
         }
     }
 
-    /// Blocks the unfencing of a node with a second copy of a resource that may not be stopped, as in maintenance.
+    /// Blocks the unfencing of a node with a second copy of a resource that may not be stopped. It waits for the probes
+    /// that could find the first.
     fn keep_duplicates_fenced(&mut self, m: &Model, unfencing: ActionIx) {
-        let Some(node) = m[unfencing].node.filter(|&node| !is_unfenced(m, node)) else { return };
-        let has_disk = |r: ResourceIx| m[r].active.iter().any(|&other| is_unfenced(m, other));
-        let is_duplicate = |r: ResourceIx| {
-            let is_promoted = |&it: &ResourceIx| m[it].role == Role::Promoted && m[it].xml_id == m[r].xml_id;
-            let primaries = || m.leaves(m.top(r)).into_iter().filter(is_promoted).filter(|&it| has_disk(it)).count();
-            let limit = m[m.top(r)].clone_state().and_then(|clone| usize::try_from(clone.promoted_max).ok());
-            has_disk(r) || (is_promoted(&r) && limit.is_some_and(|limit| primaries() >= limit))
-        };
-        let stays = |r: ResourceIx| !m[r].is(ResourceFlags::MANAGED) || m[r].is(ResourceFlags::BLOCKED);
-        let mut active = m[node].active.iter().copied().filter(|&r| m[r].is(ResourceFlags::NEEDS_UNFENCING));
-        if let Some(r) = active.find(|&r| is_duplicate(r) && stays(r)) {
-            let (name, id) = (m.node_name(node), m.id(r));
-            let reason = format!("the unfencing of {name} is blocked: {id} is active there and on another node");
-            self.blocked.insert(unfencing.number(), reason);
+        let Some(node) = m[unfencing].node else { return };
+        let is_probe = |&a: &ActionIx| m[a].key == ActionKey::of(Task::Monitor) && is_planned(m, a);
+        let has_disk = |&a: &ActionIx| m[a].node.is_some_and(|it| is_unfenced(m, it) && !m[it].is_remote_type());
+        for r in survivors::unstoppable(m, node) {
+            if survivors::is_duplicate(m, r, survivors::pending_probes(m, r)) {
+                let (name, id) = (m.node_name(node), m.id(r));
+                let reason =
+                    format!("the unfencing of {name} is blocked: {id} may be active there and on another node");
+                self.blocked.insert(unfencing.number(), reason);
+            }
+            let actions = survivors::instances(m, r).flat_map(|instance| m[instance].actions.iter().copied());
+            actions.filter(is_probe).filter(has_disk).for_each(|probe| self.order(probe, unfencing));
         }
     }
 

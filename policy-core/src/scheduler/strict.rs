@@ -3,11 +3,12 @@
 //! They are switched on by options that the coordinator adds to its input. So `crm_simulate` gives Pacemaker's answer
 //! for any CIB, and the coordinator's for a saved input. `docs/differences.md` lists the rules.
 
-use super::actions::mark_for_fencing;
+use super::actions::{first, mark_for_fencing};
 use super::graph::CompactGraph;
 use super::graph::sequence::Sequence;
 use super::model::{
-    ActionIx, ActionKey, Document, EntryIx, Kind, Kinds, Model, NodeIx, ResourceFlags, ResourceIx, Task,
+    ActionFlags, ActionIx, ActionKey, Colocation, Document, EntryIx, Kind, Kinds, Model, NodeIx, ResourceFlags,
+    ResourceIx, Score, Task,
 };
 use super::safeguards::action_of;
 use cib_core::cib::pairs;
@@ -28,6 +29,10 @@ pub(crate) struct Strict {
     not_starting: BTreeSet<String>,
     /// The targets of interrupted migrations whose state is not known until all histories are read.
     pub(crate) migration_ends: Vec<(ResourceIx, NodeIx)>,
+    /// Nodes that cannot be unfenced.
+    pub(crate) kept_fenced: Vec<NodeIx>,
+    /// Instances that an interleaved ordering has taken from their nodes after the placement.
+    pub(crate) unassigned: Vec<(ResourceIx, NodeIx)>,
 }
 
 impl Strict {
@@ -50,6 +55,16 @@ pub(super) fn enable(input: &mut Document) {
 fn set_option(input: &mut Document, name: &str, value: &str) {
     if let Some(options) = input.path(input.root(), &["configuration", "crm_config"]) {
         pairs::put(input, options, "cluster_property_set", "cib-bootstrap-options", name, value);
+    }
+}
+
+fn ban(input: &mut Document, resource: &str, node: &str) {
+    if let Some(constraints) = input.path(input.root(), &["configuration", "constraints"]) {
+        let location = input.append(constraints, "rsc_location");
+        let id = format!("{ENABLED}-ban-{resource}-{}", input.children(constraints).count());
+        for (name, value) in [("id", id.as_str()), ("rsc", resource), ("node", node), ("score", "-INFINITY")] {
+            input.set_attr(location, name, value);
+        }
     }
 }
 
@@ -85,8 +100,8 @@ pub(super) fn spare_dependents(m: &mut Model) {
 }
 
 impl Model {
-    /// The input from which to plan again, if the graph that was decided from `input` could never finish, or would be
-    /// needed again each time.
+    /// The input from which to plan again, if the graph that was decided from `input` could never finish, would be
+    /// needed again each time, or would break a mandatory colocation.
     #[must_use]
     pub fn revised_input(&self, input: &Document, graph: &CompactGraph) -> Option<Document> {
         let revisions =
@@ -95,7 +110,39 @@ impl Model {
         for (option, ids) in revisions.into_iter().filter(|(_, ids)| !ids.is_empty()) {
             set_option(revised.get_or_insert_with(|| input.clone()), option, &ids.join(" "));
         }
+        for (collective, node) in self.missing_primaries() {
+            ban(revised.get_or_insert_with(|| input.clone()), self.id(collective), self.node_name(node));
+        }
         revised
+    }
+
+    /// The clones and bundles that a resource has followed to a node where they will not run, with all such nodes.
+    fn missing_primaries(&self) -> BTreeSet<(ResourceIx, NodeIx)> {
+        let start_flags = |r: ResourceIx| first(self, r, Task::Start, None).map(|start| self[start].flags);
+        let cannot_start = |r: ResourceIx| {
+            let node = self[r].assigned_node().filter(|node| !self[r].active.contains(node))?;
+            let is_instance = self[r].is_primitive() && self[self.top_with_bundle(r)].kind() >= Kind::Clone;
+            (is_instance && !start_flags(r)?.has(ActionFlags::RUNNABLE)).then_some((r, node))
+        };
+        let blocked = (0..self.resources.len()).map(ResourceIx::new).filter_map(cannot_start);
+        let instances = self.strict.unassigned.iter().copied().chain(blocked);
+        let mut missing: BTreeSet<_> = instances.map(|(r, node)| (self.top_with_bundle(r), node)).collect();
+        if missing.is_empty() {
+            return missing;
+        }
+        let runs_on = |r: ResourceIx| {
+            let starts = start_flags(r).is_some_and(|flags| flags.has(ActionFlags::RUNNABLE));
+            self[r].assigned_node().filter(|node| starts || self[r].active.contains(node))
+        };
+        let needed_primary = |colocation: &Colocation| {
+            let primary = self.top_with_bundle(colocation.primary);
+            let is_apart = |r: ResourceIx| runs_on(r).is_some_and(|node| missing.contains(&(primary, node)));
+            let counts = colocation.score >= Score::INFINITY && self.top_with_bundle(colocation.dependent) != primary;
+            (counts && self.leaves(colocation.dependent).into_iter().any(is_apart)).then_some(primary)
+        };
+        let needed: BTreeSet<ResourceIx> = self.colocations.iter().filter_map(needed_primary).collect();
+        missing.retain(|(primary, _)| needed.contains(primary));
+        missing
     }
 
     fn deadlocked_migrations(&self, graph: &CompactGraph) -> Vec<&str> {

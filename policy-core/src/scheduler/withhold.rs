@@ -8,6 +8,7 @@ use super::graph::{Action, CompactGraph, ElementKind};
 use super::model::{ActionIx, ActionKey, End, Model, NodeIx, PlacementStrategy, ResourceFlags, ResourceIx, Task};
 use super::safeguards::action_of;
 use super::status::entry::status;
+use super::survivors;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -142,7 +143,11 @@ impl Busy {
             return true;
         }
         let Some(r) = m[a].resource else {
-            return is_fencing && !m.options.concurrent_fencing && !self.fenced.is_empty();
+            // An unfinished action may start or find another copy of what has survived on the node.
+            let mut survivors = m[a].node.into_iter().flat_map(|node| survivors::unstoppable(m, node));
+            let is_unsafe = action.meta("stonith_action") == Some("on")
+                && survivors.any(|r| self.resources.contains_key(&m.top_with_bundle(r)));
+            return is_unsafe || (is_fencing && !m.options.concurrent_fencing && !self.fenced.is_empty());
         };
         let arrives = matches!(m[a].task, Task::Start | Task::MigrateTo | Task::MigrateFrom) && uses_capacity(m, r);
         let may_be_same = m[r].is(ResourceFlags::REMOVED) || m[a].key == ActionKey::of(Task::Monitor);

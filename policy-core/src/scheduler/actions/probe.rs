@@ -10,9 +10,14 @@ use crate::scheduler::model::{
     Role, Task,
 };
 use crate::scheduler::ordering::order;
+use crate::scheduler::survivors::may_have_survived;
 
 /// Probes of all resources, node by node `[AC-9.1]`.
 pub fn probes(m: &mut Model) {
+    for node in m.strict.kept_fenced.clone() {
+        // The plan has to have the unfencing, to say why it is blocked.
+        unfence::trigger(m, None, node, None);
+    }
     if !m.options.enable_startup_probes {
         return;
     }
@@ -69,7 +74,7 @@ pub(crate) fn is_discoverable(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
 }
 
 /// The histories of a resource on a node, except shutdown locks.
-fn histories(m: &Model, r: ResourceIx, node: NodeIx) -> impl Iterator<Item = HistoryIx> {
+pub(crate) fn histories(m: &Model, r: ResourceIx, node: NodeIx) -> impl Iterator<Item = HistoryIx> {
     // Anonymous instances have no number in the history.
     let names = [Some(m.id(r)), m.id(r).split_once(':').map(|(name, _)| name)];
     let named = move |name: Option<&str>| m.histories_of.get(&(m[node].name, m.symbols.find(name?)?));
@@ -81,28 +86,19 @@ pub(crate) fn may_be_active(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
     m.strict.enabled && histories(m, r, node).any(|h| m[h].entries.is_empty())
 }
 
-/// Whether an unprobed resource may have survived the storage fencing of a member, and may run elsewhere by now.
-/// Unfencing would give both copies the disk.
-fn may_have_survived_fencing(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
-    let has_no_result = |h: HistoryIx| m[h].entries().all(|entry| m[entry].call_id < 0);
-    let is_unknown = |other| histories(m, r, other).any(has_no_result);
-    m.strict.enabled
-        && m[r].is(ResourceFlags::NEEDS_UNFENCING)
-        && !m[node].is_remote_type()
-        && !unfence::is_unfenced(m, node)
-        && histories(m, r, node).next().is_some()
-        && (m.locations_of(m.top(r), true, true, false).iter().any(|&other| other != node)
-            || m.nodes_in_order().any(|other| other != node && unfence::is_unfenced(m, other) && is_unknown(other)))
-}
-
 fn probe_primitive(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
     if m[r].known.contains(node) || !is_discoverable(m, r, node) || waits_for_guest(m, r, node) {
+        return false;
+    }
+    let may_have_survived = may_have_survived(m, r, node);
+    if !may_have_survived && m.strict.kept_fenced.contains(&node) && unfence::is_required(m, r) {
+        // The probe would wait for the unfencing, and the starts on other nodes for the probe.
         return false;
     }
     let probe = create_op(m, r, Task::Monitor, Some(node), false);
     // Unmanaged resources are probed, too.
     m[probe].flags.remove(ActionFlags::OPTIONAL);
-    if may_have_survived_fencing(m, r, node) {
+    if may_have_survived {
         // If the probe finds it, the next plan stops it before the unfencing.
         let on = unfence::on_action(m, node);
         m.relate(probe, on, Kinds::ORDERED);

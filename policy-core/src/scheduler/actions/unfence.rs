@@ -92,10 +92,14 @@ pub(super) fn trigger(m: &mut Model, r: Option<ResourceIx>, node: NodeIx, reason
     }
 }
 
+/// Whether the operations of a resource wait for the unfencing of their node.
+pub(super) fn is_required(m: &Model, r: ResourceIx) -> bool {
+    (m[r].is(ResourceFlags::FENCE_DEVICE) && m.unfencing) || m[r].is(ResourceFlags::NEEDS_UNFENCING)
+}
+
 /// Orders an action after the unfencing of its node, if the resource requires unfencing.
 pub(super) fn order_after(m: &mut Model, r: ResourceIx, node: NodeIx, action: ActionIx, kinds: Kinds) {
-    let device = m[r].is(ResourceFlags::FENCE_DEVICE) && m.unfencing;
-    if !device && !m[r].is(ResourceFlags::NEEDS_UNFENCING) {
+    if !is_required(m, r) {
         return;
     }
     let on = on_action(m, node);

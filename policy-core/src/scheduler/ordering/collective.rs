@@ -285,7 +285,9 @@ pub(super) fn interleaved_rules(
     let first_task = task_below(pass.m, f, first);
     for instance in instances(pass.m, then) {
         let Some(partner) = pass.partners(first, current).of(pass.m, instance) else {
+            let placed = pass.m[instance].assigned_node();
             if !current && kind.any(Kinds::BLOCKS | Kinds::FIRST_IMPLIES_THEN) && unassign_fully(pass.m, instance) {
+                pass.m.strict.unassigned.extend(placed.map(|node| (instance, node)));
                 pass.unassigned(instance);
                 changed.then = true;
             }
