@@ -2,7 +2,9 @@
 
 use super::create::first;
 use super::fence::{launcher, mark_for_fencing};
-use crate::scheduler::model::{ActionIx, Kinds, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Task};
+use crate::scheduler::model::{
+    ActionIx, ActionKey, Kinds, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Task,
+};
 use crate::scheduler::ordering::order;
 
 /// The future state of a remote node's connection `[AC-14.2]`.
@@ -77,12 +79,21 @@ pub fn remote_orderings(m: &mut Model) {
             Task::MigrateTo | Task::MigrateFrom => Task::Stop,
             task => task,
         };
+        if m.strict.enabled && m[a].key == ActionKey::of(Task::Monitor) && is_frozen(m, connection) {
+            continue;
+        }
         if m[node].is_guest() {
             order_on_guest(m, a, task, node, connection);
         } else {
             order_on_remote(m, a, task, node, connection);
         }
     }
+}
+
+/// Whether a connection works, but is blocked, as by a ticket. Its start can never run, so no probe may wait for it.
+fn is_frozen(m: &Model, connection: ResourceIx) -> bool {
+    let is_open = matches!(m[connection].active[..], [member] if m[member].online() && !m[member].unclean());
+    is_open && m[connection].is(ResourceFlags::BLOCKED) && !m[connection].is(ResourceFlags::FAILED)
 }
 
 fn after_start(m: &mut Model, connection: ResourceIx, a: ActionIx, extra: Kinds) {
