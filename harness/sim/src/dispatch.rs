@@ -42,13 +42,14 @@ impl Simulation {
             SimEvent::Release(step) => self.release(step),
             SimEvent::Resume { node, boot, noted } => {
                 if self.hosts[node].boot == boot {
+                    self.note_resumption(node, false);
                     self.resume(node, noted);
                 }
             }
             SimEvent::Wakes { node, boot, duration } => {
                 if self.hosts[node].boot == boot {
                     self.hosts[node].clock.stand(duration);
-                    self.note_resumption(node);
+                    self.note_resumption(node, true);
                     self.resume(node, true);
                 }
             }

@@ -29,8 +29,8 @@ pub(super) struct Oracles {
     requested: BTreeMap<String, fencing::Request>,
     /// Machines that have lost the shared disk, and were not reset yet.
     isolated: BTreeSet<String>,
-    /// When each virtual machine last resumed with a clock that had stopped.
-    resumed: BTreeMap<String, Duration>,
+    /// Until when each node that was paused may count an expired vote of the quorum device.
+    stale_votes: BTreeMap<String, Duration>,
 }
 
 impl Oracles {

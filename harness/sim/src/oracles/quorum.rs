@@ -7,17 +7,23 @@ use totem_core::ring::State;
 /// How long the vote of a quorum device counts without being renewed: the default of `device.timeout`.
 const VOTE_LIFETIME: Duration = Duration::from_secs(10);
 
+/// How long a node may take to count the votes again when that vote has expired. It sends a message in its ring.
+const RECOUNT: Duration = Duration::from_secs(1);
+
 impl Simulation {
-    pub(crate) fn note_resumption(&mut self, at: NodeIx) {
+    /// A node continues after a pause, during which its clock may have stopped.
+    pub(crate) fn note_resumption(&mut self, at: NodeIx, clock_has_stopped: bool) {
         if let Some(oracles) = &mut self.oracles {
-            oracles.resumed.insert(self.hosts[at].name.clone(), self.now);
+            let delay = if clock_has_stopped { VOTE_LIFETIME } else { RECOUNT };
+            let until = oracles.stale_votes.entry(self.hosts[at].name.clone()).or_default();
+            *until = (self.now + delay).max(*until);
         }
     }
 
-    /// Whether the vote of a quorum device may have expired while the node's clock stood still. No node can know that.
+    /// Whether the vote of a quorum device may have expired during a pause, and the node cannot know that yet.
     fn may_have_stale_vote(&self, at: NodeIx) -> bool {
-        let resumed = self.oracles.as_ref().and_then(|oracles| oracles.resumed.get(&self.hosts[at].name));
-        resumed.is_some_and(|resumed| self.now < *resumed + VOTE_LIFETIME)
+        let until = self.oracles.as_ref().and_then(|oracles| oracles.stale_votes.get(&self.hosts[at].name));
+        until.is_some_and(|until| self.now < *until)
             && self.corosync.quorum.iter().any(|(key, _)| key == "device.model")
     }
 
@@ -58,10 +64,6 @@ impl Simulation {
         let host = &self.hosts[at];
         let can_know = host.paused.is_none() && !self.may_have_stale_vote(at);
         let node = host.node().filter(|_| can_know && self.check.has_settled(at, self.now))?;
-        // A process that continues after a pause has yet to handle its expired timers.
-        if node.member().poll_timeout().is_some_and(|due| due < host.clock.local(self.now)) {
-            return None;
-        }
         let member = node.member().status();
         // The node hears of the result of a synchronisation a moment after its member.
         let works = member.ring.state == State::Operational && !member.synchronising && member.quorate;

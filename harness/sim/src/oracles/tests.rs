@@ -73,11 +73,11 @@ fn a_resumed_machine_is_excused_only_until_the_vote_of_a_device_expires() {
 }
 
 #[test]
-fn a_paused_process_is_excused_only_until_it_has_handled_its_timers() {
+fn a_paused_process_is_excused_only_while_it_counts_the_votes_again() {
     let statements = "nodes n1 n2\nquorum two_node 1\nat 20s cut n2\nat 50s pause n1 for 11s";
     let mut simulation = after(60, statements, "property stonith-enabled=false");
-    simulation.corosync.quorum.clear();
-    simulation.run_until(Duration::from_millis(60_900));
+    simulation.corosync.quorum = vec![("device.model".into(), "net".into())];
+    simulation.run_until(Duration::from_millis(61_900));
     assert_eq!(broken_rule(&simulation), None);
     simulation.run_until(Duration::from_secs(70));
     assert_eq!(broken_rule(&simulation), Some(16));
