@@ -267,7 +267,7 @@ impl Safeguards {
         }
         let deadlocks = Sequence::of(graph).deadlocks.into_iter().filter(|deadlock| deadlock.cycle.is_empty());
         let stuck = deadlocks.flat_map(|deadlock| deadlock.stuck).map(|at| &graph.steps[at].action.element);
-        for element in stuck.filter(|element| element.kind == ElementKind::Resource) {
+        for element in stuck.filter(|element| element.kind != ElementKind::Pseudo) {
             self.blocked.insert(element.id, format!("{} is blocked: {} cannot run", element.key, missing.key));
         }
     }
