@@ -64,6 +64,12 @@ impl Owned {
             && !self.tried.contains(&(peer.to_owned(), asked))
     }
 
+    /// Whether a peer can still be asked for the present step.
+    pub(super) fn may_ask(&self, peer: &str) -> bool {
+        let is_meant = |offer: &DeviceOffer| !self.has_topology() || self.devices.get(self.cursor) == Some(&offer.id);
+        self.peer_devices(peer).any(|offer| is_meant(offer) && self.usable(peer, offer))
+    }
+
     /// The peer for the present device, or for any device: others before the target, verified devices first.
     pub(super) fn choose(&self, target: &str) -> Choice {
         let device = if self.has_topology() { self.devices.get(self.cursor) } else { None };

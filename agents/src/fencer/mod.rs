@@ -197,6 +197,7 @@ impl Fencer {
         self.peers.insert(self.options.node.clone());
         self.relays_lost(now);
         self.owners_lost(now);
+        self.delegates_lost(now);
         let has_grown = self.peers.iter().any(|peer| !before.contains(peer));
         if has_grown {
             self.note_join();

@@ -164,6 +164,24 @@ impl Fencer {
         self.advance(now, id);
     }
 
+    /// Repeats the steps whose peer has left, if another one can do them [CT-9.6]. An `on` has to time out: if the lost
+    /// peer still ran it later, it could undo the `off` of the next operation.
+    pub(super) fn delegates_lost(&mut self, now: Duration) {
+        let mut lost = Vec::new();
+        for (id, operation) in &mut self.operations {
+            let Some(owned) = operation.owned.as_mut() else { continue };
+            let is_other = |peer: &String| !peer.eq_ignore_ascii_case(&operation.record.target);
+            if owned.asked.as_ref().is_some_and(|(peer, _)| is_other(peer) && !self.peers.contains(peer))
+                && owned.phase_action() != "on"
+                && self.peers.iter().any(|peer| is_other(peer) && owned.may_ask(peer))
+            {
+                owned.offers.retain(|(peer, _)| self.peers.contains(peer));
+                lost.push(id.clone());
+            }
+        }
+        lost.iter().for_each(|id| self.peer_timed_out(now, id));
+    }
+
     pub(super) fn operation_timed_out(&mut self, now: Duration, id: &OperationId) {
         let Some(owned) = self.operations.get(id).and_then(|o| o.owned.as_ref()) else { return };
         debug_assert!(owned.phase == Phase::Requested || owned.has_topology(), "only a level splits a reboot");

@@ -243,3 +243,20 @@ fn delays_that_end_together_start_each_agent_once() {
     c.run(Duration::from_secs(60));
     assert_eq!(c.ran(), ["a off", "a off"]);
 }
+
+/// [CT-9.6] step 7.
+#[test]
+fn another_peer_takes_over_from_one_that_is_lost() {
+    let mut c = Cluster::new(&["n1", "n2", "n5"]);
+    c.device("n2", "a", "fence_dummy", Agent::Hang, &[]);
+    c.device("n5", "a", "fence_dummy", Agent::Hang, &[]);
+    c.run(Duration::from_secs(1));
+    c.request("n1", Request::new("controller", "n3", "reboot", 60));
+    c.run(Duration::from_secs(5));
+    let first = c.ran[0].node.clone();
+    c.agents.insert("a".into(), Agent::Pass);
+    c.die(&first);
+    c.run(Duration::from_secs(5));
+    let [verdict] = &c.verdicts[..] else { panic!("{:?}", c.verdicts) };
+    assert!(verdict.result.is_ok() && verdict.delegate != Some(first));
+}
