@@ -5,6 +5,7 @@ use core::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use super::message::Offer;
+use super::term::{self, Term};
 use super::{MemberId, tickets};
 use crate::cib::Version;
 use crate::xml::Document;
@@ -18,10 +19,12 @@ pub(super) struct Choice {
     pub(super) status_owner: MemberId,
     /// The authority of that status: see [`Offer::authority`].
     pub(super) authority: u64,
+    /// The term of the document.
+    pub(super) term: Term,
 }
 
 impl Choice {
-    /// All take the newest version [CB-14.4]; among equal ones, that of the member whose status has the highest
+    /// All take the newest version [CB-14.4] that no later term supersedes; among equal ones, that of the member whose status has the highest
     /// authority, then that of the first member.
     ///
     /// The version says nothing about how current a status is. A member that starts has read the newest configuration
@@ -30,13 +33,16 @@ impl Choice {
     /// the status is the one that changed in the latest membership with quorum; among several, that of the newest
     /// version. Any two memberships with quorum have a member in common, so their sequence numbers show which was
     /// later.
-    pub(super) fn among(offers: &BTreeMap<MemberId, Offer>) -> Option<Choice> {
+    pub(super) fn among(offers: &BTreeMap<MemberId, Offer>, terms: &BTreeMap<MemberId, Term>) -> Option<Choice> {
         // The member id breaks ties, so that all members make the same choice.
         let first = |&member: &MemberId| Reverse(member);
-        let (&owner, newest) = offers.iter().max_by_key(|(m, o)| (o.version, o.authority, first(m)))?;
+        let candidates = term::candidates(offers, terms);
+        let &(owner, newest, _) = candidates.iter().max_by_key(|(m, o, _)| (o.version, o.authority, first(m)))?;
+        let epochs = |offer: &Offer| (offer.version.admin_epoch, offer.version.epoch);
+        let term = candidates.iter().filter(|(_, o, _)| epochs(o) == epochs(newest)).map(|&(_, _, term)| term).max()?;
         let (&status_owner, best) = offers.iter().max_by_key(|(m, o)| (o.authority, o.version, first(m)))?;
         let status_owner = if newest.authority == best.authority { owner } else { status_owner };
-        Some(Choice { owner, status_owner, authority: best.authority })
+        Some(Choice { owner, status_owner, authority: best.authority, term })
     }
 }
 
@@ -72,8 +78,28 @@ mod tests {
             let applied = Progress::default();
             (MemberId(member), Offer { round: 1, version, digest: String::new(), authority, applied })
         };
-        let choice = Choice::among(&offers.iter().map(offer).collect()).expect("there are offers");
+        let choice = Choice::among(&offers.iter().map(offer).collect(), &BTreeMap::new()).expect("there are offers");
         (choice.owner.0, choice.status_owner.0, choice.authority)
+    }
+
+    /// The owner and the term among copies with these `admin_epoch`, `epoch` and term.
+    fn by_term(copies: &[(i32, i32, Option<u64>)]) -> (u32, u64) {
+        let (mut offers, mut terms) = (BTreeMap::new(), BTreeMap::new());
+        for (member, &(admin_epoch, epoch, term)) in (1..).map(MemberId).zip(copies) {
+            let (version, applied) = (Version::new(admin_epoch, epoch, 0), Progress::default());
+            offers.insert(member, Offer { round: 1, version, digest: String::new(), authority: 0, applied });
+            terms.extend(term.map(|term| (member, Term(term))));
+        }
+        let choice = Choice::among(&offers, &terms).unwrap();
+        (choice.owner.0, choice.term.0)
+    }
+
+    #[test]
+    fn a_later_term_wins_over_a_higher_epoch() {
+        assert_eq!(by_term(&[(0, 9, Some(4)), (0, 7, Some(8)), (0, 0, Some(0))]), (2, 8));
+        assert_eq!(by_term(&[(1, 5, Some(4)), (0, 7, Some(8))]), (1, 4), "an administrator overrules it");
+        assert_eq!(by_term(&[(0, 9, Some(0)), (0, 7, Some(8))]), (1, 0), "an older release has written the first");
+        assert_eq!(by_term(&[(0, 9, Some(4)), (0, 7, Some(8)), (0, 1, None)]), (1, 4), "one is a member");
     }
 
     #[test]

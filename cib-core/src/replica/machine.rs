@@ -26,6 +26,7 @@ use super::identity::Claim;
 use super::message::{Decoded, Message, MessageError, Offer};
 use super::progress::Progress;
 use super::store::{self, Finding, Stored};
+use super::term::Term;
 use super::{Cause, Changed, Config, MemberId, Output, Phase, RequestId, Status, View};
 use crate::cib::{Cib, Code, Holder, Operation, PatchScope, Request, Version};
 use crate::patch::digest::fingerprint;
@@ -63,7 +64,10 @@ pub struct Replica {
     /// The sequence of the last membership with quorum in which the copy changed; 0 since a start, when the status is
     /// empty.
     authority: u64,
+    term: Term,
     offers: BTreeMap<MemberId, Offer>,
+    /// The terms of the offered copies.
+    terms: BTreeMap<MemberId, Term>,
     choice: Option<Choice>,
     /// Requests that were delivered while copies were not equal, in their order.
     waiting: VecDeque<(MemberId, u64, Request)>,
@@ -103,7 +107,7 @@ pub struct Replica {
 impl Replica {
     /// A replica with the document found among `files`, and the problems that were found with them.
     pub fn recover(config: Config, files: &[Stored], _now: Duration) -> (Replica, Vec<Finding>) {
-        let store::Recovered { cib, label, tentative, findings, next } = store::recover(files);
+        let store::Recovered { cib, term, label, tentative, findings, next } = store::recover(files);
         let usable = !findings.contains(&Finding::Invalid);
         let of_peers = files.iter().any(|file| file.name == store::PEERS);
         let replica = Replica {
@@ -123,7 +127,9 @@ impl Replica {
             round: 0,
             sequence: 0,
             authority: 0,
+            term,
             offers: BTreeMap::new(),
+            terms: BTreeMap::new(),
             choice: None,
             waiting: VecDeque::new(),
             applied: Progress::default(),
@@ -214,7 +220,7 @@ impl Replica {
             if core::mem::take(&mut self.unsaved) {
                 self.cluster.stored.clone_from(&self.cluster.label);
                 let label = self.cluster.label.as_ref();
-                let steps = store::write(&self.cib, &self.minority.changes, label, self.next_backup);
+                let steps = store::write(&self.cib, self.term, &self.minority.changes, label, self.next_backup);
                 self.outputs.extend(steps.into_iter().chain(self.mode.steps()).map(Output::Persist));
                 self.last_backup = self.next_backup;
                 self.next_backup = store::following(self.next_backup);
@@ -246,7 +252,8 @@ impl Replica {
             if self.phase == Phase::Synchronized && self.primary() == Some(self.config.member) && self.peers.len() > 1 {
                 let message = Message::Check { version: self.cib.version(), digest: self.cib.digest() };
                 let fingerprint = (self.cib.table_len() > ELEMENTS_PER_DELAY).then(|| fingerprint(&self.cib));
-                self.outputs.push_back(Output::Broadcast(Decoded { message, fingerprint, claim: None }.encode()));
+                let check = Decoded { message, fingerprint, claim: None, term: None };
+                self.outputs.push_back(Output::Broadcast(check.encode()));
             }
         }
     }
@@ -391,6 +398,7 @@ impl Replica {
 
     fn begin_round(&mut self, now: Duration) {
         self.offers.clear();
+        self.terms.clear();
         self.choice = None;
         self.cluster.claims.clear();
         self.cluster.verdict = None;
@@ -404,7 +412,8 @@ impl Replica {
         }
         let (version, digest, authority) = (self.cib.version(), self.cib.digest(), self.authority);
         let offer = Offer { round: self.round, version, digest, authority, applied: self.applied.clone() };
-        let offer = Decoded { message: Message::Offer(offer), fingerprint: None, claim: self.cluster.claim() };
+        let (claim, term) = (self.cluster.claim(), Some(self.term));
+        let offer = Decoded { message: Message::Offer(offer), fingerprint: None, claim, term };
         self.outputs.push_back(Output::Broadcast(offer.encode()));
     }
 
@@ -433,13 +442,13 @@ impl Replica {
         }
     }
 
-    fn take(&mut self, now: Duration, from: MemberId, Decoded { message, fingerprint, claim }: Decoded) {
+    fn take(&mut self, now: Duration, from: MemberId, Decoded { message, fingerprint, claim, term }: Decoded) {
         match message {
             Message::Request { origin, view, number, request } => {
                 self.deliver_request(now, from, (origin, view, number), Cow::Owned(*request));
             }
             Message::Stored { round, origin, number } => self.stored(now, from, round, origin, number),
-            Message::Offer(offer) => self.offer(now, from, offer, claim),
+            Message::Offer(offer) => self.offer(now, from, offer, claim, term),
             Message::Sync { round, document, applied } => self.sync(now, from, round, *document, applied),
             Message::Check { version, digest } => self.check(from, version, &digest, fingerprint),
             Message::Diverged { version, .. } => {
@@ -538,6 +547,9 @@ impl Replica {
             let writes =
                 rose || outcome.configuration || (request.operation.writes_through() && !is_status_only(request));
             self.unsaved |= writes;
+            if rose {
+                self.enter_term();
+            }
             self.minority.outdated |= writes;
             self.schedule_check(now);
             if outcome.configuration {
@@ -562,6 +574,18 @@ impl Replica {
         self.acknowledge(now, from, number, request, outcome.result, outcome.output);
     }
 
+    /// The configuration has changed in this membership, or a change is about to be acknowledged in it.
+    fn enter_term(&mut self) {
+        // Sequences can be compared only among memberships that have a member in common.
+        let is_majority = self.quorate && self.voters.is_some_and(|nodes| self.peers.len() * 2 > nodes);
+        let is_known = is_majority && !self.is_beside_pacemaker();
+        self.set_term(if is_known { self.term.max(Term(self.sequence)) } else { Term::UNKNOWN });
+    }
+
+    fn set_term(&mut self, term: Term) {
+        self.unsaved |= core::mem::replace(&mut self.term, term) != term && self.usable;
+    }
+
     /// Reserves capacity after the members or the resources have changed.
     fn reserve_histories(&mut self) {
         if let Some(cib) = Arc::get_mut(&mut self.cib) {
@@ -578,12 +602,13 @@ impl Replica {
 
     // --- synchronization
 
-    fn offer(&mut self, now: Duration, from: MemberId, offer: Offer, claim: Option<Claim>) {
+    fn offer(&mut self, now: Duration, from: MemberId, offer: Offer, claim: Option<Claim>, term: Option<Term>) {
         if self.phase != Phase::Exchanging || offer.round != self.round || !self.peers.contains(&from) {
             return;
         }
         self.skip_used_numbers(&offer.applied);
         self.offers.insert(from, offer);
+        self.terms.extend(term.map(|term| (from, term)));
         self.cluster.claims.extend(claim.filter(|_| self.cluster.label.is_some()).map(|claim| (from, claim)));
         // Every offer is needed, since any member may hold the only copy of an acknowledged change. Identities are
         // compared before versions, or another cluster's higher epoch would overwrite this configuration.
@@ -591,7 +616,7 @@ impl Replica {
             return;
         }
         // All members see the same offers, and so choose the same.
-        let Some(choice) = Choice::among(&self.offers) else { return };
+        let Some(choice) = Choice::among(&self.offers, &self.terms) else { return };
         self.authority = choice.authority;
         let best = &self.offers[&choice.owner];
         // Equal versions are not enough: two partitions can reach the same version with different changes.
@@ -599,6 +624,7 @@ impl Replica {
             for offer in self.offers.values() {
                 self.applied.merge(&offer.applied);
             }
+            self.set_term(choice.term);
             self.synchronized(now, None);
             return;
         }
@@ -633,15 +659,17 @@ impl Replica {
         self.applied = applied;
         // The sender already has this document, unless it combined it from two copies.
         if from != self.config.member || choice.owner != choice.status_owner {
-            self.adopt(from, Cib::from_document(document));
+            self.adopt(from, Cib::from_document(document), choice.term);
         }
+        self.set_term(choice.term);
         self.schedule_check(now);
         self.synchronized(now, Some(from));
     }
 
-    fn adopt(&mut self, owner: MemberId, fresh: Cib) {
+    fn adopt(&mut self, owner: MemberId, fresh: Cib, term: Term) {
         let configuration = |v: Version| (v.admin_epoch, v.epoch);
-        if configuration(fresh.version()) > configuration(self.cib.version()) {
+        let is_superseded = self.term != Term::UNKNOWN && term > self.term;
+        if is_superseded || configuration(fresh.version()) > configuration(self.cib.version()) {
             // Others have continued with quorum. Their copy contains the requests that all members had; others are sent
             // again by their own senders.
             let mut held = core::mem::take(&mut self.held);

@@ -5,6 +5,7 @@ use thiserror::Error;
 use super::MemberId;
 use super::identity::Claim;
 use super::progress::{Numbers, Progress};
+use super::term::Term;
 use crate::cib::{Code, Request, Version};
 use crate::xml::{Document, Limits, Style, XmlError, XmlNode};
 
@@ -84,6 +85,8 @@ pub struct Decoded {
     pub(super) fingerprint: Option<u64>,
     /// With a [`Message::Offer`]. Older releases ignore it.
     pub(super) claim: Option<Claim>,
+    /// The same.
+    pub(super) term: Option<Term>,
 }
 
 impl Decoded {
@@ -91,6 +94,9 @@ impl Decoded {
         let mut doc = self.message.to_document();
         if let Some(claim) = self.claim {
             doc.set_attr(doc.root(), "cluster", &claim.encode());
+        }
+        if let Some(Term(term)) = self.term {
+            doc.set_attr(doc.root(), "term", &term.to_string());
         }
         if let Some(fingerprint) = self.fingerprint {
             doc.set_attr(doc.root(), "fingerprint", &format!("{fingerprint:016x}"));
@@ -102,7 +108,8 @@ impl Decoded {
         let doc = Document::parse_bytes(bytes, &Limits::file().with_bytes(max).with_depth(512))?;
         let fingerprint = doc.attr(doc.root(), "fingerprint").and_then(|text| u64::from_str_radix(text, 16).ok());
         let claim = doc.attr(doc.root(), "cluster").and_then(Claim::decode);
-        Ok(Decoded { message: Message::of_document(doc)?, fingerprint, claim })
+        let term = doc.attr(doc.root(), "term").and_then(|text| text.parse().ok()).map(Term);
+        Ok(Decoded { message: Message::of_document(doc)?, fingerprint, claim, term })
     }
 }
 

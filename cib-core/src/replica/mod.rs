@@ -60,6 +60,7 @@ mod message;
 mod progress;
 pub mod store;
 mod tentative;
+mod term;
 mod tickets;
 
 pub use identity::{ClusterId, Conflict, Label};

@@ -1,5 +1,6 @@
 //! The document on disk: the order of writing, and reading it again after a crash [CB-12].
 
+use super::term::Term;
 use super::{Label, Tentative};
 use crate::cib::{Cib, Code, Version, empty};
 use crate::patch::digest;
@@ -114,8 +115,15 @@ pub fn stored_form(doc: &Document) -> Document {
 
 /// The steps that write a document. After a crash at any point, with the loss of everything that was not synchronised
 /// by then, either this document or the previous one can be read again.
-pub(super) fn write(doc: &Document, tentative: &[Tentative], label: Option<&Label>, number: u32) -> Vec<Step> {
+pub(super) fn write(
+    doc: &Document,
+    term: Term,
+    tentative: &[Tentative],
+    label: Option<&Label>,
+    number: u32,
+) -> Vec<Step> {
     let (mut content, digest) = digest::written_and_on_disk(&stored_form(doc));
+    content.extend(term.line());
     content.extend(tentative.iter().map(Tentative::to_string));
     content.extend(label.map(Label::to_string));
     let (file, signature) = backup(number);
@@ -152,6 +160,7 @@ pub(super) fn following(number: u32) -> u32 {
 /// The result of reading the files.
 pub(super) struct Recovered {
     pub(super) cib: Cib,
+    pub(super) term: Term,
     pub(super) label: Option<Label>,
     pub(super) tentative: Vec<Tentative>,
     pub(super) findings: Vec<Finding>,
@@ -177,7 +186,7 @@ pub(super) fn recover(files: &[Stored]) -> Recovered {
         findings.push(Finding::Invalid);
     }
     let (label, tentative) = (Label::of_file(content), Tentative::of_file(content));
-    Recovered { cib: Cib::from_document(doc), label, tentative, findings, next }
+    Recovered { cib: Cib::from_document(doc), term: Term::of_file(content), label, tentative, findings, next }
 }
 
 /// The error for a text that cannot be the initial document of a cluster.

@@ -315,7 +315,7 @@ impl Checker {
         }
     }
 
-    /// Invariant 2: on a node that stays up, the version never goes back, and two copies of the same version are equal.
+    /// Invariant 2: a copy is never replaced by an earlier one, and two copies of the same version are equal.
     pub(super) fn copies(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
         let Some(node) = hosts[at].node() else { return };
         check.marks.inspect(hosts[at].config.id, node);

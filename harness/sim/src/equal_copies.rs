@@ -1,5 +1,5 @@
-//! Invariant 2: on a node that stays up, the version of the CIB never goes back, and two copies of the same version are
-//! equal.
+//! Invariant 2: on a node that stays up, the version of the CIB goes back only for a configuration that was written
+//! later, and two copies of the same version are equal.
 //!
 //! Copies that were equal and have changed in the same way are equal. So the change that led to a version is compared
 //! among the nodes that make a patch set of it, which costs as much as that change. The whole documents are compared as
@@ -7,9 +7,11 @@
 
 use super::NodeIx;
 use super::host::Host;
+use super::marks::epoch;
 use cib_core::patch::digest::fingerprint;
 use cib_core::patch::{Operation, Patch};
 use cib_core::xml::{Document, XmlNode};
+use harness_node::Node;
 use rustc_hash::{FxHashMap, FxHasher};
 use std::hash::{Hash, Hasher};
 
@@ -35,6 +37,8 @@ pub(super) struct EqualCopies {
     compare_every: i64,
     /// For each node that is up: how often its copy had changed, and its version.
     seen: Vec<Option<(u64, Version)>>,
+    /// For each node: the sequence of the ring in which its configuration was written.
+    written: Vec<u64>,
     /// By ring.
     digests: FxHashMap<String, Digests>,
 }
@@ -43,7 +47,7 @@ impl EqualCopies {
     /// A comparison of whole documents reads all `histories`, so in a large cluster it waits for half as many changes.
     pub(super) fn new(nodes: usize, histories: usize) -> Self {
         let compare_every = COMPARE_EVERY.max(histories / 2) as i64;
-        EqualCopies { compare_every, seen: vec![None; nodes], digests: FxHashMap::default() }
+        EqualCopies { compare_every, seen: vec![None; nodes], written: vec![0; nodes], digests: FxHashMap::default() }
     }
 
     /// A node's software has ended.
@@ -61,6 +65,21 @@ impl EqualCopies {
         self.digests.retain(|ring, _| !ring.starts_with(&format!("{id}.")));
     }
 
+    /// The version of a node has changed. Returns whether it has taken a configuration that was written in a later ring
+    /// than its own. That may have a lower version, if its own changes were never acknowledged; the marks check that.
+    fn follow_configuration(&mut self, hosts: &[Host], at: NodeIx, before: Version) -> bool {
+        let Some(node) = hosts[at].node() else { return false };
+        let has_risen = node.cib_version() > before;
+        if has_risen && epoch(node) == (before.0, before.1) {
+            return false;
+        }
+        let is_source = |other: &Node| other.ring() == node.ring() && (!has_risen || epoch(other) == epoch(node));
+        let sources = (0..hosts.len()).filter(|&other| other != at && hosts[other].node().is_some_and(is_source));
+        let own_ring = || u64::from_str_radix(node.ring().rsplit('.').next()?, 16).ok().filter(|_| has_risen);
+        let written = sources.map(|other| self.written[other]).max().or_else(own_ring).unwrap_or(0);
+        std::mem::replace(&mut self.written[at], written) < written
+    }
+
     /// Call this after every input to a node. Returns the violation, if any.
     pub(super) fn inspect(&mut self, hosts: &[Host], at: NodeIx) -> Option<String> {
         let (node, name) = (hosts[at].node()?, &hosts[at].name);
@@ -70,10 +89,12 @@ impl EqualCopies {
         let version = node.cib_version();
         match self.seen[at].replace((node.cib_changes(), version)) {
             Some((_, before)) if before == version => return None,
-            Some((_, before)) if before > version => {
-                return Some(format!("the CIB of {name} went back from {before:?} to {version:?}"));
+            Some((_, before)) => {
+                if !self.follow_configuration(hosts, at, before) && before > version {
+                    return Some(format!("the CIB of {name} went back from {before:?} to {version:?}"));
+                }
             }
-            _ => {}
+            None => {}
         }
         // Only synchronized copies can be compared: separated parts of a cluster may use the same version for different
         // changes.

@@ -37,6 +37,10 @@ impl Replica {
         output: Option<Document>,
     ) {
         let needs_confirmation = result.is_ok() && self.config.quorum_for_configuration && self.needs_quorum(request);
+        if needs_confirmation {
+            // Also if the request has changed nothing: the client now relies on what an earlier term has written.
+            self.enter_term();
+        }
         if origin != self.config.member {
             if needs_confirmation {
                 let message = Message::Stored { round: self.round, origin, number };

@@ -12,6 +12,7 @@ use crate::cib::peer::Release;
 use crate::cib::{Cib, Code, Request};
 use crate::patch::{Ordered, patch_set};
 use crate::replica::store::{self, Step};
+use crate::replica::term::Term;
 use crate::replica::{Cause, Changed, MemberId, Output, Phase};
 use crate::xml::Document;
 
@@ -83,7 +84,7 @@ impl Replica {
         self.unconfirmed.clear();
         (self.mode, self.phase) = (ProtocolMode::JoiningPacemaker, Phase::Exchanging);
         (self.cib, self.trusted, self.usable) = (Arc::new(Cib::empty_as_peer()), None, true);
-        (self.unsaved, self.check_at, self.authority) = (false, None, 0);
+        (self.unsaved, self.check_at, self.authority, self.term) = (false, None, 0, Term::UNKNOWN);
     }
 
     /// Returns to the protocol of replicas, with the document that it has. Call [`Replica::handle_view`] next.
