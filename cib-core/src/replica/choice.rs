@@ -48,12 +48,13 @@ impl Choice {
 
 /// The document with the status of another one. Its version is raised, because its content is new.
 ///
-/// A status of a lower epoch may have missed the withdrawal of a ticket, so it keeps only the grants that the document
-/// has, too [CB-14.11].
-pub(super) fn with_status(mut document: Document, other: &Document) -> Document {
+/// A status of a lower epoch or an earlier term may have missed the withdrawal of a ticket, so it keeps only the grants
+/// that the document has, too [CB-14.11].
+pub(super) fn with_status(mut document: Document, other: &Document, is_of_earlier_term: bool) -> Document {
     let root = document.root();
     let [ours, theirs] = [&document, other].map(|doc| Version::of(doc, doc.root(), 0));
-    let newer = ((ours.admin_epoch, ours.epoch) > (theirs.admin_epoch, theirs.epoch)).then(|| document.clone());
+    let is_older = is_of_earlier_term || (theirs.admin_epoch, theirs.epoch) < (ours.admin_epoch, ours.epoch);
+    let newer = is_older.then(|| document.clone());
     let old: Vec<_> = document.children_named(root, "status").collect();
     old.into_iter().for_each(|n| document.remove(n));
     for status in other.children_named(other.root(), "status") {

@@ -547,7 +547,8 @@ impl Replica {
             let writes =
                 rose || outcome.configuration || (request.operation.writes_through() && !is_status_only(request));
             self.unsaved |= writes;
-            if rose {
+            // The cluster's own writes begin no term: nodes with new disks would supersede the real configuration.
+            if rose && (self.needs_quorum(request) || !self.is_majority_view()) {
                 self.enter_term();
             }
             self.minority.outdated |= writes;
@@ -574,12 +575,14 @@ impl Replica {
         self.acknowledge(now, from, number, request, outcome.result, outcome.output);
     }
 
-    /// The configuration has changed in this membership, or a change is about to be acknowledged in it.
+    /// Whether this membership has a member in common with every other quorum, so that their sequences can be compared.
+    fn is_majority_view(&self) -> bool {
+        self.quorate && self.voters.is_some_and(|nodes| self.peers.len() * 2 > nodes) && !self.is_beside_pacemaker()
+    }
+
+    /// A client has changed the configuration in this membership, or is about to get an acknowledgement in it.
     fn enter_term(&mut self) {
-        // Sequences can be compared only among memberships that have a member in common.
-        let is_majority = self.quorate && self.voters.is_some_and(|nodes| self.peers.len() * 2 > nodes);
-        let is_known = is_majority && !self.is_beside_pacemaker();
-        self.set_term(if is_known { self.term.max(Term(self.sequence)) } else { Term::UNKNOWN });
+        self.set_term(if self.is_majority_view() { self.term.max(Term(self.sequence)) } else { Term::UNKNOWN });
     }
 
     fn set_term(&mut self, term: Term) {
@@ -650,7 +653,8 @@ impl Replica {
             // status.
             self.phase = Phase::Fetching(choice.status_owner);
             if choice.status_owner == self.config.member {
-                self.broadcast_copy(choice::with_status(document, &self.cib), applied);
+                let merged = choice::with_status(document, &self.cib, self.term.is_before(choice.term));
+                self.broadcast_copy(merged, applied);
             }
             return;
         }
@@ -668,8 +672,7 @@ impl Replica {
 
     fn adopt(&mut self, owner: MemberId, fresh: Cib, term: Term) {
         let configuration = |v: Version| (v.admin_epoch, v.epoch);
-        let is_superseded = self.term != Term::UNKNOWN && term > self.term;
-        if is_superseded || configuration(fresh.version()) > configuration(self.cib.version()) {
+        if self.term.is_before(term) || configuration(fresh.version()) > configuration(self.cib.version()) {
             // Others have continued with quorum. Their copy contains the requests that all members had; others are sent
             // again by their own senders.
             let mut held = core::mem::take(&mut self.held);

@@ -10,13 +10,18 @@ use super::{MemberId, Offer};
 const LINE_START: &str = "<!-- term ";
 const LINE_END: &str = " -->";
 
-/// The sequence of the last membership in which a majority wrote a copy's configuration.
+/// The sequence of the last membership with a majority in which a client wrote a copy's configuration.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub(super) struct Term(pub(super) u64);
 
 impl Term {
     /// The term of a copy that an older release, Pacemaker or a minority has written. Only its version counts.
     pub(super) const UNKNOWN: Term = Term(0);
+
+    /// Whether both are known, and the other one is later.
+    pub(super) fn is_before(self, other: Term) -> bool {
+        self != Term::UNKNOWN && self < other
+    }
 
     /// Its line in the stored file, after the document. Older releases ignore it, and drop it when they write.
     pub(super) fn line(self) -> Option<String> {
@@ -40,9 +45,8 @@ pub(super) fn candidates<'a>(
     let term = |member| terms.get(member).copied().unwrap_or(Term::UNKNOWN);
     let all = || offers.iter().map(|(member, offer)| (*member, offer, term(member)));
     let is_superseded = |&(_, offer, term): &(MemberId, &Offer, Term)| {
-        term != Term::UNKNOWN
-            && terms.len() == offers.len()
-            && all().any(|(_, other, later)| later > term && other.version.admin_epoch >= offer.version.admin_epoch)
+        let overrules = |other: &Offer| other.version.admin_epoch >= offer.version.admin_epoch;
+        terms.len() == offers.len() && all().any(|(_, other, later)| term.is_before(later) && overrules(other))
     };
     all().filter(|it| !is_superseded(it)).collect()
 }
