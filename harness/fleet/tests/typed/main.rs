@@ -7,8 +7,9 @@ use serde::{Deserialize, Serialize};
 use shop::{Order, Shop, order};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fs;
-use std::net::UdpSocket;
+use std::net::{TcpListener, UdpSocket};
 use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 async fn until(mut condition: impl AsyncFnMut() -> bool) {
@@ -24,10 +25,22 @@ async fn start(folder: &Path, count: usize) -> Vec<Fleet> {
     join(&configure(folder, count)).await
 }
 
+/// Names of members, with ports that are free for UDP and TCP.
+fn addresses(count: usize) -> Vec<(String, String)> {
+    let bind = |_| {
+        let udp = UdpSocket::bind("127.0.0.1:0").unwrap();
+        TcpListener::bind(udp.local_addr().unwrap()).ok().map(|_| udp)
+    };
+    let free: Vec<_> = (0..1000).filter_map(bind).take(count).collect();
+    free.iter().zip(1..).map(|(free, n)| (format!("n{n}"), free.local_addr().unwrap().to_string())).collect()
+}
+
 fn configure(folder: &Path, count: usize) -> Vec<Config> {
-    let free: Vec<_> = (1..=count).map(|n| (format!("n{n}"), UdpSocket::bind("127.0.0.1:0").unwrap())).collect();
-    let listed: Vec<_> = free.into_iter().map(|(name, free)| (name, free.local_addr().unwrap().to_string())).collect();
-    let config = |name| Config::new(name).members(listed.clone()).suspect_after(Duration::from_secs(4));
+    configure_at(folder, &addresses(count))
+}
+
+fn configure_at(folder: &Path, listed: &[(String, String)]) -> Vec<Config> {
+    let config = |name| Config::new(name).members(listed.to_vec()).suspect_after(Duration::from_secs(4));
     listed.iter().map(|(name, _)| config(name).state_dir(folder.join(name))).collect()
 }
 
@@ -144,6 +157,48 @@ async fn another_initial_value_changes_no_stored_state() {
             assert_eq!(counter.read_current(|counter| counter.count).await, Ok(101));
         }
     }
+}
+
+#[tokio::test]
+async fn another_initial_value_changes_no_state_of_a_member_that_missed_its_first_command() {
+    let folder = tempfile::tempdir().unwrap();
+    let listed = addresses(3);
+    let configs: Vec<_> = configure_at(folder.path(), &listed).into_iter().map(|config| config.watchers(1)).collect();
+    let mut all = join(&configs).await;
+    all.remove(2).leave().await;
+    let counter = all[0].state("it", Counter { count: 100 }).await.unwrap();
+    assert_eq!(counter.command(&1).await, Ok(()));
+    let has_snapshot = |name: &str| {
+        let file = fs::read(folder.path().join(name).join("state-1")).unwrap();
+        file.windows(7).any(|bytes| bytes == b"count\x18\x65")
+    };
+    until(async || ["n1", "n2"].into_iter().all(has_snapshot)).await;
+    let reader = Config::new("reader").members(listed).read_only();
+    for fleet in join(&[configs[2].clone(), reader]).await {
+        let counter = fleet.state("it", Counter::default()).await.unwrap();
+        until(async || counter.read(|counter| counter.count).await != Some(0)).await;
+        assert_eq!(counter.read(|counter| counter.count).await, Some(101));
+    }
+}
+
+#[tokio::test]
+async fn replies_that_are_written_differently_each_time_stop_no_member() {
+    static NONCE: AtomicU64 = AtomicU64::new(0);
+    #[derive(Clone, PartialEq, Debug, Serialize, Deserialize)]
+    #[serde(into = "(u64, u8)", from = "(u64, u8)")]
+    struct Sealed(u8);
+    impl From<Sealed> for (u64, u8) {
+        fn from(Sealed(value): Sealed) -> Self {
+            (NONCE.fetch_add(1, Ordering::Relaxed), value)
+        }
+    }
+    impl From<(u64, u8)> for Sealed {
+        fn from((_, value): (u64, u8)) -> Self {
+            Sealed(value)
+        }
+    }
+    machine!(Vault {}, |self, n| -> Sealed { Sealed(n) });
+    compare::<Vault, Vault>(Verdict::Equal).await;
 }
 
 #[tokio::test]
