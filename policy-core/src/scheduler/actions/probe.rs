@@ -10,7 +10,7 @@ use crate::scheduler::model::{
     Role, Task,
 };
 use crate::scheduler::ordering::order;
-use crate::scheduler::survivors::may_have_survived;
+use crate::scheduler::survivors::{instances, may_have_survived};
 
 /// Probes of all resources, node by node `[AC-9.1]`.
 pub fn probes(m: &mut Model) {
@@ -86,8 +86,16 @@ pub(crate) fn may_be_active(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
     m.strict.enabled && histories(m, r, node).any(|h| m[h].entries.is_empty())
 }
 
+/// Whether the state of a primitive on a node is known. After an interrupted migration, the results of an anonymous
+/// group's members can count for different instances, and so would those of each further probe.
+fn is_known(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
+    let is_in_group = m[r].parent.is_some_and(|parent| m[parent].kind() == Kind::Group);
+    let shares_history = m.strict.enabled && is_in_group && m.history_name(r) != m[r].id;
+    m[r].known.contains(node) || (shares_history && instances(m, r).any(|other| m[other].known.contains(node)))
+}
+
 fn probe_primitive(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
-    if m[r].known.contains(node) || !is_discoverable(m, r, node) || waits_for_guest(m, r, node) {
+    if is_known(m, r, node) || !is_discoverable(m, r, node) || waits_for_guest(m, r, node) {
         return false;
     }
     let may_have_survived = may_have_survived(m, r, node);
