@@ -176,10 +176,15 @@ impl Fencer {
                 && self.peers.iter().any(|peer| is_other(peer) && owned.may_ask(peer))
             {
                 owned.offers.retain(|(peer, _)| self.peers.contains(peer));
+                // The lost peer may not have waited for the requested delay yet.
+                (owned.asked, owned.delay_s) = (None, owned.request.delay_s);
                 lost.push(id.clone());
             }
         }
-        lost.iter().for_each(|id| self.peer_timed_out(now, id));
+        for id in lost {
+            self.disarm(&id, |timer| matches!(timer, Timer::Peer(_)));
+            self.advance(now, &id);
+        }
     }
 
     pub(super) fn operation_timed_out(&mut self, now: Duration, id: &OperationId) {
