@@ -577,7 +577,12 @@ impl Replica {
 
     /// Whether this membership has a member in common with every other quorum, so that their sequences can be compared.
     fn is_majority_view(&self) -> bool {
-        self.quorate && self.voters.is_some_and(|nodes| self.peers.len() * 2 > nodes) && !self.is_beside_pacemaker()
+        // The node list may be an old one that lacks members.
+        let entries = self.cib.path(self.cib.root(), &["configuration", "nodes"]).into_iter();
+        let entries = entries.flat_map(|nodes| self.cib.children_named(nodes, "node"));
+        let known = entries.filter(|&node| self.cib.attr(node, "type").is_none_or(|kind| kind == "member")).count();
+        let is_majority = self.voters.is_some_and(|listed| self.peers.len() * 2 > listed.max(known));
+        self.quorate && is_majority && !self.is_beside_pacemaker()
     }
 
     /// A client has changed the configuration in this membership, or is about to get an acknowledgement in it.
