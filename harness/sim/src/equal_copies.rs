@@ -90,7 +90,8 @@ impl EqualCopies {
         match self.seen[at].replace((node.cib_changes(), version)) {
             Some((_, before)) if before == version => return None,
             Some((_, before)) => {
-                if !self.follow_configuration(hosts, at, before) && before > version {
+                let is_written_later = self.follow_configuration(hosts, at, before);
+                if before > version && !is_written_later {
                     return Some(format!("the CIB of {name} went back from {before:?} to {version:?}"));
                 }
             }
