@@ -25,6 +25,10 @@ fn is_current(cib: &Document, history: XmlNode, remembered: &ResourceHistory) ->
     newest >= last && !lacks_failure
 }
 
+fn history_path(lrm: &Lrm, resource: &str) -> String {
+    format!("/cib/status/node_state[@id='{}']//lrm_resource[@id='{resource}']", lrm.place.uuid)
+}
+
 impl Controller {
     /// Corrects the histories of connected remote nodes in the CIB that this node has taken from another one. Call it
     /// before [`Controller::handle_foreign_copy`].
@@ -40,18 +44,31 @@ impl Controller {
                     writes.push(self.renewal(lrm, resource, remembered));
                 }
             }
+            for (resource, _) in
+                histories.iter().filter(|(resource, one)| self.has_forgotten(lrm, resource, cib, **one))
+            {
+                // An empty history is probed whatever `resource-discovery` says.
+                writes.push(CibWrite::Delete { xpath: format!("{}/lrm_rsc_op", history_path(lrm, resource)) });
+            }
         }
         if !writes.is_empty() {
             self.write(writes, WriteEnd::Nothing);
         }
     }
 
+    /// Whether a history has entries of this node, which has deleted its own copy since. They may be outdated, and a
+    /// pending one would never get its result.
+    fn has_forgotten(&self, lrm: &Lrm, resource: &str, cib: &Document, history: XmlNode) -> bool {
+        lrm.remembered.get(resource).is_none_or(|it| it.last.is_none() && it.last_failure.is_none())
+            && cib.children(history).any(|entry| cib.attr(entry, "on_node") == Some(&self.me.name))
+            && !lrm.operations.values().any(|record| record.operation.resource == resource)
+    }
+
     /// A stop is not written again, but probed: the other partition may have taken the connection and undone it.
     fn renewal(&self, lrm: &Lrm, resource: &str, remembered: &ResourceHistory) -> CibWrite {
         let last = remembered.last.as_ref().filter(|last| last.call_id == remembered.last_call);
         if last.is_some_and(|last| last.operation.task == "stop" || last.operation.is_probe()) {
-            let xpath = format!("/cib/status/node_state[@id='{}']//lrm_resource[@id='{resource}']", lrm.place.uuid);
-            return CibWrite::Delete { xpath };
+            return CibWrite::Delete { xpath: history_path(lrm, resource) };
         }
         CibWrite::merge("status", |doc, root| {
             let resources = self.append_history(doc, root, &lrm.place);
