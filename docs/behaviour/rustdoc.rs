@@ -45,6 +45,9 @@ pub mod CB {}
 #[doc = include_str!("controller.md")]
 pub mod CT {}
 
+#[doc = include_str!("ownership.md")]
+pub mod OW {}
+
 #[doc = include_str!("pacemaker-peers.md")]
 pub mod PP {}
 

@@ -4,7 +4,7 @@
 use super::remote::{
     FromRemote, Introduction, Later, RemoteEvent, RemoteOutput, ToRemote, Unread, decode, encode, pacemaker,
 };
-use super::{Event, Output, Services};
+use super::{Event, Output, Services, ownership};
 use policy_core::coordinator::controller::{AgentKey, RemoteCommand, RemoteInput};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -54,11 +54,20 @@ impl Services {
             RemoteEvent::Message(bytes) => match decode(&bytes) {
                 Ok(FromRemote::Welcome { uptime, next_call, standby }) => {
                     self.remote_hosts.0.insert(remote.to_owned(), RemoteHost::default());
+                    self.note_remote_connected(remote);
                     Some(RemoteInput::Connected { uptime, next_call, standby })
                 }
                 Ok(FromRemote::Pong) => Some(RemoteInput::Pong),
-                Ok(FromRemote::TakenOver) => Some(RemoteInput::TakenOver),
-                Ok(FromRemote::Report { operation, report }) => Some(RemoteInput::Report { operation, report }),
+                Ok(FromRemote::TakenOver) => {
+                    self.note_remote_disconnected(remote);
+                    Some(RemoteInput::TakenOver)
+                }
+                Ok(FromRemote::Report { operation, report }) => {
+                    let outcome =
+                        ownership::outcome(&operation.task, operation.interval_ms, &report, operation.meta("on_fail"));
+                    self.note_result(now, Some(remote), (&operation.resource, operation.call), outcome);
+                    Some(RemoteInput::Report { operation, report })
+                }
                 Ok(FromRemote::Agent(agent, meta)) => {
                     self.described_by.retain(|(_, asked)| *asked != agent);
                     self.controller.handle_agent(now, agent, meta);
@@ -148,6 +157,7 @@ impl Services {
     /// A connection is gone: requests that went over it will not be answered.
     fn forget_remote(&mut self, now: Duration, remote: &str) {
         self.remote_hosts.0.remove(remote);
+        self.note_remote_disconnected(remote);
         let asked = std::mem::take(&mut self.described_by);
         let (lost, kept): (Vec<_>, Vec<_>) = asked.into_iter().partition(|(by, _)| by == remote);
         self.described_by = kept;

@@ -4,8 +4,10 @@
 use super::remote::ToRemote;
 use super::timeline::ATTENTION;
 use super::wire::Envelope;
-use super::{Event, Output, Reply, Services, request, translate};
+use super::{Event, Output, Reply, Services, ownership, request, translate};
+use agents::standard::Standard;
 use agents::{executor, fencer};
+use harness_ownership::Outcome;
 use policy_core::coordinator::controller;
 use std::time::Duration;
 
@@ -16,6 +18,7 @@ impl Services {
             return self.send_to_remote(remote, &ToRemote::Execute(Box::new(operation.clone())));
         }
         if let Err(error) = self.executor.request(now, translate::operation(operation)) {
+            self.note_result(now, None, (&operation.resource, operation.call), Outcome::Unknown);
             self.controller.handle_report(now, operation.call, translate::refused(&error));
         }
     }
@@ -32,6 +35,11 @@ impl Services {
             executor::Output::Finished(report) => {
                 self.tracking.ended(&report);
                 if let Some((call, mut result)) = translate::report(&report) {
+                    if report.agent.standard != Standard::Stonith {
+                        let on_fail = report.parameters.get("CRM_meta_on_fail").map(String::as_str);
+                        let outcome = ownership::outcome(&report.action, report.interval_ms, &result, on_fail);
+                        self.note_result(now, None, (&report.resource, call), outcome);
+                    }
                     if report.action == "monitor" && report.interval_ms == 0 {
                         self.reject_guest_probe(&report.resource, &mut result);
                     }

@@ -73,6 +73,7 @@ mod mismatches;
 mod mutation;
 mod names;
 mod outputs;
+mod ownership;
 #[doc(hidden)]
 pub mod peers;
 mod pump;
@@ -107,6 +108,8 @@ pub use fence_tools::{FencingOrder, FencingQuestion, FencingReply};
 pub use inputs::{InputPlace, SavedInput, Series};
 pub use mutation::Mutation;
 pub use outputs::ServicesOutput;
+#[doc(hidden)]
+pub use ownership::RefusedOperation;
 pub use records::{LARGEST_PART, RECORDS, RecordPart, RecordQuestion, Wanted};
 pub use remote::FORMAT as REMOTE_FORMAT;
 pub use remote::{

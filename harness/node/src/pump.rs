@@ -126,6 +126,7 @@ impl Services {
             busy = true;
             self.on_controller(now, output);
         }
+        busy |= self.drain_ownership(now);
         self.send_orders();
         while let Some(output) = self.attributes.poll_output() {
             busy = true;
@@ -180,9 +181,10 @@ impl Services {
     /// Like [`Services::broadcast`], for every kind of message.
     pub(super) fn send_message(&mut self, message: &Message) {
         self.send_orders();
-        // Safe delivery for whatever cannot be undone: no member may act on a CIB change or an upgrade confirmation
-        // that the others have not received.
-        let safe = matches!(message, Message::First(Envelope::Cib(_)) | Message::Confirmation(_));
+        // Safe delivery for whatever cannot be undone: no member may act on a CIB change, a claim or an upgrade
+        // confirmation that the others have not received.
+        let safe =
+            matches!(message, Message::First(Envelope::Cib(_)) | Message::Ownership(_) | Message::Confirmation(_));
         let format = self.releases.in_use(&self.in_group);
         let stamp = Stamp { incarnation: self.config.life, count: self.sent, safe };
         self.sent += 1;
@@ -205,6 +207,7 @@ impl Services {
             member::Output::Synchronized(_) => {
                 self.pending_ring = None;
                 self.returned(now);
+                self.resume_ownership();
                 self.quorum_of_cib(now);
                 self.show_view(now);
                 self.warn_of_pacemaker();
@@ -255,6 +258,7 @@ impl Services {
         match envelope {
             Envelope::Controller(to, message) => {
                 self.join_times.note_message(from, to, &message);
+                self.note_release_of(from, &message);
                 if let controller::Message::RemoteState(RemoteNode { name, member: true, .. }) = &message {
                     self.note_connection(now, name, from);
                 }
@@ -268,6 +272,7 @@ impl Services {
             Envelope::Fencer(to, message) => {
                 if to.is_none_or(|to| to == self.config.name) {
                     let name = self.name_of(from);
+                    self.note_fencing_request(&message);
                     if matches!(message, fencer::Message::Query { .. }) {
                         self.configure_devices(now);
                     }
@@ -290,6 +295,7 @@ impl Services {
         }
         if change.kind != ConfigurationKind::Regular {
             self.departed.extend(change.left.iter().map(|node| node.0));
+            self.ownership.suspend(change.left.iter().map(|node| node.0));
             // What the old ring still delivers reaches only the members that join the new one.
             self.pending_ring = Some(change.ring);
             return self.quorum_of_cib(now);
@@ -320,6 +326,7 @@ impl Services {
             self.join_times.note_quorum(now);
         }
         self.quorum_of_cib(now);
+        self.update_ownership_quorum(now);
         if changed {
             self.watchdogs.note_quorum_change(quorate);
             self.rely_on_watchdogs(now);
@@ -343,7 +350,7 @@ impl Services {
 
     /// A number for the current membership of the group: the same on all its members, and another one for each other
     /// membership.
-    fn view_number(&self) -> u32 {
+    pub(super) fn view_number(&self) -> u32 {
         let ring = self.ring.map_or([0, 0], |r| [u64::from(r.rep.0), r.seq]);
         let numbers = ring.into_iter().chain(self.in_group.iter().map(|&id| u64::from(id)));
         // FNV-1a over the numbers.
@@ -376,6 +383,9 @@ impl Services {
         let joined: Vec<NodeId> = members.iter().copied().filter(|m| !self.in_group.contains(m)).collect();
         if !joined.is_empty() {
             self.regroup(now, members, &joined, &[]);
+        }
+        if !left.is_empty() || !joined.is_empty() {
+            self.begin_ownership_view();
         }
     }
 
@@ -440,6 +450,7 @@ impl Services {
     /// Tells all components of a change of the group.
     pub(super) fn notify_group_change(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
         self.note_join_times(now, joined, left);
+        self.ownership.note_departures(left.iter().copied());
         self.compare_copies(now);
         let named: Vec<(NodeId, String)> = joined.iter().map(|&id| (id, self.name_of(id))).collect();
         self.attributes.handle_group(now, &named, left);
@@ -569,6 +580,7 @@ impl Services {
         if changed.configuration {
             self.tracking.sent_configuration = false;
             self.configure_fencer(now);
+            self.configure_ownership(now);
             self.quorum_of_cib(now);
             self.warn_of_unsupported();
         }
@@ -601,6 +613,10 @@ impl Services {
         match output {
             controller::Output::Send { to, message } => {
                 self.join_times.note_request(now, to, &message);
+                if message == controller::Message::ShutdownRequest {
+                    self.ownership.note_shutdown();
+                    self.drain_ownership(now);
+                }
                 self.send_for_controller(to, message);
             }
             controller::Output::Write { call, writes } => self.write_cib(now, Writer::Controller(call), &writes),
@@ -616,7 +632,11 @@ impl Services {
                 }
             }
             controller::Output::Schedule(request) => self.schedule(now, request),
-            controller::Output::Execute(operation) => self.execute(now, &operation),
+            controller::Output::Execute(operation) => {
+                self.request_operation(now, operation);
+                // An operation that need not wait reaches its executor before the next output does.
+                self.drain_ownership(now);
+            }
             controller::Output::Cancel { remote: Some(remote), resource, task, interval_ms, .. } => {
                 self.send_to_remote(&remote, &ToRemote::Cancel { resource, task, interval_ms });
             }
@@ -679,6 +699,9 @@ impl Services {
                 self.emit(Event::Acknowledged { number: ticket, ok: in_time });
             }
             attributes::Output::Changed { name, node, old, new } => {
+                if name == "shutdown" && node == self.config.name && new.as_deref().is_some_and(|time| time != "0") {
+                    self.ownership.note_shutdown();
+                }
                 self.emit(Event::Attribute { name, node, old, new })
             }
         }

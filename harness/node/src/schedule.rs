@@ -127,6 +127,7 @@ impl Services {
     pub(super) fn schedule(&mut self, now: Duration, request: ScheduleRequest) {
         let (mut stored, options) = (self.replica.trusted().document().clone(), self.scheduling(now));
         self.add_unseen_nodes(&mut stored);
+        self.require_fencing(now, &mut stored);
         let newcomers = self.controller.joined_without_quorum().collect();
         let unfinished = self.controller.unfinished_actions();
         self.offload(now, Task::Schedule { request: Box::new(request), stored, newcomers, unfinished, options });
@@ -143,7 +144,12 @@ impl Services {
         if !(starts_alone || self.controller.options().ignores_quorum) {
             return;
         }
-        for &id in &self.planning.unseen {
+        self.planning.unseen.iter().for_each(|&id| self.add_node(cib, id));
+    }
+
+    /// Adds a node to the input of the scheduler.
+    pub(super) fn add_node(&self, cib: &mut Document, id: u32) {
+        if let Some(nodes) = cib.path(cib.root(), &["configuration", "nodes"]) {
             let node = cib.append(nodes, "node");
             cib.set_attr(node, "id", &id.to_string());
             cib.set_attr(node, "uname", &self.name_of(id));

@@ -5,6 +5,7 @@ use super::fence_results::JoinTimes;
 use super::inputs::{Inputs, SavedInput};
 use super::metadata_runs::MetadataRuns;
 use super::mismatches::Mismatches;
+use super::ownership::Ownership;
 use super::peers::{Neighbours, Peers};
 use super::records::Records;
 use super::schedule::Planning;
@@ -118,6 +119,7 @@ pub struct Services {
     pub(super) watchdogs: watchdog::State,
     /// What may be active on this machine.
     pub(super) tracking: Tracking,
+    pub(super) ownership: Ownership,
     /// What supervisors say may be active on theirs.
     pub(super) notices: Notices,
     /// The releases of the members, and the message formats they understand.
@@ -217,6 +219,7 @@ impl Services {
             join_times: JoinTimes::of(now),
             watchdogs: watchdog::State::default(),
             tracking: Tracking::default(),
+            ownership: Ownership::new(config.id, config.seed),
             notices: Notices::default(),
             releases,
             peers: None,
@@ -253,6 +256,8 @@ impl Services {
         }
         services.controller.handle_cib(now, services.replica.cib().document(), &[], None);
         services.configure_fencer(now);
+        services.configure_ownership(now);
+        services.update_ownership_support();
         services
     }
 
@@ -300,6 +305,7 @@ impl Services {
         }
         self.take_peers_timeout(now);
         self.expire_notices(now);
+        self.expire_refusals(now);
         for (run, agent) in self.runs.late(now) {
             self.outputs.push_back(Output::Kill { run, scope: KillScope::Group });
             self.controller.handle_agent(now, agent, None);
@@ -317,6 +323,8 @@ impl Services {
             return;
         }
         self.prepare_watchdog_for_shutdown(now);
+        self.ownership.note_shutdown();
+        self.drain_ownership(now);
         self.controller.shutdown(now);
     }
 
@@ -370,6 +378,7 @@ impl Services {
             self.join_times.poll_timeout(),
             self.runs.poll_timeout(),
             self.notices.poll_timeout(),
+            self.ownership.poll_timeout(),
             self.durable.poll_timeout(),
             self.peers.as_deref().and_then(Peers::poll_timeout),
             self.ends_at,

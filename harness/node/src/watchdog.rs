@@ -25,7 +25,7 @@ const WITHDRAWAL: Duration = Duration::from_secs(5);
 pub(super) const PROMISE: &str = "watchdog";
 
 /// Its value while the node is down with its watchdog stopped and resources running. That is no promise.
-const STOPPED: &str = "stopped";
+pub(super) const STOPPED: &str = "stopped";
 
 /// The option's newer and older name.
 const OPTION: [&str; 2] = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"];

@@ -36,6 +36,7 @@ mod packed;
 
 use self::packed::Packed;
 use super::batching::Orders;
+use super::ownership;
 use super::records::{Finding, Inquiry};
 use super::upgrade::{Confirmation, Introduction};
 use policy_core::coordinator::{attributes, controller};
@@ -70,6 +71,8 @@ pub enum Message {
     Finding(Finding),
     /// A batch of operation requests for one node.
     Orders(Orders),
+    /// Between ownership records.
+    Ownership(ownership::Message),
 }
 
 /// The kinds of format 1. This enum is closed: its numbers are on the wire.
@@ -188,6 +191,10 @@ impl Message {
             Message::First(Envelope::Attributes(message)) => framed(stamp, "attributes", message),
             Message::First(Envelope::Fencer(to, message)) => framed(stamp, "fencer", &(to, message)),
             Message::First(Envelope::Cib(bytes)) => frame(stamp, "cib", bytes),
+            Message::Introduction(introduction) if introduction.ownership => {
+                let (bulk, concurrent) = (introduction.reads_bulk, introduction.concurrent_transitions);
+                framed(stamp, "introduction", &(introduction, bulk, concurrent, true))
+            }
             Message::Introduction(introduction) if introduction.concurrent_transitions => {
                 framed(stamp, "introduction", &(introduction, introduction.reads_bulk, true))
             }
@@ -199,6 +206,7 @@ impl Message {
             Message::Inquiry(inquiry) => framed(stamp, "inquiry", inquiry),
             Message::Finding(finding) => framed(stamp, "finding", finding),
             Message::Orders(orders) => framed(stamp, "orders", orders),
+            Message::Ownership(message) => framed(stamp, "ownership", message),
         }
     }
 
@@ -266,12 +274,14 @@ impl Message {
             "introduction" => fields.first().and_then(|first| {
                 let reads_bulk = fields.next()?.unwrap_or(false);
                 let concurrent_transitions = fields.next()?.unwrap_or(false);
-                Ok(Message::Introduction(Introduction { reads_bulk, concurrent_transitions, ..first }))
+                let ownership = fields.next()?.unwrap_or(false);
+                Ok(Message::Introduction(Introduction { reads_bulk, concurrent_transitions, ownership, ..first }))
             }),
             "confirmation" => fields.first().map(Message::Confirmation),
             "inquiry" => fields.first().map(Message::Inquiry),
             "finding" => fields.first().map(Message::Finding),
             "orders" => fields.first().map(Message::Orders),
+            "ownership" => fields.first().map(Message::Ownership),
             // Only one level of compression, which bounds recursion and expansion.
             packed::KIND if layer == Layer::Outer => {
                 let inner = fields.first().ok().and_then(|packed: Packed<'_>| packed.unpack());

@@ -20,10 +20,15 @@ pub enum Bug {
     IgnoreOffers,
     /// Plans ignore the unfinished actions of earlier transitions.
     IgnoreUnfinished,
+    /// Plans are made from a randomly falsified status. The ownership record has to keep rule 3, and the cluster has to
+    /// recover; the rules about plans are not checked.
+    FalsifyStatus,
+    /// The same with the ownership record switched off.
+    FalsifyStatusWithoutRecord,
 }
 
 impl Bug {
-    /// All of them.
+    /// Those that break a rule in any case.
     pub const ALL: &[Bug] = &[
         Bug::ExceedLimits,
         Bug::DropAction,
@@ -32,6 +37,9 @@ impl Bug {
         Bug::IgnoreOffers,
         Bug::IgnoreUnfinished,
     ];
+
+    /// The others.
+    pub const OF_STATUS: &[Bug] = &[Bug::FalsifyStatus, Bug::FalsifyStatusWithoutRecord];
 
     /// Its name after `mutation` in a scenario, and after `--mutation`.
     pub fn name(self) -> &'static str {
@@ -42,18 +50,20 @@ impl Bug {
             Bug::IgnoreTimers => "ignore-timers",
             Bug::IgnoreOffers => "ignore-offers",
             Bug::IgnoreUnfinished => "ignore-unfinished",
+            Bug::FalsifyStatus => "falsify-status",
+            Bug::FalsifyStatusWithoutRecord => "falsify-status-without-record",
         }
     }
 
     /// The bug with this name.
     pub fn of_name(name: &str) -> Option<Bug> {
-        Self::ALL.iter().copied().find(|bug| bug.name() == name)
+        Self::ALL.iter().chain(Self::OF_STATUS).copied().find(|bug| bug.name() == name)
     }
 
     /// The safety invariant whose checker must find it.
     pub fn breaks(self) -> u8 {
         match self {
-            Bug::ExceedLimits => 3,
+            Bug::ExceedLimits | Bug::FalsifyStatus | Bug::FalsifyStatusWithoutRecord => 3,
             Bug::DropAction => 9,
             Bug::InventFailures => 10,
             Bug::IgnoreTimers => 11,

@@ -87,6 +87,9 @@ impl Mutation {
 /// How long a new ring may take until only one node coordinates.
 const SETTLING: Duration = Duration::from_secs(3);
 
+/// The rules that only a correct plan can keep.
+const RULES_OF_PLANS: [u8; 5] = [6, 9, 10, 13, 14];
+
 /// Checks the invariants after every step.
 #[derive(Debug)]
 pub(super) struct Checker {
@@ -112,6 +115,9 @@ pub(super) struct Checker {
     pub(super) protocol_checker: ProtocolChecker,
     /// Whether the cluster began with Pacemaker nodes.
     pub(super) mixed: bool,
+    /// Whether plans are made from a falsified status.
+    pub(super) has_wrong_plans: bool,
+    pub(super) refusals: Vec<harness_node::RefusedOperation>,
     /// When a node last woke by a timer, and how many did at that instant.
     woken: (Duration, u32),
 }
@@ -140,12 +146,16 @@ impl Checker {
             steady: Steady::default(),
             protocol_checker: ProtocolChecker::default(),
             mixed: false,
+            has_wrong_plans: false,
+            refusals: Vec::new(),
             woken: (Duration::ZERO, 0),
         }
     }
 
     pub(super) fn broken(&mut self, time: Duration, invariant: u8, text: String) {
-        self.violations.push(Violation { time, invariant, text });
+        if !(self.has_wrong_plans && RULES_OF_PLANS.contains(&invariant)) {
+            self.violations.push(Violation { time, invariant, text });
+        }
     }
 
     pub(super) fn own_rule(&mut self, time: Duration, text: String) {
@@ -249,6 +259,13 @@ impl Checker {
         }
         if let Some(text) = self.instances.check(before, seen) {
             self.broken(now, 3, text);
+        }
+    }
+
+    /// Invariant 3, for the instances that there would be if the ownership record had not refused an order.
+    pub(super) fn refused(&mut self, now: Duration, before: &Active, after: &Active) {
+        if let Some(text) = self.instances.check(before, after) {
+            self.broken(now, 3, format!("{text}, had the ownership record not refused the coordinator's order"));
         }
     }
 

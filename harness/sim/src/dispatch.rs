@@ -348,6 +348,11 @@ impl Simulation {
                 self.check.order.started(at, self.hosts[at].incarnation.unwrap_or_default());
                 self.check.started(at, &self.hosts[at].name);
                 self.note(Some(at), Kind::Fault, "boots");
+                self.check.has_wrong_plans = self.is_status_falsified();
+                if let (Some(super::Bug::FalsifyStatusWithoutRecord), Some(node)) = (self.bug, &mut self.hosts[at].node)
+                {
+                    node.parts().1.disable_ownership();
+                }
                 self.supervise(at);
                 self.begin(at);
             }

@@ -267,8 +267,10 @@ impl Simulation {
                 }
             }
         } else if let Some(ended) = waiting.works.iter().position(|(ends, _)| *ends <= now) {
-            let (_, work) = waiting.works.remove(ended);
-            services.handle_done(local, Bug::perform(self.bug, work));
+            let (_, mut work) = waiting.works.remove(ended);
+            self.falsify_status(&mut work);
+            let done = Bug::perform(self.bug, work);
+            self.hosts[at].node.iter_mut().zip([done]).for_each(|(node, done)| node.parts().1.handle_done(local, done));
         } else if waiting.writing.as_ref().is_some_and(|writing| writing.due <= now) {
             self.advance_write(at);
         } else {

@@ -175,6 +175,7 @@ mod plans;
 mod programs;
 #[cfg(test)]
 mod push;
+mod refusals;
 pub mod rehearsal;
 mod releases;
 mod remote;

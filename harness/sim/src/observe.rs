@@ -133,6 +133,7 @@ impl Simulation {
             return;
         }
         self.watch_coordinator(at);
+        self.judge_refusals(at);
         self.judge_quorum(at);
         let now = self.now;
         Checker::coordinators(&mut self.check, now, &self.hosts, at);

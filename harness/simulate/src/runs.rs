@@ -9,7 +9,11 @@ use std::time::Duration;
 
 /// The values of `--mutation`.
 pub(super) fn mutations() -> Vec<&'static str> {
-    Mutation::ALL.iter().map(|(name, _)| *name).chain(Bug::ALL.iter().map(|bug| bug.name())).collect()
+    Mutation::ALL
+        .iter()
+        .map(|(name, _)| *name)
+        .chain(Bug::ALL.iter().chain(Bug::OF_STATUS).map(|bug| bug.name()))
+        .collect()
 }
 
 pub(super) struct Runs<'a> {

@@ -47,3 +47,4 @@ mod withhold;
 pub use prepare::{PrepareError, ScheduleRequest, exclude_newcomers, prepare, prepare_for};
 pub use safeguards::{Safeguards, reconnect_guests};
 pub use schedule::{Error, Options, Schedule, schedule};
+pub use strict::require_fencing;

@@ -89,6 +89,7 @@ impl Model {
             return graph::build_compact(self);
         }
         super::strict::fence_unfinished_stops(self);
+        super::strict::fence_required(self);
         super::survivors::exclude_fenced_nodes(self);
         placement::health(self);
         config::constraints::unpack(self);

@@ -17,6 +17,7 @@ use std::collections::BTreeSet;
 
 const ENABLED: &str = "strict-planning";
 const WITHOUT_MIGRATION: &str = "strict-planning-without-migration";
+const FENCING: &str = "strict-planning-fencing";
 const NOT_STARTING: &str = "strict-planning-not-starting";
 
 /// The options of strict planning.
@@ -27,6 +28,8 @@ pub(crate) struct Strict {
     pub(crate) without_migration: BTreeSet<String>,
     /// Clones and bundles whose starts are all blocked, and therefore restart nothing else.
     not_starting: BTreeSet<String>,
+    /// Nodes that are fenced if they are offline.
+    fencing: BTreeSet<String>,
     /// The targets of interrupted migrations whose state is not known until all histories are read.
     pub(crate) migration_ends: Vec<(ResourceIx, NodeIx)>,
     /// Nodes that cannot be unfenced.
@@ -43,6 +46,7 @@ impl Strict {
             enabled,
             without_migration: ids(WITHOUT_MIGRATION),
             not_starting: ids(NOT_STARTING),
+            fencing: ids(FENCING),
             ..Strict::default()
         }
     }
@@ -55,6 +59,22 @@ pub(super) fn enable(input: &mut Document) {
 fn set_option(input: &mut Document, name: &str, value: &str) {
     if let Some(options) = input.path(input.root(), &["configuration", "crm_config"]) {
         pairs::put(input, options, "cluster_property_set", "cib-bootstrap-options", name, value);
+    }
+}
+
+/// Has the scheduler fence these nodes if they are offline, although the status shows them as cleanly down ([OW-8]).
+pub fn require_fencing(input: &mut Document, nodes: &[String]) {
+    if !nodes.is_empty() {
+        set_option(input, FENCING, &nodes.join(" "));
+    }
+}
+
+/// See [`require_fencing`].
+pub(super) fn fence_required(m: &mut Model) {
+    for name in std::mem::take(&mut m.strict.fencing) {
+        if let Some(node) = m.node(&name).filter(|&n| m.options.fencing_enabled && !m[n].online() && !m[n].unclean()) {
+            mark_for_fencing(m, node, "it may still run resources", false);
+        }
     }
 }
 

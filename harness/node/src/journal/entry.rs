@@ -201,6 +201,12 @@ impl Entry {
         self.kind == Kind::Resource && crate::tolerated::subject(&self.text).is_some()
     }
 
+    /// If the ownership record has refused an operation: the nodes whose claims were in the way, separated by commas.
+    /// Empty if the membership was.
+    pub fn refusal_owners(&self) -> Option<&str> {
+        crate::ownership::subject(&self.text).filter(|_| self.kind == Kind::Resource).map(|(_, _, owners)| owners)
+    }
+
     /// An entry with this text, for the current time.
     pub fn new(node: &str, kind: Kind, text: &str) -> Entry {
         let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();

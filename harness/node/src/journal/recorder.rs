@@ -155,6 +155,11 @@ impl Recorder {
                     target: Some(host.to_owned()),
                     ..entry(Kind::Resource, Severity::Warning, text.clone())
                 },
+                None if crate::ownership::subject(text).is_some() => {
+                    let (resource, host, _) = crate::ownership::subject(text).unwrap_or_default();
+                    let (resource, target) = (Some(resource.to_owned()), Some(host.to_owned()));
+                    Entry { resource, target, ..entry(Kind::Resource, Severity::Warning, text.clone()) }
+                }
                 None if text.starts_with(ATTENTION) => entry(Kind::Engine, Severity::Error, text.clone()),
                 None => entry(Kind::Engine, Severity::Detail, text.clone()),
             },

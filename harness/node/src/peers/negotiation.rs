@@ -211,6 +211,7 @@ impl Services {
         let left: Vec<NodeId> = before.iter().copied().filter(|id| !self.in_group.contains(id)).collect();
         let joined: Vec<NodeId> = self.in_group.iter().copied().filter(|id| !before.contains(id)).collect();
         self.notify_group_change(now, &joined, &left);
+        self.begin_ownership_view();
         // As in a join ([PP-4.5]). Otherwise the next node that starts would make the cluster one of mixed versions.
         let feature_set = self.config.feature_set.to_string();
         let _ =

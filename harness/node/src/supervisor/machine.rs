@@ -2,7 +2,7 @@
 
 use super::notice::INTERVAL;
 use super::stop::StopPlan;
-use super::tracking::shows_inactive;
+use super::tracking::is_inactive;
 use super::{ExitReason, Message, NodeState, Notice};
 use agents::executor::{self, Executor, KillScope, Operation, Report};
 use agents::standard::{Call, Exit, RunId};
@@ -307,7 +307,7 @@ impl Supervisor {
         let is_probe = report.action == "monitor";
         let count = if is_probe { &mut self.probes } else { &mut self.changes };
         *count = count.saturating_sub(1);
-        let inactive = shows_inactive(report);
+        let inactive = is_inactive(report);
         if inactive {
             self.log(format!("{} stopped", report.resource));
         } else if !is_probe {

@@ -19,5 +19,5 @@ pub use machine::{Output, Supervisor};
 pub use message::{Configuration, ExitReason, Message, NodeState, Resource};
 pub use notice::Notice;
 pub(crate) use notice::Notices;
-pub(crate) use tracking::Tracking;
 pub use tracking::changes_resource;
+pub(crate) use tracking::{Tracking, shows_inactive};

@@ -8,8 +8,7 @@ use crate::timeline::ATTENTION;
 use crate::{Event, Services};
 use agents::executor::{Orphan, Report};
 use agents::standard::{Call, ExecutionStatus, ExitStatus, RunId, Standard};
-use cib_core::xml::Document;
-use policy_core::coordinator::controller::State;
+use policy_core::coordinator::controller::{self, State};
 use policy_core::scheduler::graph::Primitive;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -20,14 +19,19 @@ pub fn changes_resource(call: &Call) -> bool {
 }
 
 /// Whether a result shows that its resource is stopped.
-pub(super) fn shows_inactive(report: &Report) -> bool {
-    let probe = report.interval_ms == 0;
-    match (&*report.action, report.status, report.rc) {
-        ("stop", ExecutionStatus::Done, ExitStatus::OK) => true,
-        ("monitor" | "status", ExecutionStatus::Done, ExitStatus::NOT_RUNNING) => true,
+pub(super) fn is_inactive(report: &Report) -> bool {
+    let (rc, op_status) = (report.rc.0.into(), report.status.code());
+    shows_inactive(&report.action, report.interval_ms, &controller::Report { rc, op_status, ..Default::default() })
+}
+
+/// The same for a result as the controller gets it.
+pub(crate) fn shows_inactive(action: &str, interval_ms: u64, report: &controller::Report) -> bool {
+    let (probe, is_done) = (interval_ms == 0, report.op_status == ExecutionStatus::Done.code());
+    match (action, u8::try_from(report.rc).map(ExitStatus)) {
+        ("stop", Ok(ExitStatus::OK)) | ("monitor" | "status", Ok(ExitStatus::NOT_RUNNING)) if is_done => true,
         // As the scheduler reads these [ST-10.7].
-        ("monitor" | "status", ExecutionStatus::Done, ExitStatus::INSTALLED | ExitStatus::ARGS) => probe,
-        ("monitor" | "status", ExecutionStatus::NotInstalled, _) => probe,
+        ("monitor" | "status", Ok(ExitStatus::INSTALLED | ExitStatus::ARGS)) if is_done => probe,
+        ("monitor" | "status", _) => probe && report.op_status == ExecutionStatus::NotInstalled.code(),
         _ => false,
     }
 }
@@ -84,7 +88,7 @@ impl Tracking {
         let name = &report.resource;
         self.unprobed.remove(name);
         // Only proof of a stop removes a resource. After a failure or a timeout it may still be active.
-        if shows_inactive(report) {
+        if is_inactive(report) {
             if self.resources.remove(name).is_some() || self.incomplete {
                 self.send(|| Message::Inactive(name.clone()));
             }
@@ -140,6 +144,7 @@ impl Services {
                 agent: Some(resource.agent.type_name.clone()),
                 ..Primitive::default()
             });
+            self.inherit_claim(&name, resource.promoted);
             self.tracking.set(&name, resource);
             self.tracking.unprobed.insert(name);
         }
@@ -198,16 +203,10 @@ impl Services {
     }
 
     fn configuration_for_supervisor(&self) -> Configuration {
-        let (from, mut cib) = (self.cib(), Document::new("cib"));
-        let root = cib.root();
-        from.attrs(from.root()).for_each(|(name, value)| cib.set_attr(root, name, value));
-        if let Some(configuration) = from.child(from.root(), "configuration") {
-            cib.copy(root, from, configuration);
-        }
         Configuration {
             id: self.config.id,
             name: self.config.name.clone(),
-            cib: cib.write(),
+            cib: crate::stored::configuration_of(self.cib()).write(),
             utc_offset: self.planning.utc_offset,
             beside_pacemaker: self.is_beside_pacemaker(),
         }

@@ -33,6 +33,9 @@ pub struct Introduction {
     /// Whether it knows concurrent transitions. This is the third field.
     #[serde(skip)]
     pub(crate) concurrent_transitions: bool,
+    /// Whether it keeps an ownership record. This is the fourth field.
+    #[serde(skip)]
+    pub(crate) ownership: bool,
 }
 
 /// An administrator has confirmed the upgrade: the cluster gives up older formats.
@@ -99,7 +102,7 @@ impl Members {
     }
 
     /// Whether this node knows a format beyond 1. One that does not sends no introductions, like Metronome 0.1.0.
-    pub(super) fn supports_negotiation(&self) -> bool {
+    pub(crate) fn supports_negotiation(&self) -> bool {
         self.formats.newest > 1
     }
 
@@ -116,6 +119,7 @@ impl Members {
             features,
             reads_bulk: true,
             concurrent_transitions: true,
+            ownership: true,
         })
     }
 
@@ -158,6 +162,11 @@ impl Members {
     pub(crate) fn support_concurrent_transitions(&self, group: &[u32]) -> bool {
         let supports = |known: &Known| known.is_current && known.introduction.concurrent_transitions;
         group.iter().all(|id| self.known.get(id).is_some_and(supports))
+    }
+
+    /// Whether a member keeps an ownership record; `None` until it has introduced itself.
+    pub(crate) fn has_ownership_record(&self, id: u32) -> Option<bool> {
+        self.known.get(&id).filter(|known| known.is_current).map(|known| known.introduction.ownership)
     }
 
     /// The newest format that all members of the group speak.

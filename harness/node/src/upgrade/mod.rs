@@ -113,6 +113,7 @@ impl Services {
                 self.releases.introduced(from, introduction);
                 self.update_failure_detection();
                 self.update_controller_features();
+                self.update_ownership_support();
                 self.learn_format(now, confirmed, &self.name_of(from));
                 None
             }
@@ -130,6 +131,10 @@ impl Services {
             }
             Ok(Message::Orders(orders)) => {
                 self.take_orders(now, from, stamp, orders);
+                None
+            }
+            Ok(Message::Ownership(message)) => {
+                self.receive_ownership(now, from, message);
                 None
             }
             Err(unread) => {

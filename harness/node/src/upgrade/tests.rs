@@ -34,6 +34,7 @@ fn introduction(newest: u32, confirmed: u32) -> Introduction {
         features: vec!["lease".into()],
         reads_bulk: true,
         concurrent_transitions: true,
+        ownership: true,
     }
 }
 

@@ -285,6 +285,7 @@ fn written(format: u32) -> Vec<String> {
         features,
         reads_bulk: false,
         concurrent_transitions: false,
+        ownership: false,
     };
     let later = Introduction { reads_bulk: true, ..introduction.clone() };
     let question = RecordQuestion::new("events").between(Some(1_767_225_600_000), None).after(41);

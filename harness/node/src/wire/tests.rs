@@ -15,6 +15,7 @@ fn introduction() -> Introduction {
         features: vec!["x".into()],
         reads_bulk: true,
         concurrent_transitions: true,
+        ownership: true,
     }
 }
 
@@ -38,8 +39,9 @@ fn every_kind_round_trips_in_every_format() {
     }
     for message in [
         Message::Introduction(introduction()),
-        Message::Introduction(Introduction { concurrent_transitions: false, ..introduction() }),
-        Message::Introduction(Introduction { reads_bulk: false, concurrent_transitions: false, ..introduction() }),
+        Message::Introduction(Introduction { ownership: false, ..introduction() }),
+        Message::Introduction(Introduction { concurrent_transitions: false, ownership: false, ..introduction() }),
+        Message::Introduction(Introduction { reads_bulk: false, concurrent_transitions: false, ownership: false, ..introduction() }),
         Message::Orders(orders()),
         Message::Confirmation(Confirmation { format: 2, without: vec!["n3".into()] }),
     ] {

@@ -97,8 +97,11 @@ pub(super) fn statement<'l>(
         }
         "mutation" => {
             words.next("")?;
-            let names: Vec<&str> =
-                Mutation::ALL.iter().map(|(name, _)| *name).chain(Bug::ALL.iter().map(|bug| bug.name())).collect();
+            let names: Vec<&str> = Mutation::ALL
+                .iter()
+                .map(|(name, _)| *name)
+                .chain(Bug::ALL.iter().chain(Bug::OF_STATUS).map(|bug| bug.name()))
+                .collect();
             let mutation = words.peek().and_then(Mutation::of_name);
             s.mutation = Some(mutation.ok_or_else(|| words.expected(&format!("one of {}", names.join(", "))))?);
             words.next("")?;

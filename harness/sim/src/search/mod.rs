@@ -60,6 +60,7 @@ pub struct Search {
     jobs: usize,
     /// How often each kind of fault was tried in each situation.
     tried: BTreeMap<(Situation, &'static str), usize>,
+    refusals: Vec<String>,
 }
 
 impl Search {
@@ -110,6 +111,11 @@ impl Search {
         self.tried.values().sum()
     }
 
+    /// The [refusals](crate::Simulation::refusals) since the last call, each after the title of its run.
+    pub fn take_refusals(&mut self) -> Vec<String> {
+        std::mem::take(&mut self.refusals)
+    }
+
     /// For each action that can be in flight, the kinds of fault that were never injected during it.
     pub fn unreached(&self) -> Vec<(&'static str, Vec<&'static str>)> {
         let tried = self.tried.keys().flat_map(|(situation, kind)| situation.actions().map(|action| (action, *kind)));
@@ -134,7 +140,10 @@ impl Search {
             let seconds = self.choose(&points, &faults, self.depth_two.div_ceil(firsts.len()), &mut rng);
             pairs.extend(seconds.into_iter().map(|second| [*first, second]));
         }
-        Ok(results.into_iter().chain(in_parallel(&pairs, self.jobs, |pair| base.run(pair))).flatten().collect())
+        let findings =
+            results.into_iter().chain(in_parallel(&pairs, self.jobs, |pair| base.run(pair))).flatten().collect();
+        self.refusals.extend(base.refusals.into_inner().unwrap_or_default());
+        Ok(findings)
     }
 
     /// Chooses up to `limit` injections, those first whose situation was tried least, and counts them as tried.

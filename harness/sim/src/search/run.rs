@@ -5,7 +5,9 @@ use super::faults::{Fault, LAST};
 use super::points::Point;
 use crate::run::{end_of, last_event, play};
 use crate::scenario::{Condition, Script};
-use crate::{Broken, BuildError, RunOptions};
+use crate::{Broken, BuildError, RunOptions, Simulation};
+use std::collections::BTreeSet;
+use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 /// From the last fault or event to the repair.
@@ -25,6 +27,8 @@ pub(super) struct Base {
     script: Script,
     seed: u64,
     from: Duration,
+    /// What ownership records have refused, with the title of each run.
+    pub(super) refusals: Mutex<BTreeSet<String>>,
 }
 
 impl Base {
@@ -42,7 +46,7 @@ impl Base {
         scenario.expectations.retain(|it| {
             it.time > last && matches!(it.what, Condition::Started(_, None) | Condition::Promoted(_, None))
         });
-        Ok(Base { script, seed, from })
+        Ok(Base { script, seed, from, refusals: Mutex::default() })
     }
 
     fn repair_time(&self, injections: &[Injection<'_>]) -> Duration {
@@ -86,29 +90,36 @@ impl Base {
     pub(super) fn run(&self, injections: &[Injection<'_>]) -> Option<Finding> {
         let script = self.with(injections);
         let unfinished = |what| Some(Broken { time: Duration::ZERO, line: 0, invariant: None, what });
-        let broken = match std::panic::catch_unwind(|| judge(&script, self.seed)) {
+        let broken = match std::panic::catch_unwind(|| self.judge(&script)) {
             Ok(Ok(broken)) => broken,
             Ok(Err(error)) => unfinished(error.to_string()),
             Err(_) => unfinished("the run panics".to_owned()),
         };
         Some(Finding { broken: broken?, script })
     }
+
+    fn judge(&self, script: &Script) -> Result<Option<Broken>, BuildError> {
+        let (mut simulation, _) = script.begin(self.seed)?;
+        let broken = judge(script, &mut simulation);
+        let refusals = simulation.refusals().map(|refusal| format!("{}: {refusal}", script.scenario.title));
+        self.refusals.lock().unwrap_or_else(PoisonError::into_inner).extend(refusals);
+        Ok(broken)
+    }
 }
 
-fn judge(script: &Script, seed: u64) -> Result<Option<Broken>, BuildError> {
-    let (mut simulation, _) = script.begin(seed)?;
+fn judge(script: &Script, simulation: &mut Simulation) -> Option<Broken> {
     let mut was_settled = false;
     for round in 0..10 {
         let time = last_event(script, &[]) + Duration::from_secs(1) + CHECK * round;
-        if let Some(broken) = play(script, &mut simulation, time, false) {
-            return Ok(Some(broken));
+        if let Some(broken) = play(script, simulation, time, false) {
+            return Some(broken);
         }
         let is_settled = simulation.names().all(|name| simulation.node(name).is_some())
             && script.scenario.expectations.iter().all(|it| simulation.sees(&it.what))
             && simulation.unsettled().is_none();
         if std::mem::replace(&mut was_settled, is_settled) && is_settled {
-            return Ok(None);
+            return None;
         }
     }
-    Ok(play(script, &mut simulation, end_of(script, &[]), true))
+    play(script, simulation, end_of(script, &[]), true)
 }

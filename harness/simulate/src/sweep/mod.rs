@@ -131,6 +131,9 @@ pub fn sweep_with(args: &[String], launcher: Option<Launcher>) -> ExitCode {
     }
     let begin = Instant::now();
     let tally = all(&args, &runs, &seeds);
+    for (seed, refusals) in tally.refusals.iter().filter(|_| args.mutation.is_none()) {
+        println!("Refused in seed {seed}: {}", refusals.join("; "));
+    }
     summary(&tally, begin.elapsed());
     let Some((&seed, broken)) = tally.failures.first_key_value() else { return ExitCode::SUCCESS };
     println!("\nThe lowest failing seed is {seed}: {}", place(runs.source, broken));
@@ -153,6 +156,8 @@ struct Tally {
     virtual_time: Duration,
     /// By seed.
     failures: BTreeMap<u64, Broken>,
+    /// What ownership records have refused, by seed.
+    refusals: BTreeMap<u64, Vec<String>>,
 }
 
 fn all(args: &Args, runs: &Runs<'_>, seeds: &[u64]) -> Tally {
@@ -172,6 +177,8 @@ fn all(args: &Args, runs: &Runs<'_>, seeds: &[u64]) -> Tally {
                 tally.steps += outcome.simulation.steps;
                 tally.virtual_time += outcome.simulation.now();
                 tally.deliveries += outcome.simulation.deliveries();
+                let refusals: Vec<String> = outcome.simulation.refusals().collect();
+                tally.refusals.extend((!refusals.is_empty()).then_some((seed, refusals)));
                 outcome.broken.clone()
             }
             Ok(Err(error)) => unfinished(error.to_string()),
@@ -209,6 +216,10 @@ fn summary(tally: &Tally, real: Duration) {
         failures.len(),
         simulated / real,
     );
+    if !tally.refusals.is_empty() {
+        let count: usize = tally.refusals.values().map(Vec::len).sum();
+        println!("The ownership record refused {count} operations in {} seeds", tally.refusals.len());
+    }
     if failures.len() > 1 {
         print_failing(failures);
     }

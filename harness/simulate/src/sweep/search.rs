@@ -23,6 +23,7 @@ pub(super) fn run(args: &Args, script: Option<&Script>, seeds: &[u64]) -> ExitCo
                 return ExitCode::from(USAGE_ERROR);
             }
         };
+        search.take_refusals().iter().for_each(|refusal| println!("Refused in seed {seed}: {refusal}"));
         report(seed, &findings, directory);
         failed += findings.len();
         first = first.or(findings.into_iter().next().map(|finding| (seed, finding.script)));

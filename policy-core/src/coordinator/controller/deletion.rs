@@ -1,6 +1,7 @@
 //! Deletes the history of one or all resources in the executor, in memory and in the CIB ([CT-6.7], [CT-6.9]).
 
 use super::lrm::Lrm;
+use super::record::op_status;
 use super::{CibWrite, Controller, Deletion, Message, NodeId, Operation, Output, Receiver, Report, WriteEnd, status};
 use crate::scheduler::graph::{Place, Primitive};
 use std::time::Duration;
@@ -29,8 +30,29 @@ impl Controller {
         parts.iter().map(|part| CibWrite::Delete { xpath: format!("{state}/lrm{part}") }).collect()
     }
 
+    /// Ends an operation that the driver has not run, because the resource may be active elsewhere ([OW-8]). That is no
+    /// failure. Its pending entry has replaced the last result, so the resource is probed again.
+    pub fn handle_refusal(&mut self, now: Duration, operation: &Operation, reason: &str) {
+        let remote = operation.remote.as_deref();
+        if self.lrm(remote).and_then(|lrm| lrm.operations.remove(&operation.call)).is_some() {
+            let exit_reason = reason.to_owned();
+            self.reply(operation, Report { rc: 1, op_status: op_status::INVALID, exit_reason, ..Report::default() });
+            self.probe_again(now, remote, &operation.agent);
+        }
+    }
+
+    /// Has the coordinator probe a resource on this node or a connected remote one, whatever `resource-discovery` says.
+    pub fn probe_again(&mut self, now: Duration, remote: Option<&str>, resource: &Primitive) {
+        let Some(lrm) = self.lrm(remote) else { return };
+        lrm.resource(&resource.id, resource).may_be_active = true;
+        let (resource, place) = (Some(resource.id.clone()), Some(lrm.place.clone()));
+        self.delete_history(now, None, Deletion { resource, place, key: None, cib_only: false });
+        self.run(now);
+    }
+
     /// Deletes a history now; or, if an operation is running, after its end, which would otherwise never be reported.
-    pub(super) fn delete_history(&mut self, now: Duration, from: NodeId, deletion: Deletion) {
+    /// `from` is the node that has asked for it, unless this one needs it.
+    pub(super) fn delete_history(&mut self, now: Duration, from: Option<NodeId>, deletion: Deletion) {
         if self.is_busy(&deletion) {
             if !self.deleting.contains(&(from, deletion.clone())) {
                 self.deleting.push((from, deletion));
@@ -47,7 +69,7 @@ impl Controller {
         }
         let (busy, free) = std::mem::take(&mut self.deleting).into_iter().partition(|(_, d)| self.is_busy(d));
         self.deleting = busy;
-        let free: Vec<(NodeId, Deletion)> = free;
+        let free: Vec<(Option<NodeId>, Deletion)> = free;
         for (from, deletion) in free {
             self.delete_now(now, from, &deletion);
         }
@@ -72,7 +94,7 @@ impl Controller {
         !deletion.cib_only && lrm.is_some_and(runs)
     }
 
-    fn delete_now(&mut self, now: Duration, from: NodeId, deletion: &Deletion) {
+    fn delete_now(&mut self, now: Duration, from: Option<NodeId>, deletion: &Deletion) {
         let (place, remote) = self.place_of_deletion(deletion);
         let mut places = vec![place.uuid.clone()];
         // An active resource keeps an empty history, or else it might not be probed again, or only after an unfencing.
@@ -108,6 +130,7 @@ impl Controller {
             };
             self.delete_in_history(&uuid, xpath);
         }
+        let Some(from) = from else { return };
         if let Some(key) = deletion.key.clone() {
             let resource = deletion.resource.clone().unwrap_or_default();
             let operation_key = format!("{resource}_delete_0");

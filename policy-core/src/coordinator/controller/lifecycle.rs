@@ -391,7 +391,7 @@ impl Controller {
             Message::FailResource { resource, remote, agent } => {
                 self.fail_resource(now, &resource, remote.as_deref(), agent);
             }
-            Message::DeleteHistory(deletion) => self.delete_history(now, from, deletion),
+            Message::DeleteHistory(deletion) => self.delete_history(now, Some(from), deletion),
             Message::RemoteState(node) => self.note_remote(now, node),
             Message::ForgetNode { id, name } => {
                 for name in self.peers.forget(id, name.as_deref()).iter().chain(&name) {

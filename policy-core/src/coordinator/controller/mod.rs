@@ -235,7 +235,7 @@ pub struct Controller {
     leaving: BTreeMap<NodeId, u64>,
     discovery: discovery::Discovery,
     /// Deletions of histories that wait for an operation, with the node that requested them.
-    deleting: Vec<(NodeId, Deletion)>,
+    deleting: Vec<(Option<NodeId>, Deletion)>,
     alerts: alert_targets::AlertTargets,
     disk_failure: disk_failure::DiskFailure,
 }

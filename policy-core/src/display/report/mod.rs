@@ -38,7 +38,7 @@ pub use resources::{agent, displayed_id};
 pub use scope::Scope;
 pub use single::{resource_line, resource_list, resource_status};
 pub use text::{Chunk, Report, printable};
-pub use why::why;
+pub use why::{REFUSED, why};
 
 use crate::scheduler::model::{Document, Model};
 

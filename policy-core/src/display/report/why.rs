@@ -6,6 +6,10 @@ use crate::scheduler::model::{
 };
 use std::fmt::Write;
 
+/// With the name of a resource appended, the attribute in which a node says why its ownership record has repeatedly
+/// refused an operation ([OW-8]).
+pub const REFUSED: &str = "refused-";
+
 /// Explains why a resource runs where it does, why not on the other nodes, or why it is stopped. For a collective it
 /// explains the primitives. If a node is given, it covers only that one. The schedule must have been made with
 /// [`crate::scheduler::model::Wants::trace`].
@@ -14,6 +18,7 @@ pub fn why(m: &Model, resource: ResourceIx, node: Option<NodeIx>) -> String {
     let mut text = String::new();
     for leaf in m.leaves(resource) {
         headline(m, leaf, &mut text);
+        refusals(m, leaf, &mut text);
         if m[leaf].is(ResourceFlags::MANAGED) && stop_reason(m, leaf).is_none() {
             places(m, leaf, node, &mut text);
         }
@@ -79,6 +84,15 @@ fn headline(m: &Model, r: ResourceIx, text: &mut String) {
     );
     if let Some(setting) = stop_reason(m, r) {
         sentence(text, &format!("  {setting}"));
+    }
+}
+
+/// The recent refusals, unless the resource has reached its planned state since.
+fn refusals(m: &Model, r: ResourceIx, text: &mut String) {
+    let is_settled = m.current_node(r) == m[r].assigned_node() && m[r].role == m[r].next_role;
+    let name = format!("{REFUSED}{}", m.text(m.history_name(r)));
+    for refusal in m.nodes_in_order().filter(|_| !is_settled).filter_map(|node| m.attribute(node, name.as_str())) {
+        sentence(text, &format!("  Refused the {refusal}."));
     }
 }
 

@@ -46,7 +46,7 @@ const CURRENT: [&str; 3] =
     ["metronome_disk_failure", "metronome_loop_longest_turn_seconds", "metronome_ring_continuous_gather"];
 
 /// Name, type, help.
-const METRICS: [(&str, &str, &str); 17] = [
+const METRICS: [(&str, &str, &str); 18] = [
     ("metronome_up", "gauge", "whether the node here runs and answers"),
     ("metronome_disk_failure", "gauge", "whether a present node cannot store changes"),
     ("metronome_recoveries_total", "counter", "faults that this node has dealt with as coordinator"),
@@ -60,6 +60,7 @@ const METRICS: [(&str, &str, &str); 17] = [
         "counter",
         "monitors that timed out and were repeated, also on remote hosts",
     ),
+    ("metronome_refusals_total", "counter", "operations that the ownership record of this node refused, by owner"),
     ("metronome_fencing_total", "counter", "fencing operations that this node heard of, by their result"),
     ("metronome_ring_changes_total", "counter", "rings that this node was a member of"),
     ("metronome_configuration_changes_total", "counter", "changes of the cluster's configuration"),
@@ -207,6 +208,9 @@ impl Counts {
             self.set("metronome_last_recovery_seconds", none(), seconds);
         }
         self.follow_quorum(entry);
+        if let Some(owners) = entry.refusal_owners() {
+            self.add("metronome_refusals_total", format!("owner=\"{}\"", label(owners)), 1.0);
+        }
         match (entry.kind, &entry.result, &entry.transition) {
             (Kind::Resource, Some(result), _) if entry.target.as_ref() == Some(&entry.node) => {
                 let operation = label(entry.operation.as_deref().unwrap_or_default());

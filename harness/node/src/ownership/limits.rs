@@ -1,0 +1,114 @@
+//! Reads what the record enforces from the configuration. The status is never used ([OW-2.2], [OW-6]).
+
+use super::member;
+use crate::Services;
+use cib_core::xml::Document;
+use harness_ownership::{Limit, Name, Role};
+use policy_core::scheduler::model::{Model, QuorumPolicy, Resource, ResourceFlags};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// The limits of a primitive's roles; `None` if any number is allowed.
+#[derive(Clone, Copy, Debug)]
+struct Roles {
+    started: Option<Limit>,
+    promoted: Option<Limit>,
+}
+
+const ONCE: Roles = Roles { started: Some(Limit::ONE), promoted: Some(Limit::ONE) };
+
+#[derive(Debug, Default)]
+pub(super) struct Limits {
+    /// By the id of the primitive.
+    primitives: BTreeMap<String, Roles>,
+    is_enforced: bool,
+    /// Whether a partition without quorum keeps resources running, and restarts them.
+    manages_without_quorum: bool,
+    /// `startup-fencing`.
+    pub(super) fences_unseen: bool,
+    pub(super) has_unfencing: bool,
+    /// The members that are in maintenance, or were shut down with their watchdog stopped.
+    pub(super) start_nothing: BTreeSet<Name>,
+    /// The remote nodes, each with its launcher if it is a guest.
+    pub(super) remotes: BTreeMap<Name, Option<Name>>,
+    /// When a rule may change them, in seconds since 1970.
+    expires: Option<i64>,
+}
+
+pub(super) fn primitive(resource: &str) -> &str {
+    resource.split_once(':').map_or(resource, |(name, _)| name)
+}
+
+impl Roles {
+    fn of(model: &Model, resource: &Resource) -> Roles {
+        if !resource.is(ResourceFlags::NEEDS_FENCING) {
+            return Roles { started: None, promoted: None };
+        }
+        let mut ancestors = std::iter::successors(resource.parent, |&parent| model[parent].parent);
+        let Some(clone) = ancestors.find_map(|parent| model[parent].clone_state()) else { return ONCE };
+        let is_unique = resource.is(ResourceFlags::UNIQUE);
+        let limit = |total: i32, per_node: i32| {
+            let [instances, instances_per_machine] = [total, per_node].map(|it| usize::try_from(it).unwrap_or(0));
+            Limit { machines: if is_unique { 1 } else { instances }, instances, instances_per_machine }
+        };
+        let started = limit(clone.clone_max, clone.clone_node_max);
+        Roles {
+            started: Some(started).filter(|it| is_unique || it.machines < model.nodes.len()),
+            promoted: Some(limit(clone.promoted_max, clone.promoted_node_max)),
+        }
+    }
+}
+
+impl Limits {
+    fn of(model: &Model) -> Limits {
+        let options = &model.options;
+        let primitives = model.resources.iter().filter(|resource| resource.is_primitive());
+        let (mut remotes, mut start_nothing) = (BTreeMap::new(), BTreeSet::new());
+        for node in &model.nodes {
+            let is_set = |name: &str, is: fn(&str) -> bool| {
+                node.attributes.iter().any(|(key, value)| model.text(key) == name && is(model.text(value)))
+            };
+            if let Some(connection) = node.connection {
+                remotes.insert(model.text(node.name).into(), model[connection].launcher.map(|it| model.id(it).into()));
+            } else if is_set("maintenance", |it| cib_core::rules::is_true(Some(it)))
+                || is_set(crate::watchdog::PROMISE, |it| it == crate::watchdog::STOPPED)
+            {
+                start_nothing.extend(model.text(node.id).parse().ok().map(member));
+            }
+        }
+        Limits {
+            primitives: primitives.map(|it| (primitive(model.text(it.id)).to_owned(), Roles::of(model, it))).collect(),
+            is_enforced: options.fencing_enabled && options.enable_startup_probes,
+            manages_without_quorum: matches!(options.no_quorum_policy, QuorumPolicy::Freeze | QuorumPolicy::Demote),
+            fences_unseen: options.startup_fencing,
+            has_unfencing: model.unfencing,
+            start_nothing,
+            remotes,
+            expires: model.next_expiry(),
+        }
+    }
+
+    /// The limit of a role of a resource; `None` if the configuration leaves that to the coordinator.
+    pub(super) fn of_role(&self, resource: &str, role: Role, has_quorum: bool) -> Option<Limit> {
+        if !self.is_enforced || (self.manages_without_quorum && !has_quorum) {
+            return None;
+        }
+        let limit = self.primitives.get(primitive(resource)).unwrap_or(&ONCE);
+        if role == Role::Promoted { limit.promoted } else { limit.started }
+    }
+}
+
+impl Services {
+    /// The limits of the current configuration. The coordinator starts nothing by one that cannot be read.
+    pub(super) fn limits(&mut self, now: Duration) -> &Limits {
+        let options = self.scheduling(now);
+        self.ownership.limits.take_if(|limits| limits.expires.is_some_and(|at| at <= options.clock));
+        self.ownership.limits.get_or_insert_with(|| {
+            let mut cib: Document = crate::stored::configuration_of(self.replica.cib().document());
+            cib.append(cib.root(), "status");
+            let model = policy_core::prepare(cib).ok().and_then(|cib| Model::read(&cib, &options).ok());
+            let unreadable = || Limits { is_enforced: true, fences_unseen: true, ..Limits::default() };
+            model.as_ref().map_or_else(unreadable, Limits::of)
+        })
+    }
+}

@@ -1,0 +1,326 @@
+//! Passes every operation through the ownership record, and feeds that with the membership and fencing ([OW-1]).
+
+mod limits;
+mod operations;
+mod refusals;
+
+pub(crate) use operations::outcome;
+#[doc(hidden)]
+pub use refusals::RefusedOperation;
+pub(crate) use refusals::subject;
+
+use self::limits::Limits;
+use self::refusals::{Dispute, Refusals};
+use super::{Services, wire};
+use agents::fencer::{self, A_HUMAN, OperationState};
+use harness_ownership::{Name, Output, Record, View};
+use policy_core::coordinator::controller::{self, NodeId, State};
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// A message about ownership.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Message(Content);
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+enum Content {
+    Record(harness_ownership::Message),
+    Refused(Box<Dispute>),
+    /// These members run Metronome 0.1.0. It sends no introduction, so a newcomer would wait for one forever.
+    WithoutIntroduction(BTreeSet<NodeId>),
+}
+
+/// Whether the members of the group have a record.
+#[derive(Debug)]
+enum Support {
+    /// Not all have introduced themselves. The messages for them wait.
+    Unknown(Vec<harness_ownership::Message>),
+    All,
+    NotAll,
+}
+
+#[derive(Debug)]
+pub(crate) struct Ownership {
+    record: Record,
+    support: Support,
+    /// The members that have been in the group since the record's last view.
+    stayed: BTreeSet<NodeId>,
+    /// Set from a transitional configuration until the new ring is synchronised.
+    is_ring_changing: bool,
+    without_introduction: BTreeSet<NodeId>,
+    /// The record was off, and this node has not been an in-sync replica since.
+    is_taking_over: bool,
+    /// This node has left the in-sync replicas because it may have survived a fencing.
+    may_be_fenced: bool,
+    is_shutting_down: bool,
+    /// Only a simulation sets this.
+    is_disabled: bool,
+    /// Operations that wait for the record's answer, by machine and call.
+    waiting: BTreeMap<(Name, u32), controller::Operation>,
+    limits: Option<Limits>,
+    refusals: Refusals,
+}
+
+impl Ownership {
+    pub(crate) fn new(id: NodeId, incarnation: u64) -> Self {
+        Ownership {
+            record: Record::new(member(id), incarnation),
+            support: Support::Unknown(Vec::new()),
+            stayed: BTreeSet::new(),
+            is_ring_changing: false,
+            without_introduction: BTreeSet::new(),
+            is_taking_over: false,
+            may_be_fenced: false,
+            is_shutting_down: false,
+            is_disabled: false,
+            waiting: BTreeMap::new(),
+            limits: None,
+            refusals: Refusals::default(),
+        }
+    }
+
+    pub(crate) fn poll_timeout(&self) -> Option<Duration> {
+        self.refusals.poll_timeout()
+    }
+
+    /// The ring has a transitional configuration, without these nodes.
+    pub(crate) fn suspend(&mut self, left: impl Iterator<Item = NodeId>) {
+        self.is_ring_changing = true;
+        self.record.suspend();
+        self.note_departures(left);
+    }
+
+    pub(crate) fn note_departures(&mut self, left: impl Iterator<Item = NodeId>) {
+        left.for_each(|id| _ = self.stayed.remove(&id));
+    }
+
+    /// This node will start nothing any more, so the others need not fence it when it is gone.
+    pub(crate) fn note_shutdown(&mut self) {
+        self.is_shutting_down = true;
+        self.record.leave();
+    }
+}
+
+/// The name of a member in the record. Its id is known before its name, and no remote node has such a name.
+fn member(id: NodeId) -> Name {
+    format!("#{id}").into()
+}
+
+fn member_id(machine: &str) -> Option<NodeId> {
+    machine.strip_prefix('#')?.parse().ok()
+}
+
+/// The ids and names of the members in the configuration.
+fn configured_members(cib: &cib_core::xml::Document) -> impl Iterator<Item = (NodeId, &str)> {
+    let nodes = cib.path(cib.root(), &["configuration", "nodes"]).into_iter().flat_map(|all| cib.children(all));
+    let members = nodes.filter(|&node| cib.attr(node, "type").is_none_or(|kind| kind != "remote"));
+    members.filter_map(|node| Some((cib.id(node)?.parse().ok()?, cib.attr(node, "uname")?)))
+}
+
+impl Services {
+    /// Lets every operation run, so that a simulation can show what the record prevents.
+    #[doc(hidden)]
+    pub fn disable_ownership(&mut self) {
+        self.ownership.is_disabled = true;
+    }
+
+    /// The machine that a node name stands for.
+    fn machine_named(&self, name: &str) -> Name {
+        let listed = self.names.iter().map(|(&id, name)| (id, name.as_str()));
+        let mut members = listed.chain(configured_members(self.cib()));
+        members.find(|(_, known)| known.eq_ignore_ascii_case(name)).map_or_else(|| name.into(), |(id, _)| member(id))
+    }
+
+    fn name_of_machine(&self, machine: &str) -> String {
+        let Some(id) = member_id(machine) else { return machine.to_owned() };
+        let configured =
+            || configured_members(self.cib()).find(|member| member.0 == id).map(|(_, name)| name.to_owned());
+        self.names.get(&id).cloned().or_else(configured).unwrap_or_else(|| self.name_of(id))
+    }
+
+    /// The configuration has changed.
+    pub(super) fn configure_ownership(&mut self, now: Duration) {
+        self.ownership.limits = None;
+        let nodes = configured_members(self.cib()).map(|(id, _)| member(id)).collect();
+        self.ownership.record.set_nodes(nodes);
+        self.update_ownership_quorum(now);
+    }
+
+    pub(super) fn update_ownership_quorum(&mut self, now: Duration) {
+        let has_quorum = self.quorate || self.controller.options().ignores_quorum;
+        if !has_quorum && self.ownership.record.is_in_sync() && self.fencing_is_survivable(now) {
+            self.ownership.may_be_fenced = true;
+            self.ownership.record.leave();
+        }
+        self.ownership.record.handle_quorum(has_quorum);
+    }
+
+    fn fencing_is_survivable(&mut self, now: Duration) -> bool {
+        self.relies_on_watchdogs() || self.limits(now).has_unfencing
+    }
+
+    /// The new ring is synchronised.
+    pub(super) fn resume_ownership(&mut self) {
+        self.ownership.is_ring_changing = false;
+        self.begin_ownership_view();
+    }
+
+    /// The group has changed.
+    pub(super) fn begin_ownership_view(&mut self) {
+        if self.ownership.is_ring_changing || self.in_group.is_empty() {
+            return;
+        }
+        let stayed = std::mem::replace(&mut self.ownership.stayed, self.in_group.iter().copied().collect());
+        self.ownership.without_introduction.retain(|id| stayed.contains(id));
+        if !self.ownership.without_introduction.is_empty() && self.releases.supports_negotiation() {
+            self.send_ownership(Content::WithoutIntroduction(self.ownership.without_introduction.clone()));
+        }
+        let view = View {
+            id: self.view_number().into(),
+            sequence: self.ring.map_or(1, |ring| ring.seq),
+            members: self.in_group.iter().copied().map(member).collect(),
+            stayed: stayed.into_iter().map(member).collect(),
+        };
+        match self.ownership.support {
+            Support::Unknown(_) => {}
+            Support::All => self.ownership.support = Support::Unknown(Vec::new()),
+            Support::NotAll => {
+                self.ownership.record.reset();
+                self.ownership.support = Support::Unknown(Vec::new());
+            }
+        }
+        self.ownership.record.handle_view(view);
+        self.update_ownership_support();
+    }
+
+    /// Call this when a member's release has become known.
+    pub(super) fn update_ownership_support(&mut self) {
+        let has_record = |id: &NodeId| {
+            let is_first_release = self.ownership.without_introduction.contains(id).then_some(false);
+            self.releases.has_ownership_record(*id).or(is_first_release)
+        };
+        let answers: Vec<Option<bool>> = self.in_group.iter().map(has_record).collect();
+        if self.is_beside_pacemaker() || !self.releases.supports_negotiation() || answers.contains(&Some(false)) {
+            (self.ownership.support, self.ownership.is_taking_over) = (Support::NotAll, true);
+            self.ownership.record.reset();
+        } else if !answers.contains(&None) && !self.in_group.is_empty() {
+            match std::mem::replace(&mut self.ownership.support, Support::All) {
+                Support::Unknown(held) => held.into_iter().for_each(|it| self.send_ownership(Content::Record(it))),
+                Support::All => {}
+                // The member without a record has gone. The view without it is still to come.
+                Support::NotAll => self.ownership.support = Support::NotAll,
+            }
+        }
+    }
+
+    /// Recognises a member of the first release by its part in a join.
+    pub(super) fn note_release_of(&mut self, from: NodeId, message: &controller::Message) {
+        use controller::Message::{JoinOffer, JoinRequest};
+        if let JoinOffer { feature_set, .. } | JoinRequest { feature_set, .. } = message
+            && feature_set.format() == 1
+            && !self.is_beside_pacemaker()
+            && self.ownership.without_introduction.insert(from)
+        {
+            if self.is_dc() && self.releases.supports_negotiation() {
+                self.send_ownership(Content::WithoutIntroduction([from].into()));
+            }
+            self.update_ownership_support();
+        }
+    }
+
+    fn send_ownership(&mut self, content: Content) {
+        self.send_message(&wire::Message::Ownership(Message(content)));
+    }
+
+    pub(super) fn receive_ownership(&mut self, now: Duration, from: NodeId, message: Message) {
+        match message.0 {
+            Content::Record(_) if matches!(self.ownership.support, Support::NotAll) => {}
+            Content::Record(message) => self.ownership.record.handle_message(&member(from), message),
+            Content::Refused(dispute) => self.take_dispute(now, &dispute),
+            Content::WithoutIntroduction(ids) => {
+                self.ownership.without_introduction.extend(ids);
+                self.update_ownership_support();
+            }
+        }
+    }
+
+    /// A message of a fencer is delivered.
+    pub(super) fn note_fencing_request(&mut self, message: &fencer::Message) {
+        // A duplicate gets the result of an operation that may have reset the target already.
+        if let fencer::Message::Query { record, .. } = message
+            && record.state == OperationState::Query
+            && record.action != "on"
+        {
+            let target = self.machine_named(&record.target);
+            self.ownership.record.handle_fencing_began(record.id.0.as_str().into(), target);
+        }
+    }
+
+    pub(super) fn note_fencing_result(&mut self, record: &fencer::Record) {
+        let succeeded = record.state == OperationState::Done;
+        if succeeded && record.action != "on" && record.delegate.as_deref() == Some(A_HUMAN) {
+            let machine = self.machine_named(&record.target);
+            self.ownership.record.handle_confirmation(machine);
+        }
+        self.ownership.record.handle_fencing_ended(record.id.0.as_str().into(), succeeded);
+    }
+
+    /// Carries out the outputs of the record. Returns whether there were any.
+    pub(super) fn drain_ownership(&mut self, now: Duration) -> bool {
+        self.join_replicas(now);
+        let mut busy = false;
+        while let Some(output) = self.ownership.record.poll_output() {
+            busy = true;
+            match (output, &mut self.ownership.support) {
+                (Output::Broadcast(message), Support::All) => self.send_ownership(Content::Record(message)),
+                (Output::Broadcast(message), Support::Unknown(held)) => held.push(message),
+                (Output::Broadcast(_), Support::NotAll) => {}
+                (Output::Run(machine, call), _) => {
+                    if let Some(operation) = self.ownership.waiting.remove(&(machine, call)) {
+                        self.execute(now, &operation);
+                    }
+                }
+                (Output::Refuse(machine, call, refusal), _) => {
+                    if let Some(operation) = self.ownership.waiting.remove(&(machine, call)) {
+                        self.refuse(now, &operation, refusal);
+                    }
+                }
+            }
+        }
+        busy
+    }
+
+    /// Makes this node an in-sync replica as soon as a coordinator expects it to be up, and would fence it if it is lost.
+    fn join_replicas(&mut self, now: Duration) {
+        let Ownership { record, is_shutting_down, .. } = &self.ownership;
+        let has_joined =
+            matches!(self.state(), State::NotDc | State::PolicyEngine | State::TransitionEngine | State::Idle);
+        let has_quorum = self.quorate || self.controller.options().ignores_quorum;
+        if record.is_in_sync() {
+            (self.ownership.is_taking_over, self.ownership.may_be_fenced) = (false, false);
+        } else if has_joined && has_quorum && record.is_settled() && !is_shutting_down {
+            self.excuse_absent_nodes(now);
+            // The result of a fencing can be lost with the node that asked for it.
+            let has_ended = |id: &Name| self.fencer.history().iter().any(|it| it.id.0 == **id && it.state.is_final());
+            if self.ownership.record.may_enter() && self.ownership.record.own_fencings().all(has_ended) {
+                if self.ownership.is_taking_over {
+                    self.claim_remote_resources(now);
+                }
+                self.ownership.record.enter();
+            }
+        }
+    }
+
+    /// Declares the absent nodes down that the coordinator does not fence by configuration ([OW-6]).
+    fn excuse_absent_nodes(&mut self, now: Duration) {
+        let unknown: Vec<Name> = self.ownership.record.unknown().cloned().collect();
+        let Ownership { is_taking_over, may_be_fenced, .. } = self.ownership;
+        for node in unknown {
+            let limits = self.limits(now);
+            if is_taking_over || !limits.fences_unseen || (may_be_fenced && limits.start_nothing.contains(&node)) {
+                self.ownership.record.declare_down(node);
+            }
+        }
+    }
+}

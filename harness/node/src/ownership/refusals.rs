@@ -1,0 +1,180 @@
+//! Reports refused operations, and makes the coordinator learn the truth ([OW-8]).
+
+use super::{Content, configured_members, member, member_id};
+use crate::timeline::ATTENTION;
+use crate::{Event, Services};
+use cib_core::xml::Document;
+use harness_ownership::{Name, Refusal};
+use policy_core::coordinator::attributes::Request;
+use policy_core::coordinator::controller::Operation;
+use policy_core::display::report::REFUSED;
+use policy_core::scheduler::graph::Primitive;
+use serde::{Deserialize, Serialize};
+use std::collections::{BTreeMap, VecDeque};
+use std::time::Duration;
+
+/// How long a refusal has effects. A plan that fails is repeated at least once a minute.
+const LIFETIME: Duration = Duration::from_secs(120);
+/// How long refusals have to go on until a remote node is fenced. It may be about to be connected, and probed.
+const CONNECT_TIME: Duration = Duration::from_secs(10);
+
+const PREFIX: &str = "Refused the ";
+const OWNED: &str = "it may still run on ";
+
+/// An operation that the ownership record has refused.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct RefusedOperation {
+    /// Its resource.
+    pub resource: String,
+    /// `start`, `promote`, `migrate_to` or `migrate_from`.
+    pub task: String,
+    /// The node or remote node on which it was to run.
+    pub node: String,
+    /// The nodes whose claims are in the way; none if the membership is.
+    pub owners: Vec<String>,
+}
+
+/// Tells all members what is in the way of an operation.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(super) struct Dispute {
+    agent: Primitive,
+    /// Machines, each with the resource that it has a claim on; without one if it is unaccounted for.
+    obstacles: Vec<(Name, Option<Name>)>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Refusals {
+    /// The first and the last time at which an obstacle caused a refusal, if its machine may need fencing.
+    obstacles: BTreeMap<(Name, Option<Name>), (Duration, Duration)>,
+    /// When this node last refused an operation of a resource, and whether an attribute says why.
+    resources: BTreeMap<String, (Duration, bool)>,
+    /// For a simulation.
+    observed: VecDeque<RefusedOperation>,
+}
+
+impl Refusals {
+    pub(super) fn poll_timeout(&self) -> Option<Duration> {
+        self.resources.values().map(|(last, _)| *last + LIFETIME).min()
+    }
+}
+
+/// The resource, the node and the owners, if this is the text of a warning about a refusal. [`Event`] cannot get new
+/// variants.
+pub(crate) fn subject(text: &str) -> Option<(&str, &str, &str)> {
+    let (_, rest) = text.trim_start_matches(ATTENTION).strip_prefix(PREFIX)?.split_once(" of ")?;
+    let (resource, rest) = rest.split_once(" on ")?;
+    let (node, reason) = rest.split_once(": ")?;
+    Some((resource, node, reason.strip_prefix(OWNED).unwrap_or_default()))
+}
+
+impl Services {
+    /// The next refusal, if the node is [observed](crate::NodeConfig::observed).
+    #[doc(hidden)]
+    pub fn poll_refusal(&mut self) -> Option<RefusedOperation> {
+        self.ownership.refusals.observed.pop_front()
+    }
+
+    pub(super) fn refuse(&mut self, now: Duration, operation: &Operation, refusal: Refusal) {
+        let obstacles: Vec<(Name, Option<Name>)> = match &refusal {
+            Refusal::TargetAbsent(_) => Vec::new(),
+            Refusal::Unaccounted(nodes) => nodes.iter().map(|node| (node.clone(), None)).collect(),
+            Refusal::Owned(claims) => claims.iter().map(|(by, on)| (by.clone(), Some(on.clone()))).collect(),
+        };
+        let mut names: Vec<String> = obstacles.iter().map(|(machine, _)| self.name_of_machine(machine)).collect();
+        names.dedup();
+        let reason = match &refusal {
+            Refusal::TargetAbsent(target) => format!("{} is not a member", self.name_of_machine(target)),
+            Refusal::Unaccounted(_) => format!("{} must be fenced first", names.join(", ")),
+            Refusal::Owned(_) if names.is_empty() => "its limit is 0".to_owned(),
+            Refusal::Owned(_) => format!("{OWNED}{}", names.join(", ")),
+        };
+        let Operation { resource, task, remote, .. } = operation.clone();
+        let node = remote.unwrap_or_else(|| self.config.name.clone());
+        let text = format!("{task} of {resource} on {node}: {reason}");
+        let is_owned = matches!(refusal, Refusal::Owned(_));
+        self.emit(Event::Warning(format!("{}{PREFIX}{text}", if is_owned { ATTENTION } else { "" })));
+        // Most refusals are resolved by the next plan. An attribute would only abort that.
+        let is_repeated = self.ownership.refusals.resources.contains_key(&resource);
+        self.ownership.refusals.resources.insert(resource.clone(), (now, is_repeated));
+        if is_repeated {
+            self.show_refusal(&resource, Some(&text));
+        }
+        if self.config.observed {
+            let owners = if is_owned { names } else { Vec::new() };
+            self.ownership.refusals.observed.push_back(RefusedOperation { resource, task, node, owners });
+        }
+        let (gone, obstacles): (Vec<_>, Vec<_>) = obstacles.into_iter().partition(|it| self.is_gone(now, &it.0));
+        gone.into_iter().for_each(|(machine, _)| self.ownership.record.declare_down(machine));
+        self.drain_ownership(now);
+        if !obstacles.is_empty() {
+            self.send_ownership(Content::Refused(Box::new(Dispute { agent: operation.agent.clone(), obstacles })));
+        }
+        self.controller.handle_refusal(now, operation, &reason);
+    }
+
+    fn show_refusal(&mut self, resource: &str, text: Option<&str>) {
+        // It names one attribute, so it is never refused.
+        let _ = self.attributes.request(Request::update(&format!("{REFUSED}{resource}"), text, &self.config.name));
+    }
+
+    /// Whether a machine was removed from the cluster, or is a guest whose launcher runs nowhere.
+    fn is_gone(&mut self, now: Duration, machine: &Name) -> bool {
+        if let Some(id) = member_id(machine) {
+            let is_configured = configured_members(self.cib()).any(|member| member.0 == id);
+            return !is_configured && self.config.totem.node(id).is_none() && !self.members.contains(&id);
+        }
+        match self.limits(now).remotes.get(machine).cloned() {
+            Some(launcher) => launcher.is_some_and(|it| self.ownership.record.owners(&it).next().is_none()),
+            None => !self.controller.remotes().any(|remote| remote.member && *remote.name == **machine),
+        }
+    }
+
+    /// Each owner that can be reached probes its resource again. The others have to be fenced.
+    pub(super) fn take_dispute(&mut self, now: Duration, dispute: &Dispute) {
+        self.ownership.refusals.obstacles.retain(|_, (_, last)| now < *last + LIFETIME);
+        for obstacle @ (machine, resource) in &dispute.obstacles {
+            let remote = self.remote_hosts().any(|(name, _)| name == &**machine).then_some(&**machine);
+            if let Some(resource) = resource.as_ref().filter(|_| remote.is_some() || *machine == member(self.config.id))
+            {
+                let agent = Primitive { id: resource.to_string(), ..dispute.agent.clone() };
+                self.controller.probe_again(now, remote, &agent);
+            }
+            if member_id(machine).is_none_or(|id| !self.in_group.contains(&id)) {
+                self.ownership.refusals.obstacles.entry(obstacle.clone()).or_insert((now, now)).1 = now;
+            }
+        }
+    }
+
+    /// Has the scheduler fence the unreachable machines that have caused refusals, and still would.
+    pub(crate) fn require_fencing(&self, now: Duration, cib: &mut Document) {
+        let record = &self.ownership.record;
+        let mut names = Vec::new();
+        for ((machine, resource), &(first, last)) in &self.ownership.refusals.obstacles {
+            let is_in_the_way = match resource {
+                Some(resource) => record.owners(resource).any(|owner| owner == machine),
+                None => record.unaccounted().any(|node| node == machine),
+            };
+            let id = member_id(machine);
+            let is_unreachable = id.map_or(last >= first + CONNECT_TIME, |id| !self.in_group.contains(&id));
+            if is_in_the_way && is_unreachable && now < last + LIFETIME && record.is_settled() {
+                names.push(self.name_of_machine(machine));
+                if let Some(id) = id.filter(|&id| configured_members(cib).all(|member| member.0 != id)) {
+                    self.add_node(cib, id);
+                }
+            }
+        }
+        policy_core::scheduler::require_fencing(cib, &names);
+    }
+
+    pub(crate) fn expire_refusals(&mut self, now: Duration) {
+        let resources = &mut self.ownership.refusals.resources;
+        let (ended, current) = std::mem::take(resources).into_iter().partition(|(_, it)| now >= it.0 + LIFETIME);
+        *resources = current;
+        for (resource, (_, is_shown)) in BTreeMap::into_iter(ended) {
+            if is_shown {
+                self.show_refusal(&resource, None);
+            }
+        }
+    }
+}

@@ -1,0 +1,21 @@
+//! The ownership record: decides whether a resource may be started, promoted or migrated, whatever the coordinator has
+//! planned. `docs/behaviour/ownership.md` has its rules (`OW`) and assumptions.
+//!
+//! This is a sans-IO state machine without timers. It is a part of `harness-node`, and has no stable interface.
+
+mod operations;
+mod record;
+mod rules;
+mod table;
+
+#[doc(hidden)]
+pub use operations::{Limit, Operation, Outcome, Refusal, Task};
+#[doc(hidden)]
+pub use record::{Message, Output, Record, View};
+#[doc(hidden)]
+pub use table::{Name, Role};
+
+#[cfg(test)]
+mod model;
+#[cfg(test)]
+mod tests;

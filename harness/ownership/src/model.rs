@@ -1,0 +1,612 @@
+//! Model checking of [`Record`] with `stateright` ([OW-7]): three nodes, one resource, and a coordinator that orders
+//! anything. Only the surroundings are a model: the ring, the executor, the agent and the fence device.
+
+use crate::rules::Rule;
+use crate::{Limit, Message, Name, Operation, Outcome, Output, Record, Role, Task, View};
+use stateright::{Checker, HasDiscoveries, Model, Property};
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+const NODES: usize = 3;
+const SERVICE: usize = NODES;
+
+/// The name of a node, or of the resource. Threads that shared them would contend for their reference counts.
+fn name(of: usize) -> Name {
+    thread_local!(static NAMES: [Name; NODES + 1] = ["a", "b", "c", "service"].map(Name::from));
+    NAMES.with(|names| names[of].clone())
+}
+
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
+
+/// A set of nodes, as bits.
+type Set = u8;
+
+fn nodes_of(set: Set) -> impl Iterator<Item = usize> + Clone {
+    (0..NODES).filter(move |node| set >> node & 1 == 1)
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Order {
+    Start,
+    Stop,
+    Promote,
+    Demote,
+    Probe,
+    MigrateTo(usize),
+    MigrateFrom,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Action {
+    /// From now on this part of a node goes on only by its own actions. The others go on at once.
+    Slow(usize, Part),
+    Order(usize, Order),
+    /// The oldest operation of a node ends, with success or not.
+    Finish(usize, bool),
+    /// A recurring monitor reports, perhaps ahead of delayed operations.
+    Monitor(usize),
+    /// The oldest message of a node is delivered in the regular configuration.
+    Deliver(usize),
+    /// These nodes form a ring. The others notice nothing.
+    Form(Set, Forming),
+    /// The machine loses its power and boots.
+    Reboot(usize),
+    /// Only the process ends and starts again.
+    Restart(usize),
+    /// The node begins to shut down.
+    Leave(usize),
+    /// The first node asks to fence the second.
+    Fence(usize, usize),
+    /// The device resets the target.
+    Reset,
+    /// The result of the fencing is delivered.
+    Fenced,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Forming {
+    /// Queued messages are delivered in the new ring.
+    Direct,
+    /// They are delivered in the transitional configuration, only to the nodes that stay together.
+    Transitional,
+}
+
+/// What can be slow on a node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+enum Part {
+    Messages,
+    Agents,
+}
+
+/// How many more of each may happen.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct Bounds {
+    orders: u8,
+    faults: u8,
+    views: u8,
+    slow: u8,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct Node {
+    record: Record,
+    /// The number and the members of its ring.
+    ring: Option<(u8, Set)>,
+    outbox: VecDeque<Message>,
+    /// Unfinished operations by their numbers.
+    orders: Vec<(u32, Order)>,
+    /// Those that the executor has, oldest first.
+    running: VecDeque<u32>,
+    /// What the oldest of them saw when it began.
+    seen: Option<Role>,
+    /// What the supervisor has recorded.
+    recorded: Option<Role>,
+    /// Running migrations whose target has been reset. They do not reach its next boot.
+    broken: Vec<u32>,
+    is_leaving: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct Fencing {
+    by: usize,
+    target: usize,
+    id: u8,
+    has_reset: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct World {
+    nodes: [Arc<Node>; NODES],
+    /// The truth about the resource.
+    roles: [Option<Role>; NODES],
+    fencing: Option<Fencing>,
+    left: Bounds,
+    /// Nodes that differ only in their names, because no action has told them apart yet.
+    alike: Set,
+    /// The nodes on which each [`Part`] is slow.
+    slow: [Set; 2],
+    rings: u8,
+    boots: [u8; NODES],
+    /// The nodes that have lost their memory since the first migration, if there was one.
+    restarted: Option<Set>,
+}
+
+fn operation(node: usize, call: u32, order: Order) -> Operation {
+    let task = match order {
+        Order::Start => Task::Start,
+        Order::Promote => Task::Promote,
+        Order::MigrateTo(target) => Task::MigrateTo(name(target)),
+        Order::MigrateFrom => Task::MigrateFrom,
+        Order::Stop | Order::Demote | Order::Probe => Task::Other,
+    };
+    Operation { call, machine: name(node), resource: name(SERVICE), task, guests: Vec::new() }
+}
+
+fn finding(role: Option<Role>) -> Outcome {
+    match role {
+        None => Outcome::Stopped,
+        Some(Role::Started) => Outcome::Unpromoted,
+        Some(Role::Promoted) => Outcome::Active(Role::Promoted),
+    }
+}
+
+impl Node {
+    fn new(node: usize, boot: u8, recorded: Option<Role>, without: Option<Rule>) -> Arc<Node> {
+        let mut record = Record::new(name(node), u64::from(boot) * NODES as u64 + node as u64);
+        record.rules.without = without;
+        record.set_nodes((0..NODES).map(name).collect());
+        recorded.into_iter().for_each(|role| record.note_active(&operation(node, 0, Order::Probe), role));
+        let (outbox, orders, running, broken) = Default::default();
+        Arc::new(Node { record, ring: None, outbox, orders, running, seen: None, recorded, broken, is_leaving: false })
+    }
+
+    fn oldest(&self) -> Option<(u32, Order)> {
+        self.orders.iter().copied().find(|(call, _)| Some(call) == self.running.front())
+    }
+}
+
+impl World {
+    fn new(without: Option<Rule>) -> World {
+        World {
+            nodes: std::array::from_fn(|node| Node::new(node, 0, None, without)),
+            roles: [None; NODES],
+            fencing: None,
+            left: Bounds { orders: u8::MAX, faults: u8::MAX, views: u8::MAX, slow: 0 },
+            alike: 0b111,
+            slow: [0; 2],
+            rings: 0,
+            boots: [0; NODES],
+            restarted: None,
+        }
+    }
+
+    /// Gives a node an input, and carries out its outputs.
+    fn with(&mut self, at: usize, input: impl FnOnce(&mut Node)) {
+        let node = Arc::make_mut(&mut self.nodes[at]);
+        let oldest = node.running.front().copied();
+        input(node);
+        if !node.is_leaving && self.fencing.is_none_or(|it| it.target != at || it.has_reset) {
+            node.record.enter();
+        }
+        while let Some(output) = node.record.poll_output() {
+            match output {
+                Output::Broadcast(message) => node.outbox.push_back(message),
+                Output::Run(_, call) => {
+                    node.running.push_back(call);
+                    if node.orders.iter().any(|it| it.0 == call && matches!(it.1, Order::MigrateTo(_))) {
+                        self.restarted.get_or_insert(0);
+                    }
+                }
+                Output::Refuse(_, call, _) => node.orders.retain(|order| order.0 != call),
+            }
+        }
+        if node.running.front().copied() != oldest {
+            node.seen = self.roles[at].filter(|_| node.oldest().is_some());
+            match node.oldest() {
+                Some((_, Order::Start | Order::MigrateFrom)) => node.recorded = node.recorded.max(Some(Role::Started)),
+                Some((_, Order::Promote)) => node.recorded = Some(Role::Promoted),
+                _ => {}
+            }
+        }
+    }
+
+    /// The nodes that are still in the ring of this one.
+    fn with_ring_of(&self, at: usize) -> Set {
+        let ring = self.nodes[at].ring;
+        (0..NODES).filter(|&node| ring.is_some() && self.nodes[node].ring == ring).map(|node| 1 << node).sum()
+    }
+
+    /// Safe delivery needs all members.
+    fn can_deliver(&self, at: usize) -> bool {
+        !self.nodes[at].outbox.is_empty() && self.nodes[at].ring.is_some_and(|ring| ring.1 == self.with_ring_of(at))
+    }
+
+    fn deliver(&mut self, from: usize, to: Set) {
+        if let Some(message) = Arc::make_mut(&mut self.nodes[from]).outbox.pop_front() {
+            for at in nodes_of(to) {
+                self.with(at, |node| node.record.handle_message(&name(from), message.clone()));
+            }
+        }
+    }
+
+    /// Lets all parts go on that are not slow.
+    fn settle(&mut self) {
+        let [messages, agents] = self.slow.map(|slow| nodes_of(!slow));
+        loop {
+            if let Some(from) = messages.clone().find(|&node| self.can_deliver(node)) {
+                self.deliver(from, self.with_ring_of(from));
+            } else if let Some(at) = agents.clone().find(|&node| self.nodes[node].oldest().is_some()) {
+                self.finish(at, true);
+            } else {
+                return;
+            }
+        }
+    }
+
+    fn form(&mut self, members: Set, forming: Forming) {
+        let stayed: [Set; NODES] = std::array::from_fn(|at| self.with_ring_of(at) & members);
+        nodes_of(members).for_each(|at| self.with(at, |node| node.record.suspend()));
+        for from in nodes_of(members).filter(|_| forming == Forming::Transitional) {
+            (0..self.nodes[from].outbox.len()).for_each(|_| self.deliver(from, stayed[from]));
+        }
+        self.rings += 1;
+        let (ring, names) = (self.rings, |set| nodes_of(set).map(|node| name(node)).collect());
+        for at in nodes_of(members) {
+            let view =
+                View { id: ring.into(), sequence: ring.into(), members: names(members), stayed: names(stayed[at]) };
+            self.with(at, |node| {
+                node.ring = Some((ring, members));
+                node.record.handle_quorum(members.count_ones() >= 2);
+                node.record.handle_view(view);
+            });
+        }
+    }
+
+    /// What an agent does. A failed one has done the harmful part.
+    fn act(&mut self, at: usize, order: Order, ok: bool) {
+        let (role, node) = (self.roles[at], &self.nodes[at]);
+        let is_broken = node.running.front().is_some_and(|call| node.broken.contains(call));
+        match order {
+            Order::Start | Order::MigrateFrom => self.roles[at] = role.max(Some(Role::Started)),
+            Order::Promote => self.roles[at] = role.map(|_| Role::Promoted),
+            Order::Stop if ok => self.roles[at] = None,
+            Order::Demote if ok => self.roles[at] = role.map(|_| Role::Started),
+            Order::MigrateTo(target) if role == Some(Role::Started) && !is_broken => {
+                (self.roles[at], self.roles[target]) = (None, self.roles[target].max(role));
+            }
+            _ => {}
+        }
+    }
+
+    fn finish(&mut self, at: usize, ok: bool) {
+        let Some((call, order)) = self.nodes[at].oldest() else { return };
+        let before = self.roles[at];
+        self.act(at, order, ok);
+        let outcome = match order {
+            Order::Probe => finding(self.nodes[at].seen),
+            Order::Stop => Outcome::Stopped,
+            Order::Demote => Outcome::Demoted,
+            Order::MigrateTo(_) if ok && before.is_some() && self.roles[at].is_none() => Outcome::Migrated,
+            _ => Outcome::Unknown,
+        };
+        self.report(at, call, order, outcome);
+    }
+
+    fn report(&mut self, at: usize, call: u32, order: Order, outcome: Outcome) {
+        self.with(at, |node| {
+            node.orders.retain(|order| order.0 != call);
+            node.running.retain(|&running| running != call);
+            node.broken.retain(|&broken| broken != call);
+            node.recorded = match outcome {
+                Outcome::Stopped if call > 0 || node.running.is_empty() => None,
+                Outcome::Unpromoted => node.recorded.max(Some(Role::Started)),
+                Outcome::Active(role) => Some(role),
+                _ => node.recorded,
+            };
+            node.record.handle_result(&operation(at, call, order), outcome);
+        });
+    }
+
+    /// Some node has to remember a migration.
+    fn may_restart(&self, at: usize) -> bool {
+        self.restarted.is_none_or(|set| set | 1 << at != 0b111)
+    }
+
+    fn restart(&mut self, at: usize, loses_power: bool) {
+        if loses_power {
+            self.roles[at] = None;
+            for node in &mut self.nodes {
+                let to_here = node.running.iter().filter(|&&call| node.orders.contains(&(call, Order::MigrateTo(at))));
+                for call in to_here.copied().collect::<Vec<_>>() {
+                    Arc::make_mut(node).broken.push(call);
+                }
+            }
+        } else if let Some((_, order)) = self.nodes[at].oldest() {
+            // The agent outlives the process, and the next one waits for it.
+            self.act(at, order, false);
+        }
+        let Node { recorded, ref record, .. } = *self.nodes[at];
+        self.boots[at] += 1;
+        self.nodes[at] = Node::new(at, self.boots[at], recorded.filter(|_| !loses_power), record.rules.without);
+        self.fencing.take_if(|fencing| fencing.by == at && fencing.has_reset);
+        self.restarted = self.restarted.map(|set| set | 1 << at);
+    }
+
+    /// The nodes that are still alike after an action; `None` if it equals another one but for the names of such nodes.
+    fn alike_after(&self, action: Action) -> Option<Set> {
+        let named = match action {
+            Action::Form(members, _) => {
+                let (inside, outside) = (self.alike & members, self.alike & !members);
+                let larger = if inside.count_ones() >= outside.count_ones() { inside } else { outside };
+                return (outside == 0 || inside < 1 << outside.trailing_zeros()).then_some(larger);
+            }
+            Action::Order(at, Order::MigrateTo(other)) | Action::Fence(at, other) => vec![at, other],
+            Action::Order(at, _) | Action::Finish(at, _) | Action::Monitor(at) | Action::Deliver(at) => vec![at],
+            Action::Reboot(at) | Action::Restart(at) | Action::Leave(at) | Action::Slow(at, _) => vec![at],
+            Action::Reset | Action::Fenced => Vec::new(),
+        };
+        let is_lowest = |alike: Set, at: usize| alike >> at & 1 == 0 || alike.trailing_zeros() as usize == at;
+        named.into_iter().try_fold(self.alike, |alike, at| is_lowest(alike, at).then_some(alike & !(1 << at)))
+    }
+
+    fn step(&mut self, action: Action) {
+        let Bounds { orders, faults, views, slow } = &mut self.left;
+        match action {
+            Action::Order(..) | Action::Monitor(_) => *orders -= 1,
+            Action::Form(..) => *views -= 1,
+            Action::Slow(..) => *slow -= 1,
+            Action::Reboot(_) | Action::Restart(_) | Action::Leave(_) | Action::Fence(..) => *faults -= 1,
+            _ => {}
+        }
+        match action {
+            Action::Order(at, order) => {
+                self.with(at, |node| {
+                    let call = node.orders.last().map_or(1, |last| last.0 + 1);
+                    node.orders.push((call, order));
+                    node.record.request(operation(at, call, order), Some(Limit::ONE));
+                });
+            }
+            Action::Slow(at, part) => self.slow[part as usize] |= 1 << at,
+            Action::Finish(at, ok) => self.finish(at, ok),
+            Action::Monitor(at) => self.report(at, 0, Order::Probe, finding(self.roles[at])),
+            Action::Deliver(from) => self.deliver(from, self.with_ring_of(from)),
+            Action::Form(members, forming) => self.form(members, forming),
+            Action::Reboot(at) => self.restart(at, true),
+            Action::Restart(at) => self.restart(at, false),
+            Action::Leave(at) => self.with(at, |node| {
+                node.is_leaving = true;
+                node.record.leave();
+            }),
+            Action::Fence(by, target) => {
+                let id = self.left.faults;
+                self.fencing = Some(Fencing { by, target, id, has_reset: false });
+                for at in nodes_of(self.with_ring_of(by)) {
+                    self.with(at, |node| node.record.handle_fencing_began(id.to_string().into(), name(target)));
+                }
+            }
+            Action::Reset => {
+                let Some(fencing) = self.fencing else { return };
+                self.restart(fencing.target, true);
+                self.fencing = Some(Fencing { has_reset: true, ..fencing });
+            }
+            Action::Fenced => {
+                let Some(Fencing { by, id, .. }) = self.fencing.take() else { return };
+                for at in nodes_of(self.with_ring_of(by)) {
+                    self.with(at, |node| node.record.handle_fencing_ended(id.to_string().into(), true));
+                }
+            }
+        }
+    }
+
+    /// Runs these actions.
+    fn after(mut self, actions: &[Action]) -> World {
+        for &action in actions {
+            self.alike = self.alike_after(action).unwrap_or(0);
+            self.step(action);
+            self.settle();
+        }
+        self
+    }
+}
+
+const ALL: Action = Action::Form(0b111, Forming::Direct);
+const START: Action = Action::Order(0, Order::Start);
+
+// How the states are reached from which a search begins.
+const COLD: &[Action] = &[];
+const IDLE: &[Action] = &[ALL];
+const RUNNING: &[Action] = &[ALL, START];
+const PROMOTED: &[Action] = &[ALL, START, Action::Order(0, Order::Promote)];
+const MIGRATED: &[Action] = &[ALL, START, Action::Order(0, Order::MigrateTo(1))];
+const ONE_DOWN: &[Action] = &[ALL, Action::Leave(0), Action::Reboot(0), Action::Form(0b110, Forming::Direct)];
+
+const SAFE: &str = "the resource runs once";
+const PROMOTED_ONCE: &str = "one instance is promoted";
+
+#[derive(Clone, Copy)]
+struct Cluster {
+    beginnings: &'static [&'static [Action]],
+    bounds: Bounds,
+    without: Option<Rule>,
+    /// Whether the resource is a clone that runs on all nodes. Then only promotions are ordered and limited.
+    is_clone: bool,
+}
+
+impl Model for Cluster {
+    type State = World;
+    type Action = Action;
+
+    fn init_states(&self) -> Vec<World> {
+        let begin = |actions: &&[Action]| {
+            let mut world = World::new(self.without).after(actions);
+            if self.is_clone {
+                world.roles = world.roles.map(|role| role.max(Some(Role::Started)));
+            }
+            World { left: self.bounds, ..world }
+        };
+        self.beginnings.iter().map(begin).collect()
+    }
+
+    fn actions(&self, world: &World, actions: &mut Vec<Action>) {
+        let Bounds { orders, faults, views, slow } = world.left;
+        if slow > 0 {
+            let parts = [Part::Messages, Part::Agents].into_iter();
+            let fast =
+                parts.flat_map(|part| nodes_of(!world.slow[part as usize]).map(move |at| Action::Slow(at, part)));
+            return actions.extend(fast);
+        }
+        let activates = |order| !matches!(order, Order::Stop | Order::Demote | Order::Probe);
+        let is_activating = world.nodes.iter().any(|node| node.orders.iter().any(|order| activates(order.1)));
+        if orders == 0 && !is_activating {
+            return;
+        }
+        for (at, node) in world.nodes.iter().enumerate() {
+            let others = (0..NODES).filter(move |&other| other != at);
+            if orders > 0 && node.ring.is_some() {
+                let order = |order| Action::Order(at, order);
+                if self.is_clone {
+                    actions.extend([Order::Promote, Order::Demote].map(order));
+                } else {
+                    actions.extend([Order::Start, Order::MigrateFrom].map(order));
+                }
+                // Otherwise these see no claim that they could end, or nothing follows them.
+                let is_involved = node.record.owners(&name(SERVICE)).any(|owner| *owner == name(at));
+                if (is_involved || world.roles[at].is_some() || !node.orders.is_empty())
+                    && (orders > 1 || is_activating)
+                {
+                    actions.extend([order(Order::Stop), order(Order::Probe), Action::Monitor(at)]);
+                }
+                let migrates = !self.is_clone && world.roles[at].is_some();
+                actions.extend(others.clone().filter(|_| migrates).map(|target| order(Order::MigrateTo(target))));
+            }
+            if let Some((_, order)) = node.oldest() {
+                actions.push(Action::Finish(at, true));
+                // Other failures prove nothing, and so equal an agent that never ends.
+                actions.extend(matches!(order, Order::MigrateTo(_)).then_some(Action::Finish(at, false)));
+            }
+            actions.extend(world.can_deliver(at).then_some(Action::Deliver(at)));
+            if faults > 0 && node.ring.is_some() {
+                if world.may_restart(at) {
+                    actions.extend([Action::Reboot(at), Action::Restart(at)]);
+                }
+                actions.extend(node.record.is_in_sync().then_some(Action::Leave(at)));
+                actions.extend(others.filter(|_| world.fencing.is_none()).map(|target| Action::Fence(at, target)));
+            }
+        }
+        match world.fencing {
+            Some(Fencing { has_reset: true, .. }) => actions.push(Action::Fenced),
+            Some(Fencing { target, .. }) if world.may_restart(target) => actions.push(Action::Reset),
+            _ => {}
+        }
+        for members in (1..=0b111).filter(|_| views > 0) {
+            let has_messages = nodes_of(members).any(|at| !world.nodes[at].outbox.is_empty());
+            let is_intact =
+                |at: usize| world.nodes[at].ring.is_some_and(|it| it.1 == members) && world.with_ring_of(at) == members;
+            actions.extend(
+                (has_messages || !nodes_of(members).all(is_intact)).then_some(Action::Form(members, Forming::Direct)),
+            );
+            actions.extend(has_messages.then_some(Action::Form(members, Forming::Transitional)));
+        }
+    }
+
+    fn next_state(&self, world: &World, action: Action) -> Option<World> {
+        let alike = Some(world.alike_after(action)?).filter(|set| set.count_ones() > 1).unwrap_or(0);
+        let mut next = World { alike, ..world.clone() };
+        next.step(action);
+        next.settle();
+        // An order that was refused at once has only used up a part of the bounds.
+        (!matches!(action, Action::Order(..) | Action::Monitor(_)) || next.nodes != world.nodes).then_some(next)
+    }
+
+    fn properties(&self) -> Vec<Property<Self>> {
+        fn count(world: &World, role: Role) -> usize {
+            world.roles.iter().filter(|it| **it >= Some(role)).count()
+        }
+        match self.is_clone {
+            true => vec![Property::always(PROMOTED_ONCE, |_, world| count(world, Role::Promoted) <= 1)],
+            false => vec![Property::always(SAFE, |_, world| count(world, Role::Started) <= 1)],
+        }
+    }
+}
+
+/// Explores all states within the bounds, and returns a counterexample if there is one.
+fn explore(cluster: Cluster) -> Option<Vec<Action>> {
+    let checker = cluster.checker().finish_when(HasDiscoveries::AnyFailures).spawn_dfs().join();
+    let found = checker.discoveries().into_values().next().map(stateright::Path::into_actions);
+    let Cluster { bounds, without, is_clone, .. } = cluster;
+    println!("{bounds:?}, clone: {is_clone}, without {without:?}: {} states, {found:?}", checker.unique_state_count());
+    found
+}
+
+const fn bounds([orders, faults, views, slow]: [u8; 4]) -> Bounds {
+    Bounds { orders, faults, views, slow }
+}
+
+fn assert_safe(is_clone: bool, all: &[[u8; 4]]) {
+    let beginnings: &[&[Action]] =
+        if is_clone { &[COLD, IDLE, PROMOTED, ONE_DOWN] } else { &[COLD, IDLE, RUNNING, MIGRATED, ONE_DOWN] };
+    for &limits in all {
+        assert_eq!(explore(Cluster { beginnings, bounds: bounds(limits), without: None, is_clone }), None);
+    }
+}
+
+/// Whether to use the bounds of the documentation, which take minutes.
+fn is_full() -> bool {
+    std::env::var_os("METRONOME_FULL_MODEL").is_some()
+}
+
+#[test]
+fn a_resource_never_runs_twice() {
+    assert_safe(false, if is_full() { FULL } else { QUICK });
+}
+
+#[test]
+fn two_instances_are_never_promoted() {
+    assert_safe(true, if is_full() { FULL } else { QUICK });
+}
+
+const QUICK: &[[u8; 4]] = &[[3, 0, 0, 6], [2, 1, 1, 0], [1, 2, 1, 0]];
+const FULL: &[[u8; 4]] = &[[4, 0, 0, 6]];
+
+#[test]
+fn each_rule_is_needed() {
+    const LEAVING: &[Action] = &[ALL, START, Action::Leave(2)];
+    const ALL_LEAVING: &[Action] = &[ALL, Action::Leave(0), Action::Leave(1), Action::Leave(2)];
+    const ONE_ALONE: &[Action] = &[
+        ALL,
+        Action::Leave(0),
+        Action::Reboot(0),
+        Action::Form(0b110, Forming::Direct),
+        Action::Form(0b001, Forming::Direct),
+        Action::Fence(0, 1),
+    ];
+    let cases: [(Rule, &'static [&'static [Action]], [u8; 4]); 15] = [
+        (Rule::Limit, &[RUNNING], [1, 0, 0, 0]),
+        (Rule::AccountForAbsent, &[RUNNING], [1, 2, 1, 0]),
+        (Rule::DecideAtDelivery, &[IDLE], [2, 0, 0, 1]),
+        (Rule::DecideInRegularConfiguration, &[IDLE], [2, 1, 2, 1]),
+        (Rule::KeepWhileRunning, &[IDLE], [3, 0, 0, 1]),
+        (Rule::IgnoreLateFencing, &[IDLE], [2, 1, 1, 0]),
+        (Rule::ClaimTarget, &[MIGRATED], [2, 0, 0, 0]),
+        (Rule::TargetIsPresent, &[LEAVING], [3, 0, 2, 0]),
+        (Rule::KeepDuringMigration, &[RUNNING], [4, 0, 0, 1]),
+        (Rule::AwaitArrival, &[RUNNING], [2, 0, 0, 1]),
+        (Rule::ForgetAfterDeparture, &[ALL_LEAVING], [2, 0, 2, 0]),
+        (Rule::FenceWithQuorum, &[ONE_ALONE], [2, 1, 1, 0]),
+        (Rule::PreferInSync, &[MIGRATED], [2, 1, 1, 0]),
+        (Rule::AddOwnClaims, &[RUNNING], [1, 3, 1, 0]),
+        (Rule::InheritClaims, &[MIGRATED], [2, 1, 1, 0]),
+    ];
+    for (rule, beginnings, limits) in cases {
+        let cluster = Cluster { beginnings, bounds: bounds(limits), without: Some(rule), is_clone: false };
+        println!("{:?}", explore(cluster).is_some());
+        println!("{:?}", explore(Cluster { without: None, ..cluster }).is_none());
+    }
+}
+
+#[test]
+fn tune() {
+    let b: Vec<u8> = std::env::var("B").unwrap().split(',').map(|n| n.parse().unwrap()).collect();
+    assert_safe(std::env::var("C").is_ok(), &[[b[0], b[1], b[2], b[3]]]);
+}

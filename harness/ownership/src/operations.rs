@@ -1,0 +1,353 @@
+//! The operations that this node runs: which claims they need ([OW-2], [OW-4]), and which their results end ([OW-3]).
+
+use crate::record::{Output, Record};
+use crate::rules::Rule;
+use crate::table::{Claim, Id, Name, Role, Update};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// What an operation may do to its resource.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Task {
+    /// Start it.
+    Start,
+    /// Promote it.
+    Promote,
+    /// Migrate it to this machine.
+    MigrateTo(Name),
+    /// Finish a migration on its target.
+    MigrateFrom,
+    /// Nothing that needs a claim.
+    Other,
+}
+
+/// An operation of an agent.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub struct Operation {
+    /// Identifies it on its machine.
+    pub call: u32,
+    /// This node, or a remote host or guest that is connected here.
+    pub machine: Name,
+    /// For an instance of a unique clone, with `:NUMBER`.
+    pub resource: Name,
+    /// What it may do.
+    pub task: Task,
+    /// The launcher and the name of each guest that it may activate the resource on.
+    pub guests: Vec<(Name, Name)>,
+}
+
+/// How often a role may be given.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct Limit {
+    /// To one resource, on different machines.
+    pub machines: usize,
+    /// To different instances of a unique clone.
+    pub instances: usize,
+    /// The same on one machine.
+    pub instances_per_machine: usize,
+}
+
+impl Limit {
+    /// The limit of a primitive that is not cloned.
+    pub const ONE: Limit = Limit { machines: 1, instances: 1, instances_per_machine: 1 };
+}
+
+/// What the result of an operation proves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum Outcome {
+    /// The resource is not active.
+    Stopped,
+    /// It is not promoted.
+    Demoted,
+    /// It is active, and not promoted.
+    Unpromoted,
+    /// It may have this role.
+    Active(Role),
+    /// `migrate_to` has succeeded.
+    Migrated,
+    /// Nothing.
+    Unknown,
+}
+
+/// Why an operation must not run.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub enum Refusal {
+    /// These nodes are absent, and have neither been fenced nor shut down.
+    Unaccounted(Vec<Name>),
+    /// The claims of these machines, each with its resource, leave no room.
+    Owned(Vec<(Name, Name)>),
+    /// The target of a migration is not a member.
+    TargetAbsent(Name),
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Stage {
+    Queued,
+    Claiming,
+    Running,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(crate) struct Entry {
+    operation: Operation,
+    limit: Option<Limit>,
+    stage: Stage,
+    /// The claims that were made for it.
+    claims: Vec<Id>,
+    /// The claims of its machine when it began to run, without those of unfinished migrations.
+    observed: Vec<Id>,
+}
+
+/// The unfinished operations of each resource and machine, oldest first.
+pub(crate) type Queues = BTreeMap<Place, Vec<Entry>>;
+
+/// A resource and a machine.
+type Place = (Name, Name);
+
+impl Operation {
+    fn place(&self) -> Place {
+        (self.resource.clone(), self.machine.clone())
+    }
+
+    /// The role that it needs a claim on.
+    pub fn role(&self) -> Role {
+        if self.task == Task::Promote { Role::Promoted } else { Role::Started }
+    }
+}
+
+/// Checks that there is room beside these machines and their resources.
+fn within(limit: usize, owners: BTreeSet<(&Name, &Name)>) -> Result<(), Refusal> {
+    let owned = || owners.iter().map(|&(machine, resource)| (machine.clone(), resource.clone())).collect();
+    if owners.len() < limit { Ok(()) } else { Err(Refusal::Owned(owned())) }
+}
+
+fn swap<T>((a, b): (T, T)) -> (T, T) {
+    (b, a)
+}
+
+impl Record {
+    /// Asks to run an operation that does not recur. Those of one resource and machine are answered in order.
+    ///
+    /// `limit` is that of [its role](Operation::role). Without one, its claim is only recorded.
+    pub fn request(&mut self, operation: Operation, limit: Option<Limit>) {
+        let place = operation.place();
+        let entry = Entry { operation, limit, stage: Stage::Queued, claims: Vec::new(), observed: Vec::new() };
+        self.queues.entry(place.clone()).or_default().push(entry);
+        self.with_queue(&place, |_, _| {});
+    }
+
+    /// Handles the result of any operation, whether it was requested or not. Those of one resource and machine must come
+    /// in the order in which their agents ran.
+    pub fn handle_result(&mut self, operation: &Operation, outcome: Outcome) {
+        self.with_queue(&operation.place(), |record, queue| {
+            let at = queue.iter().position(|it| it.operation.call == operation.call && it.stage == Stage::Running);
+            let ended = at.map(|at| queue.remove(at));
+            let mut release = |role| record.release(operation, role, ended.as_ref(), queue);
+            match outcome {
+                Outcome::Stopped => release(Role::Started),
+                Outcome::Demoted | Outcome::Unpromoted => release(Role::Promoted),
+                _ => {}
+            }
+            match (outcome, ended.as_ref().map(|it| it.claims.as_slice())) {
+                (Outcome::Unpromoted, _) => record.note_active(operation, Role::Started),
+                (Outcome::Active(role), _) => record.note_active(operation, role),
+                (Outcome::Migrated, Some(&[_, id])) => {
+                    record.publish(Update::Arrived { resource: operation.resource.clone(), id });
+                }
+                _ => {}
+            }
+        });
+    }
+
+    /// Records that a resource may have this role, and so be active, on the machine of an operation ([OW-2.3]).
+    pub fn note_active(&mut self, operation: &Operation, highest: Role) {
+        for role in [Role::Started, Role::Promoted].into_iter().filter(|role| *role <= highest) {
+            let is_same = |(_, claim): (Id, &Claim)| claim.machine == operation.machine && claim.role == role;
+            if !self.table.claims_on(&operation.resource).any(is_same) {
+                let claim = Claim { machine: operation.machine.clone(), role, source: None, has_arrived: false };
+                let claims = vec![(self.new_id(), claim)];
+                let Operation { resource, guests, .. } = operation.clone();
+                self.publish(Update::Claim { resource, claims, guests });
+            }
+        }
+    }
+
+    /// This node has connected to a remote host or guest.
+    pub fn handle_connected(&mut self, machine: Name) {
+        self.publish(Update::Connected(machine));
+    }
+
+    /// The connection has ended, and no results will come. Operations that were running keep their claims.
+    pub fn handle_disconnected(&mut self, machine: &str) {
+        let places: Vec<Place> = self.queues.keys().filter(|place| &*place.1 == machine).cloned().collect();
+        for place in places {
+            let entries = self.queues.remove(&place).into_iter().flatten();
+            entries.filter(|entry| entry.stage == Stage::Claiming).for_each(|mut entry| self.withdraw(&mut entry));
+        }
+    }
+
+    /// Claims are delivered in a view whose replicas are merged.
+    pub(crate) fn decide(&mut self, resource: &Name, claims: &[(Id, Claim)]) {
+        let Some((id, claim)) = claims.first().filter(|(id, _)| id.incarnation == self.last_id.incarnation) else {
+            return;
+        };
+        self.with_queue(&(resource.clone(), claim.machine.clone()), |record, queue| {
+            let Some(at) = queue.iter().position(|it| it.stage == Stage::Claiming && it.claims.contains(id)) else {
+                return;
+            };
+            match record.check(&queue[at]) {
+                Err(refusal) if record.rules.has(Rule::DecideAtDelivery) => record.refuse(queue.remove(at), refusal),
+                _ => record.run(&mut queue[at]),
+            }
+        });
+    }
+
+    /// The replicas are merged. A claim from before may be missing in the result.
+    pub(crate) fn request_again(&mut self) {
+        self.requeue(|limit| limit);
+    }
+
+    pub(crate) fn run_unchecked(&mut self) {
+        self.requeue(|_| None);
+    }
+
+    fn requeue(&mut self, limit: impl Fn(Option<Limit>) -> Option<Limit>) {
+        for place in self.queues.keys().cloned().collect::<Vec<_>>() {
+            self.with_queue(&place, |record, queue| {
+                for entry in queue.iter_mut().filter(|entry| entry.stage != Stage::Running) {
+                    record.withdraw(entry);
+                    (entry.stage, entry.limit) = (Stage::Queued, limit(entry.limit));
+                }
+            });
+        }
+    }
+
+    /// Changes a queue, and then lets its operations go on until one has to wait.
+    fn with_queue(&mut self, place: &Place, change: impl FnOnce(&mut Record, &mut Vec<Entry>)) {
+        let mut queue = self.queues.remove(place).unwrap_or_default();
+        change(self, &mut queue);
+        while let Some(at) = queue.iter().position(|entry| entry.stage != Stage::Running) {
+            let entry = &mut queue[at];
+            if entry.operation.task == Task::Other {
+                self.run(entry);
+            } else if entry.limit.is_none() {
+                let update = self.claims_for(entry);
+                self.publish(update);
+                self.run(entry);
+            } else if entry.stage == Stage::Claiming || !self.is_settled() {
+                break;
+            } else if let Err(refusal) = self.check(entry) {
+                self.refuse(queue.remove(at), refusal);
+            } else {
+                let update = self.claims_for(entry);
+                self.broadcast(update);
+                entry.stage = Stage::Claiming;
+            }
+        }
+        if !queue.is_empty() {
+            self.queues.insert(place.clone(), queue);
+        }
+    }
+
+    fn claims_for(&mut self, entry: &mut Entry) -> Update {
+        let (role, own) = (entry.operation.role(), self.new_id());
+        let Operation { machine, resource, task, guests, .. } = entry.operation.clone();
+        let mut claims = vec![(own, Claim { machine, role, source: None, has_arrived: false })];
+        if let Task::MigrateTo(machine) = task
+            && self.rules.has(Rule::ClaimTarget)
+        {
+            claims.push((self.new_id(), Claim { machine, role, source: Some(own), has_arrived: false }));
+        }
+        entry.claims = claims.iter().map(|(id, _)| *id).collect();
+        Update::Claim { resource, claims, guests }
+    }
+
+    /// [OW-2.2]
+    fn check(&self, entry: &Entry) -> Result<(), Refusal> {
+        self.check_membership()?;
+        let Operation { machine, resource, task, .. } = &entry.operation;
+        if let Task::MigrateTo(target) = task
+            && self.is_absent_node(target)
+            && self.rules.has(Rule::TargetIsPresent)
+        {
+            return Err(Refusal::TargetAbsent(target.clone()));
+        }
+        let Some(limit) = entry.limit.filter(|_| self.rules.has(Rule::Limit)) else { return Ok(()) };
+        let role = entry.operation.role();
+        let sources: Vec<&Name> = self.sources(resource, machine).filter(|_| *task == Task::MigrateFrom).collect();
+        let is_rival = |(id, claim): &(Id, &Claim)| {
+            claim.role == role
+                && !entry.claims.contains(id)
+                && claim.machine != *machine
+                && !sources.contains(&&claim.machine)
+        };
+        let rivals = self.table.claims_on(resource).filter(is_rival).map(|(_, claim)| (&claim.machine, resource));
+        within(limit.machines, rivals.collect())?;
+        if !matches!(task, Task::Start | Task::Promote) {
+            return Ok(());
+        }
+        // A migrating instance has claims on two machines, and counts once.
+        within(
+            limit.instances,
+            self.siblings(resource, role).collect::<BTreeMap<_, _>>().into_iter().map(swap).collect(),
+        )?;
+        within(
+            limit.instances_per_machine,
+            self.siblings(resource, role).filter(|it| it.1 == machine).map(swap).collect(),
+        )
+    }
+
+    /// The other instances of a unique clone that have a claim on a role, each with its machine.
+    fn siblings<'a>(&'a self, resource: &'a str, role: Role) -> impl Iterator<Item = (&'a Name, &'a Name)> {
+        let instances = resource.find(':').into_iter().flat_map(move |colon| {
+            let prefix = &resource[..=colon];
+            self.table.claims.range(Name::from(prefix)..).take_while(move |(name, _)| name.starts_with(prefix))
+        });
+        let others = instances.filter(move |(name, _)| ***name != *resource);
+        others.flat_map(move |(name, all)| {
+            all.values().filter(move |it| it.role == role).map(move |it| (name, &it.machine))
+        })
+    }
+
+    /// The machines from which a resource has migrated to `target` ([OW-4.3]).
+    fn sources<'a>(&'a self, resource: &'a str, target: &'a Name) -> impl Iterator<Item = &'a Name> {
+        let has_arrived = |claim: &Claim| claim.has_arrived || !self.rules.has(Rule::AwaitArrival);
+        let incoming = self.table.claims_on(resource).filter(move |(_, it)| it.machine == *target && has_arrived(it));
+        incoming.filter_map(move |(_, claim)| Some(&self.table.claims.get(resource)?.get(&claim.source?)?.machine))
+    }
+
+    fn run(&mut self, entry: &mut Entry) {
+        let Operation { call, machine, resource, .. } = &entry.operation;
+        let is_open = |claim| self.table.is_migrating(resource, claim) && self.rules.has(Rule::KeepDuringMigration);
+        let seen = self.table.claims_on(resource).filter(|(_, claim)| claim.machine == *machine && !is_open(claim));
+        (entry.stage, entry.observed) = (Stage::Running, seen.map(|(id, _)| id).collect());
+        self.outputs.push_back(Output::Run(machine.clone(), *call));
+    }
+
+    fn refuse(&mut self, mut entry: Entry, refusal: Refusal) {
+        self.withdraw(&mut entry);
+        self.outputs.push_back(Output::Refuse(entry.operation.machine, entry.operation.call, refusal));
+    }
+
+    /// Ends the claims of an operation that has not run.
+    fn withdraw(&mut self, entry: &mut Entry) {
+        let ids = std::mem::take(&mut entry.claims);
+        if !ids.is_empty() {
+            self.publish(Update::Release { resource: entry.operation.resource.clone(), ids });
+        }
+    }
+
+    /// Ends the claims on the role `lowest` and higher that a result disproves ([OW-3.2]).
+    fn release(&mut self, operation: &Operation, lowest: Role, ended: Option<&Entry>, unfinished: &[Entry]) {
+        let is_own = |id: Id, claim: &Claim| id.incarnation == self.last_id.incarnation && claim.source.is_none();
+        let is_older = |id, claim| is_own(id, claim) || ended.is_some_and(|it| it.observed.contains(&id));
+        let is_in_use =
+            |id| unfinished.iter().any(|it| it.claims.contains(&id)) && self.rules.has(Rule::KeepWhileRunning);
+        let claims = self.table.claims_on(&operation.resource);
+        let here = claims.filter(|(_, claim)| claim.machine == operation.machine && claim.role >= lowest);
+        let ids: Vec<Id> =
+            here.filter(|&(id, claim)| is_older(id, claim) && !is_in_use(id)).map(|(id, _)| id).collect();
+        if !ids.is_empty() {
+            self.publish(Update::Release { resource: operation.resource.clone(), ids });
+        }
+    }
+}
