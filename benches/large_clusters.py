@@ -5,8 +5,11 @@
     benches/large_clusters.py METRONOME-BINARY hosts [COUNT]    3 members and 500 remote hosts with a service each; 100 more services on a member, which is lost
     benches/large_clusters.py METRONOME-BINARY probes [COUNT]   300 stopped resources are probed on 3 members: by this program, and by Debian's Pacemaker
     benches/large_clusters.py METRONOME-BINARY tools [COUNT]    how long tools take where 5,000 resources were probed on 3 members and 5 hosts
+    benches/large_clusters.py METRONOME-BINARY fenced OTHER-BINARY [COUNT]
+                                                                with fencing: a cold start of 1,000 services on 3 members, and a failover, by both programs.
+                                                                The other one needs an absolute path outside /tmp
 
-Needs root, iproute2 and curl. All hosts are processes of one more machine. Nobody is fenced, and monitors run every 10 s, those of the connections every 30 s.
+Needs root, iproute2 and curl. All hosts are processes of one more machine. Only `fenced` fences, and monitors run every 10 s, those of the connections every 30 s.
 All machines see the load of the real one, so `load-threshold` is out of reach.
 """
 import glob, importlib.machinery, importlib.util, os, re, shutil, statistics, sys, time
@@ -125,6 +128,55 @@ def probes(count="300"):
             machine.boot()
 
 
+def fenced(other, count="1000"):
+    count, times = int(count), {}
+    beneath.write("/usr/lib/ocf/resource.d/bench/idle", AGENT, 0o755)
+    beneath.write("/usr/sbin/fence_switch", beneath.FENCE_AGENT.replace("touch /tmp/$node/off", f"rm -f {RUNNING}/*@$node"), 0o755)
+    beneath.configure(3)
+    os.mkdir(RUNNING)
+    lines = ["property load-threshold=100000%", "rsc_defaults resource-stickiness=1", "primitive switch stonith:fence_switch params pcmk_host_list=n1,n2,n3"]
+    beneath.write("/tmp/configuration", "\n".join(lines + [f"primitive d{service} ocf:bench:idle" for service in range(count)]))
+    machines = [beneath.Machine(number) for number in (1, 2, 3)]
+
+    def seconds_until(is_done):
+        begin = time.monotonic()
+        while not is_done():
+            if time.monotonic() > begin + beneath.PATIENCE:
+                beneath.fail(f"{running('*')} services run")
+            time.sleep(0.1)
+        return time.monotonic() - begin
+
+    def power_cycle(keeps_disks):
+        for machine in machines:
+            machine.power_off()
+            if not keeps_disks:
+                shutil.rmtree(f"/tmp/{machine.name}")
+            machine.boot()
+        for path in glob.glob(f"{RUNNING}/*"):
+            os.remove(path)
+
+    for program in PROGRAM, other, other, PROGRAM:
+        for machine in machines:
+            machine.start("node", f"{program} node")
+        beneath.expect("", lambda: machines[0].says(f"{program} crm_mon -1"), "Online: [ n1 n2 n3 ]")
+        machines[0].must(f"{program} crm -F configure load update /tmp/configuration")
+        power_cycle(keeps_disks=True)
+        for machine in machines:
+            machine.start("node", f"{program} node")
+        cold = seconds_until(lambda: running("*") == count)
+        machines[0].must(f"{program} crm_resource --wait")
+        leader = re.search(r"Current DC: (\S+)", machines[0].must(f"{program} crm_mon -1"))[1]
+        lost = next(machine for machine in machines if machine.name != leader)
+        moved = running(f"*@{lost.name}")
+        lost.power_off()
+        failover = seconds_until(lambda: running(f"*@{lost.name}") == 0 and running("*") == count)
+        print(f"{program}: cold start {cold:.1f} s, failover of {moved} services {failover:.1f} s", flush=True)
+        times.setdefault(program, []).append((cold, failover))
+        power_cycle(keeps_disks=False)
+    ours, theirs = ([sum(column) for column in zip(*times[program])] for program in (PROGRAM, other))
+    print(f"against the other program: cold start {ours[0] / theirs[0]:.2f}, failover {ours[1] / theirs[1]:.2f}")
+
+
 def tools(count="5000"):
     member = cluster(5, [f"primitive d{service} ocf:bench:idle" for service in range(int(count))], int(count))[1]
     print(member.must(f"{PROGRAM} cibadmin -Q | grep -c '<lrm_rsc_op'").strip(), "lines of history; the median of five runs:")
@@ -161,7 +213,7 @@ def console(member):
 
 
 if __name__ == "__main__":
-    parts = {"members": members, "hosts": hosts, "probes": probes, "tools": tools}
+    parts = {"members": members, "hosts": hosts, "probes": probes, "fenced": fenced, "tools": tools}
     if sys.argv[1:2] == ["--inside"]:
         beneath.move_in(sys.argv[2])
         parts[sys.argv[3]](*sys.argv[4:])

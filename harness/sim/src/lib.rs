@@ -347,6 +347,8 @@ pub struct Simulation {
     check: check::Checker,
     bug: Option<Bug>,
     observer: observe::Observer,
+    /// `refusals fail`
+    refusals_fail: bool,
     /// Present with `model detailed`.
     oracles: Option<oracles::Oracles>,
     /// What waits on connections between a node and a remote host that are cut off from each other.

@@ -32,7 +32,8 @@ impl Simulation {
     pub(super) fn judge_refusals(&mut self, at: NodeIx) {
         while let Some(refusal) = self.hosts[at].node.as_mut().and_then(|node| node.parts().1.poll_refusal()) {
             // The source of a migration is active until the target is.
-            if refusal.task != "migrate_to" && !self.is_status_falsified() {
+            if refusal.task != "migrate_to" && (self.refusals_fail || self.bug.is_some()) && !self.is_status_falsified()
+            {
                 let (before, mut after) = (self.active_instances().clone(), self.active_instances().clone());
                 let role = if refusal.task == "promote" { Role::Promoted } else { Role::Started };
                 after

@@ -193,7 +193,7 @@ fn builder(script: &Script, seed: u64, options: &RunOptions, extra: &[At<Event>]
     }
     (builder.bug, builder.launcher) = (script.bug, script.launcher);
     (builder.ideal_agents, builder.durations) = (script.ideal_agents, script.durations.clone());
-    builder.detailed = script.detailed;
+    (builder.detailed, builder.refusals_fail) = (script.detailed, script.refusals_fail);
     if let Some(mutation) = options.mutation.or(scenario.mutation) {
         builder = builder.mutation(mutation);
     }

@@ -197,7 +197,10 @@ impl Simulation {
         let host = &mut self.hosts[at];
         host.processes.node_state.apply(message.clone());
         match message {
-            Message::Ends(ExitReason::Left) => host.processes.node_state = NodeState::default(),
+            Message::Ends(ExitReason::Left) => {
+                let left = std::mem::take(&mut host.processes.node_state);
+                left.resources().for_each(|(name, it)| host.processes.node_state.apply(Message::Active(name, it)));
+            }
             Message::Ends(ExitReason::StaysDown) if host.processes.guarded => {
                 let notice = host.node.as_mut().and_then(|node| node.parts().1.last_notice());
                 notice.iter().for_each(|notice| self.send_notice(at, notice));

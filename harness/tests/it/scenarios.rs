@@ -81,7 +81,9 @@ fn regression_scenarios_hold() {
     for entry in std::fs::read_dir(folder).expect("the folder of regression scenarios") {
         let path = entry.expect("an entry").path();
         let text = std::fs::read_to_string(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
-        let trace = Script::read(&text).unwrap_or_else(|e| panic!("{}:{e}", path.display()));
+        let mut trace = Script::read(&text).unwrap_or_else(|e| panic!("{}:{e}", path.display()));
+        // The others are about plans, whose faults the ownership record must not hide.
+        trace.refusals_fail = !path.file_name().unwrap().to_string_lossy().starts_with("ownership-");
         let outcome = trace
             .run(trace.scenario.seed.expect("a regression scenario has a seed"), &RunOptions::default())
             .expect("a valid scenario");
@@ -134,6 +136,24 @@ fn every_rule_has_a_bug_that_it_finds() {
     let mut rules = Mutation::ALL.map(|(_, mutation)| mutation.breaks()).to_vec();
     rules.extend(Bug::ALL.iter().map(|bug| bug.breaks()));
     assert!((1..=13).all(|rule| rules.contains(&rule)), "{rules:?}");
+}
+
+/// Only the ownership record keeps a coordinator that plans from a falsified status from running services twice.
+#[test]
+fn a_falsified_status_doubles_nothing_unless_the_record_is_off() {
+    let run = |bug, seed| {
+        let mut script = read("web-faults.scenario");
+        script.bug = Some(bug);
+        let options = RunOptions { faults: Some(Faults::standard()), stable_at_end: true, ..RunOptions::default() };
+        script.run(seed, &options).expect("a valid scenario")
+    };
+    let doubled = |seed| run(Bug::FalsifyStatusWithoutRecord, seed).broken.is_some_and(|it| it.invariant == Some(3));
+    let seeds: Vec<u64> = (0..20).filter(|&seed| doubled(seed)).take(3).collect();
+    assert_eq!(seeds.len(), 3);
+    for seed in seeds {
+        let outcome = run(Bug::FalsifyStatus, seed);
+        assert!(outcome.is_ok() && outcome.simulation.refusals().count() > 0, "{seed}: {:?}", outcome.broken);
+    }
 }
 
 #[test]

@@ -101,7 +101,7 @@ impl Guard {
         if self.may_disarm {
             // First, because a record must never name a watchdog that is stopped.
             match self.record.take() {
-                Some(record) if self.left => record.remove(),
+                Some(record) if self.left => record.close(),
                 Some(mut record) => _ = record.claim(None),
                 None => {}
             }

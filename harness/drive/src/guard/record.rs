@@ -114,10 +114,11 @@ impl Record {
         self.rewrite()
     }
 
-    /// The node has left cleanly, and stopped its watchdog.
-    pub(super) fn remove(self) {
+    /// The node has left cleanly, and stopped its watchdog. Only the resources that it leaves running stay recorded.
+    pub(super) fn close(mut self) {
+        self.state.apply(Message::WatchdogFencing(false));
         // A record that stays only makes the next process more careful.
-        let _ = fs::remove_file(&self.path);
+        let _ = if self.state.resources().next().is_none() { fs::remove_file(&self.path) } else { self.claim(None) };
     }
 
     pub(super) fn note(&mut self, message: &Message) -> io::Result<()> {
@@ -170,6 +171,23 @@ mod tests {
         fs::write(path_of(&socket), format!("{text}{}", r#"{"Inactive":"web"}"#)).unwrap();
         Record::read(&socket, true).rewrite().unwrap();
         assert_eq!(fs::read_to_string(path_of(&socket)).unwrap(), text);
+    }
+
+    #[test]
+    fn only_running_resources_outlast_a_clean_exit() {
+        let folder = tempfile::tempdir().unwrap();
+        let socket = folder.path().join("s");
+        let agent = agents::standard::AgentName::ocf("test", "A");
+        let active = serde_json::json!({"Active": ["db", {"agent": agent, "parameters": {}, "promoted": false}]});
+        for (message, left) in [(serde_json::from_value(active).unwrap(), 1), (Message::Inactive("db".into()), 0)] {
+            let mut record = Record::read(&socket, false);
+            record.claim(Some(("dog".into(), Duration::from_secs(5)))).unwrap();
+            record.note(&message).unwrap();
+            record.close();
+            let next = Record::read(&socket, false);
+            assert_eq!((next.state.resources().count(), next.header.watchdog), (left, None));
+            assert_eq!(next.path.exists(), left > 0);
+        }
     }
 
     #[test]

@@ -324,3 +324,37 @@ impl Services {
         }
     }
 }
+
+/// A message of each kind, for the test that pins their bytes.
+#[cfg(test)]
+pub(crate) fn samples() -> Vec<Message> {
+    use harness_ownership::{Limit, Operation, Outcome, Task};
+    let mut record = Record::new(member(1), 7);
+    let mut contents = vec![Content::WithoutIntroduction([2].into()), Content::Refused(Box::new(Dispute::sample()))];
+    let (task, guests) = (Task::MigrateTo("guest".into()), vec![("vm".into(), "guest".into())]);
+    let migration = Operation { call: 1, machine: member(1), resource: "db".into(), task, guests };
+    let view = |id| View { id, sequence: 4, members: [member(1)].into(), stayed: [member(1)].into() };
+    let steps: [&dyn Fn(&mut Record); 10] = [
+        &|record| record.handle_view(view(1)),
+        &Record::enter,
+        &|record| record.request(migration.clone(), Some(Limit::ONE)),
+        &|record| record.handle_result(&migration, Outcome::Migrated),
+        &|record| record.handle_fencing_began("f".into(), member(2)),
+        &|record| record.handle_view(view(2)),
+        &|record| record.handle_result(&migration, Outcome::Stopped),
+        &|record| record.handle_connected("far".into()),
+        &Record::leave,
+        &|record| record.declare_down(member(2)),
+    ];
+    record.handle_quorum(true);
+    for step in steps {
+        step(&mut record);
+        while let Some(output) = record.poll_output() {
+            if let Output::Broadcast(message) = output {
+                record.handle_message(&member(1), message.clone());
+                contents.push(Content::Record(message));
+            }
+        }
+    }
+    contents.into_iter().map(Message).collect()
+}

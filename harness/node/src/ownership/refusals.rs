@@ -43,6 +43,14 @@ pub(super) struct Dispute {
     obstacles: Vec<(Name, Option<Name>)>,
 }
 
+#[cfg(test)]
+impl Dispute {
+    pub(super) fn sample() -> Self {
+        let agent = Primitive { id: "db".into(), agent: Some("Dummy".into()), ..Primitive::default() };
+        Dispute { agent, obstacles: vec![(member(2), Some("db".into())), (member(3), None)] }
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Refusals {
     /// The first and the last time at which an obstacle caused a refusal, if its machine may need fencing.

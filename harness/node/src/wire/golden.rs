@@ -288,6 +288,7 @@ fn written(format: u32) -> Vec<String> {
         ownership: false,
     };
     let later = Introduction { reads_bulk: true, ..introduction.clone() };
+    let newest = Introduction { concurrent_transitions: true, ownership: true, ..later.clone() };
     let question = RecordQuestion::new("events").between(Some(1_767_225_600_000), None).after(41);
     let part = RecordPart::new(vec![66, 90, 104], true, Some(42));
     let first = samples().into_iter().map(|(kind, envelope)| (kind, Message::First(envelope)));
@@ -299,8 +300,10 @@ fn written(format: u32) -> Vec<String> {
         ("finding-none".to_owned(), Message::Finding(Finding { to: 1, number: (300, 7), found: Err("no".into()) })),
         ("introduction-orders".to_owned(), Message::Introduction(later)),
         ("orders".to_owned(), Message::Orders(orders())),
+        ("introduction-ownership".to_owned(), Message::Introduction(newest)),
     ];
-    let all = first.chain(newer.into_iter().filter(|_| format > 1));
+    let ownership = crate::ownership::samples().into_iter().map(|it| ("ownership".to_owned(), Message::Ownership(it)));
+    let all = first.chain(newer.into_iter().chain(ownership).filter(|_| format > 1));
     let hex = |bytes: Vec<u8>| bytes.iter().map(|b| format!("{b:02x}")).collect::<String>();
     all.map(|(kind, message)| format!("{kind} {}", hex(message.encode(STAMP, format)))).collect()
 }

@@ -41,7 +41,12 @@ fn every_kind_round_trips_in_every_format() {
         Message::Introduction(introduction()),
         Message::Introduction(Introduction { ownership: false, ..introduction() }),
         Message::Introduction(Introduction { concurrent_transitions: false, ownership: false, ..introduction() }),
-        Message::Introduction(Introduction { reads_bulk: false, concurrent_transitions: false, ownership: false, ..introduction() }),
+        Message::Introduction(Introduction {
+            reads_bulk: false,
+            concurrent_transitions: false,
+            ownership: false,
+            ..introduction()
+        }),
         Message::Orders(orders()),
         Message::Confirmation(Confirmation { format: 2, without: vec!["n3".into()] }),
     ] {

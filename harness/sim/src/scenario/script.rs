@@ -65,6 +65,8 @@ pub struct Script {
     pub durations: BTreeMap<(String, String), Duration>,
     /// `model detailed`
     pub(crate) detailed: bool,
+    /// `refusals fail`: an order that would break rule 3 fails the run, although the ownership record refuses it.
+    pub refusals_fail: bool,
     /// `marks off`
     pub(crate) without_marks: bool,
     /// Runs each [`Step::Command`]. It is not part of the file.
@@ -198,6 +200,11 @@ impl Script {
                 words.expect("detailed")?;
                 self.detailed = true;
             }
+            (Some("refusals"), _) => {
+                words.next("")?;
+                words.expect("fail")?;
+                self.refusals_fail = true;
+            }
             (Some("marks"), _) => {
                 words.next("")?;
                 words.expect("off")?;
@@ -323,6 +330,7 @@ impl Script {
         [
             (self.ideal_agents, "agents ideal\n"),
             (self.detailed, "model detailed\n"),
+            (self.refusals_fail, "refusals fail\n"),
             (self.without_marks, "marks off\n"),
         ]
         .into_iter()

@@ -35,8 +35,14 @@ impl Base {
     pub(super) fn new(script: &Script, seed: u64, from: Duration) -> Result<Self, BuildError> {
         script.run(seed, &RunOptions { until: Some(Duration::ZERO), ..RunOptions::default() })?;
         let last = last_event(script, &[]);
-        let mut script =
-            Script { detailed: true, without_marks: true, spared: None, confirmed: Vec::new(), ..script.clone() };
+        let mut script = Script {
+            detailed: true,
+            refusals_fail: true,
+            without_marks: true,
+            spared: None,
+            confirmed: Vec::new(),
+            ..script.clone()
+        };
         let scenario = &mut script.scenario;
         (scenario.seed, scenario.settles, scenario.until) = (Some(seed), true, None);
         scenario.recoveries.clear();

@@ -49,7 +49,8 @@ impl Script {
         rare::draw(&mut draw, &mut cluster);
         cluster.unblock();
         let text = cluster.write(seed);
-        Script::read(&text).unwrap_or_else(|error| panic!("a drawn scenario is wrong at {error}\n{text}"))
+        let script = Script::read(&text).unwrap_or_else(|error| panic!("a drawn scenario is wrong at {error}\n{text}"));
+        Script { refusals_fail: true, ..script }
     }
 }
 
