@@ -305,7 +305,7 @@ impl Services {
         }
         self.take_peers_timeout(now);
         self.expire_notices(now);
-        self.expire_refusals(now);
+        self.take_refusals_timeout(now);
         for (run, agent) in self.runs.late(now) {
             self.outputs.push_back(Output::Kill { run, scope: KillScope::Group });
             self.controller.handle_agent(now, agent, None);

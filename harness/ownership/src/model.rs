@@ -157,6 +157,7 @@ impl Node {
         record.rules.without = without;
         record.set_nodes((0..NODES).map(name).collect());
         recorded.into_iter().for_each(|role| record.note_active(&operation(node, 0, Order::Probe), role));
+        record.note_inheritance_complete();
         let (outbox, orders, running, broken) = Default::default();
         Arc::new(Node { record, ring: None, outbox, orders, running, seen: None, recorded, broken, is_leaving: false })
     }
@@ -600,8 +601,10 @@ fn each_rule_is_needed() {
     ];
     for (rule, beginnings, limits) in cases {
         let cluster = Cluster { beginnings, bounds: bounds(limits), without: Some(rule), is_clone: false };
-        println!("{:?}", explore(cluster).is_some());
-        println!("{:?}", explore(Cluster { without: None, ..cluster }).is_none());
+        assert!(explore(cluster).is_some(), "{rule:?} is not needed");
+        if is_full() {
+            assert_eq!(explore(Cluster { without: None, ..cluster }), None);
+        }
     }
 }
 

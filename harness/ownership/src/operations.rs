@@ -40,7 +40,7 @@ pub struct Operation {
 pub struct Limit {
     /// To one resource, on different machines.
     pub machines: usize,
-    /// To different instances of a unique clone.
+    /// To all instances of its primitive.
     pub instances: usize,
     /// The same on one machine.
     pub instances_per_machine: usize,
@@ -115,13 +115,9 @@ impl Operation {
 }
 
 /// Checks that there is room beside these machines and their resources.
-fn within(limit: usize, owners: BTreeSet<(&Name, &Name)>) -> Result<(), Refusal> {
+fn within(limit: usize, owners: &BTreeSet<(&Name, &Name)>) -> Result<(), Refusal> {
     let owned = || owners.iter().map(|&(machine, resource)| (machine.clone(), resource.clone())).collect();
     if owners.len() < limit { Ok(()) } else { Err(Refusal::Owned(owned())) }
-}
-
-fn swap<T>((a, b): (T, T)) -> (T, T) {
-    (b, a)
 }
 
 impl Record {
@@ -155,7 +151,25 @@ impl Record {
                 }
                 _ => {}
             }
+            if let (Outcome::Unpromoted | Outcome::Active(_), Some(ended)) = (outcome, &ended) {
+                record.end_migrations(ended, queue);
+            }
         });
+    }
+
+    /// A resource is still on the source of earlier migrations, so they have failed ([OW-4.2]). Their claims on the source
+    /// are replaced.
+    fn end_migrations(&mut self, ended: &Entry, unfinished: &[Entry]) {
+        let Operation { resource, machine, guests, .. } = ended.operation.clone();
+        let sources = self.table.claims_on(&resource).filter(|(_, it)| !it.has_arrived).filter_map(|(_, it)| it.source);
+        let is_over = |id: &Id| ended.observed.contains(id) && !unfinished.iter().any(|it| it.claims.contains(id));
+        let ids: Vec<Id> = sources.filter(is_over).collect();
+        if !ids.is_empty() {
+            let claims =
+                vec![(self.new_id(), Claim { machine, role: Role::Started, source: None, has_arrived: false })];
+            self.publish(Update::Claim { resource: resource.clone(), claims, guests });
+            self.publish(Update::Release { resource, ids });
+        }
     }
 
     /// Records that a resource may have this role, and so be active, on the machine of an operation ([OW-2.3]).
@@ -263,8 +277,11 @@ impl Record {
 
     /// [OW-2.2]
     fn check(&self, entry: &Entry) -> Result<(), Refusal> {
-        self.check_membership()?;
         let Operation { machine, resource, task, .. } = &entry.operation;
+        let has_arrived = |(_, claim): (Id, &Claim)| claim.machine == *machine && claim.has_arrived;
+        if !(*task == Task::MigrateFrom && self.table.claims_on(resource).any(has_arrived)) {
+            self.check_membership()?;
+        }
         if let Task::MigrateTo(target) = task
             && self.is_absent_node(target)
             && self.rules.has(Rule::TargetIsPresent)
@@ -281,30 +298,30 @@ impl Record {
                 && !sources.contains(&&claim.machine)
         };
         let rivals = self.table.claims_on(resource).filter(is_rival).map(|(_, claim)| (&claim.machine, resource));
-        within(limit.machines, rivals.collect())?;
+        let mut owners: BTreeSet<(&Name, &Name)> = rivals.collect();
+        within(limit.machines, &owners)?;
         if !matches!(task, Task::Start | Task::Promote) {
             return Ok(());
         }
+        let siblings: BTreeSet<_> = self.siblings(resource, role).collect();
+        within(limit.instances_per_machine, &siblings.iter().copied().filter(|it| it.0 == machine).collect())?;
         // A migrating instance has claims on two machines, and counts once.
-        within(
-            limit.instances,
-            self.siblings(resource, role).collect::<BTreeMap<_, _>>().into_iter().map(swap).collect(),
-        )?;
-        within(
-            limit.instances_per_machine,
-            self.siblings(resource, role).filter(|it| it.1 == machine).map(swap).collect(),
-        )
+        let mut counted = BTreeSet::new();
+        owners.extend(siblings.into_iter().filter(|(_, name)| !name.contains(':') || counted.insert(*name)));
+        within(limit.instances, &owners)
     }
 
-    /// The other instances of a unique clone that have a claim on a role, each with its machine.
+    /// The machines and names of the other instances of a primitive that have a claim on a role. Its clone may have been
+    /// anonymous or unique when they were started.
     fn siblings<'a>(&'a self, resource: &'a str, role: Role) -> impl Iterator<Item = (&'a Name, &'a Name)> {
-        let instances = resource.find(':').into_iter().flat_map(move |colon| {
-            let prefix = &resource[..=colon];
-            self.table.claims.range(Name::from(prefix)..).take_while(move |(name, _)| name.starts_with(prefix))
-        });
-        let others = instances.filter(move |(name, _)| ***name != *resource);
+        let primitive = resource.split_once(':').map_or(resource, |(name, _)| name);
+        let prefix = Name::from(format!("{primitive}:"));
+        let numbered =
+            self.table.claims.range(prefix.clone()..).take_while(move |(name, _)| name.starts_with(&*prefix));
+        let others =
+            numbered.chain(self.table.claims.get_key_value(primitive)).filter(move |(name, _)| ***name != *resource);
         others.flat_map(move |(name, all)| {
-            all.values().filter(move |it| it.role == role).map(move |it| (name, &it.machine))
+            all.values().filter(move |it| it.role == role).map(move |it| (&it.machine, name))
         })
     }
 

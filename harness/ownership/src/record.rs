@@ -2,7 +2,7 @@
 
 use crate::operations::{Queues, Refusal};
 use crate::rules::{Rule, Rules};
-use crate::table::{Id, Name, Table, Update};
+use crate::table::{Claim, Id, Name, Table, Update};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -33,9 +33,20 @@ enum Content {
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct Report {
     is_in_sync: bool,
-    was_in_sync: bool,
+    knowledge: Knowledge,
     last_quorum: u64,
     table: Table,
+}
+
+/// Which claims of its own machine a process knows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+enum Knowledge {
+    /// Earlier processes may have left any.
+    Partial,
+    /// All but those for incoming migrations, which other nodes have made.
+    Local,
+    /// All: it has been an in-sync replica.
+    Complete,
 }
 
 /// The reports so far, and the updates that were delivered meanwhile.
@@ -74,8 +85,7 @@ pub struct Record {
     merge: Option<Merge>,
     /// Whether no claim can be granted without this process ([OW-5.1]).
     is_in_sync: bool,
-    /// Whether it has ever been so. From then on it knows all claims of its own machine.
-    was_in_sync: bool,
+    knowledge: Knowledge,
     /// Its request to become an in-sync replica.
     entering: Option<Id>,
     /// The sequence of the last view with quorum in which it has merged.
@@ -98,7 +108,7 @@ impl Record {
             is_suspended: true,
             merge: None,
             is_in_sync: false,
-            was_in_sync: false,
+            knowledge: Knowledge::Partial,
             entering: None,
             last_quorum: 0,
         }
@@ -107,6 +117,11 @@ impl Record {
     /// The next output; drain until `None` after every input.
     pub fn poll_output(&mut self) -> Option<Output> {
         self.outputs.pop_front()
+    }
+
+    /// Declares that [`Record::note_active`] has been called for all that earlier processes may have left running.
+    pub fn note_inheritance_complete(&mut self) {
+        self.knowledge = Knowledge::Local;
     }
 
     /// Names the configured nodes.
@@ -139,8 +154,8 @@ impl Record {
             // Only to save space: those members have the same table, and report their own claims.
             table.retain_claims(|_, _, claim| claim.machine == self.me || !view.stayed.contains(&claim.machine));
         }
-        let Record { is_in_sync, was_in_sync, last_quorum, .. } = *self;
-        let report = Box::new(Report { is_in_sync, was_in_sync, last_quorum, table });
+        let Record { is_in_sync, knowledge, last_quorum, .. } = *self;
+        let report = Box::new(Report { is_in_sync, knowledge, last_quorum, table });
         self.outputs.push_back(Output::Broadcast(Message(Content::Report { view: view.id, report })));
         (self.view, self.merge, self.is_suspended, self.entering) = (view, Some(Merge::default()), false, None);
     }
@@ -155,7 +170,9 @@ impl Record {
                 match update {
                     Update::Enter { id, .. } if self.entering == Some(id) => {
                         (self.entering, self.is_in_sync) = (None, self.is_complete());
-                        self.was_in_sync |= self.is_in_sync;
+                        if self.is_in_sync {
+                            self.knowledge = Knowledge::Complete;
+                        }
                     }
                     Update::Claim { resource, claims, .. } if self.is_settled() => self.decide(&resource, &claims),
                     _ => {}
@@ -248,6 +265,11 @@ impl Record {
         self.table.claims_on(resource).map(|(_, claim)| &claim.machine)
     }
 
+    /// The VM or container that a guest with claims runs in.
+    pub fn launcher_of(&self, guest: &str) -> Option<&Name> {
+        self.table.guests.iter().find(|(_, name)| &***name == guest).map(|(launcher, _)| launcher)
+    }
+
     pub(crate) fn is_absent_node(&self, machine: &Name) -> bool {
         self.nodes.contains(machine) && !self.view.members.contains(machine)
     }
@@ -328,10 +350,14 @@ fn merged(reports: &BTreeMap<Name, Report>, rules: Rules) -> Table {
     let mut best = reports.values().filter(|report| Some(rank(report)) == highest).map(|report| &report.table);
     let mut table = best.next().cloned().unwrap_or_default();
     best.for_each(|other| table.intersect(other));
-    let inherits = |report: &Report| !report.was_in_sync && rules.has(Rule::InheritClaims);
-    table.retain_claims(|_, _, claim| reports.get(&claim.machine).is_none_or(inherits));
+    let inherits = |claim: &Claim, report: &Report| match report.knowledge {
+        Knowledge::Partial => true,
+        Knowledge::Local => claim.source.is_some() && rules.has(Rule::InheritClaims),
+        Knowledge::Complete => false,
+    };
+    table.retain_claims(|_, _, claim| reports.get(&claim.machine).is_none_or(|report| inherits(claim, report)));
     for (node, report) in reports {
-        if report.was_in_sync || rules.has(Rule::AddOwnClaims) {
+        if report.knowledge == Knowledge::Complete || rules.has(Rule::AddOwnClaims) {
             table.add_claims_of(node, &report.table);
         }
         *table.in_sync.entry(node.clone()).or_insert(true) &= report.is_in_sync;

@@ -94,7 +94,7 @@ pub(crate) struct Table {
     /// Whether a node may be an in-sync replica. Nothing is known of one without an entry.
     pub(crate) in_sync: BTreeMap<Name, bool>,
     /// The guest of each launcher, which is its VM or container.
-    guests: BTreeMap<Name, Name>,
+    pub(crate) guests: BTreeMap<Name, Name>,
     /// Oldest first.
     fencings: Vec<Fencing>,
     /// A quorum that has been together since all that is known of nodes was true, if there is one ([OW-5.2]).

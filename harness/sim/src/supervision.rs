@@ -62,6 +62,8 @@ pub(super) struct Processes {
     /// Agents that the running executor has adopted, with its number for the run.
     adopted: BTreeMap<Pid, RunId>,
     last_pid: Pid,
+    /// Whether a node has run since the machine booted.
+    has_run: bool,
 }
 
 impl Supervision {
@@ -114,7 +116,7 @@ impl Processes {
     pub(super) fn power_off(&mut self) {
         self.kill_supervisors();
         self.watchdog.iter_mut().for_each(Watchdog::disarm);
-        (self.node_state, self.agents, self.runs, self.adopted) = Default::default();
+        (self.node_state, self.agents, self.runs, self.adopted, self.has_run) = Default::default();
     }
 }
 
@@ -182,6 +184,9 @@ impl Simulation {
         let processes = &mut host.processes;
         // `metronome node` always records its active resources.
         let has_record = processes.guarded || processes.watchdog.is_some() || is_detailed;
+        if !std::mem::replace(&mut processes.has_run, true) {
+            host.node.iter_mut().for_each(|node| node.parts().1.note_inheritance_complete());
+        }
         let Some(node) = host.node.as_mut().filter(|_| has_record) else { return };
         node.parts().1.supervise(&std::mem::take(&mut processes.node_state), true);
         let others =

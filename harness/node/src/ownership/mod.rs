@@ -54,6 +54,8 @@ pub(crate) struct Ownership {
     /// This node has left the in-sync replicas because it may have survived a fencing.
     may_be_fenced: bool,
     is_shutting_down: bool,
+    /// A node of the type `ping` is never fenced, so it must not become an in-sync replica.
+    is_ping: bool,
     /// Only a simulation sets this.
     is_disabled: bool,
     /// Operations that wait for the record's answer, by machine and call.
@@ -73,6 +75,7 @@ impl Ownership {
             is_taking_over: false,
             may_be_fenced: false,
             is_shutting_down: false,
+            is_ping: false,
             is_disabled: false,
             waiting: BTreeMap::new(),
             limits: None,
@@ -111,10 +114,10 @@ fn member_id(machine: &str) -> Option<NodeId> {
     machine.strip_prefix('#')?.parse().ok()
 }
 
-/// The ids and names of the members in the configuration.
+/// The ids and names of the members in the configuration that may run resources.
 fn configured_members(cib: &cib_core::xml::Document) -> impl Iterator<Item = (NodeId, &str)> {
     let nodes = cib.path(cib.root(), &["configuration", "nodes"]).into_iter().flat_map(|all| cib.children(all));
-    let members = nodes.filter(|&node| cib.attr(node, "type").is_none_or(|kind| kind != "remote"));
+    let members = nodes.filter(|&node| cib.attr(node, "type").is_none_or(|kind| kind == "member"));
     members.filter_map(|node| Some((cib.id(node)?.parse().ok()?, cib.attr(node, "uname")?)))
 }
 
@@ -144,6 +147,14 @@ impl Services {
         self.ownership.limits = None;
         let nodes = configured_members(self.cib()).map(|(id, _)| member(id)).collect();
         self.ownership.record.set_nodes(nodes);
+        let (cib, id) = (self.cib(), self.config.id.to_string());
+        let mut entries =
+            cib.path(cib.root(), &["configuration", "nodes"]).into_iter().flat_map(|all| cib.children(all));
+        self.ownership.is_ping =
+            entries.any(|node| cib.id(node) == Some(&id) && cib.attr(node, "type") == Some("ping"));
+        if self.ownership.is_ping {
+            self.ownership.record.leave();
+        }
         self.update_ownership_quorum(now);
     }
 
@@ -293,13 +304,13 @@ impl Services {
 
     /// Makes this node an in-sync replica as soon as a coordinator expects it to be up, and would fence it if it is lost.
     fn join_replicas(&mut self, now: Duration) {
-        let Ownership { record, is_shutting_down, .. } = &self.ownership;
+        let Ownership { record, is_shutting_down, is_ping, .. } = &self.ownership;
         let has_joined =
             matches!(self.state(), State::NotDc | State::PolicyEngine | State::TransitionEngine | State::Idle);
         let has_quorum = self.quorate || self.controller.options().ignores_quorum;
         if record.is_in_sync() {
             (self.ownership.is_taking_over, self.ownership.may_be_fenced) = (false, false);
-        } else if has_joined && has_quorum && record.is_settled() && !is_shutting_down {
+        } else if has_joined && has_quorum && record.is_settled() && !is_shutting_down && !is_ping {
             self.excuse_absent_nodes(now);
             // The result of a fencing can be lost with the node that asked for it.
             let has_ended = |id: &Name| self.fencer.history().iter().any(|it| it.id.0 == **id && it.state.is_final());
@@ -314,9 +325,10 @@ impl Services {
 
     /// Declares the absent nodes down that the coordinator does not fence by configuration ([OW-6]).
     fn excuse_absent_nodes(&mut self, now: Duration) {
+        let is_settled = self.ownership.record.is_settled();
         let unknown: Vec<Name> = self.ownership.record.unknown().cloned().collect();
         let Ownership { is_taking_over, may_be_fenced, .. } = self.ownership;
-        for node in unknown {
+        for node in unknown.into_iter().filter(|_| is_settled) {
             let limits = self.limits(now);
             if is_taking_over || !limits.fences_unseen || (may_be_fenced && limits.start_nothing.contains(&node)) {
                 self.ownership.record.declare_down(node);

@@ -28,7 +28,8 @@ pub(crate) fn outcome(task: &str, interval_ms: u64, report: &Report, on_fail: Op
         "start" | "migrate_from" if is_ok => Outcome::Active(Role::Started),
         "monitor" if PROMOTED.contains(&report.rc) => Outcome::Active(Role::Promoted),
         "monitor" if is_done && UNPROMOTED.contains(&report.rc) => Outcome::Unpromoted,
-        "monitor" => Outcome::Active(Role::Started),
+        // The coordinator stops a resource whose probe has failed.
+        "monitor" if interval_ms == 0 => Outcome::Active(Role::Started),
         _ => Outcome::Unknown,
     }
 }
@@ -66,6 +67,9 @@ impl Services {
         let (role, has_quorum) = (operation.role(), self.quorate);
         let is_checked = operation.task != Task::Other && !is_off && !self.ownership.is_disabled;
         let limit = is_checked.then(|| self.limits(now).of_role(&asked.resource, role, has_quorum)).flatten();
+        if limit.is_some() {
+            self.excuse_absent_nodes(now);
+        }
         self.ownership.waiting.insert((operation.machine.clone(), operation.call), asked);
         self.ownership.record.request(operation, limit);
     }
@@ -82,6 +86,12 @@ impl Services {
     pub(crate) fn inherit_claim(&mut self, resource: &str, is_promoted: bool) {
         let operation = self.operation_on(Duration::ZERO, None, resource, 0);
         self.ownership.record.note_active(&operation, if is_promoted { Role::Promoted } else { Role::Started });
+    }
+
+    /// Earlier processes have left nothing on this machine but what [`Services::supervise`] is told, if it is called.
+    #[doc(hidden)]
+    pub fn note_inheritance_complete(&mut self) {
+        self.ownership.record.note_inheritance_complete();
     }
 
     pub(crate) fn note_remote_connected(&mut self, remote: &str) {

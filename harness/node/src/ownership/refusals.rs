@@ -13,10 +13,12 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-/// How long a refusal has effects. A plan that fails is repeated at least once a minute.
+/// How long a refusal is remembered. A plan that fails is repeated at least once a minute.
 const LIFETIME: Duration = Duration::from_secs(120);
 /// How long refusals have to go on until a remote node is fenced. It may be about to be connected, and probed.
 const CONNECT_TIME: Duration = Duration::from_secs(10);
+/// How often obstacles are reviewed. A change of the node list starts no plan by itself.
+const REVIEW_INTERVAL: Duration = Duration::from_secs(5);
 
 const PREFIX: &str = "Refused the ";
 const OWNED: &str = "it may still run on ";
@@ -35,12 +37,14 @@ pub struct RefusedOperation {
     pub owners: Vec<String>,
 }
 
+/// A machine, with the resource that it has a claim on; without one if it is not accounted for.
+type Obstacle = (Name, Option<Name>);
+
 /// Tells all members what is in the way of an operation.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(super) struct Dispute {
     agent: Primitive,
-    /// Machines, each with the resource that it has a claim on; without one if it is unaccounted for.
-    obstacles: Vec<(Name, Option<Name>)>,
+    obstacles: Vec<Obstacle>,
 }
 
 #[cfg(test)]
@@ -54,7 +58,8 @@ impl Dispute {
 #[derive(Debug, Default)]
 pub(super) struct Refusals {
     /// The first and the last time at which an obstacle caused a refusal, if its machine may need fencing.
-    obstacles: BTreeMap<(Name, Option<Name>), (Duration, Duration)>,
+    obstacles: BTreeMap<Obstacle, (Duration, Duration)>,
+    next_review: Option<Duration>,
     /// When this node last refused an operation of a resource, and whether an attribute says why.
     resources: BTreeMap<String, (Duration, bool)>,
     /// For a simulation.
@@ -63,7 +68,7 @@ pub(super) struct Refusals {
 
 impl Refusals {
     pub(super) fn poll_timeout(&self) -> Option<Duration> {
-        self.resources.values().map(|(last, _)| *last + LIFETIME).min()
+        self.resources.values().map(|(last, _)| *last + LIFETIME).chain(self.next_review).min()
     }
 }
 
@@ -84,7 +89,7 @@ impl Services {
     }
 
     pub(super) fn refuse(&mut self, now: Duration, operation: &Operation, refusal: Refusal) {
-        let obstacles: Vec<(Name, Option<Name>)> = match &refusal {
+        let obstacles: Vec<Obstacle> = match &refusal {
             Refusal::TargetAbsent(_) => Vec::new(),
             Refusal::Unaccounted(nodes) => nodes.iter().map(|node| (node.clone(), None)).collect(),
             Refusal::Owned(claims) => claims.iter().map(|(by, on)| (by.clone(), Some(on.clone()))).collect(),
@@ -132,15 +137,16 @@ impl Services {
             let is_configured = configured_members(self.cib()).any(|member| member.0 == id);
             return !is_configured && self.config.totem.node(id).is_none() && !self.members.contains(&id);
         }
-        match self.limits(now).remotes.get(machine).cloned() {
-            Some(launcher) => launcher.is_some_and(|it| self.ownership.record.owners(&it).next().is_none()),
-            None => !self.controller.remotes().any(|remote| remote.member && *remote.name == **machine),
+        let configured = self.limits(now).remotes.get(machine).cloned();
+        let record = &self.ownership.record;
+        match configured.as_ref().and_then(Option::as_ref).or(record.launcher_of(machine)) {
+            Some(launcher) => record.owners(launcher).next().is_none(),
+            None => configured.is_none() && !self.controller.remotes().any(|it| it.member && *it.name == **machine),
         }
     }
 
     /// Each owner that can be reached probes its resource again. The others have to be fenced.
     pub(super) fn take_dispute(&mut self, now: Duration, dispute: &Dispute) {
-        self.ownership.refusals.obstacles.retain(|_, (_, last)| now < *last + LIFETIME);
         for obstacle @ (machine, resource) in &dispute.obstacles {
             let remote = self.remote_hosts().any(|(name, _)| name == &**machine).then_some(&**machine);
             if let Some(resource) = resource.as_ref().filter(|_| remote.is_some() || *machine == member(self.config.id))
@@ -150,23 +156,30 @@ impl Services {
             }
             if member_id(machine).is_none_or(|id| !self.in_group.contains(&id)) {
                 self.ownership.refusals.obstacles.entry(obstacle.clone()).or_insert((now, now)).1 = now;
+                self.ownership.refusals.next_review.get_or_insert(now + REVIEW_INTERVAL);
             }
         }
     }
 
+    /// Whether an obstacle is still in the way, and not on a member that can remove it. A remote host may have been
+    /// connected and probed since, so there only recent refusals count.
+    fn persists(&self, now: Duration, (machine, resource): &Obstacle, last: Duration) -> bool {
+        let record = &self.ownership.record;
+        let is_in_the_way = match resource {
+            Some(resource) => record.owners(resource).any(|owner| owner == machine),
+            None => record.unaccounted().any(|node| node == machine),
+        };
+        is_in_the_way && member_id(machine).map_or(now < last + LIFETIME, |id| !self.in_group.contains(&id))
+    }
+
     /// Has the scheduler fence the unreachable machines that have caused refusals, and still would.
     pub(crate) fn require_fencing(&self, now: Duration, cib: &mut Document) {
-        let record = &self.ownership.record;
         let mut names = Vec::new();
-        for ((machine, resource), &(first, last)) in &self.ownership.refusals.obstacles {
-            let is_in_the_way = match resource {
-                Some(resource) => record.owners(resource).any(|owner| owner == machine),
-                None => record.unaccounted().any(|node| node == machine),
-            };
-            let id = member_id(machine);
-            let is_unreachable = id.map_or(last >= first + CONNECT_TIME, |id| !self.in_group.contains(&id));
-            if is_in_the_way && is_unreachable && now < last + LIFETIME && record.is_settled() {
-                names.push(self.name_of_machine(machine));
+        for (obstacle, &(first, last)) in &self.ownership.refusals.obstacles {
+            let id = member_id(&obstacle.0);
+            let is_due = self.ownership.record.is_settled() && (id.is_some() || last >= first + CONNECT_TIME);
+            if is_due && self.persists(now, obstacle, last) {
+                names.push(self.name_of_machine(&obstacle.0));
                 if let Some(id) = id.filter(|&id| configured_members(cib).all(|member| member.0 != id)) {
                     self.add_node(cib, id);
                 }
@@ -175,7 +188,28 @@ impl Services {
         policy_core::scheduler::require_fencing(cib, &names);
     }
 
-    pub(crate) fn expire_refusals(&mut self, now: Duration) {
+    /// Forgets the obstacles that have ended, and ends those of removed machines.
+    fn review_obstacles(&mut self, now: Duration) {
+        for (obstacle, times) in std::mem::take(&mut self.ownership.refusals.obstacles) {
+            if !self.persists(now, &obstacle, times.1) {
+                continue;
+            }
+            if self.is_dc() && self.ownership.record.is_settled() && self.is_gone(now, &obstacle.0) {
+                self.ownership.record.declare_down(obstacle.0);
+                self.drain_ownership(now);
+                self.controller.plan_again(now, "Owner removed");
+            } else {
+                self.ownership.refusals.obstacles.insert(obstacle, times);
+            }
+        }
+        let refusals = &mut self.ownership.refusals;
+        refusals.next_review = (!refusals.obstacles.is_empty()).then_some(now + REVIEW_INTERVAL);
+    }
+
+    pub(crate) fn take_refusals_timeout(&mut self, now: Duration) {
+        if self.ownership.refusals.next_review.is_some_and(|at| at <= now) {
+            self.review_obstacles(now);
+        }
         let resources = &mut self.ownership.refusals.resources;
         let (ended, current) = std::mem::take(resources).into_iter().partition(|(_, it)| now >= it.0 + LIFETIME);
         *resources = current;

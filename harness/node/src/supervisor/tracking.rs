@@ -69,7 +69,9 @@ impl Tracking {
     pub(crate) fn begins(&mut self, call: &Call) {
         if changes_resource(call) && matches!(&*call.action, "start" | "promote" | "migrate_from") {
             let (agent, parameters) = (call.agent.clone(), (*call.parameters).clone());
-            self.set(&call.resource, Resource { agent, parameters, promoted: call.action == "promote" });
+            let promoted =
+                call.action == "promote" || self.resources.get(&*call.resource).is_some_and(|it| it.promoted);
+            self.set(&call.resource, Resource { agent, parameters, promoted });
         }
     }
 
@@ -131,6 +133,9 @@ impl Services {
     pub fn supervise(&mut self, inherited: &NodeState, complete: bool) {
         self.tracking.messages = Some(VecDeque::from([Message::Serving]));
         self.tracking.incomplete = !complete;
+        if complete {
+            self.note_inheritance_complete();
+        }
         let stored = std::mem::take(&mut self.tracking.watchdog_fencing);
         self.tracking.set_watchdog_fencing(stored || inherited.watchdog_fencing);
         if inherited.watchdog_fencing {

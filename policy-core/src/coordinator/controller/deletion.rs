@@ -1,7 +1,7 @@
 //! Deletes the history of one or all resources in the executor, in memory and in the CIB ([CT-6.7], [CT-6.9]).
 
 use super::lrm::Lrm;
-use super::record::op_status;
+use super::record::{ResourceHistory, op_status};
 use super::{CibWrite, Controller, Deletion, Message, NodeId, Operation, Output, Receiver, Report, WriteEnd, status};
 use crate::scheduler::graph::{Place, Primitive};
 use std::time::Duration;
@@ -45,7 +45,14 @@ impl Controller {
     pub fn probe_again(&mut self, now: Duration, remote: Option<&str>, resource: &Primitive) {
         let Some(lrm) = self.lrm(remote) else { return };
         lrm.resource(&resource.id, resource).may_be_active = true;
-        let (resource, place) = (Some(resource.id.clone()), Some(lrm.place.clone()));
+        let place = lrm.place.clone();
+        // The status may have no history of it, which the deletion would leave empty.
+        let empty = CibWrite::merge("status", |doc, root| {
+            let resources = self.append_history(doc, root, &place);
+            ResourceHistory::write_resource(resource, &resource.id, None, doc, resources);
+        });
+        self.write(vec![empty], WriteEnd::Nothing);
+        let (resource, place) = (Some(resource.id.clone()), Some(place));
         self.delete_history(now, None, Deletion { resource, place, key: None, cib_only: false });
         self.run(now);
     }
@@ -98,7 +105,7 @@ impl Controller {
         let (place, remote) = self.place_of_deletion(deletion);
         let mut places = vec![place.uuid.clone()];
         // An active resource keeps an empty history, or else it might not be probed again, or only after an unfencing.
-        let keeps_track = self.limits_discovery || self.survivable_fencing.by_storage;
+        let keeps_track = self.limits_discovery || self.survivable_fencing.by_storage || from.is_none();
         let name = deletion.resource.as_ref().filter(|_| keeps_track && !deletion.cib_only);
         let history = name.and_then(|name| self.lrm(remote.as_deref())?.remembered.get(name));
         let kept = history.filter(|history| history.may_be_active).map(|history| history.agent.clone());

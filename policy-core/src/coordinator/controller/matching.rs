@@ -101,7 +101,7 @@ impl Controller {
             }
             return;
         }
-        self.match_own(now, place, &key, operation_key, rc, countable);
+        self.match_own(now, place, &key, operation_key, (rc, report.op_status), countable);
     }
 
     /// Handles a result of a running transition: steps 7 and 8 of [CT-5.9].
@@ -111,7 +111,7 @@ impl Controller {
         place: &Place,
         key: &TransitionKey,
         operation_key: &str,
-        rc: i32,
+        (rc, status): (i32, i32),
         countable: bool,
     ) {
         let id = u32::try_from(key.action).unwrap_or(u32::MAX);
@@ -137,7 +137,8 @@ impl Controller {
             }
             return;
         }
-        let ignored = action.meta("on_fail") == Some("ignore");
+        // A refused operation has not run, so what depends on it must not go on.
+        let ignored = action.meta("on_fail") == Some("ignore") && status != op_status::INVALID;
         let failure = rc != key.target_rc && !ignored;
         let is_probe = action.is_probe();
         // The plan may lack the probes of a node that it connects, and not every connection changes the status enough.

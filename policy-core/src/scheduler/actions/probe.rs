@@ -68,9 +68,8 @@ fn may_nest(m: &Model, r: ResourceIx, guest: NodeIx) -> bool {
 pub(crate) fn is_discoverable(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
     let inside = m[r].launcher.is_some() && !m[r].is(ResourceFlags::REMOTE_CONNECTION);
     !is_never_probed(m, r, node)
-        && !inside
         && !m[r].is(ResourceFlags::REMOVED)
-        && (discovers(m, r, node) || may_be_active(m, r, node))
+        && ((!inside && discovers(m, r, node)) || may_be_active(m, r, node))
 }
 
 /// The histories of a resource on a node, except shutdown locks.
