@@ -279,7 +279,7 @@ impl Record {
     fn check(&self, entry: &Entry) -> Result<(), Refusal> {
         let Operation { machine, resource, task, .. } = &entry.operation;
         let has_arrived = |(_, claim): (Id, &Claim)| claim.machine == *machine && claim.has_arrived;
-        if !(*task == Task::MigrateFrom && self.table.claims_on(resource).any(has_arrived)) {
+        if !(*task == Task::MigrateFrom && self.is_in_sync() && self.table.claims_on(resource).any(has_arrived)) {
             self.check_membership()?;
         }
         if let Task::MigrateTo(target) = task
