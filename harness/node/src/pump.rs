@@ -26,6 +26,8 @@ use totem_core::wire::RingId;
 
 /// How long a node stays in the ring after withdrawing its votes, so that the others learn of it [QG-2.10].
 pub(super) const LEAVE_DELAY: Duration = Duration::from_millis(500);
+/// How long it waits at most for the delivery of its resignation from the in-sync replicas.
+const RESIGNATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 impl Services {
     /// Handles the next output of the ring member, other than datagrams.
@@ -613,10 +615,6 @@ impl Services {
         match output {
             controller::Output::Send { to, message } => {
                 self.join_times.note_request(now, to, &message);
-                if message == controller::Message::ShutdownRequest {
-                    self.ownership.note_shutdown();
-                    self.drain_ownership(now);
-                }
                 self.send_for_controller(to, message);
             }
             controller::Output::Write { call, writes } => self.write_cib(now, Writer::Controller(call), &writes),
@@ -678,13 +676,27 @@ impl Services {
                 self.alert_sentences.take(&event, time);
                 self.emit(Event::Controller(event));
             }
-            controller::Output::Exit { code: 0 } if self.delay_exit_for_watchdog(now) => {}
-            controller::Output::Exit { code: 0 } if self.config.totem.quorum.allow_downscale => {
-                self.ring_commands.push_back(Wish::WithdrawVotes);
-                self.ends_at = Some(now + LEAVE_DELAY);
-            }
+            controller::Output::Exit { code: 0 } => self.exit_cleanly(now),
             controller::Output::Exit { code } => self.ending = Some(code),
             controller::Output::Panic => self.reset_machine(),
+        }
+    }
+
+    /// Ends the node, once the others have been told what they need to go on without it.
+    fn exit_cleanly(&mut self, now: Duration) {
+        let has_resigned = self.ownership.resign();
+        if self.delay_exit_for_watchdog(now) {
+            return;
+        }
+        if self.config.totem.quorum.allow_downscale {
+            self.drain_ownership(now);
+            self.ring_commands.push_back(Wish::WithdrawVotes);
+            self.ends_at = Some(now + LEAVE_DELAY);
+        } else if has_resigned {
+            self.ownership.exits_when_resigned = true;
+            self.ends_at = Some(now + RESIGNATION_TIMEOUT);
+        } else {
+            self.ending = Some(0);
         }
     }
 
@@ -699,9 +711,6 @@ impl Services {
                 self.emit(Event::Acknowledged { number: ticket, ok: in_time });
             }
             attributes::Output::Changed { name, node, old, new } => {
-                if name == "shutdown" && node == self.config.name && new.as_deref().is_some_and(|time| time != "0") {
-                    self.ownership.note_shutdown();
-                }
                 self.emit(Event::Attribute { name, node, old, new })
             }
         }

@@ -323,8 +323,6 @@ impl Services {
             return;
         }
         self.prepare_watchdog_for_shutdown(now);
-        self.ownership.note_shutdown();
-        self.drain_ownership(now);
         self.controller.shutdown(now);
     }
 

@@ -104,6 +104,8 @@ struct Node {
     recorded: Option<Role>,
     /// Running migrations whose target has been reset. They do not reach its next boot.
     broken: Vec<u32>,
+    /// Whether the oldest operation is one of an earlier process. All others wait for it.
+    has_orphan: bool,
     is_leaving: bool,
 }
 
@@ -159,7 +161,18 @@ impl Node {
         recorded.into_iter().for_each(|role| record.note_active(&operation(node, 0, Order::Probe), role));
         record.note_inheritance_complete();
         let (outbox, orders, running, broken) = Default::default();
-        Arc::new(Node { record, ring: None, outbox, orders, running, seen: None, recorded, broken, is_leaving: false })
+        Arc::new(Node {
+            record,
+            ring: None,
+            outbox,
+            orders,
+            running,
+            seen: None,
+            recorded,
+            broken,
+            has_orphan: false,
+            is_leaving: false,
+        })
     }
 
     fn oldest(&self) -> Option<(u32, Order)> {
@@ -284,7 +297,9 @@ impl World {
         let Some((call, order)) = self.nodes[at].oldest() else { return };
         let before = self.roles[at];
         self.act(at, order, ok);
+        let is_orphan = std::mem::take(&mut Arc::make_mut(&mut self.nodes[at]).has_orphan);
         let outcome = match order {
+            _ if is_orphan => Outcome::Unknown,
             Order::Probe => finding(self.nodes[at].seen),
             Order::Stop => Outcome::Stopped,
             Order::Demote => Outcome::Demoted,
@@ -323,13 +338,17 @@ impl World {
                     Arc::make_mut(node).broken.push(call);
                 }
             }
-        } else if let Some((_, order)) = self.nodes[at].oldest() {
-            // The agent outlives the process, and the next one waits for it.
-            self.act(at, order, false);
         }
+        let orphan = self.nodes[at].oldest().filter(|_| !loses_power);
+        let broken = self.nodes[at].broken.clone();
         let Node { recorded, ref record, .. } = *self.nodes[at];
         self.boots[at] += 1;
         self.nodes[at] = Node::new(at, self.boots[at], recorded.filter(|_| !loses_power), record.rules.without);
+        if let Some((call, order)) = orphan {
+            let node = Arc::make_mut(&mut self.nodes[at]);
+            (node.orders, node.running, node.has_orphan) = (vec![(call, order)], [call].into(), true);
+            node.broken.extend(broken.into_iter().filter(|&it| it == call));
+        }
         self.fencing.take_if(|fencing| fencing.by == at && fencing.has_reset);
         self.restarted = self.restarted.map(|set| set | 1 << at);
     }
@@ -476,7 +495,8 @@ impl Model for Cluster {
                 if (is_involved || world.roles[at].is_some() || !node.orders.is_empty())
                     && (orders > 1 || is_activating)
                 {
-                    actions.extend([order(Order::Stop), order(Order::Probe), Action::Monitor(at)]);
+                    actions.extend([Order::Stop, Order::Probe].map(order));
+                    actions.extend((!node.has_orphan).then_some(Action::Monitor(at)));
                 }
                 let migrates = !self.is_clone && world.roles[at].is_some();
                 actions.extend(others.clone().filter(|_| migrates).map(|target| order(Order::MigrateTo(target))));
@@ -567,8 +587,9 @@ fn two_instances_are_never_promoted() {
     assert_safe(true, if is_full() { FULL } else { QUICK });
 }
 
+/// Orders, faults, views and slow parts.
 const QUICK: &[[u8; 4]] = &[[3, 0, 0, 6], [2, 1, 1, 0], [1, 2, 1, 0]];
-const FULL: &[[u8; 4]] = &[[4, 0, 0, 6]];
+const FULL: &[[u8; 4]] = &[[5, 0, 0, 6], [3, 1, 0, 6], [2, 1, 1, 1], [3, 1, 1, 0], [1, 3, 1, 0], [2, 2, 2, 0]];
 
 #[test]
 fn each_rule_is_needed() {
@@ -606,10 +627,4 @@ fn each_rule_is_needed() {
             assert_eq!(explore(Cluster { without: None, ..cluster }), None);
         }
     }
-}
-
-#[test]
-fn tune() {
-    let b: Vec<u8> = std::env::var("B").unwrap().split(',').map(|n| n.parse().unwrap()).collect();
-    assert_safe(std::env::var("C").is_ok(), &[[b[0], b[1], b[2], b[3]]]);
 }

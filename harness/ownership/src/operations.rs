@@ -290,15 +290,25 @@ impl Record {
         }
         let Some(limit) = entry.limit.filter(|_| self.rules.has(Rule::Limit)) else { return Ok(()) };
         let role = entry.operation.role();
-        let sources: Vec<&Name> = self.sources(resource, machine).filter(|_| *task == Task::MigrateFrom).collect();
-        let is_rival = |(id, claim): &(Id, &Claim)| {
-            claim.role == role
-                && !entry.claims.contains(id)
-                && claim.machine != *machine
-                && !sources.contains(&&claim.machine)
-        };
+        let is_rival =
+            |(id, claim): &(Id, &Claim)| claim.role == role && !entry.claims.contains(id) && claim.machine != *machine;
         let rivals = self.table.claims_on(resource).filter(is_rival).map(|(_, claim)| (&claim.machine, resource));
         let mut owners: BTreeSet<(&Name, &Name)> = rivals.collect();
+        if let Task::MigrateTo(target) = task {
+            within(1, &owners.iter().copied().filter(|it| it.0 == target).collect())?;
+        }
+        // The two ends of a migration count as one, so neither may get an instance of its own.
+        for (source, claim) in self.migrations(resource, &entry.claims).filter(|_| role == Role::Started) {
+            let has_arrived = claim.has_arrived || !self.rules.has(Rule::AwaitArrival);
+            if *task == Task::MigrateFrom && claim.machine == *machine && has_arrived {
+                owners.remove(&(source, resource));
+            } else if source == machine || claim.machine == *machine {
+                let other = if source == machine { &claim.machine } else { source };
+                within(0, &[(other, resource)].into())?;
+            } else if owners.contains(&(source, resource)) {
+                owners.remove(&(&claim.machine, resource));
+            }
+        }
         within(limit.machines, &owners)?;
         if !matches!(task, Task::Start | Task::Promote) {
             return Ok(());
@@ -325,11 +335,11 @@ impl Record {
         })
     }
 
-    /// The machines from which a resource has migrated to `target` ([OW-4.3]).
-    fn sources<'a>(&'a self, resource: &'a str, target: &'a Name) -> impl Iterator<Item = &'a Name> {
-        let has_arrived = |claim: &Claim| claim.has_arrived || !self.rules.has(Rule::AwaitArrival);
-        let incoming = self.table.claims_on(resource).filter(move |(_, it)| it.machine == *target && has_arrived(it));
-        incoming.filter_map(move |(_, claim)| Some(&self.table.claims.get(resource)?.get(&claim.source?)?.machine))
+    /// The migrations whose source still has its claim: that machine, and the claim of the target.
+    fn migrations<'a>(&'a self, resource: &'a str, except: &'a [Id]) -> impl Iterator<Item = (&'a Name, &'a Claim)> {
+        let others = self.table.claims_on(resource).filter(move |(id, _)| !except.contains(id));
+        others
+            .filter_map(move |(_, claim)| Some((&self.table.claims.get(resource)?.get(&claim.source?)?.machine, claim)))
     }
 
     fn run(&mut self, entry: &mut Entry) {

@@ -43,7 +43,7 @@ struct Report {
 enum Knowledge {
     /// Earlier processes may have left any.
     Partial,
-    /// All but those for incoming migrations, which other nodes have made.
+    /// All but those of migrations.
     Local,
     /// All: it has been an in-sync replica.
     Complete,
@@ -195,6 +195,7 @@ impl Record {
 
     /// An administrator's confirmation that a machine is off is delivered.
     pub fn handle_confirmation(&mut self, machine: Name) {
+        self.table.confirmed.extend((!self.has_quorum).then(|| machine.clone()));
         self.apply(&Update::Down(machine));
     }
 
@@ -224,7 +225,8 @@ impl Record {
 
     /// Stops being an in-sync replica, so that the others can go on without fencing this node.
     pub fn leave(&mut self) {
-        if std::mem::take(&mut self.is_in_sync) | self.entering.take().is_some() {
+        self.is_in_sync = false;
+        if self.entering.take().is_some() || self.is_listed() {
             self.broadcast(Update::Leave(self.me.clone()));
         }
     }
@@ -242,6 +244,11 @@ impl Record {
     /// Whether no claim can be granted without this process.
     pub fn is_in_sync(&self) -> bool {
         self.is_in_sync
+    }
+
+    /// Whether the other members would have to fence this node if it went now.
+    pub fn is_listed(&self) -> bool {
+        self.table.in_sync.get(&self.me) == Some(&true)
     }
 
     /// Whether the replicas of the current view are merged.
@@ -320,7 +327,7 @@ impl Record {
 
     /// A node that has survived its fencing may have missed claims.
     fn check_own_state(&mut self) {
-        self.is_in_sync &= self.table.in_sync.get(&self.me) == Some(&true);
+        self.is_in_sync &= self.is_listed();
     }
 
     fn take_report(&mut self, from: &Name, report: Report) {
@@ -335,6 +342,7 @@ impl Record {
         }
         if self.has_quorum {
             self.last_quorum = self.view.sequence;
+            self.table.confirmed.clear();
             if self.table.witnesses.is_empty() {
                 self.table.witnesses.clone_from(&self.view.members);
             }
@@ -350,16 +358,18 @@ fn merged(reports: &BTreeMap<Name, Report>, rules: Rules) -> Table {
     let mut best = reports.values().filter(|report| Some(rank(report)) == highest).map(|report| &report.table);
     let mut table = best.next().cloned().unwrap_or_default();
     best.for_each(|other| table.intersect(other));
-    let inherits = |claim: &Claim, report: &Report| match report.knowledge {
+    let sources: BTreeSet<Id> = table.claims.values().flat_map(BTreeMap::values).filter_map(|it| it.source).collect();
+    let inherits = |id: &Id, claim: &Claim, report: &Report| match report.knowledge {
         Knowledge::Partial => true,
-        Knowledge::Local => claim.source.is_some() && rules.has(Rule::InheritClaims),
+        Knowledge::Local => (claim.source.is_some() || sources.contains(id)) && rules.has(Rule::InheritClaims),
         Knowledge::Complete => false,
     };
-    table.retain_claims(|_, _, claim| reports.get(&claim.machine).is_none_or(|report| inherits(claim, report)));
+    table.retain_claims(|_, id, claim| reports.get(&claim.machine).is_none_or(|report| inherits(id, claim, report)));
     for (node, report) in reports {
         if report.knowledge == Knowledge::Complete || rules.has(Rule::AddOwnClaims) {
             table.add_claims_of(node, &report.table);
         }
+        table.confirmed.remove(node);
         *table.in_sync.entry(node.clone()).or_insert(true) &= report.is_in_sync;
     }
     table

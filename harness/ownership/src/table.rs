@@ -97,6 +97,8 @@ pub(crate) struct Table {
     pub(crate) guests: BTreeMap<Name, Name>,
     /// Oldest first.
     fencings: Vec<Fencing>,
+    /// The machines that an administrator has confirmed as off since this node last had quorum.
+    pub(crate) confirmed: BTreeSet<Name>,
     /// A quorum that has been together since all that is known of nodes was true, if there is one ([OW-5.2]).
     pub(crate) witnesses: BTreeSet<Name>,
 }
@@ -163,6 +165,7 @@ impl Table {
     }
 
     pub(crate) fn note_return(&mut self, machine: &Name) {
+        self.confirmed.remove(machine);
         self.fencings.iter_mut().filter(|it| it.target == *machine).for_each(|it| it.is_back = true);
     }
 
@@ -194,9 +197,9 @@ impl Table {
         }
     }
 
-    /// Forgets all that counts absent nodes as down.
+    /// Forgets all that counts absent nodes as down, except for confirmations.
     pub(crate) fn forget_nodes(&mut self) {
-        self.in_sync.clear();
+        self.in_sync.retain(|node, _| self.confirmed.contains(node));
         self.fencings.clear();
         self.witnesses.clear();
     }
@@ -214,6 +217,7 @@ impl Table {
         for (node, &in_sync) in &other.in_sync {
             *self.in_sync.entry(node.clone()).or_insert(true) &= in_sync;
         }
+        self.confirmed.extend(other.confirmed.iter().cloned());
         self.witnesses.extend(other.witnesses.iter().cloned());
         other.fencings.iter().for_each(|fencing| self.add_fencing(fencing));
     }

@@ -54,6 +54,8 @@ pub(crate) struct Ownership {
     /// This node has left the in-sync replicas because it may have survived a fencing.
     may_be_fenced: bool,
     is_shutting_down: bool,
+    /// Whether the node ends as soon as its resignation is delivered.
+    pub(crate) exits_when_resigned: bool,
     /// A node of the type `ping` is never fenced, so it must not become an in-sync replica.
     is_ping: bool,
     /// Only a simulation sets this.
@@ -75,6 +77,7 @@ impl Ownership {
             is_taking_over: false,
             may_be_fenced: false,
             is_shutting_down: false,
+            exits_when_resigned: false,
             is_ping: false,
             is_disabled: false,
             waiting: BTreeMap::new(),
@@ -98,10 +101,11 @@ impl Ownership {
         left.for_each(|id| _ = self.stayed.remove(&id));
     }
 
-    /// This node will start nothing any more, so the others need not fence it when it is gone.
-    pub(crate) fn note_shutdown(&mut self) {
+    /// This node is about to end, so the others need not fence it when it is gone. Returns whether they have to be told.
+    pub(crate) fn resign(&mut self) -> bool {
         self.is_shutting_down = true;
         self.record.leave();
+        self.record.is_listed() && matches!(self.support, Support::All | Support::Unknown(_))
     }
 }
 
@@ -253,6 +257,9 @@ impl Services {
                 self.ownership.without_introduction.extend(ids);
                 self.update_ownership_support();
             }
+        }
+        if self.ownership.exits_when_resigned && !self.ownership.record.is_listed() && self.ends_at.take().is_some() {
+            self.ending = Some(0);
         }
     }
 

@@ -29,7 +29,7 @@ pub(crate) fn outcome(task: &str, interval_ms: u64, report: &Report, on_fail: Op
         "monitor" if PROMOTED.contains(&report.rc) => Outcome::Active(Role::Promoted),
         "monitor" if is_done && UNPROMOTED.contains(&report.rc) => Outcome::Unpromoted,
         // The coordinator stops a resource whose probe has failed.
-        "monitor" if interval_ms == 0 => Outcome::Active(Role::Started),
+        "monitor" if interval_ms == 0 && !ignores_failure => Outcome::Active(Role::Started),
         _ => Outcome::Unknown,
     }
 }

@@ -103,6 +103,12 @@ impl Tracking {
             ("demote" | "monitor", _) if report.is_ok() => false,
             _ => known.is_some_and(|known| known.promoted),
         };
+        // The coordinator never stops a resource because of a failure that it ignores.
+        let is_ignored = report.parameters.get("CRM_meta_on_fail").is_some_and(|it| it.eq_ignore_ascii_case("ignore"));
+        let is_running = report.is_ok() || report.rc == ExitStatus::DEGRADED || promoted;
+        if known.is_none() && report.action == "monitor" && is_ignored && !is_running {
+            return;
+        }
         let reloaded = report.action.starts_with("reload") && report.is_ok();
         let resource = match known.filter(|_| !reloaded) {
             Some(known) if known.promoted == promoted => return,

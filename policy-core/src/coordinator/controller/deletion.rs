@@ -37,12 +37,20 @@ impl Controller {
         if self.lrm(remote).and_then(|lrm| lrm.operations.remove(&operation.call)).is_some() {
             let exit_reason = reason.to_owned();
             self.reply(operation, Report { rc: 1, op_status: op_status::INVALID, exit_reason, ..Report::default() });
-            self.probe_again(now, remote, &operation.agent);
+            self.clear_for_probe(now, remote, &operation.agent);
         }
     }
 
     /// Has the coordinator probe a resource on this node or a connected remote one, whatever `resource-discovery` says.
+    /// One that a failure blocks is left to the administrator.
     pub fn probe_again(&mut self, now: Duration, remote: Option<&str>, resource: &Primitive) {
+        let failure = self.lrm(remote).and_then(|lrm| lrm.remembered.get(&resource.id)?.last_failure.as_ref());
+        if failure.is_none_or(|it| it.operation.is_probe() || it.operation.meta("on_fail") != Some("block")) {
+            self.clear_for_probe(now, remote, resource);
+        }
+    }
+
+    fn clear_for_probe(&mut self, now: Duration, remote: Option<&str>, resource: &Primitive) {
         let Some(lrm) = self.lrm(remote) else { return };
         lrm.resource(&resource.id, resource).may_be_active = true;
         let place = lrm.place.clone();
