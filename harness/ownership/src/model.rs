@@ -265,7 +265,7 @@ impl World {
             (0..self.nodes[from].outbox.len()).for_each(|_| self.deliver(from, stayed[from]));
         }
         self.rings += 1;
-        let (ring, names) = (self.rings, |set| nodes_of(set).map(|node| name(node)).collect());
+        let (ring, names) = (self.rings, |set| nodes_of(set).map(name).collect());
         for at in nodes_of(members) {
             let view =
                 View { id: ring.into(), sequence: ring.into(), members: names(members), stayed: names(stayed[at]) };
@@ -441,12 +441,14 @@ const PROMOTED: &[Action] = &[ALL, START, Action::Order(0, Order::Promote)];
 const MIGRATED: &[Action] = &[ALL, START, Action::Order(0, Order::MigrateTo(1))];
 const ONE_DOWN: &[Action] = &[ALL, Action::Leave(0), Action::Reboot(0), Action::Form(0b110, Forming::Direct)];
 
+type Beginnings = &'static [&'static [Action]];
+
 const SAFE: &str = "the resource runs once";
 const PROMOTED_ONCE: &str = "one instance is promoted";
 
 #[derive(Clone, Copy)]
 struct Cluster {
-    beginnings: &'static [&'static [Action]],
+    beginnings: Beginnings,
     bounds: Bounds,
     without: Option<Rule>,
     /// Whether the resource is a clone that runs on all nodes. Then only promotions are ordered and limited.
@@ -565,7 +567,7 @@ const fn bounds([orders, faults, views, slow]: [u8; 4]) -> Bounds {
 }
 
 fn assert_safe(is_clone: bool, all: &[[u8; 4]]) {
-    let beginnings: &[&[Action]] =
+    let beginnings: Beginnings =
         if is_clone { &[COLD, IDLE, PROMOTED, ONE_DOWN] } else { &[COLD, IDLE, RUNNING, MIGRATED, ONE_DOWN] };
     for &limits in all {
         assert_eq!(explore(Cluster { beginnings, bounds: bounds(limits), without: None, is_clone }), None);
@@ -603,7 +605,7 @@ fn each_rule_is_needed() {
         Action::Form(0b001, Forming::Direct),
         Action::Fence(0, 1),
     ];
-    let cases: [(Rule, &'static [&'static [Action]], [u8; 4]); 15] = [
+    let cases: [(Rule, Beginnings, [u8; 4]); 15] = [
         (Rule::Limit, &[RUNNING], [1, 0, 0, 0]),
         (Rule::AccountForAbsent, &[RUNNING], [1, 2, 1, 0]),
         (Rule::DecideAtDelivery, &[IDLE], [2, 0, 0, 1]),
