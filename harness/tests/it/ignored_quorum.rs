@@ -6,6 +6,8 @@ use harness::sim::scenario::Event;
 use std::time::Duration;
 
 const NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
+/// Switches the ownership record off, which prevents most of these double runs. The resource is stopped at the start.
+const WITHOUT_RECORD: &str = "enable-startup-probes=false";
 
 /// A fenced machine boots before the device has reset the next one.
 fn configuration(options: &str) -> String {
@@ -43,7 +45,7 @@ fn the_coordinator_warns_of_exactly_the_clusters_that_run_a_service_twice() {
         (3, "no-quorum-policy=stop", false),
     ];
     for (seed, (members, options, is_unsafe)) in (1..).zip(cases) {
-        let simulation = partitioned(seed, members, options);
+        let simulation = partitioned(seed, members, &format!("{options} {WITHOUT_RECORD}"));
         let warns = simulation.timeline().iter().any(|line| line.text.contains("a service may run twice"));
         let violations = simulation.violations();
         assert_eq!((warns, !violations.is_empty()), (is_unsafe, is_unsafe), "{members}, {options}: {violations:?}");
@@ -51,8 +53,15 @@ fn the_coordinator_warns_of_exactly_the_clusters_that_run_a_service_twice() {
 }
 
 #[test]
+fn the_ownership_record_keeps_three_nodes_safe_in_that_partition() {
+    let simulation = partitioned(1, 3, "no-quorum-policy=ignore");
+    assert!(simulation.violations().is_empty() && simulation.refusals().count() > 0);
+}
+
+#[test]
 fn a_rehearsal_names_the_policy_as_the_cause() {
-    let text = configuration("no-quorum-policy=ignore").replace("delay=", "pcmk_delay_base=");
+    let text =
+        configuration(&format!("no-quorum-policy=ignore {WITHOUT_RECORD}")).replace("delay=", "pcmk_delay_base=");
     let report = Rehearsal::new(&text).nodes(&NODES).random(10).run().unwrap().to_string();
     assert!(report.contains("app runs twice: a fenced node reboots"), "{report}");
 }

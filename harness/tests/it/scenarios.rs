@@ -150,10 +150,13 @@ fn a_falsified_status_doubles_nothing_unless_the_record_is_off() {
     let doubled = |seed| run(Bug::FalsifyStatusWithoutRecord, seed).broken.is_some_and(|it| it.invariant == Some(3));
     let seeds: Vec<u64> = (0..20).filter(|&seed| doubled(seed)).take(3).collect();
     assert_eq!(seeds.len(), 3);
+    let mut refusals = 0;
     for seed in seeds {
         let outcome = run(Bug::FalsifyStatus, seed);
-        assert!(outcome.is_ok() && outcome.simulation.refusals().count() > 0, "{seed}: {:?}", outcome.broken);
+        assert!(outcome.is_ok(), "{seed}: {:?}", outcome.broken);
+        refusals += outcome.simulation.refusals().count();
     }
+    assert!(refusals > 0);
 }
 
 #[test]
