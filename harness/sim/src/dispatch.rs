@@ -349,8 +349,7 @@ impl Simulation {
                 self.check.started(at, &self.hosts[at].name);
                 self.note(Some(at), Kind::Fault, "boots");
                 self.check.has_wrong_plans = self.is_status_falsified();
-                if let (Some(super::Bug::FalsifyStatusWithoutRecord), Some(node)) = (self.bug, &mut self.hosts[at].node)
-                {
+                if let Some(node) = self.hosts[at].node.as_mut().filter(|_| self.without_record) {
                     node.parts().1.disable_ownership();
                 }
                 self.supervise(at);

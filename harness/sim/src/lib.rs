@@ -349,6 +349,8 @@ pub struct Simulation {
     observer: observe::Observer,
     /// `refusals fail`
     refusals_fail: bool,
+    /// `ownership off`
+    without_record: bool,
     /// Present with `model detailed`.
     oracles: Option<oracles::Oracles>,
     /// What waits on connections between a node and a remote host that are cut off from each other.

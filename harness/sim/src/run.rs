@@ -194,6 +194,7 @@ fn builder(script: &Script, seed: u64, options: &RunOptions, extra: &[At<Event>]
     (builder.bug, builder.launcher) = (script.bug, script.launcher);
     (builder.ideal_agents, builder.durations) = (script.ideal_agents, script.durations.clone());
     (builder.detailed, builder.refusals_fail) = (script.detailed, script.refusals_fail);
+    builder.without_record = script.without_record;
     if let Some(mutation) = options.mutation.or(scenario.mutation) {
         builder = builder.mutation(mutation);
     }

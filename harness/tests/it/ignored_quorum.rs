@@ -6,7 +6,7 @@ use harness::sim::scenario::Event;
 use std::time::Duration;
 
 const NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
-/// Switches the ownership record off, which prevents most of these double runs. The resource is stopped at the start.
+/// Switches the ownership record off, which prevents most of these double runs.
 const WITHOUT_RECORD: &str = "enable-startup-probes=false";
 
 /// A fenced machine boots before the device has reset the next one.
@@ -60,8 +60,7 @@ fn the_ownership_record_keeps_three_nodes_safe_in_that_partition() {
 
 #[test]
 fn a_rehearsal_names_the_policy_as_the_cause() {
-    let text =
-        configuration(&format!("no-quorum-policy=ignore {WITHOUT_RECORD}")).replace("delay=", "pcmk_delay_base=");
+    let text = configuration("no-quorum-policy=ignore").replace("delay=", "pcmk_delay_base=");
     let report = Rehearsal::new(&text).nodes(&NODES).random(10).run().unwrap().to_string();
     assert!(report.contains("app runs twice: a fenced node reboots"), "{report}");
 }

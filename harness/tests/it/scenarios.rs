@@ -142,10 +142,9 @@ fn every_rule_has_a_bug_that_it_finds() {
 #[test]
 fn a_falsified_status_doubles_nothing_unless_the_record_is_off() {
     let run = |bug, seed| {
-        let mut script = read("web-faults.scenario");
+        let mut script = Script::swarm(seed);
         script.bug = Some(bug);
-        let options = RunOptions { faults: Some(Faults::standard()), stable_at_end: true, ..RunOptions::default() };
-        script.run(seed, &options).expect("a valid scenario")
+        script.run(seed, &RunOptions::default()).expect("a valid scenario")
     };
     let doubled = |seed| run(Bug::FalsifyStatusWithoutRecord, seed).broken.is_some_and(|it| it.invariant == Some(3));
     let seeds: Vec<u64> = (0..20).filter(|&seed| doubled(seed)).take(3).collect();

@@ -36,6 +36,7 @@
 //! | `configure {` ... `}` | `crm` configuration text or a CIB as XML, loaded before the nodes start |
 //! | `agents ideal` | agents work whatever their parameters are, as in a [rehearsal](crate::rehearsal) |
 //! | `refusals fail` | an order that only the ownership record keeps from breaking rule 3 fails the run |
+//! | `ownership off` | the ownership record refuses nothing |
 //! | `model detailed` | starts take effect early, boot times vary, cuts affect remote hosts; rules 14 to 16 apply |
 //! | `duration RESOURCE ACTION D` | how long that action takes |
 //! | `settles` | a mark is written every 10 s until the last event; in the end: stable, true status, no mark lost |

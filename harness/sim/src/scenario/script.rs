@@ -67,6 +67,8 @@ pub struct Script {
     pub(crate) detailed: bool,
     /// `refusals fail`: an order that would break rule 3 fails the run, although the ownership record refuses it.
     pub refusals_fail: bool,
+    /// `ownership off`
+    pub(crate) without_record: bool,
     /// `marks off`
     pub(crate) without_marks: bool,
     /// Runs each [`Step::Command`]. It is not part of the file.
@@ -205,6 +207,11 @@ impl Script {
                 words.expect("fail")?;
                 self.refusals_fail = true;
             }
+            (Some("ownership"), _) => {
+                words.next("")?;
+                words.expect("off")?;
+                self.without_record = true;
+            }
             (Some("marks"), _) => {
                 words.next("")?;
                 words.expect("off")?;
@@ -331,6 +338,7 @@ impl Script {
             (self.ideal_agents, "agents ideal\n"),
             (self.detailed, "model detailed\n"),
             (self.refusals_fail, "refusals fail\n"),
+            (self.without_record, "ownership off\n"),
             (self.without_marks, "marks off\n"),
         ]
         .into_iter()
