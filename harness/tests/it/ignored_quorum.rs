@@ -60,7 +60,7 @@ fn the_ownership_record_keeps_three_nodes_safe_in_that_partition() {
 
 #[test]
 fn a_rehearsal_names_the_policy_as_the_cause() {
-    let text = configuration("no-quorum-policy=ignore").replace("delay=", "pcmk_delay_base=");
-    let report = Rehearsal::new(&text).nodes(&NODES).random(10).run().unwrap().to_string();
+    let text = configuration("no-quorum-policy=ignore concurrent-fencing=false").replace("delay=", "pcmk_delay_base=");
+    let report = Rehearsal::new(&text).nodes(&NODES).run().unwrap().to_string();
     assert!(report.contains("app runs twice: a fenced node reboots"), "{report}");
 }
