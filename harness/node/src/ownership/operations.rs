@@ -21,7 +21,9 @@ pub(crate) fn outcome(task: &str, interval_ms: u64, report: &Report, on_fail: Op
     let is_ok = is_done && report.rc == 0;
     match task {
         _ if report.op_status == op_status::CANCELLED => Outcome::Unknown,
-        _ if shows_inactive(task, interval_ms, report) => Outcome::Stopped,
+        // A recurring monitor ends no claim. If it finds too little, it has failed, and a stop or demotion follows.
+        "monitor" if interval_ms > 0 && is_done && UNPROMOTED.contains(&report.rc) => Outcome::Active(Role::Started),
+        _ if shows_inactive(task, interval_ms, report) && interval_ms == 0 => Outcome::Stopped,
         "stop" if ignores_failure => Outcome::Stopped,
         "demote" if is_ok || ignores_failure => Outcome::Demoted,
         "migrate_to" if is_ok => Outcome::Migrated,

@@ -274,6 +274,8 @@ impl Controller {
             return self.give_up(now, name, in_flight.call, 1, op_status::ERROR, "Remote executor has restarted");
         }
         (connection.attempt, connection.trying, connection.up) = (None, false, true);
+        // If this replaces a working connection, the results of that one will not arrive.
+        self.release_remote(now, name);
         let mut lrm = super::lrm::Lrm::new(name, name);
         lrm.next_call = next_call.max(1);
         self.remote_lrms.insert(name.to_owned(), lrm);

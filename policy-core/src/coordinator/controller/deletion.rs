@@ -169,7 +169,9 @@ impl Controller {
             let connection = self.connections.get(&name).is_some();
             let Some(lrm) = self.lrm(remote) else { return };
             lrm.operations.retain(|_, r| r.operation.resource != name);
-            lrm.remembered.remove(&name);
+            if let Some(history) = lrm.remembered.remove(&name) {
+                self.keep_until_probed(remote, &name, history);
+            }
             // Connections stay registered ([CT-6.7]).
             if !connection {
                 self.outputs.push_back(Output::Unregister { remote: remote.map(str::to_owned), resource: name });

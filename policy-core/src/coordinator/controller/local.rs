@@ -353,7 +353,11 @@ impl Controller {
         }
         self.announce(&record);
         self.settle(&record, cancelled, removal_asked);
-        if let Some(remembered) = self.lrm(remote).and_then(|l| l.remembered.get_mut(&record.operation.resource)) {
+        let Some(lrm) = self.lrm(remote) else { return };
+        if record.operation.interval_ms == 0 && record.operation.task != "notify" {
+            lrm.unprobed.remove(&record.operation.resource);
+        }
+        if let Some(remembered) = lrm.remembered.get_mut(&record.operation.resource) {
             remembered.remember(&record);
         }
     }

@@ -57,6 +57,7 @@ mod matching;
 mod message;
 mod migration;
 mod options;
+mod orphans;
 mod output;
 mod pacemaker;
 mod peers;
@@ -206,6 +207,7 @@ pub struct Controller {
     concurrent_transitions: bool,
     /// Whether a constraint keeps some resource from being probed somewhere.
     limits_discovery: bool,
+    configured: orphans::Configured,
     survivable_fencing: rejoin::SurvivableFencing,
     schedule: coordinate::Scheduling,
     repetitions: repetition::Repetitions,
@@ -295,6 +297,7 @@ impl Controller {
             allows_concurrency: false,
             concurrent_transitions: true,
             limits_discovery: false,
+            configured: orphans::Configured::default(),
             survivable_fencing: Default::default(),
             schedule: coordinate::Scheduling::default(),
             repetitions: repetition::Repetitions::default(),

@@ -82,13 +82,30 @@ fn agent_changed(m: &mut Model, r: ResourceIx, node: NodeIx, history: HistoryIx,
     differences > 0
 }
 
+/// Whether a deleted resource is about to be stopped, and has no fail count whose removal would cause another plan. A
+/// container counts as failed when an action in it has failed.
+fn is_last_plan_for(m: &mut Model, r: ResourceIx) -> bool {
+    let resource = &m[r];
+    let is_stopping = resource.is(ResourceFlags::MANAGED) && !resource.is(ResourceFlags::BLOCKED);
+    m.strict.enabled
+        && is_stopping
+        && resource.is(ResourceFlags::REMOVED)
+        && m.nodes_in_order().into_iter().all(|node| fail_count(m, r, node, true, false, None).0.value() == 0)
+}
+
 /// Removes the history of a resource from a node `[AC-7.3]`.
 fn clean_up(m: &mut Model, r: ResourceIx, node: NodeIx) {
-    if m[r].is(ResourceFlags::FAILED) || m[node].unclean() || !m[node].online() {
+    let is_failed = m[r].is(ResourceFlags::FAILED);
+    if (is_failed && !is_last_plan_for(m, r)) || m[node].unclean() || !m[node].online() {
         return;
     }
     create_op(m, r, Task::Delete, Some(node), false);
-    order(m, (r, Task::Stop), (r, Task::Delete), Kinds::ORDERED);
+    order(
+        m,
+        (r, Task::Stop),
+        (r, Task::Delete),
+        if is_failed { Kinds::ORDERED | Kinds::BLOCKS } else { Kinds::ORDERED },
+    );
     order(m, (r, Task::Delete), (r, Task::Start), Kinds::ORDERED);
 }
 
