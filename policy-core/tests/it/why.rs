@@ -61,6 +61,24 @@ fn every_node_gets_its_reason() {
 }
 
 #[test]
+fn a_refusal_is_shown_with_its_owner_until_the_resource_runs() {
+    let explained = |history: &str| {
+        let mut cib = cluster("primitive a ocf:pacemaker:Dummy", [history, "", ""]);
+        let state = cib.path(cib.root(), &["status", "node_state"]).unwrap();
+        let pair = ["transient_attributes", "instance_attributes", "nvpair"].iter().fold(state, |parent, name| {
+            let element = cib.append(parent, name);
+            cib.set_attr(element, "id", name);
+            element
+        });
+        cib.set_attr(pair, "name", "refused-a");
+        cib.set_attr(pair, "value", "start of a on n1: it may still run on n4");
+        why(&cib, "a", None)
+    };
+    assert!(explained("").contains("Refused the start of a on n1: it may still run on n4."));
+    assert!(!explained(&ran("a", "start", 0, 2)).contains("Refused"));
+}
+
+#[test]
 fn a_stopped_resource_names_the_setting() {
     let told = |text: &str| why(&cluster(text, [""; 3]), "a", None);
     assert_eq!(

@@ -169,6 +169,7 @@ impl Counts {
         ] {
             self.add(name, String::new(), 0.0);
         }
+        self.add("metronome_refusals_total", "owner=\"\"".to_owned(), 0.0);
         for result in ["empty", "complete", "incomplete"] {
             self.add("metronome_transitions_total", format!("result=\"{result}\""), 0.0);
         }
@@ -309,7 +310,10 @@ mod tests {
         counts.count(&end);
         let tolerated = "Tolerated a timeout: monitor of db on n1 took over 20 s; retry 1 of 2";
         counts.count(&Entry::new("n1", Kind::Resource, tolerated));
+        let refused = "Attention: Refused the start of db on n1: it may still run on n2";
+        counts.count(&Entry::new("n1", Kind::Resource, refused));
         let value = |name: &str, labels: &str| counts.totals[name][labels];
+        assert_eq!(value("metronome_refusals_total", r#"owner="n2""#), 1.0);
         assert_eq!(value("metronome_tolerated_timeouts_total", ""), 1.0);
         assert_eq!(value("metronome_operations_total", r#"operation="start",result="ok""#), 1.0);
         assert_eq!(value("metronome_operations_total", r#"operation="start",result="failed""#), 1.0);
