@@ -16,6 +16,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+/// An instance that is banned from one node may be placed on the next, where it cannot start either.
+const MAX_REVISIONS: usize = 32;
+
 const IGNORED_QUORUM: &str = "with no-quorum-policy=ignore and more than two nodes, a service may run twice in a split \
     network although fencing is enabled. Set no-quorum-policy=stop, or stonith-action=off";
 
@@ -92,7 +95,8 @@ pub(super) fn plan(
         input = other;
     }
     let (mut graph, mut safeguards) = model.decide_for_execution();
-    if let Some(other) = model.revised_input(&input, &graph) {
+    for _ in 0..MAX_REVISIONS {
+        let Some(other) = model.revised_input(&input, &graph) else { break };
         model = Model::read(&other, options)?;
         (graph, safeguards) = model.decide_for_execution();
         input = other;

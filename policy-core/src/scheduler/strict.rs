@@ -78,10 +78,21 @@ pub(super) fn fence_required(m: &mut Model) {
     }
 }
 
+fn ban_prefix(resource: &str) -> String {
+    format!("{ENABLED}-ban-{resource}-")
+}
+
+/// Whether an earlier revision has banned the resource from the node.
+fn is_banned(input: &Document, resource: &str, node: &str) -> bool {
+    let constraints = input.path(input.root(), &["configuration", "constraints"]).into_iter();
+    let mut bans = constraints.flat_map(|all| input.children(all)).filter(|&it| input.attr(it, "node") == Some(node));
+    bans.any(|it| input.id(it).is_some_and(|id| id.starts_with(&ban_prefix(resource))))
+}
+
 fn ban(input: &mut Document, resource: &str, node: &str) {
     if let Some(constraints) = input.path(input.root(), &["configuration", "constraints"]) {
         let location = input.append(constraints, "rsc_location");
-        let id = format!("{ENABLED}-ban-{resource}-{}", input.children(constraints).count());
+        let id = format!("{}{}", ban_prefix(resource), input.children(constraints).count());
         for (name, value) in [("id", id.as_str()), ("rsc", resource), ("node", node), ("score", "-INFINITY")] {
             input.set_attr(location, name, value);
         }
@@ -121,17 +132,26 @@ pub(super) fn spare_dependents(m: &mut Model) {
 
 impl Model {
     /// The input from which to plan again, if the graph that was decided from `input` could never finish, would be
-    /// needed again each time, or would break a mandatory colocation.
+    /// needed again each time, or would break a mandatory colocation. A revision only adds to the earlier ones.
     #[must_use]
     pub fn revised_input(&self, input: &Document, graph: &CompactGraph) -> Option<Document> {
-        let revisions =
-            [(WITHOUT_MIGRATION, self.deadlocked_migrations(graph)), (NOT_STARTING, self.clones_without_starts(graph))];
+        let revisions = [
+            (WITHOUT_MIGRATION, &self.strict.without_migration, self.deadlocked_migrations(graph)),
+            (NOT_STARTING, &self.strict.not_starting, self.clones_without_starts(graph)),
+        ];
         let mut revised = None;
-        for (option, ids) in revisions.into_iter().filter(|(_, ids)| !ids.is_empty()) {
-            set_option(revised.get_or_insert_with(|| input.clone()), option, &ids.join(" "));
+        for (option, earlier, mut ids) in revisions {
+            ids.retain(|id| !earlier.contains(*id));
+            if !ids.is_empty() {
+                ids.extend(earlier.iter().map(String::as_str));
+                set_option(revised.get_or_insert_with(|| input.clone()), option, &ids.join(" "));
+            }
         }
         for (collective, node) in self.missing_primaries() {
-            ban(revised.get_or_insert_with(|| input.clone()), self.id(collective), self.node_name(node));
+            let (collective, node) = (self.id(collective), self.node_name(node));
+            if !is_banned(input, collective, node) {
+                ban(revised.get_or_insert_with(|| input.clone()), collective, node);
+            }
         }
         revised
     }
