@@ -251,6 +251,15 @@ impl NodeClient {
         }
     }
 
+    /// The nodes that others have excluded because of network faults.
+    pub fn excluded_nodes(&self) -> Vec<String> {
+        let Ok(Answer::Attributes(rows)) = self.ask(Request::Attributes { name: None, node: None }) else {
+            return Vec::new();
+        };
+        let set = rows.iter().filter(|row| row.value.is_some());
+        set.filter_map(|row| row.name.strip_prefix(policy_core::display::report::EXCLUDED)).map(str::to_owned).collect()
+    }
+
     /// Its whole CIB.
     pub fn read(&self) -> Result<Document, ClientError> {
         let ended = self.perform(&CibRequest::new(Operation::Query))?;

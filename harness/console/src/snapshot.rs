@@ -10,7 +10,7 @@ use harness_client::history::is_secret;
 use harness_client::{NodeClient, fencing_history};
 use harness_drive::cluster::NodeReport;
 use harness_node::journal::Outcome;
-use policy_core::display::report::{DISK_FAILURE, Monitor, Report, execution_status_text, monitor, why};
+use policy_core::display::report::{DISK_FAILURE, EXCLUDED, Monitor, Report, execution_status_text, monitor, why};
 use policy_core::scheduler::model::{Level, Model, Wants};
 use policy_core::{Options, prepare};
 use std::cell::Cell;
@@ -81,6 +81,12 @@ impl Node {
     pub(super) fn disk_failure(&self) -> Option<&str> {
         let failure = self.attributes.iter().find(|(name, _)| name == DISK_FAILURE)?;
         Some(&failure.1)
+    }
+
+    /// Why it has excluded other nodes.
+    pub(super) fn exclusions(&self) -> impl Iterator<Item = &str> {
+        let own = self.attributes.iter().filter(|(name, _)| self.online && name.starts_with(EXCLUDED));
+        own.map(|(_, reason)| reason.as_str())
     }
 }
 

@@ -162,6 +162,11 @@ impl Core {
         for (name, value) in gauges {
             self.config.measure(name, None, Sample::Gauge(value));
         }
+        for member in view.members.iter().chain(&view.missing) {
+            let is_excluded =
+                view.differences.iter().any(|it| matches!(it, Difference::Excluded(it) if it.node == *member));
+            self.config.measure("fleet_member_excluded", Some(("member", member)), Sample::Gauge(is_excluded.into()));
+        }
         for (state, bytes) in &usage.states {
             self.config.measure("fleet_state_bytes", Some(("state", state)), Sample::Gauge(*bytes));
         }

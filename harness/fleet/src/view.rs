@@ -32,6 +32,7 @@ pub struct View {
     /// events already work. If they will never join, call [`Fleet::go_on_without_majority`].
     pub awaited: Vec<String>,
     /// Configuration mismatches. All members need the same [`Config`](super::Config), except for name and directory.
+    /// Members with bad network paths are listed as [`Difference::Excluded`].
     pub differences: Vec<Difference>,
     /// The voting members that are not connected, sorted by name.
     pub missing: Vec<String>,
@@ -99,7 +100,7 @@ fn setting(difference: &Difference) -> &'static str {
         Difference::Key { .. } => " (compare `secret` and `cluster`)",
         Difference::Token { .. } => " (compare `suspect_after`)",
         Difference::Unanswered { .. } => " (compare `members`), or UDP to it is blocked",
-        Difference::Apart { .. } | Difference::Blocked(_) => "",
+        Difference::Apart { .. } | Difference::Blocked(_) | Difference::Excluded(_) => "",
         _ => " (compare `members`)",
     }
 }

@@ -172,7 +172,15 @@ impl NodeConfig {
         member.with_votes(quorum::VoteQuorum::require_agreement);
         member.accelerate(self.totem.accelerated_window());
         member.introduce(NodeList::of(&self.totem, &self.ports));
+        let mut signs = member::Signs::default();
+        signs.ignore_paths = self.ignores_paths();
+        member.heed(signs);
         Ok(member)
+    }
+
+    /// Whether this node stands for Pacemaker or the first release in a simulation.
+    pub(super) fn ignores_paths(&self) -> bool {
+        *self.formats.end() <= 1
     }
 
     /// The message formats this node speaks, and the one that its cluster was confirmed for.

@@ -30,6 +30,7 @@ impl Services {
         signs.silence = fencing && !watchdogs && self.config.totem.map.get_u32("totem.token").is_none();
         let own_pings = |key: &str| key.starts_with("totem.interface.") && key.contains(".knet_ping_");
         signs.no_answer = signs.silence && !self.config.totem.map.iter().any(|(key, _)| own_pings(key));
+        signs.ignore_paths = self.config.ignores_paths() || self.controller.options().ignores_quorum;
         if self.signs != signs {
             self.signs = signs;
             self.ring_commands.push_back(Wish::Heed(signs));

@@ -1,43 +1,59 @@
-//! Publishes configuration mismatches between this node and its peers in a node attribute, which all tools show.
+//! Publishes what the ring has found, such as configuration mismatches, in node attributes, which all tools show.
 
 use super::Services;
 use policy_core::coordinator::attributes::Request;
-use policy_core::display::report::CONFIGURATION_DIFFERS;
+use policy_core::display::report::{CONFIGURATION_DIFFERS, EXCLUDED};
+use std::collections::BTreeMap;
 use std::time::Duration;
+use totem_core::member::{DIFFERENCES, EXCLUSIONS};
 
-/// How long to wait before the attribute is set again.
+/// How long to wait before the attributes are set again.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The mismatches that the ring has detected.
-#[derive(Debug, Default)]
+/// The values that the attributes should have.
+#[derive(Debug)]
 pub(super) struct Mismatches {
-    text: Option<String>,
+    texts: BTreeMap<String, Option<String>>,
     announced_at: Option<Duration>,
 }
 
+impl Default for Mismatches {
+    fn default() -> Self {
+        Mismatches { texts: [(CONFIGURATION_DIFFERS.to_owned(), None)].into(), announced_at: None }
+    }
+}
+
 impl Services {
-    /// Handles the ring's current list of mismatches. Empty text means that there are none.
-    pub(super) fn note_differences(&mut self, now: Duration, text: &str) {
-        self.mismatches =
-            Mismatches { text: Some(text.to_owned()).filter(|text| !text.is_empty()), announced_at: None };
+    /// Handles a run-time key of the ring. Empty text means that the problem is over.
+    pub(super) fn note_ring_key(&mut self, now: Duration, key: &str, text: &str) {
+        let attribute = match key.strip_prefix(EXCLUSIONS) {
+            Some(node) => format!("{EXCLUDED}{node}"),
+            None if key == DIFFERENCES => CONFIGURATION_DIFFERS.to_owned(),
+            None => return,
+        };
+        self.mismatches.texts.insert(attribute, Some(text.to_owned()).filter(|text| !text.is_empty()));
+        self.mismatches.announced_at = None;
         self.announce_differences(now);
     }
 
-    /// Updates this node's attribute if it is out of date.
+    /// Updates this node's attributes if they are out of date.
     pub(super) fn announce_differences(&mut self, now: Duration) {
-        let name = self.config.name.clone();
-        let values = self.attributes.status().get(CONFIGURATION_DIFFERS).map(|attribute| &attribute.values);
-        let announced = values.and_then(|values| values.get(&name.to_lowercase())?.value.as_deref());
         let recently = self.mismatches.announced_at.is_some_and(|at| now < at + ANNOUNCE_INTERVAL);
-        if recently || !self.in_group.contains(&self.config.id) || announced == self.mismatches.text.as_deref() {
+        if recently || !self.in_group.contains(&self.config.id) {
             return;
         }
-        self.mismatches.announced_at = Some(now);
-        let request = Request::update(CONFIGURATION_DIFFERS, self.mismatches.text.as_deref(), &name);
-        // An error would mean that the text is not valid in the CIB.
-        let _ = self.attributes.request(request);
-        while let Some(output) = self.attributes.poll_output() {
-            self.on_attributes(now, output);
+        let (name, attributes) = (&self.config.name, self.attributes.status());
+        let announced = |attribute: &str| attributes.get(attribute)?.values.get(&name.to_lowercase())?.value.as_deref();
+        let outdated = self.mismatches.texts.iter().filter(|(attribute, text)| announced(attribute) != text.as_deref());
+        let requests: Vec<_> =
+            outdated.map(|(attribute, text)| Request::update(attribute, text.as_deref(), name)).collect();
+        for request in requests {
+            self.mismatches.announced_at = Some(now);
+            // An error would mean that the text is not valid in the CIB.
+            let _ = self.attributes.request(request);
+            while let Some(output) = self.attributes.poll_output() {
+                self.on_attributes(now, output);
+            }
         }
     }
 }

@@ -20,7 +20,7 @@ use policy_core::coordinator::controller::{
 };
 use std::time::Duration;
 use totem_core::config::Value;
-use totem_core::member::{self, DIFFERENCES};
+use totem_core::member;
 use totem_core::ring::{ConfigurationChange, ConfigurationKind};
 use totem_core::wire::RingId;
 
@@ -229,8 +229,8 @@ impl Services {
                 Some(group) => self.peers_changed(now, group, &change),
                 None => self.group_changed(now, &change),
             },
-            member::Output::Key(key, Value::Str(text)) if key == DIFFERENCES => {
-                self.note_differences(now, &text);
+            member::Output::Key(key, Value::Str(text)) => {
+                self.note_ring_key(now, &key, &text);
                 self.outputs.push_back(Output::Member(member::Output::Key(key, Value::Str(text))));
             }
             member::Output::Notice(notice) => {

@@ -641,6 +641,7 @@ impl Builder {
                 boot: 0,
                 incarnation: None,
                 installing: false,
+                had_no_record: false,
                 reverted: false,
                 own: OwnAgents::default(),
                 copies: Copies::default(),

@@ -50,6 +50,8 @@ pub(super) struct Host {
     pub(super) calendar_off: i64,
     /// Whether it was stopped to install another release, and starts again.
     pub(super) installing: bool,
+    /// It ran a release without an ownership record, and has not joined a coordinator with a newer one since.
+    pub(super) had_no_record: bool,
     /// Whether its node runs with the memory of a snapshot. Its own state is not checked, only its effect on others.
     pub(super) reverted: bool,
     /// The test's own agents in its process.

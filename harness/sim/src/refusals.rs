@@ -3,7 +3,8 @@
 use super::{Bug, NodeIx, Simulation};
 use agents::model::Role;
 use cib_core::xml::{Document, XmlNode};
-use harness_node::{RefusedOperation, Work};
+use harness_node::{Node, RefusedOperation, Work};
+use policy_core::coordinator::controller::State;
 use rand::RngExt;
 use std::time::Duration;
 
@@ -48,8 +49,13 @@ impl Simulation {
 
     /// Makes some active resources look stopped to a scheduler run, and some lost nodes cleanly shut down.
     pub(super) fn falsify_status(&mut self, work: &mut Work) {
-        // Beside an older release the record is off.
-        let has_record = || self.hosts.iter().all(|host| *host.config.formats.end() > 1 && !host.installing);
+        // Beside an older release the record is off, and it knows nothing of a node that was lost with one.
+        for host in self.hosts.iter_mut().filter(|host| host.had_no_record && !host.installing) {
+            let status = host.node().map(Node::status);
+            host.had_no_record = !status
+                .is_some_and(|it| it.quorate && matches!(it.controller.state, State::NotDc | State::PolicyEngine));
+        }
+        let has_record = || self.hosts.iter().all(|host| *host.config.formats.end() > 1 && !host.had_no_record);
         if !(self.is_status_falsified() && FALSIFIED.contains(&self.now) && has_record() && self.rng.random_ratio(1, 3))
         {
             return;

@@ -83,6 +83,7 @@ impl Simulation {
 
     /// Stops a node if it runs. It starts again when the other release is installed.
     fn reinstall(&mut self, at: NodeIx, newest: u32) {
+        self.hosts[at].had_no_record |= *self.hosts[at].config.formats.end() <= 1;
         install(&mut self.hosts[at].config, newest);
         if self.hosts[at].node.is_some() {
             self.hosts[at].installing = true;

@@ -77,6 +77,10 @@ impl Knet {
         match *self {}
     }
 
+    pub(crate) fn is_waiting_since(&self, _time: Duration) -> bool {
+        match *self {}
+    }
+
     pub(crate) fn may_be_isolated(&self) -> bool {
         match *self {}
     }

@@ -48,6 +48,10 @@ impl OutstandingPings {
         self.since.get_or_insert(now);
     }
 
+    pub(super) fn is_waiting_since(&self, time: Duration) -> bool {
+        self.since.is_some_and(|since| since <= time)
+    }
+
     /// Something has come from the host.
     pub(super) fn heard(&mut self) {
         (self.since, self.late, self.given_up) = (None, false, false);

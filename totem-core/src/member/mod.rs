@@ -11,6 +11,7 @@
 //! only after that.
 
 mod config;
+mod connectivity;
 mod fast_path;
 mod lists;
 mod output;
@@ -19,6 +20,7 @@ mod route;
 mod signs;
 
 pub use config::{Config, Identity, LinkIx, Peer, Transport};
+pub use connectivity::{EXCLUSIONS, Exclusion, PathFault};
 pub use fast_path::ShortWay;
 pub(crate) use fast_path::Signal;
 pub use lists::{DIFFERENCES, Difference, Listed, Lists, NodeList, Symptom, Unreachable};
@@ -122,6 +124,7 @@ pub struct Member {
     /// Redundant links; `None`: plain datagrams.
     links: Option<Knet>,
     lists: Lists,
+    connectivity: connectivity::Connectivity,
     /// The fast path of the services, if they have one.
     fast_path: Option<Box<fast_path::FastPath>>,
     /// Bytes that the driver's receive buffers hold, if it has said so.
@@ -202,6 +205,7 @@ impl Member {
             heard: BTreeMap::new(),
             links,
             lists: Lists::default(),
+            connectivity: connectivity::Connectivity::new(me, config.listed(), now),
             fast_path: None,
             receive_buffer: None,
             config,
@@ -233,9 +237,7 @@ impl Member {
             return;
         }
         self.hear(from, &datagram);
-        if !self.handle_fast_path(&datagram) && self.admits(&datagram) {
-            self.ring.handle_datagram(now, datagram);
-        }
+        self.dispatch(datagram);
         self.pump();
     }
 
@@ -267,12 +269,12 @@ impl Member {
             }
         }
         while let Some(host) = self.links.as_mut().and_then(Knet::silent) {
-            self.ring.write_off(self.now, host);
+            self.write_off_unanswering(host);
         }
         while let Some(host) = self.silent.iter().find(|(_, at)| **at <= self.now).map(|(host, _)| *host) {
             self.silent.remove(&host);
             if !self.links.as_ref().is_some_and(|links| links.answers(host)) {
-                self.ring.write_off(self.now, host);
+                self.write_off_unanswering(host);
             }
         }
     }
@@ -328,6 +330,7 @@ impl Member {
             self.ring.show();
         }
         self.write_off_silent();
+        self.handle_connectivity_timeout();
         self.handle_term_timeout();
         self.review_lists();
         self.control.handle_timeout(now);
@@ -478,6 +481,7 @@ impl Member {
         }
         timers.nodes.clone_from(&listed);
         self.ring.reconfigure(timers);
+        self.connectivity.set_nodes(listed.clone());
         self.ring.accelerate(config.accelerated_window());
         for node in &config.nodes {
             self.versions.set_addresses(NodeId(node.id), node.addresses.iter().map(|(link, ip)| (*link, *ip)));
@@ -521,6 +525,7 @@ impl Member {
             self.links.as_ref().and_then(Knet::poll_timeout),
             self.fast_path.as_deref().and_then(fast_path::FastPath::poll_timeout),
             self.ring.poll_timeout(),
+            self.connectivity.poll_timeout(),
             self.announce_at,
             if self.silent.is_empty() { None } else { self.silent.values().min().copied() },
         ])

@@ -56,6 +56,14 @@ impl Member {
         }
     }
 
+    /// Passes a message from the network to the part that it is for.
+    pub(super) fn dispatch(&mut self, message: Bytes) {
+        let is_taken = self.handle_fast_path(&message) || self.handle_probe(&message);
+        if !is_taken && self.admits(&message) && self.is_from_connected(&message) {
+            self.ring.handle_datagram(self.now, message);
+        }
+    }
+
     /// Handles outputs of the links. Returns whether there was something for the ring.
     fn carry_links(&mut self) -> bool {
         let mut came = false;
@@ -66,9 +74,7 @@ impl Member {
                 }
                 link::Output::Deliver(message) => {
                     came = true;
-                    if !self.handle_fast_path(&message) && self.admits(&message) {
-                        self.ring.handle_datagram(self.now, message);
-                    }
+                    self.dispatch(message);
                 }
                 link::Output::Log(line) => self.outputs.push_back(Output::Log(line)),
                 link::Output::Link { host, link, up } => self.outputs.push_back(Output::Link { host, link, up }),
@@ -80,6 +86,9 @@ impl Member {
                 }
                 link::Output::Host { host, .. } => {
                     self.note_host(host, false);
+                    if self.ring.members().contains(&host) {
+                        self.check_paths();
+                    }
                     if self.signs.silence && self.links.as_ref().is_some_and(|links| !links.may_be_isolated()) {
                         self.silent.insert(host, self.now + self.ring.config().timers.token / GRACE);
                     }
@@ -164,6 +173,7 @@ impl Member {
         self.watch_links();
         if change.kind == ring::ConfigurationKind::Regular {
             self.lists.note_ring(&change.joined);
+            self.note_connected(&change.joined);
         }
         let now = self.now;
         self.versions.handle_configuration(now, &change);

@@ -16,4 +16,7 @@ pub struct Signs {
     /// no less than three quarters of `knet_ping_timeout`. This needs more pings, and counts only while all members run
     /// Metronome.
     pub no_answer: bool,
+    /// Turns off the [exclusion](super::Exclusion) of badly connected members, in every ring that this member is in. Set
+    /// it if partitions act without quorum.
+    pub ignore_paths: bool,
 }

@@ -104,6 +104,12 @@ impl VoteQuorum {
         self.quorate
     }
 
+    /// The votes that members need for quorum if a device adds its own, but at least half of theirs.
+    pub(crate) fn needed_from_members(&self) -> u32 {
+        let expected = self.threshold.saturating_mul(2).saturating_sub(1);
+        expected.saturating_sub(self.device.votes).div_ceil(2)
+    }
+
     /// The options in effect.
     pub fn options(&self) -> &Options {
         &self.options

@@ -151,6 +151,24 @@ impl Ring {
         &self.memb
     }
 
+    /// As [`Status::state`], [`Status::proc`] and [`Status::failed`].
+    pub(crate) fn state(&self) -> State {
+        self.state
+    }
+
+    pub(crate) fn proposed(&self) -> &[NodeId] {
+        &self.proc
+    }
+
+    pub(crate) fn failed(&self) -> &[NodeId] {
+        &self.failed
+    }
+
+    /// Whether the token has had to be sent again since its last visit.
+    pub(crate) fn is_token_overdue(&self) -> bool {
+        self.last_token.is_some_and(|at| self.now >= at + self.config.timers.token_retransmit)
+    }
+
     /// The present state of the ring.
     pub fn status(&self) -> Status<'_> {
         Status {

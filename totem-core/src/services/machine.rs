@@ -249,6 +249,7 @@ impl Services {
     /// # Errors
     /// As [`Member::join`].
     pub fn join(&mut self, member: &mut Member) -> Result<(), CsError> {
+        member.carry_leases(self.config.timing.length);
         let group = self.config.group.clone();
         // Members write a change when they apply it, and the answer waits for that.
         let batch_announcements = !self.config.durable;

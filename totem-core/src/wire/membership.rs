@@ -19,6 +19,11 @@ impl MergeDetect {
         Ok(Self { system_from: r.node(13)?, ring: r.ring(17)? })
     }
 
+    /// The sender of an encoded merge detect, and the bytes after the message.
+    pub(crate) fn sender_and_trailer(datagram: &[u8], order: ByteOrder) -> Option<(NodeId, &[u8])> {
+        Some((Self::decode(datagram, order).ok()?.system_from, &datagram[29..]))
+    }
+
     pub(crate) fn encode(&self, w: &mut Writer) {
         w.u32(self.system_from.0);
         w.ring(self.ring);
@@ -65,6 +70,14 @@ impl Join {
     /// What Metronome has added behind lists of so many nodes.
     fn additions(datagram: &[u8], nodes: usize) -> &[u8] {
         datagram.get(33 + 4 * nodes..).and_then(|rest| rest.strip_prefix(MARK)).unwrap_or_default()
+    }
+
+    /// The sender of an encoded join, and the bytes after all that the ring reads.
+    pub(crate) fn sender_and_trailer(datagram: &[u8], order: ByteOrder) -> Option<(NodeId, &[u8])> {
+        let r = Reader::new(datagram, order, "memb_join", 33).ok()?;
+        let nodes = r.count(17, MAX_NODES).ok()? + r.count(21, MAX_NODES).ok()?;
+        let rest = Self::additions(datagram, nodes).get(1..).unwrap_or_default();
+        Some((r.node(13).ok()?, rest.strip_prefix(&[INSTALLED]).unwrap_or(rest)))
     }
 
     /// Adds to an encoded join of Metronome that its sender has installed the ring that it names.

@@ -1,5 +1,7 @@
 //! Integration tests. They are one binary, because each further one would link the whole crate again.
 
+#[cfg(feature = "links")]
+mod connectivity;
 mod groups;
 #[cfg(feature = "links")]
 mod knet;

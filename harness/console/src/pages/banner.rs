@@ -55,6 +55,9 @@ pub(super) fn banner(visit: &Context<'_>, snapshot: &Snapshot) -> Markup {
                     p { (parts::node(&node.name)) ": " span lang="en" { (why) } }
                 }
             }
+            @for reason in state.nodes.iter().flat_map(|node| node.exclusions()).collect::<BTreeSet<_>>() {
+                p lang="en" { (reason) }
+            }
             // Without quorum everything is stopped, for one reason.
             @if state.quorate {
                 @for resource in unhealthy.iter().take(EXPLAINED) { (issue(visit, state, resource)) }

@@ -48,6 +48,11 @@ impl Knet {
         (heard.count() + 1) * 2 < self.hosts.len() + 1
     }
 
+    /// Whether a closely watched host has not answered a ping from this time or earlier.
+    pub(crate) fn is_waiting_since(&self, time: Duration) -> bool {
+        self.visits.is_some() && self.hosts.values().any(|host| host.reachable && host.pings.is_waiting_since(time))
+    }
+
     /// Pings the hosts whose pong is late, or all if the token is.
     pub(super) fn expedite(&mut self, now: Duration) {
         let due = self.poll_timeout();

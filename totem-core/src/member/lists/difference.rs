@@ -1,6 +1,7 @@
 //! Configuration mismatches between members.
 
 use super::Unreachable;
+use crate::member::Exclusion;
 use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -70,6 +71,8 @@ pub enum Difference {
     },
     /// Datagrams do not pass between this member and a node. A node that is merely off is not reported so.
     Blocked(Unreachable),
+    /// A member was excluded from the ring because of its network paths, and has not joined since.
+    Excluded(Exclusion),
 }
 
 impl fmt::Display for Difference {
@@ -100,6 +103,7 @@ impl fmt::Display for Difference {
                 )
             }
             Self::Blocked(unreachable) => unreachable.fmt(f),
+            Self::Excluded(exclusion) => exclusion.fmt(f),
             Self::Apart { node, other } => {
                 write!(f, "{node} and {other} cannot be in one ring until that is mended")
             }

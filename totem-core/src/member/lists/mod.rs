@@ -18,7 +18,7 @@ pub use difference::Difference;
 pub use list::{Listed, NodeList};
 pub use unreachable::{Symptom, Unreachable};
 
-use super::{ANNOUNCEMENT, Member, Output, Transport};
+use super::{ANNOUNCEMENT, Exclusion, Member, Output, Transport};
 use crate::config::Value;
 use crate::link::Anomaly;
 use crate::quorum::{Level, LogLine};
@@ -142,8 +142,10 @@ pub struct Lists {
     unheard: Duration,
     anomalies: BTreeMap<SocketAddr, AnomalousSender>,
     outages: Outages,
+    /// The members that were excluded for their paths, and have not joined since.
+    pub(super) exclusions: BTreeMap<NodeId, Exclusion>,
     /// A change counter, and its value at the last poll and at the last log entry.
-    changes: u64,
+    pub(super) changes: u64,
     polled: u64,
     seen: u64,
     /// When to log differences. Members that have just met may still resolve them.
@@ -152,7 +154,7 @@ pub struct Lists {
 }
 
 impl Lists {
-    fn name(&self, node: NodeId) -> String {
+    pub(super) fn name(&self, node: NodeId) -> String {
         let own = self.own.iter().map(|own| &own.list.nodes);
         let mut lists = own.chain(self.known.values().filter_map(|known| known.nodes.as_deref()));
         lists.find_map(|nodes| nodes.get(&node)).map_or_else(|| format!("node {node}"), |listed| listed.name.clone())
@@ -178,6 +180,11 @@ impl Lists {
         self.known.len() < 2 || self.digest(a).zip(self.digest(b)).is_none_or(|(a, b)| a == b)
     }
 
+    /// Whether a member that can be reached has another list.
+    pub(super) fn are_different(&self) -> bool {
+        self.known.len() > 1 && self.others.iter().any(|(id, other)| other.here && !self.agree(self.me, *id))
+    }
+
     /// Forgets the lists that nobody has any more.
     fn prune(&mut self) {
         let words = self.others.values().filter_map(|other| other.advert.as_ref()).map(|advert| advert.digest);
@@ -187,7 +194,7 @@ impl Lists {
 
     /// Everything that differs, as far as members are here.
     pub fn differences(&self) -> BTreeSet<Difference> {
-        let mut all = BTreeSet::new();
+        let mut all: BTreeSet<_> = self.exclusions.values().cloned().map(Difference::Excluded).collect();
         let Some(Own { list: own, .. }) = &self.own else { return all };
         for (id, other) in &self.others {
             let Some(advert) = other.advert.as_ref().filter(|_| other.here) else { continue };
@@ -366,6 +373,7 @@ impl Member {
     /// Appends the advertisement to a datagram that can cause a new ring. A merge detect needs none if the list is
     /// unchanged and only ring members receive it, since they have seen each other's joins.
     pub(super) fn with_advertisement(&self, datagram: Bytes) -> Bytes {
+        let datagram = self.with_marker(datagram);
         let carries_word = match datagram.get(3) {
             Some(kind) if *kind == Kind::Join as u8 => true,
             Some(kind) if *kind == Kind::MergeDetect as u8 => self.now < self.lists.fresh || self.is_heard_outside(),
@@ -577,7 +585,7 @@ impl Member {
     fn answer(&mut self, to: NodeId, purpose: Purpose) {
         let merge = MergeDetect { system_from: self.node(), ring: self.ring.status().ring };
         let datagram = Datagram::new(self.node(), Body::MergeDetect(merge)).encode();
-        let datagram = self.advertise(&datagram, purpose);
+        let datagram = self.advertise(&self.with_marker(datagram), purpose);
         self.unicast(to, datagram);
     }
 
@@ -643,7 +651,8 @@ impl Member {
             return;
         }
         // Each difference is logged once, and again only if it was resolved in between.
-        let all = lists.differences();
+        let mut all = lists.differences();
+        all.retain(|difference| !matches!(difference, Difference::Excluded(_)));
         for difference in all.difference(&lists.logged) {
             let text = format!("{difference}. All members need the same list, timers and key");
             self.outputs.push_back(Output::Log(LogLine::new(Level::Warning, "TOTEM", text)));
@@ -668,6 +677,7 @@ impl Member {
                 *address = before.copied().filter(|before| before.ip() == address.ip()).unwrap_or(*address);
             }
         }
+        self.end_exclusions(|node| !list.nodes.contains_key(&node));
         self.introduce(list);
         self.resend();
         for (id, other) in &mut self.lists.others {

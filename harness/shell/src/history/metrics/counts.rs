@@ -42,13 +42,18 @@ const WITHOUT_QUORUM: &str = "metronome_without_quorum_seconds_total";
 const OPERATIONS: [&str; 10] =
     ["start", "stop", "monitor", "promote", "demote", "migrate_to", "migrate_from", "notify", "reload", "reload-agent"];
 /// Gauges about the present, which are left out while they are not known.
-const CURRENT: [&str; 3] =
-    ["metronome_disk_failure", "metronome_loop_longest_turn_seconds", "metronome_ring_continuous_gather"];
+const CURRENT: [&str; 4] = [
+    "metronome_disk_failure",
+    "metronome_node_excluded",
+    "metronome_loop_longest_turn_seconds",
+    "metronome_ring_continuous_gather",
+];
 
 /// Name, type, help.
-const METRICS: [(&str, &str, &str); 18] = [
+const METRICS: [(&str, &str, &str); 19] = [
     ("metronome_up", "gauge", "whether the node here runs and answers"),
     ("metronome_disk_failure", "gauge", "whether a present node cannot store changes"),
+    ("metronome_node_excluded", "gauge", "1 for a node that is kept out because of its network paths"),
     ("metronome_recoveries_total", "counter", "faults that this node has dealt with as coordinator"),
     ("metronome_recovery_seconds_total", "counter", "time from noticing a fault to the end of what was done about it"),
     ("metronome_last_recovery_seconds", "gauge", "the same, of the last fault"),
@@ -120,6 +125,9 @@ impl Counts {
         for node in &status.online {
             let fails = failing.iter().any(|name| name.eq_ignore_ascii_case(node));
             self.set("metronome_disk_failure", format!("node=\"{}\"", label(node)), f64::from(u8::from(fails)));
+        }
+        for node in self.live.excluded_nodes() {
+            self.set("metronome_node_excluded", format!("node=\"{}\"", label(&node)), 1.0);
         }
         self.statistics()?;
         let read =

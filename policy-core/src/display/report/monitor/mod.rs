@@ -200,6 +200,7 @@ pub fn monitor_of(m: &mut Model, cib: &Document, what: &Monitor, scope: &Scope, 
     if what.nodes {
         disks::section(m, view, &mut printed, report);
         differing::section(m, view, &mut printed, report);
+        super::excluded::section(m, view, &mut printed, report);
     }
     if what.resources && (!view.by_node || view.inactive || report.elements().is_some()) {
         blank(&mut printed, report);

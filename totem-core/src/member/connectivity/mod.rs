@@ -1,0 +1,191 @@
+//! Keeps a ring among members that all reach each other, although others are connected only partly or badly. [PC-1]
+//!
+//! When something is amiss, members probe each other, and agree on the best set that has quorum. The ring then sees no
+//! message from the others, as if the network were partitioned. That can happen at any time, so safety does not depend
+//! on anything in this module.
+
+mod clique;
+mod exclusion;
+mod monitor;
+mod path;
+mod probe;
+mod set;
+
+pub use exclusion::{EXCLUSIONS, Exclusion, PathFault};
+
+use super::Member;
+use crate::ring::State;
+use crate::wire::{Header, Join, Kind, MergeDetect, NodeId};
+use bytes::Bytes;
+use monitor::{Context, Monitor};
+use path::Timing;
+use probe::{Flags, Probe};
+use std::time::Duration;
+
+/// Probing begins if a ring takes longer to form, or a link to answer, than this fraction of the token timeout.
+const PATIENCE: u32 = 8;
+
+#[derive(Debug)]
+pub(super) struct Connectivity {
+    monitor: Monitor,
+    lease: Option<Duration>,
+    /// Since when the token has not rotated, because a ring is being formed.
+    forming_since: Option<Duration>,
+}
+
+impl Connectivity {
+    pub(super) fn new(me: NodeId, nodes: Vec<NodeId>, now: Duration) -> Self {
+        let mut connectivity = Connectivity { monitor: Monitor::new(me, now), lease: None, forming_since: None };
+        connectivity.set_nodes(nodes);
+        connectivity
+    }
+
+    pub(super) fn set_nodes(&mut self, nodes: Vec<NodeId>) {
+        self.monitor.set_nodes(nodes);
+    }
+
+    pub(super) fn poll_timeout(&self) -> Option<Duration> {
+        self.monitor.poll_timeout()
+    }
+}
+
+impl Member {
+    /// The ring carries leases of this length. Others wait for them to expire, so a member may be removed at any time.
+    pub(crate) fn carry_leases(&mut self, length: Duration) {
+        self.connectivity.lease = Some(length);
+    }
+
+    fn timing(&self) -> Timing {
+        Timing { token: self.ring.config().timers.token, lease: self.connectivity.lease }
+    }
+
+    fn context(&self) -> Context {
+        let (monitor, members) = (&self.connectivity.monitor, self.ring.members());
+        let majority = self.config.peers.len() as u32 / 2 + 1;
+        let (votes, quorum, has_quorum) = match &self.votes {
+            Some(votes) => (votes.options().votes, votes.needed_from_members(), votes.is_quorate()),
+            None => (1, majority, members.len() as u32 >= majority),
+        };
+        let abstains = self.signs.ignore_paths || self.lists.are_different() || !monitor.is_supported_by(members);
+        Context {
+            timing: self.timing(),
+            members: monitor.set_of(members),
+            candidates: monitor.set_of(self.ring.proposed()) - monitor.set_of(self.ring.failed()),
+            flags: Flags { abstains, has_quorum },
+            votes,
+            quorum,
+        }
+    }
+
+    /// Probes all paths for a while.
+    pub(super) fn check_paths(&mut self) {
+        let context = self.context();
+        self.connectivity.monitor.alert(self.now, &context);
+    }
+
+    /// Adds the marker to a join or merge detect.
+    pub(super) fn with_marker(&self, datagram: Bytes) -> Bytes {
+        let is_marked =
+            datagram.get(3).is_some_and(|&kind| kind == Kind::Join as u8 || kind == Kind::MergeDetect as u8);
+        if is_marked { self.context().flags.behind(&datagram) } else { datagram }
+    }
+
+    /// Takes a probe. Returns false for all other datagrams.
+    pub(super) fn handle_probe(&mut self, datagram: &[u8]) -> bool {
+        if let Some(probe) = Probe::decoded(datagram) {
+            let timing = self.timing();
+            self.connectivity.monitor.handle_probe(self.now, probe, timing);
+        }
+        Probe::matches(datagram)
+    }
+
+    /// Whether a message is passed to the ring. [PC-4]
+    pub(super) fn is_from_connected(&mut self, datagram: &[u8]) -> bool {
+        let Ok(header) = Header::decode(datagram) else { return true };
+        let trailer = match header.kind {
+            Kind::Join => Join::sender_and_trailer(datagram, header.order),
+            Kind::MergeDetect => MergeDetect::sender_and_trailer(datagram, header.order),
+            _ => None,
+        };
+        let (monitor, from) = (&mut self.connectivity.monitor, trailer.map_or(header.nodeid, |(from, _)| from));
+        let Some(place) = monitor.place_of(from) else { return true };
+        if let Some((_, trailer)) = trailer {
+            monitor.note_marker(place, Flags::in_trailer(trailer));
+        }
+        let is_expected = self.ring.proposed().contains(&from);
+        let is_excluded = monitor.excluded().contains(place);
+        // Others retransmit the messages of a member under its name.
+        if is_expected && (!is_excluded || header.kind == Kind::Multicast) {
+            return true;
+        }
+        let Some(theirs) = monitor.flags_of(place).filter(|flags| !flags.abstains) else { return true };
+        let (is_admitted, context) = (monitor.admitted().contains(place), self.context());
+        if !self.connectivity.monitor.is_enabled(&context) {
+            return true;
+        }
+        // The joins of a ring with quorum may be for this member, which has restarted.
+        let needs_admission = context.flags.has_quorum || (theirs.has_quorum && header.kind != Kind::Join);
+        let passes = !is_excluded && (is_admitted || !needs_admission);
+        if !passes {
+            self.connectivity.monitor.alert(self.now, &context);
+        }
+        passes
+    }
+
+    /// Removes a host that has stopped answering this member. If others still hear it, all have to agree who goes.
+    pub(super) fn write_off_unanswering(&mut self, host: NodeId) {
+        let monitor = &self.connectivity.monitor;
+        let is_disputed = monitor.place_of(host).is_some_and(|place| monitor.is_heard_by_others(place));
+        if !(is_disputed && monitor.is_enabled(&self.context())) {
+            self.ring.write_off(self.now, host);
+        }
+    }
+
+    /// A ring has been installed.
+    pub(super) fn note_connected(&mut self, joined: &[NodeId]) {
+        let (context, connectivity) = (self.context(), &mut self.connectivity);
+        connectivity.forming_since = None;
+        connectivity.monitor.note_joins(connectivity.monitor.set_of(joined));
+        // What members said in their joins was about their old rings.
+        if !connectivity.monitor.is_enabled(&context) {
+            connectivity.monitor.alert(self.now, &context);
+        }
+        let (me, members) = (self.node(), self.ring.members().to_vec());
+        self.end_exclusions(|node| members.contains(&node) && (node != me || !joined.is_empty()));
+    }
+
+    /// Call this after the ring has handled its timers.
+    pub(super) fn handle_connectivity_timeout(&mut self) {
+        let (now, timers) = (self.now, &self.ring.config().timers);
+        let (patience, consensus) = (timers.token / PATIENCE, timers.consensus);
+        let is_amiss = match self.ring.state() {
+            State::Stopped => return self.connectivity.set_nodes(Vec::new()),
+            State::Operational => self.ring.is_token_overdue(),
+            _ => now >= *self.connectivity.forming_since.get_or_insert(now) + patience,
+        };
+        let is_late = |links: &crate::link::Knet| links.is_waiting_since(now.saturating_sub(patience));
+        if is_amiss || self.links.as_ref().is_some_and(is_late) {
+            self.check_paths();
+        }
+        if self.connectivity.poll_timeout().is_none_or(|at| at > now) {
+            return;
+        }
+        let context = self.context();
+        self.connectivity.monitor.handle_timeout(now, &context);
+        while let Some((to, probe)) = self.connectivity.monitor.poll_output() {
+            self.unicast(to, probe);
+        }
+        let Connectivity { monitor, lease, forming_since } = &self.connectivity;
+        // Watchdog fencing relies on a member having a consensus timeout to notice that it is cut off.
+        let detects_failures = self.signs.silence && self.links.is_some();
+        let may_remove_members =
+            lease.is_some() || detects_failures || forming_since.is_some_and(|since| now >= since + consensus);
+        let removable = if may_remove_members { context.candidates } else { context.candidates - context.members };
+        let (removed, findings) = (monitor.nodes_of(monitor.excluded() & removable), monitor.findings());
+        if !(monitor.admitted() - context.candidates).is_empty() {
+            self.ring.show();
+        }
+        findings.iter().for_each(|finding| self.note_exclusion(finding));
+        removed.into_iter().for_each(|node| self.ring.write_off(now, node));
+    }
+}

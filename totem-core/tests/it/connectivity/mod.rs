@@ -1,0 +1,267 @@
+//! Partial connectivity [PC-1]. `METRONOME_FULL_GRAPHS=1` lets each fault last ten minutes, and samples more graphs.
+
+mod world;
+
+use itertools::Itertools;
+use rand::rngs::ChaCha8Rng;
+use rand::seq::SliceRandom;
+use rand::{RngExt, SeedableRng};
+use std::time::Duration;
+use world::{BROKEN, Path, Setup, Use, World, ms};
+
+const USES: [Use; 3] = [Use::Fleet, Use::PowerSwitch, Use::Watchdog];
+
+fn is_full() -> bool {
+    std::env::var_os("METRONOME_FULL_GRAPHS").is_some()
+}
+
+/// How long a fault lasts, if the ring may take so many token timeouts to settle.
+fn length(world: &World, bound: u32) -> Duration {
+    if is_full() { Duration::from_secs(600) } else { world.token() * (bound + 12) }
+}
+
+/// Each use with each number of links; in the short run, with one of them.
+fn setups(nodes: usize, seed: u64) -> impl Iterator<Item = Setup> {
+    let all =
+        USES.into_iter().cartesian_product(0..3).map(move |(purpose, links)| Setup { nodes, links, purpose, seed });
+    all.filter(move |setup| is_full() || u64::from(setup.links) == (seed + setup.purpose as u64) % 3)
+}
+
+/// The rule: a majority of the `healthy` members has one ring, and its leases, from `bound` token timeouts after `begin`
+/// on. Before that, all rings of these members have kept them together.
+fn check_rule(world: &World, begin: Duration, bound: u32, healthy: &[usize]) -> Result<(), String> {
+    let settled = begin + world.token() * bound;
+    let is_majority = |ring: &&[usize]| ring.iter().filter(|at| healthy.contains(at)).count() * 2 > world.setup.nodes;
+    let ring = healthy.iter().map(|&at| world.ring(at)).find(is_majority).ok_or("no majority has a ring")?;
+    for &at in ring.iter().filter(|at| healthy.contains(at)) {
+        let machine = &world.machines[at];
+        let mut rings = machine.rings.iter().filter(|(time, _)| *time >= begin);
+        let is_apart = |members: &[usize]| ring.iter().any(|it| healthy.contains(it) && !members.contains(it));
+        if let Some((time, members)) = rings.find(|(time, it)| *time > settled || (!begin.is_zero() && is_apart(it))) {
+            return Err(format!("{at} installed {members:?} after {:?}", *time - begin));
+        }
+        if world.ring(at) != ring {
+            return Err(format!("{at} is in {:?}, not in {ring:?}", world.ring(at)));
+        }
+        let lapse = machine.lapses.last().filter(|time| **time > settled);
+        if world.setup.purpose == Use::Fleet && (lapse.is_some() || !world.has_lease(at)) {
+            return Err(format!("the lease of {at} has lapsed: {:?}", machine.lapses));
+        }
+    }
+    Ok(())
+}
+
+fn assert_none_fails(results: impl Iterator<Item = (String, Result<(), String>)>) {
+    let results: Vec<_> = results.collect();
+    let failures = results.iter().filter_map(|(name, result)| Some(format!("{name}: {}", result.as_ref().err()?)));
+    let failures: Vec<String> = failures.collect();
+    println!("{} runs, {} failed", results.len(), failures.len());
+    assert!(!results.is_empty() && failures.is_empty(), "{}", failures.iter().take(25).join("\n"));
+}
+
+/// The directed paths that are broken.
+type Cuts = Vec<(usize, usize)>;
+
+fn has_connected_majority(nodes: usize, cuts: &Cuts) -> bool {
+    let is_clique = |set: Vec<usize>| cuts.iter().all(|(a, b)| !set.contains(a) || !set.contains(b));
+    (0..nodes).combinations(nodes / 2 + 1).any(is_clique)
+}
+
+/// Breaks the paths of a running ring, or before anybody starts.
+fn cut(setup: Setup, cuts: &Cuts, is_cold: bool) -> (String, Result<(), String>) {
+    let mut world = if is_cold { World::new(setup) } else { World::formed(setup) };
+    let begin = world.now;
+    cuts.iter().for_each(|&(from, to)| world.paths[from][to] = BROKEN);
+    (0..setup.nodes).filter(|_| is_cold).for_each(|at| world.start(at));
+    world.run(length(&world, 5));
+    // Those that are left out may still believe in an old ring, so the ring is looked for where it is agreed.
+    let agrees = |&at: &usize| world.ring(at).iter().all(|&other| world.ring(other) == world.ring(at));
+    let agreeing: Vec<usize> = (0..setup.nodes).filter(agrees).collect();
+    (format!("{setup:?}, cold {is_cold}, {cuts:?}"), check_rule(&world, begin, 5, &agreeing))
+}
+
+#[test]
+fn every_graph_of_three_and_four_members_with_a_connected_majority_keeps_a_ring() {
+    let graphs = [3, 4].into_iter().flat_map(|nodes| {
+        let paths: Cuts = (0..nodes).cartesian_product(0..nodes).filter(|(a, b)| a != b).collect();
+        let all = paths.into_iter().powerset().filter(move |cuts| has_connected_majority(nodes, cuts));
+        // Node ids decide ties and the order in the ring, so the long run has every labelling.
+        let canonical = move |cuts: &Cuts| {
+            let relabel = |to: Vec<usize>| cuts.iter().map(|&(a, b)| (to[a], to[b])).sorted().collect::<Cuts>();
+            if is_full() || nodes == 3 {
+                cuts.clone()
+            } else {
+                (0..nodes).permutations(nodes).map(relabel).min().unwrap()
+            }
+        };
+        all.unique_by(canonical).map(move |cuts| (nodes, cuts))
+    });
+    assert_none_fails(graphs.zip(0..).flat_map(|((nodes, cuts), seed)| {
+        setups(nodes, seed).map(move |setup| cut(setup, &cuts, (seed + u64::from(setup.links)) % 4 == 0))
+    }));
+}
+
+#[test]
+fn sampled_graphs_of_five_to_nine_members_keep_a_ring() {
+    assert_none_fails((0..if is_full() { 40 } else { 15 }).flat_map(|seed| {
+        let (mut rng, nodes) = (ChaCha8Rng::seed_from_u64(seed), 5 + seed as usize % 5);
+        let mut order: Vec<usize> = (0..nodes).collect();
+        order.shuffle(&mut rng);
+        let (connected, density) = (&order[..=nodes / 2], rng.random_range(3..40));
+        let may_break = |&(a, b): &(usize, usize)| a != b && !(connected.contains(&a) && connected.contains(&b));
+        let paths = (0..nodes).cartesian_product(0..nodes).filter(may_break);
+        let cuts: Cuts = paths.filter(|_| rng.random_ratio(density, 100)).collect();
+        setups(nodes, seed).map(move |setup| cut(setup, &cuts, seed % 4 == 0))
+    }));
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Fault {
+    Loss,
+    InboundLoss,
+    OutboundLoss,
+    Delay,
+    Flapping,
+    Starved,
+}
+
+/// Applies a fault to one member for so long. Periods are in token timeouts, which are half a second in a fleet.
+fn apply(world: &mut World, fault: Fault, bad: usize, length: Duration) {
+    let (end, token, lossy) = (world.now + length, world.token(), Path { loss_percent: 20, ..Path::default() });
+    while world.now < end {
+        match fault {
+            Fault::Loss => world.connect(bad, lossy),
+            Fault::InboundLoss => world.paths.iter_mut().for_each(|from| from[bad] = lossy),
+            Fault::OutboundLoss => world.paths[bad].fill(lossy),
+            Fault::Delay => world.connect(bad, Path { delay: token / 5, ..Path::default() }),
+            Fault::Flapping => {
+                world.connect(bad, BROKEN);
+                world.run(token * 3 / 2);
+                world.connect(bad, Path::default());
+            }
+            Fault::Starved => {
+                world.machines[bad].paused_until = world.now + token * 9 / 5;
+                world.run(token / 2);
+            }
+        }
+        world.run(token * 3 / 2);
+    }
+}
+
+#[test]
+fn one_member_with_loss_delay_or_flapping_is_excluded_named_and_readmitted() {
+    use Fault::*;
+    let faults = [Loss, InboundLoss, OutboundLoss, Delay, Flapping, Starved].into_iter().cartesian_product([3, 5]);
+    assert_none_fails(faults.zip(0..).flat_map(|((fault, nodes), seed)| {
+        setups(nodes, seed).map(move |setup| {
+            let (mut world, bad) = (World::formed(setup), seed as usize % nodes);
+            let (begin, healthy) = (world.now, (0..nodes).filter(|at| *at != bad).collect::<Vec<_>>());
+            let lasts = length(&world, 20);
+            apply(&mut world, fault, bad, lasts);
+            let result = check_rule(&world, begin, 20, &healthy).and_then(|()| {
+                let named = format!("n{} is excluded: its network path to", bad + 1);
+                let log = &world.machines[healthy[0]].log;
+                log.iter().any(|line| line.starts_with(&named)).then_some(()).ok_or(format!("the log is {log:?}"))?;
+                world.connect(bad, Path::default());
+                world.run(ms(62_000) + world.token() * 9);
+                let differences = world.machines[healthy[0]].member().unwrap().lists().differences();
+                (world.ring(bad).len() == nodes && differences.is_empty())
+                    .then_some(())
+                    .ok_or(format!("still out: {differences:?}"))
+            });
+            (format!("{setup:?}, {fault:?} of {bad}"), result)
+        })
+    }));
+}
+
+#[test]
+fn an_excluded_member_does_not_disturb_the_ring_after_its_reboots() {
+    for (setup, fault) in setups(3, 0).cartesian_product([None, Some(Fault::Loss), Some(Fault::Flapping)]) {
+        let mut world = World::formed(setup);
+        let (begin, token) = (world.now, world.token());
+        world.paths[1][2] = if fault.is_none() { BROKEN } else { Path::default() };
+        for _ in 0..4 {
+            match fault {
+                Some(fault) => apply(&mut world, fault, 2, token * 20),
+                None => world.run(token * 20),
+            }
+            world.crash(2);
+            world.run(token * 5);
+            world.start(2);
+        }
+        assert_eq!(check_rule(&world, begin, 20, &[0, 1]), Ok(()), "{setup:?}, {fault:?}");
+    }
+}
+
+#[test]
+fn a_member_that_restarts_joins_at_once_every_time() {
+    for setup in setups(3, 1) {
+        let mut world = World::formed(setup);
+        for round in 0..8 {
+            world.crash(1);
+            world.run(world.token() * (round % 4));
+            world.start(1);
+            world.run(ms(600));
+            assert_eq!(world.ring(1), [0, 1, 2], "{setup:?}, round {round}");
+            world.run(world.token());
+        }
+    }
+}
+
+#[test]
+fn an_excluded_member_returns_at_once_when_quorum_needs_it() {
+    for setup in setups(3, 2) {
+        let mut world = World::formed(setup);
+        let token = world.token();
+        apply(&mut world, Fault::Flapping, 2, token * 30);
+        assert_eq!(world.ring(0), [0, 1], "{setup:?}");
+        world.crash(1);
+        world.run(token * 3);
+        assert_eq!(world.ring(0), [0, 2], "{setup:?}");
+    }
+}
+
+#[test]
+fn loss_everywhere_excludes_nobody() {
+    for (loss_percent, seed) in [1, 3, 6, 10].into_iter().zip(0..) {
+        for setup in setups(3 + seed as usize % 2 * 2, seed) {
+            let mut world = World::formed(setup);
+            world.paths.iter_mut().for_each(|from| from.fill(Path { loss_percent, ..Path::default() }));
+            world.run(length(&world, 50));
+            let mut log = world.machines.iter().flat_map(|machine| &machine.log);
+            assert_eq!(log.find(|line| line.contains("excluded")), None, "{setup:?}, {loss_percent} %");
+        }
+    }
+}
+
+#[test]
+fn without_a_failure_detector_nobody_is_removed_before_the_consensus_timeout() {
+    let mut world = World::formed(Setup { nodes: 5, links: 1, purpose: Use::Watchdog, seed: 0 });
+    let begin = world.now;
+    world.paths[0][1] = BROKEN;
+    world.run(world.token() * 5);
+    let (formed, members) = world.machines[2].rings.last().unwrap();
+    assert_eq!(members, &[0, 2, 3, 4]);
+    assert!(*formed - begin >= world.token() * 2, "{:?}", *formed - begin);
+}
+
+#[test]
+fn probes_are_sent_neither_in_a_healthy_ring_nor_beside_an_older_release() {
+    let setup = Setup { nodes: 3, links: 0, purpose: Use::Watchdog, seed: 0 };
+    let mut world = World::formed(setup);
+    world.probes = 0;
+    world.run(world.token() * 20);
+    assert_eq!(world.probes, 0);
+    let mut world = World::new(setup);
+    world.machines[0].is_old = true;
+    for at in 0..2 {
+        world.start(at);
+    }
+    world.run(world.token() * 3);
+    world.start(2);
+    world.run(world.token() * 3);
+    assert_eq!(world.ring(0), [0, 1, 2]);
+    world.connect(2, Path { loss_percent: 10, ..Path::default() });
+    world.run(world.token() * 20);
+    assert_eq!(world.probes, 0);
+}
