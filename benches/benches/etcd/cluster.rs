@@ -4,6 +4,7 @@ use crate::grpc::Client;
 use crate::process::Process;
 use crate::{Result, TIMEOUT, tls};
 use std::net::{SocketAddr, TcpListener, UdpSocket};
+use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
@@ -13,6 +14,8 @@ use tokio::time::{sleep, timeout};
 use tokio_rustls::TlsConnector;
 
 pub(crate) const NAMES: [&str; 3] = ["n1", "n2", "n3"];
+/// Group ids by which the packet filter tells the members apart.
+const GROUPS: [u32; 3] = [60_001, 60_002, 60_003];
 const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 /// Several times the number of consecutive writes after which a fleet makes their sender the leader.
 const HANDOVER_WRITES: usize = 64;
@@ -67,12 +70,14 @@ impl Settings {
 pub(crate) struct Cluster {
     pub(crate) clients: Vec<Client>,
     pub(crate) processes: Vec<Process>,
+    pub(crate) groups: [u32; 3],
     _directory: TempDir,
 }
 
 impl Cluster {
-    /// Returns once every member has acknowledged a write.
-    pub(crate) async fn start(system: System, settings: &Settings) -> Result<Cluster> {
+    /// Returns once every member has acknowledged a write. For a packet filter, each gets a group id of its own, and
+    /// the first member of a fleet holds a lease.
+    pub(crate) async fn start(system: System, settings: &Settings, is_filtered: bool) -> Result<Cluster> {
         let directory = fs::create_dir_all(&settings.directory)
             .and_then(|()| TempDir::with_prefix_in("etcd-bench-", &settings.directory))
             .map_err(|error| format!("{}: {error}", settings.directory.display()))?;
@@ -82,14 +87,17 @@ impl Cluster {
         let mut processes = Vec::new();
         for (index, name) in NAMES.into_iter().enumerate() {
             let member = Member { index, directory: directory.path(), listen: listeners[index], peers };
-            let command = match system {
-                System::Fleet => member.fleet_command()?,
+            let mut command = match system {
+                System::Fleet => member.fleet_command(is_filtered && index == 0)?,
                 System::Etcd => member.etcd_command(settings),
             };
+            if is_filtered {
+                command.gid(GROUPS[index]);
+            }
             processes.push(Process::spawn(command, directory.path().join(format!("{name}.log")))?);
         }
 
-        let mut cluster = Cluster { clients: Vec::new(), processes, _directory: directory };
+        let mut cluster = Cluster { clients: Vec::new(), processes, groups: GROUPS, _directory: directory };
         let mut last_error = "no response".into();
         let ready = timeout(TIMEOUT, async {
             while let Err(error) = cluster.connect(system, listeners, &connector).await {
@@ -117,6 +125,7 @@ impl Cluster {
         let leader = self.leader(system).await?;
         self.clients.swap(Role::Leader as usize, leader);
         self.processes.swap(Role::Leader as usize, leader);
+        self.groups.swap(Role::Leader as usize, leader);
         Ok(())
     }
 
@@ -164,10 +173,10 @@ struct Member<'a> {
 }
 
 impl Member<'_> {
-    fn fleet_command(&self) -> Result<Command> {
+    fn fleet_command(&self, holds_lease: bool) -> Result<Command> {
         let mut command = Command::new(env::current_exe()?);
         command.args(["member", NAMES[self.index]]).arg(self.directory).arg(self.listen.to_string());
-        command.args(self.peers.iter().map(ToString::to_string));
+        command.args(self.peers.iter().map(ToString::to_string)).args(holds_lease.then_some("--lease"));
         Ok(command)
     }
 

@@ -5,6 +5,7 @@
 //!
 //! `cargo bench -p benches --no-default-features --features etcd --bench etcd -- --help` lists the options.
 
+mod availability;
 mod cluster;
 mod fault;
 mod grpc;
@@ -14,6 +15,7 @@ mod process;
 mod report;
 mod tls;
 
+use availability::Degradation;
 use clap::builder::PossibleValuesParser;
 use clap::{Parser, Subcommand, value_parser};
 use cluster::{Cluster, Role, Settings, System};
@@ -29,7 +31,7 @@ type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>
 /// How long a cluster may take to start, or to acknowledge a write, before the benchmark fails.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-const ROWS: [(&str, Workload); 10] = [
+const ROWS: [(&str, Workload); 14] = [
     ("1-at-leader", Workload::Load(Load { clients: 1, members: 1 })),
     ("64-at-leader", Workload::Load(Load { clients: 64, members: 1 })),
     ("64-at-all", Workload::Load(Load { clients: 64, members: 3 })),
@@ -40,18 +42,29 @@ const ROWS: [(&str, Workload); 10] = [
     ("leader-killed", Workload::Fault(Role::Leader, Fault::Killed)),
     ("leader-paused", Workload::Fault(Role::Leader, Fault::Paused)),
     ("leader-slow", Workload::Fault(Role::Leader, Fault::Slow)),
+    ("lossy", Workload::Degraded(Degradation::Lossy)),
+    ("flapping", Workload::Degraded(Degradation::Flapping)),
+    ("starved", Workload::Degraded(Degradation::Starved)),
+    ("broken-path", Workload::Degraded(Degradation::BrokenPath)),
 ];
 
 #[derive(Clone, Copy)]
 enum Workload {
     Load(Load),
     Fault(Role, Fault),
+    Degraded(Degradation),
+}
+
+impl Workload {
+    fn needs_root(self) -> bool {
+        matches!(self, Workload::Degraded(_))
+    }
 }
 
 /// Compares a fleet with etcd, and prints Markdown tables.
 #[derive(Parser)]
 struct Options {
-    /// The rows to measure, separated by commas [default: all]
+    /// The rows to measure, separated by commas [default: all but the last four, which need root]
     #[arg(long, value_delimiter = ',', value_parser = PossibleValuesParser::new(ROWS.map(|(name, _)| name)))]
     rows: Vec<String>,
     /// How often each row is measured
@@ -78,11 +91,12 @@ enum ChildCommand {
 /// Measures one row for one system, on a new cluster.
 async fn measure(options: &Options, system: System, workload: Workload) -> Result<Vec<(report::Metric, f64)>> {
     let duration = Duration::from_millis(options.duration_ms.into());
-    let cluster = Cluster::start(system, &options.settings).await?;
+    let cluster = Cluster::start(system, &options.settings, workload.needs_root()).await?;
     let measurement = async {
         match workload {
             Workload::Load(load) => load::measure(&cluster, load, duration).await,
             Workload::Fault(role, fault) => fault::measure(&cluster, role, fault, duration).await,
+            Workload::Degraded(fault) => availability::measure(&cluster, fault, duration).await,
         }
     };
     let result = tokio::time::timeout(2 * duration + TIMEOUT, measurement).await;
@@ -91,11 +105,18 @@ async fn measure(options: &Options, system: System, workload: Workload) -> Resul
 
 async fn compare(options: &Options) -> Result<()> {
     let version = options.settings.etcd_version()?;
-    let selected = |name: &str| options.rows.is_empty() || options.rows.iter().any(|row| row == name);
+    let is_selected = |(name, workload): &(&str, Workload)| match &options.rows[..] {
+        [] => !workload.needs_root(),
+        rows => rows.iter().any(|row| row == name),
+    };
+    let rows: Vec<_> = ROWS.into_iter().filter(is_selected).collect();
+    if rows.iter().any(|(_, workload)| workload.needs_root()) {
+        availability::isolate()?;
+    }
     let mut report = Report::default();
     let mut order = [System::Fleet, System::Etcd];
     for round in 1..=options.rounds {
-        for (row, workload) in ROWS.into_iter().filter(|(name, _)| selected(name)) {
+        for &(row, workload) in &rows {
             for system in order {
                 let label = format!("round {round}, {row}, {system}");
                 let values = measure(options, system, workload).await.map_err(|error| format!("{label}: {error}"))?;

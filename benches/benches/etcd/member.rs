@@ -6,12 +6,17 @@ use crate::{Result, tls};
 use bytes::Bytes;
 use h2::RecvStream;
 use h2::server::SendResponse;
-use harness_fleet::{Config, Fleet, Map};
+use harness_fleet::{Config, ExactlyOne, Fleet, Map};
 use http::{HeaderMap, HeaderValue, Response};
 use std::net::SocketAddr;
 use std::path::PathBuf;
+use std::time::UNIX_EPOCH;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
+
+/// Lines of the log, followed by the microseconds since the epoch.
+pub(crate) const LEASE_HELD: &str = "lease held at";
+pub(crate) const LEASE_LOST: &str = "lease lost at";
 
 const STATUS_OK: HeaderValue = HeaderValue::from_static("0");
 const STATUS_UNAVAILABLE: HeaderValue = HeaderValue::from_static("14");
@@ -26,6 +31,9 @@ pub(crate) struct Options {
     listen: SocketAddr,
     /// The addresses of all members.
     peers: Vec<SocketAddr>,
+    /// Hold a lease, and log when it begins and ends.
+    #[arg(long)]
+    lease: bool,
 }
 
 /// Runs until the process is killed.
@@ -37,11 +45,24 @@ pub(crate) async fn run(options: Options) -> Result<()> {
         .secret(std::fs::read(options.directory.join(tls::KEY))?)
         .state_dir(options.directory.join(&options.name))
         .log(|line| eprintln!("{line}"));
-    let map = Fleet::join(config).await?.map("bench");
+    let fleet = Fleet::join(config).await?;
+    let map = fleet.map("bench");
+    if options.lease {
+        tokio::spawn(hold_lease(fleet.exactly_one("bench")));
+    }
     loop {
         let (socket, _) = listener.accept().await?;
         // An error closes the connection or resets the stream, which the client reports.
         tokio::spawn(serve(socket, acceptor.clone(), map.clone()));
+    }
+}
+
+async fn hold_lease(mut election: ExactlyOne) {
+    let log = |what: &str| eprintln!("{what} {}", UNIX_EPOCH.elapsed().unwrap_or_default().as_micros());
+    while let Some(turn) = election.turn().await {
+        log(LEASE_HELD);
+        turn.until_lost().await;
+        log(LEASE_LOST);
     }
 }
 

@@ -27,9 +27,13 @@ impl Process {
         Ok(kill(Pid::from_raw(self.child.id().try_into()?), signal)?)
     }
 
+    pub(crate) fn log(&self) -> String {
+        fs::read_to_string(&self.log).unwrap_or_else(|error| error.to_string())
+    }
+
     /// The last lines of the log, under its path.
     pub(crate) fn log_tail(&self) -> String {
-        let log = fs::read_to_string(&self.log).unwrap_or_else(|error| error.to_string());
+        let log = self.log();
         let lines: Vec<_> = log.lines().collect();
         format!("{}:\n{}", self.log.display(), lines[lines.len().saturating_sub(LOG_TAIL_LINES)..].join("\n"))
     }

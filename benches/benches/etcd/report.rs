@@ -11,14 +11,18 @@ pub(crate) enum Metric {
     P50,
     P99,
     Gap,
+    TimeWithWrites,
+    TimeWithLease,
+    LostLeases,
 }
 
 impl Metric {
     pub(crate) fn format(self, value: f64) -> String {
         match self {
-            Metric::Rate => format!("{value:.0}"),
+            Metric::Rate | Metric::LostLeases => format!("{value:.0}"),
             Metric::P50 | Metric::P99 => format!("{value:.2} ms"),
             Metric::Gap => format!("{value:.0} ms"),
+            Metric::TimeWithWrites | Metric::TimeWithLease => format!("{value:.1} %"),
         }
     }
 }
@@ -30,6 +34,9 @@ impl fmt::Display for Metric {
             Metric::P50 => "p50",
             Metric::P99 => "p99",
             Metric::Gap => "longest gap",
+            Metric::TimeWithWrites => "time with writes",
+            Metric::TimeWithLease => "time with a lease holder",
+            Metric::LostLeases => "interrupted leases",
         })
     }
 }
@@ -58,6 +65,9 @@ struct Series {
 impl fmt::Display for Series {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Series { row, metric, fleet, etcd } = self;
+        if etcd.is_empty() {
+            return write!(f, "| `{row}` | {metric} | {} | | | |", metric.format(quantile(fleet, 0.5)));
+        }
         let ratios: Vec<_> = fleet.iter().zip(etcd).map(|(fleet, etcd)| fleet / etcd).collect();
         let [lowest, ratio, highest] = [0.0, 0.5, 1.0].map(|fraction| quantile(&ratios, fraction));
         let [fleet, etcd] = [fleet, etcd].map(|values| metric.format(quantile(values, 0.5)));
@@ -84,7 +94,8 @@ impl Report {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (faults, loads): (Vec<_>, Vec<_>) = self.0.iter().partition(|series| series.metric == Metric::Gap);
+        let is_load = |series: &&Series| matches!(series.metric, Metric::Rate | Metric::P50 | Metric::P99);
+        let (loads, faults): (Vec<_>, Vec<_>) = self.0.iter().partition(is_load);
         for (heading, table) in [("clients", loads), ("fault", faults)] {
             if !table.is_empty() {
                 writeln!(f, "\n| {heading} | metric | fleet | etcd | fleet / etcd | lowest and highest ratio |")?;

@@ -34,6 +34,8 @@ mod node_control;
 mod node_disk;
 mod node_foreign;
 mod node_ring;
+#[cfg(feature = "sim")]
+mod partial_connectivity;
 #[cfg(feature = "shell")]
 mod playground;
 #[cfg(feature = "sim")]

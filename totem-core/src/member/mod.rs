@@ -331,6 +331,7 @@ impl Member {
         }
         self.write_off_silent();
         self.handle_connectivity_timeout();
+        self.keep_quorum();
         self.handle_term_timeout();
         self.review_lists();
         self.control.handle_timeout(now);

@@ -61,6 +61,7 @@ impl Member {
         let is_taken = self.handle_fast_path(&message) || self.handle_probe(&message);
         if !is_taken && self.admits(&message) && self.is_from_connected(&message) {
             self.ring.handle_datagram(self.now, message);
+            self.keep_quorum();
         }
     }
 

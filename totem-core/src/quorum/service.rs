@@ -104,10 +104,14 @@ impl VoteQuorum {
         self.quorate
     }
 
-    /// The votes that members need for quorum if a device adds its own, but at least half of theirs.
+    /// The votes that members need for quorum. With a device that votes that is half of theirs, and never more than
+    /// those with which they have quorum now.
     pub(crate) fn needed_from_members(&self) -> u32 {
+        let has_device = self.records.get(self.me).is_some_and(|own| self.has_device_vote(own.flags));
         let expected = self.threshold.saturating_mul(2).saturating_sub(1);
-        expected.saturating_sub(self.device.votes).div_ceil(2)
+        let needed = expected.saturating_sub(if has_device { self.device.votes } else { 0 }).div_ceil(2);
+        let present = self.records.members().map(|record| record.votes).fold(0, u32::saturating_add);
+        if self.quorate { needed.min(present) } else { needed }
     }
 
     /// The options in effect.

@@ -147,6 +147,14 @@ impl Ring {
         }
     }
 
+    /// Adds a node to the ring that is being formed, as if it had sent a join.
+    pub(crate) fn include(&mut self, node: NodeId) {
+        if self.state == State::Gather && !self.proc.contains(&node) {
+            self.add_proc(node);
+            self.gather(GatherReason::MergeGather);
+        }
+    }
+
     /// The token timer expired, or a gather was forced. [TM-8.9]
     pub(super) fn token_lost(&mut self) {
         self.timers.cancel(Timer::TokenWarning);

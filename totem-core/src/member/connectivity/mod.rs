@@ -71,6 +71,7 @@ impl Member {
             timing: self.timing(),
             members: monitor.set_of(members),
             candidates: monitor.set_of(self.ring.proposed()) - monitor.set_of(self.ring.failed()),
+            failed: monitor.set_of(self.ring.failed()),
             flags: Flags { abstains, has_quorum },
             votes,
             quorum,
@@ -87,14 +88,15 @@ impl Member {
     pub(super) fn with_marker(&self, datagram: Bytes) -> Bytes {
         let is_marked =
             datagram.get(3).is_some_and(|&kind| kind == Kind::Join as u8 || kind == Kind::MergeDetect as u8);
-        if is_marked { self.context().flags.behind(&datagram) } else { datagram }
+        if is_marked { self.connectivity.monitor.flags(&self.context()).behind(&datagram) } else { datagram }
     }
 
     /// Takes a probe. Returns false for all other datagrams.
     pub(super) fn handle_probe(&mut self, datagram: &[u8]) -> bool {
         if let Some(probe) = Probe::decoded(datagram) {
             let timing = self.timing();
-            self.connectivity.monitor.handle_probe(self.now, probe, timing);
+            let is_in_ring = self.ring.proposed().contains(&probe.from) && !self.ring.failed().contains(&probe.from);
+            self.connectivity.monitor.handle_probe(self.now, probe, is_in_ring, timing);
         }
         Probe::matches(datagram)
     }
@@ -138,6 +140,15 @@ impl Member {
         let is_disputed = monitor.place_of(host).is_some_and(|place| monitor.is_heard_by_others(place));
         if !(is_disputed && monitor.is_enabled(&self.context())) {
             self.ring.write_off(self.now, host);
+        }
+    }
+
+    /// Call this when the ring may have lost a member, before it handles its own joins.
+    pub(super) fn keep_quorum(&mut self) {
+        if self.connectivity.poll_timeout().is_some() && !self.ring.failed().is_empty() {
+            let (context, monitor) = (self.context(), &mut self.connectivity.monitor);
+            let needed = monitor.needed_for_quorum(self.now, &context);
+            monitor.nodes_of(needed).into_iter().for_each(|node| self.ring.include(node));
         }
     }
 

@@ -13,6 +13,9 @@ use twox_hash::XxHash3_128;
 
 /// With two members, there is no third whose view could decide.
 const MIN_NODES: usize = 3;
+/// From this baseline on, the network itself is bad, and links fail by chance. It is good again at the second.
+const BAD_NETWORK: u32 = 3;
+const GOOD_NETWORK: u32 = 1;
 /// News is answered after this time, so that one probe answers several.
 const BATCH_DELAY: Duration = Duration::from_millis(2);
 
@@ -23,6 +26,8 @@ pub(super) struct Context {
     /// The last ring, and the one that is being formed. They are equal while the token rotates.
     pub(super) members: Set,
     pub(super) candidates: Set,
+    /// Those that have left, or were declared failed, while it is being formed.
+    pub(super) failed: Set,
     pub(super) flags: Flags,
     /// This member's votes, and how many a set of members needs.
     pub(super) votes: u32,
@@ -50,6 +55,9 @@ pub(super) struct Monitor {
     schedule: Option<Schedule>,
     /// When the paths' fault windows last moved on.
     counted: Duration,
+    /// Until when silent paths are reported as pending, although no quorum is heard.
+    pending_until: Duration,
+    is_network_bad: bool,
     number: u32,
     report: Report,
     /// A member that has not had an answer yet waits for one.
@@ -75,6 +83,8 @@ impl Monitor {
             paths: Vec::new(),
             schedule: None,
             counted: now,
+            pending_until: now,
+            is_network_bad: false,
             number: 0,
             report: Report::default(),
             owes_answer: false,
@@ -124,9 +134,15 @@ impl Monitor {
         !self.nodes.is_empty() && members.iter().all(|&node| self.place_of(node).is_some_and(supports))
     }
 
+    /// What this member says about itself.
+    pub(super) fn flags(&self, context: &Context) -> Flags {
+        Flags { abstains: context.flags.abstains || self.is_network_bad, ..context.flags }
+    }
+
     /// Whether neither this member nor another one of its ring abstains.
     pub(super) fn is_enabled(&self, context: &Context) -> bool {
-        !context.flags.abstains && (context.members & self.others()).iter().all(|at| !self.paths[at].flags.abstains)
+        !self.flags(context).abstains
+            && (context.members & self.others()).iter().all(|at| !self.paths[at].flags.abstains)
     }
 
     // ---- inputs ------------------------------------------------------------------------------------------------
@@ -152,17 +168,18 @@ impl Monitor {
         if self.schedule.is_none() {
             self.paths.iter_mut().for_each(|path| path.listen(now, timing));
             self.move_windows(now, timing);
+            self.pending_until = now + timing.token - timing.recent();
         }
         let schedule = self.schedule.get_or_insert(Schedule { until, next_probe: now, next_review: now });
         schedule.until = schedule.until.max(until);
     }
 
     fn stop(&mut self) {
-        (self.schedule, self.agreed_since, self.report) = (None, None, Report::default());
+        (self.schedule, self.agreed_since, self.report, self.is_network_bad) = (None, None, Report::default(), false);
         (self.chosen, self.excluded, self.admitted) = (Set::EMPTY, Set::EMPTY, Set::EMPTY);
     }
 
-    pub(super) fn handle_probe(&mut self, now: Duration, mut probe: Probe, timing: Timing) {
+    pub(super) fn handle_probe(&mut self, now: Duration, mut probe: Probe, is_in_ring: bool, timing: Timing) {
         let Some(from) = self.place_of(probe.from).filter(|&from| from != self.place) else { return };
         if probe.list != self.list {
             let flags = Flags { abstains: true, ..probe.report.flags };
@@ -174,7 +191,7 @@ impl Monitor {
             self.paths[at].supports.get_or_insert(true);
         }
         let is_unanswered = !probe.report.up.contains(self.place);
-        if self.paths[from].receive(now, now - self.started, probe, timing)
+        if self.paths[from].receive(now, now - self.started, probe, is_in_ring, timing)
             && let Some(schedule) = &mut self.schedule
         {
             self.owes_answer |= is_unanswered;
@@ -255,9 +272,15 @@ impl Monitor {
         (0..self.nodes.len()).map(|at| self.report_of(at).map_or(0, |report| report.votes)).collect()
     }
 
-    fn has_quorum(&self, set: Set, context: &Context) -> bool {
+    /// Newcomers do not know that the running members have lowered their quorum.
+    fn quorum(&self) -> u32 {
+        let incumbents = self.reporting(|report| report.flags.has_quorum).iter();
+        incumbents.filter_map(|at| Some(self.report_of(at)?.quorum)).fold(self.report.quorum, u32::min)
+    }
+
+    fn has_quorum(&self, set: Set) -> bool {
         let votes = set.iter().filter_map(|at| self.report_of(at)).map(|report| u64::from(report.votes));
-        votes.sum::<u64>() >= context.quorum.into()
+        votes.sum::<u64>() >= self.quorum().into()
     }
 
     /// The lower quartile of the faults on all paths. A quarter of them are within any majority, so a few bad members do
@@ -272,9 +295,14 @@ impl Monitor {
 
     fn review(&mut self, now: Duration, context: &Context) {
         let (others, timing, baseline) = (self.others(), context.timing, self.baseline());
-        (self.report.flags, self.report.votes) = (context.flags, context.votes);
+        self.is_network_bad = baseline >= BAD_NETWORK || (self.is_network_bad && baseline > GOOD_NETWORK);
+        (self.report.flags, self.report.votes, self.report.quorum) =
+            (self.flags(context), context.votes, context.quorum);
         let recent = others.filter(|at| self.paths[at].is_recent(now, timing));
-        let hears_quorum = self.has_quorum(recent | Set::of(self.place), context);
+        let hears_quorum = self.has_quorum(recent | Set::of(self.place));
+        if hears_quorum {
+            self.pending_until = self.pending_until.max(now + timing.token / 2);
+        }
         for at in others.iter() {
             if !hears_quorum && !recent.contains(at) {
                 self.paths[at].listen(now, timing);
@@ -284,8 +312,8 @@ impl Monitor {
         let paths = |keeps: fn(&Path) -> bool| others.filter(|at| keeps(&self.paths[at]));
         self.report = Report {
             supporting: paths(|path| path.supports == Some(true)),
-            // Nobody should wait for a member that is cut off from most.
-            pending: if hears_quorum { paths(|path| path.state == State::Pending) } else { Set::EMPTY },
+            // Nobody should wait long for a member that is cut off from most.
+            pending: if now < self.pending_until { paths(|path| path.state == State::Pending) } else { Set::EMPTY },
             up: paths(|path| path.state == State::Up),
             recent,
             good: paths(Path::is_good),
@@ -302,12 +330,12 @@ impl Monitor {
 
     /// The best clique of good paths; or, if quorum needs the others, of all that are up. [PC-3]
     fn propose(&self, context: &Context) -> Option<Set> {
-        let (among, votes) = (self.reporting(|report| !report.flags.abstains), self.votes());
+        let (among, votes) = (self.reporting(|report| !report.flags.abstains) - context.failed, self.votes());
         let best = |usable: fn(&Report) -> Set| {
             let uses = |a: usize, b: usize| self.report_of(a).is_some_and(|report| usable(report).contains(b));
             let neighbours: Vec<Set> =
                 (0..self.nodes.len()).map(|a| among.filter(|b| uses(a, b) && uses(b, a))).collect();
-            let (quorum, incumbents, faults) = (context.quorum, self.incumbents(), &|at, from| self.faults(at, from));
+            let (quorum, incumbents, faults) = (self.quorum(), self.incumbents(), &|at, from| self.faults(at, from));
             let graph = Graph { neighbours: &neighbours, votes: &votes, quorum, incumbents, faults };
             graph.best_clique(neighbours[self.place] | Set::of(self.place)).filter(|set| set.contains(self.place))
         };
@@ -333,17 +361,32 @@ impl Monitor {
         }
         // Members that have yet to join must not delay an exclusion.
         let incumbents = self.incumbents() & proposal;
-        let voters = if self.has_quorum(incumbents, context) { incumbents } else { proposal };
+        let voters = if self.has_quorum(incumbents) { incumbents } else { proposal };
         let has_agreed = (voters - self.reporting(|report| report.proposal == proposal)).is_empty();
         self.agreed_since = has_agreed.then(|| self.agreed_since.unwrap_or(now));
         self.excluded = self.excluded - proposal;
-        if self.agreed_since.is_some_and(|since| now >= since + context.timing.interval() * 2) {
-            (self.chosen, self.excluded) = (proposal, self.report.supporting - proposal);
+        // The last report of a member that has just crashed must not count.
+        let is_confirmed = |since| (voters & self.others()).iter().all(|at| self.paths[at].has_answered_after(since));
+        if self.agreed_since.is_some_and(|since| now >= since + context.timing.interval() * 2 && is_confirmed(since)) {
+            let waits = |a: usize, b: usize| self.report_of(a).is_some_and(|report| report.pending.contains(b));
+            let is_judged = |at: usize| proposal.iter().all(|kept| !waits(kept, at) && !waits(at, kept));
+            let judged = (self.report.supporting - proposal).filter(is_judged);
+            (self.chosen, self.excluded) = (proposal, self.excluded | judged);
         }
         let may_merge = |report: &Report| report.proposal == proposal && (report.is_ready || report.flags.has_quorum);
         if (proposal - self.reporting(may_merge)).is_empty() {
             self.admitted = proposal;
         }
+    }
+
+    /// The members that have to be added at once, because the ring that is being formed would lose its quorum.
+    pub(super) fn needed_for_quorum(&mut self, now: Duration, context: &Context) -> Set {
+        let outside = self.report.recent - context.candidates - context.failed;
+        if outside.is_empty() || !context.flags.has_quorum || self.has_quorum(context.candidates) {
+            return Set::EMPTY;
+        }
+        self.review(now, context);
+        self.report.proposal & outside
     }
 
     // ---- results -----------------------------------------------------------------------------------------------

@@ -7,8 +7,9 @@ use std::time::Duration;
 /// twice the baseline.
 const LOSSY: u32 = 12;
 const CLEAN: u32 = 2;
-/// A stall that interrupts leases counts as this many faults.
+/// How many faults a silence counts as that interrupts leases, and an outage that only delays the ring.
 const STALL: u32 = LOSSY / 2;
+const OUTAGE: u32 = LOSSY / 3;
 
 /// The times that follow from the token timeout.
 #[derive(Clone, Copy, Debug)]
@@ -61,7 +62,7 @@ pub(super) struct Path {
     silent_since: Duration,
     /// When the present outage began, if a quorum went on without this path.
     outage: Option<Duration>,
-    /// A bit for each of the last 128 intervals, set if a probe was lost or late. An outage sets only one.
+    /// A bit for each of the last 128 intervals, set if a probe was lost or late. A run of losses sets only one.
     faults: u128,
     pub(super) is_lossy: bool,
     /// The number of failures in a row, and when the last one was counted.
@@ -93,7 +94,14 @@ impl Path {
     }
 
     /// Takes a probe that arrives at this `uptime`. Returns whether it has news.
-    pub(super) fn receive(&mut self, now: Duration, uptime: Duration, probe: Probe, timing: Timing) -> bool {
+    pub(super) fn receive(
+        &mut self,
+        now: Duration,
+        uptime: Duration,
+        probe: Probe,
+        is_in_ring: bool,
+        timing: Timing,
+    ) -> bool {
         let last = self.last.as_ref().filter(|(_, at)| now < *at + timing.token / 2);
         if last.is_some_and(|(last, at)| probe.number <= last.number && now < *at + timing.interval() * 2) {
             return false;
@@ -106,21 +114,25 @@ impl Path {
         let was_up = self.state == State::Up;
         if let Some((age, held)) = age.filter(|&(age, _)| age < timing.token) {
             self.faults |= u128::from(age.saturating_sub(held) > timing.token / 3);
-            self.note_answer(now, probe.sent, timing);
+            self.note_answer(now, probe.sent, is_in_ring, timing);
         }
         (self.supports, self.flags) = (Some(true), probe.report.flags);
         self.last = Some((probe, now));
         has_news || was_up != (self.state == State::Up)
     }
 
-    fn note_answer(&mut self, now: Duration, its_uptime: Duration, timing: Timing) {
-        let silence = now - self.silent_since;
-        if let Some(began) = self.outage.take() {
-            // A restart is no failure of the path.
-            self.count_failures(now, (its_uptime > now - began).into(), timing);
+    fn note_answer(&mut self, now: Duration, its_uptime: Duration, is_in_ring: bool, timing: Timing) {
+        let outage = self.outage.take();
+        let silence = now - outage.unwrap_or(self.silent_since);
+        // A restart is no failure of the path.
+        let has_failed = its_uptime > silence;
+        if outage.is_some() && !is_in_ring {
+            self.count_failures(now, has_failed.into(), timing);
             self.works_since = Some(now).filter(|_| self.failures > 1);
-        } else if timing.lease.is_some_and(|lease| silence >= lease / 2) && its_uptime > silence {
-            self.faults = self.faults << STALL | ((1 << STALL) - 1);
+        } else if has_failed {
+            let is_stall = timing.lease.is_some_and(|lease| silence >= lease / 2);
+            let count = if is_stall { STALL } else { outage.map_or(0, |_| OUTAGE) };
+            self.faults = self.faults << count | ((1 << count) - 1);
         }
         (self.state, self.silent_since) = (State::Up, now);
     }
@@ -164,6 +176,10 @@ impl Path {
 
     pub(super) fn is_recent(&self, now: Duration, timing: Timing) -> bool {
         self.state == State::Up && now < self.silent_since + timing.recent()
+    }
+
+    pub(super) fn has_answered_after(&self, time: Duration) -> bool {
+        self.state == State::Up && self.silent_since > time
     }
 
     /// Whether there is a reason to go on measuring it.

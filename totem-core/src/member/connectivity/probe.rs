@@ -43,7 +43,9 @@ impl Flags {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Report {
     pub(super) flags: Flags,
+    /// Its votes, and how many it thinks a set of members needs.
     pub(super) votes: u32,
+    pub(super) quorum: u32,
     /// Known to understand probes.
     pub(super) supporting: Set,
     /// Neither answered nor timed out yet.
@@ -86,10 +88,13 @@ impl Probe {
     }
 
     pub(super) fn encoded(&self, to: NodeId) -> Bytes {
-        let Report { flags, votes, supporting, pending, up, recent, good, lossy, proposal, is_ready } = self.report;
+        let Report { flags, votes, quorum, supporting, pending, up, recent, good, lossy, proposal, is_ready } =
+            self.report;
         let mut out = Vec::with_capacity(HEADER_LEN + 104 + self.faults.len());
         out.put_slice(&PREFIX);
-        [self.from.0, to.0, self.list, self.number, votes].into_iter().for_each(|number| out.put_u32_le(number));
+        [self.from.0, to.0, self.list, self.number, votes, quorum]
+            .into_iter()
+            .for_each(|number| out.put_u32_le(number));
         out.put_slice(&[flags.byte(), is_ready.into(), self.echo.is_some().into()]);
         let (echo, held) = self.echo.unwrap_or_default();
         for time in [self.sent, echo, held, self.remaining] {
@@ -108,7 +113,8 @@ impl Probe {
 
     fn read(mut bytes: &[u8]) -> Result<Self, TryGetError> {
         let mut number = || bytes.try_get_u32_le();
-        let (from, _to, list, number, votes) = (NodeId(number()?), number()?, number()?, number()?, number()?);
+        let (from, _to, list) = (NodeId(number()?), number()?, number()?);
+        let (number, votes, quorum) = (number()?, number()?, number()?);
         let (flags, is_ready, has_echo) = (bytes.try_get_u8()?, bytes.try_get_u8()? == 1, bytes.try_get_u8()? == 1);
         let mut time = || bytes.try_get_u64_le().map(Duration::from_micros);
         let (sent, echo, remaining) = (time()?, (time()?, time()?), time()?);
@@ -116,6 +122,7 @@ impl Probe {
         let report = Report {
             flags: Flags::of(flags),
             votes,
+            quorum,
             supporting: set()?,
             pending: set()?,
             up: set()?,
@@ -147,11 +154,23 @@ mod tests {
             sent: micros(6),
             echo: Some((micros(7), micros(8))),
             remaining: micros(9),
-            report: Report { flags, votes: 5, supporting, pending, up, recent, good, lossy, proposal, is_ready: true },
+            report: Report {
+                flags,
+                votes: 5,
+                quorum: 6,
+                supporting,
+                pending,
+                up,
+                recent,
+                good,
+                lossy,
+                proposal,
+                is_ready: true,
+            },
             faults: vec![0, 12],
         };
         let mut expected = vec![0x70, 0xC0, 3, 77, 1];
-        expected.extend([1u32, 2, 3, 4, 5].into_iter().flat_map(u32::to_le_bytes).chain([2, 1, 1]));
+        expected.extend([1u32, 2, 3, 4, 5, 6].into_iter().flat_map(u32::to_le_bytes).chain([2, 1, 1]));
         expected.extend([6u64, 7, 8, 9, 1, 2, 3, 4, 5, 6, 7].into_iter().flat_map(u64::to_le_bytes).chain([2, 0, 12]));
         assert_eq!(probe.encoded(NodeId(2)), expected);
         assert_eq!(Probe::decoded(&expected), Some(probe));

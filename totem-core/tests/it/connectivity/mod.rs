@@ -235,6 +235,20 @@ fn loss_everywhere_excludes_nobody() {
 }
 
 #[test]
+fn a_distant_member_joins_and_stays() {
+    for setup in setups(3, 1) {
+        let mut world = World::formed(setup);
+        world.connect(2, Path { delay: world.token() / 12, ..Path::default() });
+        world.start(2);
+        world.run(world.token() * 6);
+        let begin = world.now;
+        world.run(length(&world, 20));
+        assert_eq!(check_rule(&world, begin, 0, &[0, 1, 2]), Ok(()), "{setup:?}");
+        assert_eq!((world.ring(0).len(), &world.machines[0].log[..]), (3, &[][..]), "{setup:?}");
+    }
+}
+
+#[test]
 fn without_a_failure_detector_nobody_is_removed_before_the_consensus_timeout() {
     let mut world = World::formed(Setup { nodes: 5, links: 1, purpose: Use::Watchdog, seed: 0 });
     let begin = world.now;
