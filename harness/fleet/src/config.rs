@@ -406,8 +406,8 @@ impl Config {
 
     /// Sets the failure detection timeout. The default is 500 ms; all members must use the same value.
     ///
-    /// Failover takes a little more than twice this time. Raise it if machines are often overloaded or paused for
-    /// longer: each false positive interrupts all members for that long.
+    /// A silent member is excluded after a little more than this time; with fewer than three members, after twice
+    /// that. Raise it if machines are often overloaded or paused: each false positive interrupts all members.
     #[must_use]
     pub fn suspect_after(mut self, suspect_after: Duration) -> Self {
         self.suspect_after = suspect_after;
