@@ -77,6 +77,10 @@ impl Knet {
         match *self {}
     }
 
+    pub(crate) fn send_redundantly(&mut self, _now: Duration, _to: NodeId, _message: &Bytes) {
+        match *self {}
+    }
+
     pub(crate) fn is_waiting_since(&self, _time: Duration) -> bool {
         match *self {}
     }

@@ -71,6 +71,16 @@ impl Knet {
         }
     }
 
+    /// As [`send`](Self::send), but over all links where they take turns, so that the failure of one loses nothing.
+    pub(crate) fn send_redundantly(&mut self, now: Duration, to: NodeId, message: &Bytes) {
+        let mode = self.mode;
+        if mode == LinkMode::RoundRobin {
+            self.mode = LinkMode::Active;
+        }
+        self.send(now, Some(to), message);
+        self.mode = mode;
+    }
+
     /// The socket and the remote address of a path.
     fn way(&self, id: NodeId, link: u8) -> Option<(u8, SocketAddr)> {
         self.hosts.get(&id)?.paths.get(&link).map(|path| (path.socket, path.remote))

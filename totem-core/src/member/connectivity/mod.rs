@@ -184,7 +184,10 @@ impl Member {
         let context = self.context();
         self.connectivity.monitor.handle_timeout(now, &context);
         while let Some((to, probe)) = self.connectivity.monitor.poll_output() {
-            self.unicast(to, probe);
+            match &mut self.links {
+                Some(links) => links.send_redundantly(now, to, &probe),
+                None => self.unicast(to, probe),
+            }
         }
         let Connectivity { monitor, lease, forming_since } = &self.connectivity;
         // Watchdog fencing relies on a member having a consensus timeout to notice that it is cut off.
