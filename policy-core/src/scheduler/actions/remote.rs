@@ -66,8 +66,7 @@ pub fn remote_orderings(m: &mut Model) {
         }
         let Some(node) = m[a].node.filter(|&n| m[n].is_remote_type()) else { continue };
         let Some(connection) = m[node].connection.filter(|_| !m[a].pseudo()) else { continue };
-        // The stops of a resource that is also active here come before a move of the connection, not after it.
-        if m[a].task == Task::Start && !(m.strict.enabled && m[r].active.contains(&node)) {
+        if m[a].task == Task::Start && !(m.strict.enabled && may_stop_first(m, r, node, connection)) {
             for at in (0..m[r].actions.len()).rev() {
                 let stop = m[r].actions[at];
                 if m[stop].task == Task::Stop && m[stop].node != Some(node) {
@@ -88,6 +87,12 @@ pub fn remote_orderings(m: &mut Model) {
             order_on_remote(m, a, task, node, connection);
         }
     }
+}
+
+/// Whether a resource that starts on a remote node stops elsewhere without waiting for the connection to start. Stops on
+/// that node come before a move of the connection, and any of them may be ordered after this one.
+fn may_stop_first(m: &Model, r: ResourceIx, node: NodeIx, connection: ResourceIx) -> bool {
+    m[r].active.contains(&node) || (!m[node].active.is_empty() && connection_state(m, connection) == Connection::Alive)
 }
 
 /// Whether a connection works, but is blocked, as by a ticket. Its start can never run, so no probe may wait for it.
