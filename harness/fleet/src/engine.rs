@@ -2,6 +2,7 @@
 
 use super::clock::Clock;
 use super::monitor::Monitor;
+use super::ordered_watch as watch;
 use super::reads::Reads;
 use super::ring::{RingCommand, Waker};
 use super::roster::{Reconfiguration, Roster};
@@ -16,7 +17,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, mpsc};
 use std::thread::{self, ThreadId};
 use std::time::Duration;
-use tokio::sync::{Notify, mpsc as to_runtime, oneshot, watch};
+use tokio::sync::{Notify, mpsc as to_runtime, oneshot};
 use totem_core::member::{Difference, Lists};
 use totem_core::services::{Event, Outcome, Output, Position, Primary, Request, RequestId, Services};
 use totem_core::services::{Standing, Taken, Token, View};
@@ -534,7 +535,7 @@ impl Core {
                 self.shared.seen().voters = self.services.voters();
                 self.shared.seen().waits.clear();
                 self.view.send_replace(Some(view));
-                self.startup.send_modify(|before| *before = startup.max(*before));
+                self.startup.send_if_modified(|before| std::mem::replace(before, startup.max(*before)) < startup);
                 self.shared.writable.fetch_or(startup == Startup::Writable, Ordering::Release);
                 self.monitor(self.clock.now());
             }

@@ -1,6 +1,6 @@
 //! Publish and subscribe.
 
-use super::{Fleet, Outcome, Position, Request, feed};
+use super::{Fleet, Outcome, Position, Request, feed, trace};
 use bytes::Bytes;
 
 /// A published event, or a notice that events were missed.
@@ -41,23 +41,29 @@ pub struct Subscription {
 
 impl Subscription {
     /// Returns the next event, or `None` once this member has left. All members see the same order.
-    pub async fn next(&mut self) -> Option<News> {
-        self.events.next().await
+    #[track_caller]
+    pub fn next(&mut self) -> impl Future<Output = Option<News>> {
+        let result = |news: &Option<News>| if matches!(news, Some(News::Gap { .. })) { "gap" } else { "event" };
+        trace::call("next", &["event", "gap"], result, async move { self.events.next().await })
     }
 }
 
 impl Fleet {
     /// Publishes an event to all subscribers of a prefix of `topic`.
-    pub async fn publish(&self, topic: impl Into<String>, payload: impl Into<Bytes>) -> Outcome {
-        self.request(Request::publish(topic, payload)).await
+    #[track_caller]
+    pub fn publish(&self, topic: impl Into<String>, payload: impl Into<Bytes>) -> impl Future<Output = Outcome> {
+        trace::write("publish", async move { self.request(Request::publish(topic, payload)).await })
     }
 
     /// Subscribes to future events whose topic starts with `prefix`.
-    pub async fn subscribe(&self, prefix: impl Into<String>) -> Subscription {
-        let (sender, events) = feed::channel();
-        let topic = prefix.into();
-        // If the member has left, the subscription ends immediately.
-        let _ = self.call(move |core| core.subscribe(topic, sender)).await;
-        Subscription { events, _fleet: self.clone() }
+    #[track_caller]
+    pub fn subscribe(&self, prefix: impl Into<String>) -> impl Future<Output = Subscription> {
+        trace::plain("subscribe", async move {
+            let (sender, events) = feed::channel();
+            let topic = prefix.into();
+            // If the member has left, the subscription ends immediately.
+            let _ = self.call(move |core| core.subscribe(topic, sender)).await;
+            Subscription { events, _fleet: self.clone() }
+        })
     }
 }

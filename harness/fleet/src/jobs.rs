@@ -4,7 +4,7 @@ use super::codec::{decode, encode, result};
 use super::engine::Startup;
 use super::lock::RETRY_INTERVAL;
 use super::reads::or_pending;
-use super::{CodecError, Fleet, Outcome, Position, Refusal, RequestError, Retry};
+use super::{CodecError, Fleet, Outcome, Position, Refusal, RequestError, Retry, trace};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::marker::PhantomData;
@@ -70,8 +70,9 @@ impl<T: DeserializeOwned> Attempt<T> {
     /// # Errors
     /// [`Refusal::Missing`] if this member has lost the job. After [`RequestError::Unknown`], the member keeps
     /// retrying.
-    pub async fn done(self) -> Result<(), RequestError> {
-        self.end(AttemptEnd::Done).await
+    #[track_caller]
+    pub fn done(self) -> impl Future<Output = Result<(), RequestError>> {
+        trace::write("done", self.end(AttemptEnd::Done))
     }
 
     /// Fails the attempt. The job is retried after the retry delay; after its last attempt it becomes a dead letter,
@@ -79,8 +80,9 @@ impl<T: DeserializeOwned> Attempt<T> {
     ///
     /// # Errors
     /// As for [`done`](Self::done).
-    pub async fn fail(self, reason: impl ToString) -> Result<(), RequestError> {
-        self.end(AttemptEnd::Failed(reason.to_string())).await
+    #[track_caller]
+    pub fn fail(self, reason: impl ToString) -> impl Future<Output = Result<(), RequestError>> {
+        trace::write("fail", async move { self.end(AttemptEnd::Failed(reason.to_string())).await })
     }
 
     async fn end(mut self, end: AttemptEnd) -> Result<(), RequestError> {
@@ -131,28 +133,40 @@ impl<T: DeserializeOwned> DeadLetter<T> {
     }
 
     /// Requeues the job and resets its attempts. Fails with [`Refusal::Missing`] if it is no longer a dead letter.
-    pub async fn requeue(&self) -> Result<(), RequestError> {
-        step_result(self.fleet.request(self.stored.requeue()).await, "dead letter")
+    #[track_caller]
+    pub fn requeue(&self) -> impl Future<Output = Result<(), RequestError>> {
+        trace::write(
+            "requeue",
+            async move { step_result(self.fleet.request(self.stored.requeue()).await, "dead letter") },
+        )
     }
 
     /// Deletes the job. Fails with [`Refusal::Missing`] if it is no longer a dead letter.
-    pub async fn discard(&self) -> Result<(), RequestError> {
-        step_result(self.fleet.request(self.stored.discard()).await, "dead letter")
+    #[track_caller]
+    pub fn discard(&self) -> impl Future<Output = Result<(), RequestError>> {
+        trace::write(
+            "discard",
+            async move { step_result(self.fleet.request(self.stored.discard()).await, "dead letter") },
+        )
     }
 }
 
 impl<T: Serialize + DeserializeOwned> JobQueue<T> {
     /// Adds a job. Retrying after [`RequestError::Unknown`] may add it twice.
-    pub async fn send(&self, job: &T) -> Result<(), RequestError> {
-        self.add(None, job).await
+    #[track_caller]
+    pub fn send(&self, job: &T) -> impl Future<Output = Result<(), RequestError>> {
+        trace::write("send", self.add(None, job))
     }
 
     /// Adds a job unless this queue has the idempotency key already. A key is kept for ten minutes at least.
-    pub async fn send_once(&self, key: &str, job: &T) -> Result<(), RequestError> {
-        match self.add(Some(key.into()), job).await {
-            Err(RequestError::Refused(Refusal::Changed { .. })) => Ok(()),
-            sent => sent,
-        }
+    #[track_caller]
+    pub fn send_once(&self, key: &str, job: &T) -> impl Future<Output = Result<(), RequestError>> {
+        trace::write("send_once", async move {
+            match self.add(Some(key.into()), job).await {
+                Err(RequestError::Refused(Refusal::Changed { .. })) => Ok(()),
+                sent => sent,
+            }
+        })
     }
 
     async fn add(&self, key: Option<Vec<u8>>, job: &T) -> Result<(), RequestError> {
@@ -166,25 +180,33 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
     /// Waits for a job. Returns `None` once the member has left.
     ///
     /// Cancel safe: no job is lost and no attempt is counted.
-    pub async fn next(&self) -> Option<Attempt<T>> {
-        loop {
-            let mut claimed = self.due().await?;
-            let is_attempt = claimed.claim.is_attempt();
-            // Set before the await: if this future is cancelled there, the drop must not count an attempt.
-            claimed.end = is_attempt.then_some(AttemptEnd::Unseen);
-            match self.fleet.request(claimed.claim.begin()).await {
-                Outcome::Done { .. } if is_attempt => {
-                    claimed.end = Some(AttemptEnd::Abandoned);
-                    return Some(Attempt(claimed, PhantomData));
+    #[track_caller]
+    pub fn next(&self) -> impl Future<Output = Option<Attempt<T>>> {
+        let result = |next: &Option<Attempt<T>>| match next {
+            Some(attempt) if attempt.number() > 1 => "repeated",
+            Some(_) => "first attempt",
+            None => trace::LEFT,
+        };
+        trace::call("next", &["first attempt", "repeated"], result, async move {
+            loop {
+                let mut claimed = self.due().await?;
+                let is_attempt = claimed.claim.is_attempt();
+                // Set before the await: if this future is cancelled there, the drop must not count an attempt.
+                claimed.end = is_attempt.then_some(AttemptEnd::Unseen);
+                match self.fleet.request(claimed.claim.begin()).await {
+                    Outcome::Done { .. } if is_attempt => {
+                        claimed.end = Some(AttemptEnd::Abandoned);
+                        return Some(Attempt(claimed, PhantomData));
+                    }
+                    Outcome::Refused(Refusal::Changed { .. }) => claimed.end = None,
+                    Outcome::Refused(_) => {
+                        claimed.end = None;
+                        tokio::time::sleep(RETRY_INTERVAL).await;
+                    }
+                    _ => {}
                 }
-                Outcome::Refused(Refusal::Changed { .. }) => claimed.end = None,
-                Outcome::Refused(_) => {
-                    claimed.end = None;
-                    tokio::time::sleep(RETRY_INTERVAL).await;
-                }
-                _ => {}
             }
-        }
+        })
     }
 
     async fn due(&self) -> Option<Claimed> {
@@ -205,26 +227,33 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
 
     /// Counts the waiting and running jobs in the local replica, excluding dead letters. Takes linear time.
     /// It waits for a replica like [`Map::get`](super::Map::get).
-    pub async fn len(&self) -> usize {
-        let name = self.name.clone();
-        or_pending(self.fleet.read_data(|_| true, move |services| services.job_count(&name)).await).await
+    #[track_caller]
+    pub fn len(&self) -> impl Future<Output = usize> {
+        trace::read("len", async move {
+            let name = self.name.clone();
+            or_pending(self.fleet.read_data(|_| true, move |services| services.job_count(&name)).await).await
+        })
     }
 
     /// Whether no job is waiting or running.
-    pub async fn is_empty(&self) -> bool {
-        self.len().await == 0
+    #[track_caller]
+    pub fn is_empty(&self) -> impl Future<Output = bool> {
+        trace::read("is_empty", async move { self.len().await == 0 })
     }
 
     /// Returns up to `limit` dead letters, oldest first.
     ///
     /// # Errors
     /// There is no majority.
-    pub async fn dead_letters(&self, limit: usize) -> Result<Vec<DeadLetter<T>>, Refusal> {
-        self.fleet.current().await?;
-        let name = self.name.clone();
-        let all = self.fleet.read_data(|_| false, move |services| services.dead_letters(&name, limit)).await;
-        let letter = |stored| DeadLetter { fleet: self.fleet.clone(), stored, job: PhantomData };
-        Ok(all.ok_or(Refusal::Withdrawn)?.into_iter().map(letter).collect())
+    #[track_caller]
+    pub fn dead_letters(&self, limit: usize) -> impl Future<Output = Result<Vec<DeadLetter<T>>, Refusal>> {
+        trace::query("dead_letters", async move {
+            self.fleet.current().await?;
+            let name = self.name.clone();
+            let all = self.fleet.read_data(|_| false, move |services| services.dead_letters(&name, limit)).await;
+            let letter = |stored| DeadLetter { fleet: self.fleet.clone(), stored, job: PhantomData };
+            Ok(all.ok_or(Refusal::Withdrawn)?.into_iter().map(letter).collect())
+        })
     }
 }
 

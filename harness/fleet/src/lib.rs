@@ -163,6 +163,7 @@ mod listener;
 mod lock;
 mod map;
 mod monitor;
+mod ordered_watch;
 #[cfg(feature = "placement")]
 mod placement;
 mod plan;
@@ -177,6 +178,8 @@ mod state_task;
 mod stepped;
 mod store;
 mod telemetry;
+#[cfg_attr(not(feature = "sim"), allow(unreachable_pub, dead_code))]
+mod trace;
 mod transaction;
 mod trouble;
 mod typed_map;
@@ -211,6 +214,9 @@ pub use totem_core::services::{
     Batch, ClusterId, Context, Entry, Limits, NotDone, Outcome, Position, Primary, Refusal, Request, Retry, Services,
     Snapshot, State, StateFault, Token,
 };
+#[cfg(feature = "sim")]
+#[doc(hidden)]
+pub use trace::{CallSite, Trace};
 pub use transaction::Transaction;
 pub use trouble::Trouble;
 pub use typed_map::{TypedChange, TypedMap, TypedWatch, Versioned};
@@ -334,18 +340,22 @@ impl Fleet {
     ///
     /// At startup it waits for the fleet to form, for up to ten seconds after the first request. After that, a member
     /// without quorum refuses immediately.
-    pub async fn request(&self, request: Request) -> Outcome {
-        if !self.handle.shared.writable.load(Ordering::Acquire) {
-            // Boxed, because its timer would enlarge the future of every request.
-            Box::pin(self.await_startup(if request.needs_memory() { Startup::Writable } else { Startup::Quorate }))
-                .await;
-        }
-        let (answer, answered) = oneshot::channel();
-        if !self.handle.request(request, answer) {
-            return Outcome::Refused(Refusal::Withdrawn);
-        }
-        // If the loop ends now, the request may already have been sent.
-        spanned!(answered, DEBUG, "request", member = self.name()).await.unwrap_or(Outcome::Unknown)
+    #[track_caller]
+    pub fn request(&self, request: Request) -> impl Future<Output = Outcome> {
+        trace::write("request", async move {
+            if !self.handle.shared.writable.load(Ordering::Acquire) {
+                // Boxed, because its timer would enlarge the future of every request.
+                Box::pin(self.await_startup(if request.needs_memory() { Startup::Writable } else { Startup::Quorate }))
+                    .await;
+            }
+            trace::request(&request);
+            let (answer, answered) = oneshot::channel();
+            if !self.handle.request(request, answer) {
+                return Outcome::Refused(Refusal::Withdrawn);
+            }
+            // If the loop ends now, the request may already have been sent.
+            spanned!(answered, DEBUG, "request", member = self.name()).await.unwrap_or(Outcome::Unknown)
+        })
     }
 
     /// Waits until startup has reached the `needed` phase.

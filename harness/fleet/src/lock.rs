@@ -1,15 +1,16 @@
 //! Leader election and locks, with leases and fencing tokens.
 
 use super::engine::{Claim, Handle};
+use super::ordered_watch as watch;
 use super::telemetry::spanned;
-use super::{Fleet, Primary, Refusal, Request, Token, Why};
+use super::{Fleet, Primary, Refusal, Request, Token, Why, trace};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::{Context, Poll};
 use std::time::Duration;
-use tokio::sync::{oneshot, watch};
+use tokio::sync::oneshot;
 use totem_core::services::{RequestId, View};
 
 /// The delay before a refused lock request is retried.
@@ -35,6 +36,7 @@ enum WaitResult {
 
 impl Guard {
     async fn request(fleet: &Fleet, request: Request, is_election: bool) -> Option<Guard> {
+        trace::request(&request);
         let names = request.lock_names().to_vec();
         let (sender, status) = watch::channel(Claim::Waiting);
         let (handle, released) = (fleet.handle.clone(), AtomicBool::new(false));
@@ -67,6 +69,7 @@ impl Guard {
                 Claim::Granted { .. } | Claim::Waiting => {}
             }
             tokio::select! {
+                biased;
                 () = renewed => {}
                 changed = self.status.changed() => if changed.is_err() {
                     return WaitResult::Left;
@@ -168,6 +171,11 @@ impl Turn<'_> {
         }
     }
 
+    /// For traces: whether its last holder has failed.
+    fn origin(&self) -> &'static str {
+        if self.poisoned.is_some() { "taken over" } else { "granted" }
+    }
+
     /// One of its locks. They are granted and lost together.
     pub(super) fn lock_name(&self) -> &str {
         self.guard().names.first().map_or("", String::as_str)
@@ -232,57 +240,69 @@ impl Turn<'_> {
     ///
     /// When the wall clock jumps forward, as it does when NTP corrects for a pause, the member checks with the others.
     /// Setting the clock manually does not end a lease.
-    pub async fn confirm(&self) -> bool {
-        let handle = &self.guard().handle;
-        let asked = handle.shared.clock.now();
-        handle.submit(|core| {
-            let now = core.clock.now();
-            core.services.call_token(now);
-        });
-        let mut lost = self.until_lost();
-        loop {
-            let confirmed = handle.shared.confirmed.notified();
-            tokio::pin!(confirmed);
-            confirmed.as_mut().enable();
-            if !self.is_mine() {
-                return false;
+    #[track_caller]
+    pub fn confirm(&self) -> impl Future<Output = bool> {
+        let result = |is_held: &bool| if *is_held { "held" } else { "lost" };
+        trace::call("confirm", &["held", "lost"], result, async move {
+            let handle = &self.guard().handle;
+            let asked = handle.shared.clock.now();
+            handle.submit(|core| {
+                let now = core.clock.now();
+                core.services.call_token(now);
+            });
+            let mut lost = self.until_lost();
+            loop {
+                let confirmed = handle.shared.confirmed.notified();
+                tokio::pin!(confirmed);
+                confirmed.as_mut().enable();
+                if !self.is_mine() {
+                    return false;
+                }
+                // Strictly later: evidence from before the call may also be from before a VM pause.
+                if handle.shared.proven() > asked {
+                    return true;
+                }
+                tokio::select! {
+                    biased;
+                    () = &mut lost => return false,
+                    () = confirmed => {}
+                }
             }
-            // Strictly later: evidence from before the call may also be from before a VM pause.
-            if handle.shared.proven() > asked {
-                return true;
-            }
-            tokio::select! {
-                () = &mut lost => return false,
-                () = confirmed => {}
-            }
-        }
+        })
     }
 
     /// Runs `work` while the lease is valid. If the lease ends first, cancels the work and returns `None`.
-    pub async fn run<T>(&self, work: impl Future<Output = T>) -> Option<T> {
-        let work = spanned!(
-            work,
-            INFO,
-            "turn",
-            member = self.guard().handle.roster().config.name,
-            turn = self.guard().names.join(", "),
-            token = %self.token
-        );
-        tokio::select! {
-            biased;
-            // Polled first, so that the work never gets another step after the lease has ended.
-            () = self.until_lost() => None,
-            done = work => Some(done),
-        }
+    #[track_caller]
+    pub fn run<T>(&self, work: impl Future<Output = T>) -> impl Future<Output = Option<T>> {
+        let result = |done: &Option<T>| if done.is_some() { "finished" } else { "cancelled" };
+        trace::call("run", &["finished", "cancelled"], result, async move {
+            let work = spanned!(
+                work,
+                INFO,
+                "turn",
+                member = self.guard().handle.roster().config.name,
+                turn = self.guard().names.join(", "),
+                token = %self.token
+            );
+            tokio::select! {
+                biased;
+                // Polled first, so that the work never gets another step after the lease has ended.
+                () = self.until_lost() => None,
+                done = work => Some(done),
+            }
+        })
     }
 
     /// Releases the lease immediately, and waits until the other members know. Stop working first.
     ///
     /// The next call to [`ExactlyOne::turn`] makes this member a candidate again.
     #[doc(alias("release", "unlock"))]
-    pub async fn hand_over(self) {
-        // A member that has left holds nothing.
-        let _ = self.guard().release().await;
+    #[track_caller]
+    pub fn hand_over(self) -> impl Future<Output = ()> {
+        trace::plain("hand_over", async move {
+            // A member that has left holds nothing.
+            let _ = self.guard().release().await;
+        })
     }
 
     /// The token of the previous holder, if it failed without releasing the lock. Its work may be incomplete.
@@ -305,23 +325,27 @@ impl ExactlyOne {
     ///
     /// Returns immediately if it already is the leader. Cancel safe: the member keeps its place in the queue.
     #[doc(alias("lease", "campaign"))]
-    pub async fn turn(&mut self) -> Option<Turn<'_>> {
-        let (token, poisoned) = loop {
-            if self.guard.is_none() {
-                self.guard = Some(Guard::request(&self.fleet, Request::lock(self.name.clone()), true).await?);
-            }
-            match self.guard.as_mut()?.held().await {
-                WaitResult::Held(token, poisoned) => break (token, poisoned),
-                WaitResult::Lost => self.guard = None,
-                WaitResult::Refused(_) => {
-                    self.guard = None;
-                    tokio::time::sleep(RETRY_INTERVAL).await;
+    #[track_caller]
+    pub fn turn(&mut self) -> impl Future<Output = Option<Turn<'_>>> {
+        let result = |turn: &Option<Turn<'_>>| turn.as_ref().map_or(trace::LEFT, Turn::origin);
+        trace::call("turn", &["granted", "taken over"], result, async move {
+            let (token, poisoned) = loop {
+                if self.guard.is_none() {
+                    self.guard = Some(Guard::request(&self.fleet, Request::lock(self.name.clone()), true).await?);
                 }
-                WaitResult::Left => return None,
-            }
-        };
-        let guard = self.guard.as_ref()?;
-        Some(Turn { guard: GuardRef::Borrowed(guard), token, poisoned })
+                match self.guard.as_mut()?.held().await {
+                    WaitResult::Held(token, poisoned) => break (token, poisoned),
+                    WaitResult::Lost => self.guard = None,
+                    WaitResult::Refused(_) => {
+                        self.guard = None;
+                        tokio::time::sleep(RETRY_INTERVAL).await;
+                    }
+                    WaitResult::Left => return None,
+                }
+            };
+            let guard = self.guard.as_ref()?;
+            Some(Turn { guard: GuardRef::Borrowed(guard), token, poisoned })
+        })
     }
 
     /// Explains why this member is not the leader. See [`Fleet::why`].
@@ -332,16 +356,32 @@ impl ExactlyOne {
     /// Gives up leadership immediately, and waits until the other members know. Stop working first.
     ///
     /// The next call to [`turn`](ExactlyOne::turn) makes this member a candidate again.
-    pub async fn resign(&mut self) {
-        if let Some(guard) = self.guard.take() {
-            let known = guard.release();
-            let _ = known.await;
-        }
+    #[track_caller]
+    pub fn resign(&mut self) -> impl Future<Output = ()> {
+        trace::plain("resign", async move {
+            if let Some(guard) = self.guard.take() {
+                let known = guard.release();
+                let _ = known.await;
+            }
+        })
     }
 }
 
 /// A held lock, from [`Fleet::lock`].
 pub type Lock = Turn<'static>;
+
+#[track_caller]
+fn traced_lock(
+    name: &'static str,
+    request: impl Future<Output = Result<Lock, Refusal>>,
+) -> impl Future<Output = Result<Lock, Refusal>> {
+    trace::call(
+        name,
+        &["granted", "taken over", "refused"],
+        |lock| lock.as_ref().map_or("refused", Turn::origin),
+        request,
+    )
+}
 
 impl Fleet {
     /// Returns a handle to the leader election called `name`.
@@ -361,8 +401,9 @@ impl Fleet {
     /// # Errors
     /// [`Refusal::Overdue`] after that timeout, naming the missing members. Also fails if the member has left, or a
     /// [limit](Fleet::limits) is exceeded.
-    pub async fn lock(&self, name: impl Into<String>) -> Result<Lock, Refusal> {
-        self.claim(Request::lock(name)).await
+    #[track_caller]
+    pub fn lock(&self, name: impl Into<String>) -> impl Future<Output = Result<Lock, Refusal>> {
+        traced_lock("lock", async move { self.claim(Request::lock(name)).await })
     }
 
     /// Acquires a lock, waiting at most `time`.
@@ -370,25 +411,32 @@ impl Fleet {
     /// # Errors
     /// [`Refusal::Overdue`] on timeout, naming the holder or the missing members. Also fails if the member has left, or
     /// a [limit](Fleet::limits) is exceeded.
-    pub async fn lock_within(&self, name: impl Into<String>, time: Duration) -> Result<Lock, Refusal> {
-        self.claim_until(Request::lock(name), tokio::time::sleep(time), time).await
+    #[track_caller]
+    pub fn lock_within(&self, name: impl Into<String>, time: Duration) -> impl Future<Output = Result<Lock, Refusal>> {
+        traced_lock("lock_within", async move {
+            self.claim_until(Request::lock(name), tokio::time::sleep(time), time).await
+        })
     }
 
     /// Acquires a lock if it is free.
     ///
     /// # Errors
     /// [`Refusal::Taken`] if it is not.
-    pub async fn try_lock(&self, name: impl Into<String>) -> Result<Lock, Refusal> {
-        self.claim(Request::lock(name).at_once()).await
+    #[track_caller]
+    pub fn try_lock(&self, name: impl Into<String>) -> impl Future<Output = Result<Lock, Refusal>> {
+        traced_lock("try_lock", async move { self.claim(Request::lock(name).at_once()).await })
     }
 
     /// Acquires locks with a custom request, such as several locks at once or a shared lock.
     ///
     /// # Errors
     /// As [`lock`](Fleet::lock) and [`try_lock`](Fleet::try_lock).
-    pub async fn claim(&self, request: Request) -> Result<Lock, Refusal> {
-        let request_timeout = self.handle.roster().config.request_timeout;
-        self.claim_until(request, self.no_quorum_for(request_timeout), request_timeout).await
+    #[track_caller]
+    pub fn claim(&self, request: Request) -> impl Future<Output = Result<Lock, Refusal>> {
+        traced_lock("claim", async move {
+            let request_timeout = self.handle.roster().config.request_timeout;
+            self.claim_until(request, self.no_quorum_for(request_timeout), request_timeout).await
+        })
     }
 
     /// Resolves when the fleet has been without quorum for `time`.

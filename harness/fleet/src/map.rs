@@ -1,7 +1,7 @@
 //! A replicated map with versions and watches.
 
 use super::reads::or_pending;
-use super::{Batch, Entry, Fleet, Outcome, Position, Refusal, Request, Services, feed};
+use super::{Batch, Entry, Fleet, Outcome, Position, Refusal, Request, Services, feed, trace};
 use bytes::{BufMut, Bytes, BytesMut};
 use tokio::sync::oneshot;
 
@@ -42,8 +42,11 @@ impl Watch {
     ///
     /// A member that catches up from a snapshot, after a late start or a partition, sees only the latest value of each
     /// entry.
-    pub async fn next(&mut self) -> Option<Change> {
-        self.changes.next().await.map(|change| Change { key: change.key.slice(self.prefix..), ..change })
+    #[track_caller]
+    pub fn next(&mut self) -> impl Future<Output = Option<Change>> {
+        trace::read("next", async move {
+            self.changes.next().await.map(|change| Change { key: change.key.slice(self.prefix..), ..change })
+        })
     }
 }
 
@@ -57,31 +60,47 @@ impl Map {
     }
 
     /// Writes an entry unconditionally.
-    pub async fn put(&self, key: impl AsRef<[u8]>, value: impl Into<Bytes>) -> Outcome {
-        self.write(Batch::new().put(self.key(key), value)).await
+    #[track_caller]
+    pub fn put(&self, key: impl AsRef<[u8]>, value: impl Into<Bytes>) -> impl Future<Output = Outcome> {
+        trace::write("put", async move { self.write(Batch::new().put(self.key(key), value)).await })
     }
 
     /// Creates an entry. Refused with [`Refusal::Changed`] if it exists.
-    pub async fn insert(&self, key: impl AsRef<[u8]>, value: impl Into<Bytes>) -> Outcome {
-        let key = self.key(key);
-        self.write(Batch::new().if_absent(key.clone()).put(key, value)).await
+    #[track_caller]
+    pub fn insert(&self, key: impl AsRef<[u8]>, value: impl Into<Bytes>) -> impl Future<Output = Outcome> {
+        trace::write("insert", async move {
+            let key = self.key(key);
+            self.write(Batch::new().if_absent(key.clone()).put(key, value)).await
+        })
     }
 
     /// Compare and swap: writes the entry if it still has `version`. Otherwise refused with [`Refusal::Changed`].
-    pub async fn replace(&self, key: impl AsRef<[u8]>, version: Position, value: impl Into<Bytes>) -> Outcome {
-        let key = self.key(key);
-        self.write(Batch::new().if_version(key.clone(), version).put(key, value)).await
+    #[track_caller]
+    pub fn replace(
+        &self,
+        key: impl AsRef<[u8]>,
+        version: Position,
+        value: impl Into<Bytes>,
+    ) -> impl Future<Output = Outcome> {
+        trace::write("replace", async move {
+            let key = self.key(key);
+            self.write(Batch::new().if_version(key.clone(), version).put(key, value)).await
+        })
     }
 
     /// Writes an ephemeral entry, which is deleted when this member leaves or is declared failed.
     #[doc(alias = "ephemeral")]
-    pub async fn put_while_here(&self, key: impl AsRef<[u8]>, value: impl Into<Bytes>) -> Outcome {
-        self.write(Batch::new().put(self.key(key), value).with_session()).await
+    #[track_caller]
+    pub fn put_while_here(&self, key: impl AsRef<[u8]>, value: impl Into<Bytes>) -> impl Future<Output = Outcome> {
+        trace::write("put_while_here", async move {
+            self.write(Batch::new().put(self.key(key), value).with_session()).await
+        })
     }
 
     /// Deletes an entry if it exists.
-    pub async fn delete(&self, key: impl AsRef<[u8]>) -> Outcome {
-        self.write(Batch::new().delete(self.key(key))).await
+    #[track_caller]
+    pub fn delete(&self, key: impl AsRef<[u8]>) -> impl Future<Output = Outcome> {
+        trace::write("delete", async move { self.write(Batch::new().delete(self.key(key))).await })
     }
 
     async fn write(&self, batch: Batch) -> Outcome {
@@ -104,8 +123,9 @@ impl Map {
     /// `None` always means that there was no such entry. So it waits, without a timeout, while the member has no
     /// committed replica. A member that has left reads its last replica. If it left without one, this never
     /// returns, while [`TypedMap::get`](super::TypedMap::get) fails.
-    pub async fn get(&self, key: impl AsRef<[u8]>) -> Option<Entry> {
-        or_pending(self.try_get(key).await).await
+    #[track_caller]
+    pub fn get(&self, key: impl AsRef<[u8]>) -> impl Future<Output = Option<Entry>> {
+        trace::read("get", async move { or_pending(self.try_get(key).await).await })
     }
 
     /// `None` if the member has left without a replica.
@@ -114,13 +134,16 @@ impl Map {
     }
 
     /// Returns the entries whose keys start with `prefix`, sorted by key. It reads and waits like [`get`](Self::get).
-    pub async fn entries(&self, prefix: impl AsRef<[u8]>) -> Vec<(Bytes, Entry)> {
-        let mut entries = Vec::new();
-        for (key, entry) in or_pending(self.read(self.key(prefix), Services::snapshot_entries).await).await {
-            entries.push((key.slice(self.prefix.len()..), entry));
-            tokio::task::consume_budget().await;
-        }
-        entries
+    #[track_caller]
+    pub fn entries(&self, prefix: impl AsRef<[u8]>) -> impl Future<Output = Vec<(Bytes, Entry)>> {
+        trace::read("entries", async move {
+            let mut entries = Vec::new();
+            for (key, entry) in or_pending(self.read(self.key(prefix), Services::snapshot_entries).await).await {
+                entries.push((key.slice(self.prefix.len()..), entry));
+                tokio::task::consume_budget().await;
+            }
+            entries
+        })
     }
 
     async fn read<T: Send + 'static>(
@@ -137,28 +160,32 @@ impl Map {
     ///
     /// # Errors
     /// No majority is reachable.
-    pub async fn current(&self) -> Result<&Map, Refusal> {
-        self.fleet.current().await.map(|()| self)
+    #[track_caller]
+    pub fn current(&self) -> impl Future<Output = Result<&Map, Refusal>> {
+        trace::query("current", async move { self.fleet.current().await.map(|()| self) })
     }
 
     /// Watches the keys that start with `prefix`: first the existing entries, then each change. An empty prefix matches
     /// all keys.
-    pub async fn watch(&self, prefix: impl AsRef<[u8]>) -> Watch {
-        let (sender, changes) = feed::channel();
-        let prefix = self.key(prefix);
-        let (begin, begun) = oneshot::channel();
-        let has_state = self.fleet.call(move |core| {
-            core.when_readable(Box::new(|core| {
-                core.watch(prefix, sender);
-                let _ = begin.send(());
-            }));
-            core.services.has_state()
-        });
-        // Without a state it is `next` that waits. If the member has left, the watch ends immediately.
-        if has_state.await == Some(true) {
-            let _ = begun.await;
-        }
-        Watch { changes, prefix: self.prefix.len(), _fleet: self.fleet.clone() }
+    #[track_caller]
+    pub fn watch(&self, prefix: impl AsRef<[u8]>) -> impl Future<Output = Watch> {
+        trace::plain("watch", async move {
+            let (sender, changes) = feed::channel();
+            let prefix = self.key(prefix);
+            let (begin, begun) = oneshot::channel();
+            let has_state = self.fleet.call(move |core| {
+                core.when_readable(Box::new(|core| {
+                    core.watch(prefix, sender);
+                    let _ = begin.send(());
+                }));
+                core.services.has_state()
+            });
+            // Without a state it is `next` that waits. If the member has left, the watch ends immediately.
+            if has_state.await == Some(true) {
+                let _ = begun.await;
+            }
+            Watch { changes, prefix: self.prefix.len(), _fleet: self.fleet.clone() }
+        })
     }
 }
 

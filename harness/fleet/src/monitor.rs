@@ -1,13 +1,13 @@
 //! Logs status changes and updates metrics, twice a second and after each view change.
 
 use super::engine::{Core, Shared};
+use super::ordered_watch as watch;
 use super::roster::Roster;
 use super::telemetry::{Level, Sample};
 use super::{Outcome, Refusal, Token, Trouble, Why};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::watch;
 use totem_core::member::Difference;
 use totem_core::ring::Visit;
 use totem_core::services::{RequestId, View};

@@ -4,7 +4,7 @@ use super::background::Task;
 use super::clock::Clock;
 use super::engine::{Core, Mailbox};
 use super::state_task::{Blocking, StateTask, TaskState, Work};
-use super::{AsyncState, Config, Fleet, JoinError, Outcome, Refusal, Request, State};
+use super::{AsyncState, Config, Fleet, JoinError, Outcome, Refusal, Request, State, trace};
 use bytes::Bytes;
 use std::any::Any;
 use std::fmt;
@@ -49,16 +49,22 @@ impl<S> fmt::Debug for Replicated<S> {
 
 impl<S: Any> Replicated<S> {
     /// Applies a command on all members. [`Outcome::Done`] contains the reply and the command's position.
-    pub async fn command(&self, command: impl Into<Bytes>) -> Outcome {
-        self.inner.fleet.request(Request::command(self.inner.name.clone(), command)).await
+    #[track_caller]
+    pub fn command(&self, command: impl Into<Bytes>) -> impl Future<Output = Outcome> {
+        trace::write("command", async move {
+            self.inner.fleet.request(Request::command(self.inner.name.clone(), command)).await
+        })
     }
 
     /// Applies a command that requires at least this [`Config::state_version`].
     ///
     /// It is refused with [`Refusal::Version`] until all members are present with that version. After the first such
     /// command, the state stops in older programs, so the deploy can no longer be rolled back.
-    pub async fn command_since(&self, version: u32, command: impl Into<Bytes>) -> Outcome {
-        self.inner.fleet.request(Request::command(self.inner.name.clone(), command).since_version(version)).await
+    #[track_caller]
+    pub fn command_since(&self, version: u32, command: impl Into<Bytes>) -> impl Future<Output = Outcome> {
+        trace::write("command_since", async move {
+            self.inner.fleet.request(Request::command(self.inner.name.clone(), command).since_version(version)).await
+        })
     }
 
     /// Reads the committed state of the local replica, which may be stale by the duration of a partition. The closure
@@ -69,27 +75,36 @@ impl<S: Any> Replicated<S> {
     ///
     /// # Panics
     /// If the closure panics. The state and the member continue.
-    pub async fn read<T: Send + 'static>(&self, read: impl FnOnce(&S) -> T + Send + 'static) -> Option<T> {
-        let name = self.inner.name.clone();
-        let read = |state: &S| catch_unwind(AssertUnwindSafe(|| read(state)));
-        let result =
-            self.inner.fleet.read_state(name.clone(), move |core| look(core, &name, read)).await?.await.ok()??;
-        Some(result.unwrap_or_else(|panic| resume_unwind(panic)))
+    #[track_caller]
+    pub fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&S) -> T + Send + 'static,
+    ) -> impl Future<Output = Option<T>> {
+        trace::read("read", async move {
+            let name = self.inner.name.clone();
+            let read = |state: &S| catch_unwind(AssertUnwindSafe(|| read(state)));
+            let result =
+                self.inner.fleet.read_state(name.clone(), move |core| look(core, &name, read)).await?.await.ok()??;
+            Some(result.unwrap_or_else(|panic| resume_unwind(panic)))
+        })
     }
 
     /// A linearizable read: it sees every change committed before the call.
     ///
     /// # Errors
     /// No majority is reachable.
-    pub async fn read_current<T: Send + 'static>(
+    #[track_caller]
+    pub fn read_current<T: Send + 'static>(
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
-    ) -> Result<T, Refusal> {
-        self.inner.fleet.current().await?;
-        match self.read(read).await {
-            Some(value) => Ok(value),
-            None => Err(self.stopped().await.unwrap_or(Refusal::Withdrawn)),
-        }
+    ) -> impl Future<Output = Result<T, Refusal>> {
+        trace::query("read_current", async move {
+            self.inner.fleet.current().await?;
+            match self.read(read).await {
+                Some(value) => Ok(value),
+                None => Err(self.stopped().await.unwrap_or(Refusal::Withdrawn)),
+            }
+        })
     }
 
     async fn stopped(&self) -> Option<Refusal> {
@@ -218,13 +233,16 @@ impl Fleet {
     /// # Errors
     /// No majority is reachable.
     #[doc(alias("linearizable", "read_index"))]
-    pub async fn current(&self) -> Result<(), Refusal> {
-        match self.request(Request::current()).await {
-            Outcome::Done { .. } => Ok(()),
-            Outcome::Refused(refusal) => Err(refusal),
-            // A barrier changes nothing, so an unknown outcome is just a timeout.
-            _ => Err(Refusal::TimedOut),
-        }
+    #[track_caller]
+    pub fn current(&self) -> impl Future<Output = Result<(), Refusal>> {
+        trace::query("current", async move {
+            match self.request(Request::current()).await {
+                Outcome::Done { .. } => Ok(()),
+                Outcome::Refused(refusal) => Err(refusal),
+                // A barrier changes nothing, so an unknown outcome is just a timeout.
+                _ => Err(Refusal::TimedOut),
+            }
+        })
     }
 }
 

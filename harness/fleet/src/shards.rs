@@ -1,7 +1,7 @@
 //! Work that is split into shards, which spread evenly over the members.
 
 use super::lock::RETRY_INTERVAL;
-use super::{Fleet, Lock, Request, Token};
+use super::{Fleet, Lock, Request, Token, trace};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -63,11 +63,14 @@ impl Shards {
     /// unreachable, or this member has no quorum.
     ///
     /// The shard may move at any time, so the receiver must act only within [`run`](Self::run).
-    pub async fn owner(&self, shard: u16) -> Option<String> {
-        let lock = self.sharding.lock(shard);
-        let holder = self.fleet.look(move |services| services.holders(lock.lock_names().first()?).pop()).await??;
-        let (name, view) = (self.fleet.handle.roster().name(holder.session.node), self.fleet.view());
-        (view.can_act && view.members.contains(&name)).then_some(name)
+    #[track_caller]
+    pub fn owner(&self, shard: u16) -> impl Future<Output = Option<String>> {
+        trace::read("owner", async move {
+            let lock = self.sharding.lock(shard);
+            let holder = self.fleet.look(move |services| services.holders(lock.lock_names().first()?).pop()).await??;
+            let (name, view) = (self.fleet.handle.roster().name(holder.session.node), self.fleet.view());
+            (view.can_act && view.members.contains(&name)).then_some(name)
+        })
     }
 
     /// Runs `work` in a tokio task for each shard of this member, until the member leaves or this future is dropped.

@@ -106,11 +106,19 @@ impl Stepped {
     /// # Errors
     /// As [`Fleet::join`].
     pub fn new(start: Start, now: Duration) -> Result<(Stepped, Fleet), JoinError> {
+        Self::with_version(start, 0, now)
+    }
+
+    /// Starts a member with a [`Config::state_version`].
+    ///
+    /// # Errors
+    /// As [`Fleet::join`].
+    pub fn with_version(start: Start, version: u32, now: Duration) -> Result<(Stepped, Fleet), JoinError> {
         let Start { name, addresses, run, ring_sequence, seed, stored, commit, links } = start;
         let members = addresses.iter().map(|(name, at)| (name.clone(), at.clone()));
         let lines: Arc<Lines> = Arc::default();
         let log = lines.clone();
-        let config = Config::new(name.clone()).members(members).log(move |line| log.add(line));
+        let config = Config::new(name.clone()).members(members).state_version(version).log(move |line| log.add(line));
         config.check()?;
         let mut plan = Plan::at(&config, addresses)?;
         let node = NodeId(plan.engine.local_node().id);

@@ -1,7 +1,7 @@
 //! Atomic, conditional writes to typed maps.
 
 use super::codec::{encode, result};
-use super::{Batch, Bytes, CodecError, Position, Request, RequestError, Token, Turn, TypedMap};
+use super::{Batch, Bytes, CodecError, Position, Request, RequestError, Token, Turn, TypedMap, trace};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::time::Duration;
@@ -89,11 +89,14 @@ impl<V: Serialize + DeserializeOwned> Transaction<V> {
     /// # Errors
     /// [`Refusal::Changed`](super::Refusal::Changed) names the key of a condition that does not hold, and
     /// [`Refusal::Superseded`](super::Refusal::Superseded) a lease that is lost.
-    pub async fn commit(self) -> Result<Position, RequestError> {
-        let mut request = Request::write(self.batch?);
-        if let Some((lock, token)) = self.fence {
-            request = request.under(lock, token);
-        }
-        Ok(result(self.map.map.request(request).await)?.0)
+    #[track_caller]
+    pub fn commit(self) -> impl Future<Output = Result<Position, RequestError>> {
+        trace::write("commit", async move {
+            let mut request = Request::write(self.batch?);
+            if let Some((lock, token)) = self.fence {
+                request = request.under(lock, token);
+            }
+            Ok(result(self.map.map.request(request).await)?.0)
+        })
     }
 }

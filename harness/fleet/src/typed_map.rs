@@ -1,7 +1,7 @@
 //! A map whose values are of one type.
 
 use super::codec::{decode, encode, result};
-use super::{CodecError, Entry, Map, Position, Refusal, RequestError, Watch};
+use super::{CodecError, Entry, Map, Position, Refusal, RequestError, Watch, trace};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::marker::PhantomData;
@@ -59,10 +59,13 @@ pub struct TypedChange<V> {
 
 impl<V: DeserializeOwned> TypedWatch<V> {
     /// As [`Watch::next`].
-    pub async fn next(&mut self) -> Option<TypedChange<V>> {
-        let super::Change { key, entry, at, lagged } = self.watch.next().await?;
-        let value = entry.map(|entry| decode(&entry.value)).transpose();
-        Some(TypedChange { key: String::from_utf8_lossy(&key).into(), value, at, lagged })
+    #[track_caller]
+    pub fn next(&mut self) -> impl Future<Output = Option<TypedChange<V>>> {
+        trace::read("next", async move {
+            let super::Change { key, entry, at, lagged } = self.watch.next().await?;
+            let value = entry.map(|entry| decode(&entry.value)).transpose();
+            Some(TypedChange { key: String::from_utf8_lossy(&key).into(), value, at, lagged })
+        })
     }
 }
 
@@ -75,48 +78,66 @@ impl Map {
 
 impl<V: Serialize + DeserializeOwned> TypedMap<V> {
     /// Writes an entry unconditionally.
-    pub async fn put(&self, key: &str, value: &V) -> Result<Position, RequestError> {
-        Ok(result(self.map.put(key, encode(value)?).await)?.0)
+    #[track_caller]
+    pub fn put(&self, key: &str, value: &V) -> impl Future<Output = Result<Position, RequestError>> {
+        trace::write("put", async move { Ok(result(self.map.put(key, encode(value)?).await)?.0) })
     }
 
     /// Writes a new entry: [`Refusal::Changed`] if it exists.
-    pub async fn insert(&self, key: &str, value: &V) -> Result<Position, RequestError> {
-        Ok(result(self.map.insert(key, encode(value)?).await)?.0)
+    #[track_caller]
+    pub fn insert(&self, key: &str, value: &V) -> impl Future<Output = Result<Position, RequestError>> {
+        trace::write("insert", async move { Ok(result(self.map.insert(key, encode(value)?).await)?.0) })
     }
 
     /// Compare and swap: [`Refusal::Changed`] unless the entry has this version.
-    pub async fn replace(&self, key: &str, version: Position, value: &V) -> Result<Position, RequestError> {
-        Ok(result(self.map.replace(key, version, encode(value)?).await)?.0)
+    #[track_caller]
+    pub fn replace(
+        &self,
+        key: &str,
+        version: Position,
+        value: &V,
+    ) -> impl Future<Output = Result<Position, RequestError>> {
+        trace::write("replace", async move { Ok(result(self.map.replace(key, version, encode(value)?).await)?.0) })
     }
 
     /// Writes an entry that is deleted when this member leaves or dies.
-    pub async fn put_while_here(&self, key: &str, value: &V) -> Result<Position, RequestError> {
-        Ok(result(self.map.put_while_here(key, encode(value)?).await)?.0)
+    #[track_caller]
+    pub fn put_while_here(&self, key: &str, value: &V) -> impl Future<Output = Result<Position, RequestError>> {
+        trace::write("put_while_here", async move { Ok(result(self.map.put_while_here(key, encode(value)?).await)?.0) })
     }
 
     /// Deletes an entry, if it exists.
-    pub async fn delete(&self, key: &str) -> Result<Position, RequestError> {
-        Ok(result(self.map.delete(key).await)?.0)
+    #[track_caller]
+    pub fn delete(&self, key: &str) -> impl Future<Output = Result<Position, RequestError>> {
+        trace::write("delete", async move { Ok(result(self.map.delete(key).await)?.0) })
     }
 
     /// Reads the local replica, like [`Map::get`].
-    pub async fn get(&self, key: &str) -> Result<Option<Versioned<V>>, CodecError> {
-        self.map.try_get(key).await.ok_or(CodecError::NoReplica)?.map(versioned).transpose()
+    #[track_caller]
+    pub fn get(&self, key: &str) -> impl Future<Output = Result<Option<Versioned<V>>, CodecError>> {
+        trace::read("get", async move {
+            self.map.try_get(key).await.ok_or(CodecError::NoReplica)?.map(versioned).transpose()
+        })
     }
 
     /// Returns the entries whose keys start with `prefix`, sorted by key.
-    pub async fn entries(&self, prefix: &str) -> Vec<(String, Result<Versioned<V>, CodecError>)> {
-        let entries = self.map.entries(prefix).await.into_iter();
-        entries.map(|(key, entry)| (String::from_utf8_lossy(&key).into(), versioned(entry))).collect()
+    #[track_caller]
+    pub fn entries(&self, prefix: &str) -> impl Future<Output = Vec<(String, Result<Versioned<V>, CodecError>)>> {
+        trace::read("entries", async move {
+            let entries = self.map.entries(prefix).await.into_iter();
+            entries.map(|(key, entry)| (String::from_utf8_lossy(&key).into(), versioned(entry))).collect()
+        })
     }
 
     /// Waits until the local replica is up to date, like [`Map::current`].
-    pub async fn current(&self) -> Result<&Self, Refusal> {
-        self.map.current().await.map(|_| self)
+    #[track_caller]
+    pub fn current(&self) -> impl Future<Output = Result<&Self, Refusal>> {
+        trace::query("current", async move { self.map.current().await.map(|_| self) })
     }
 
     /// Watches the keys that start with `prefix`: first the existing entries, then each change.
-    pub async fn watch(&self, prefix: &str) -> TypedWatch<V> {
-        TypedWatch { watch: self.map.watch(prefix).await, value: PhantomData }
+    #[track_caller]
+    pub fn watch(&self, prefix: &str) -> impl Future<Output = TypedWatch<V>> {
+        trace::plain("watch", async move { TypedWatch { watch: self.map.watch(prefix).await, value: PhantomData } })
     }
 }

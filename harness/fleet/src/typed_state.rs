@@ -5,7 +5,7 @@ use super::codec::{
     undecodable,
 };
 use super::state_task::{Failure, Reply, Saved, TaskState};
-use super::{Bytes, CodecError, Context, Fleet, JoinError, Refusal, Replicated, RequestError};
+use super::{Bytes, CodecError, Context, Fleet, JoinError, Refusal, Replicated, RequestError, trace};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use totem_core::services::{Check, Fingerprint, IdempotencyTable, Report, Structure};
@@ -124,8 +124,9 @@ impl<S> Clone for TypedState<S> {
 
 impl<S: StateMachine> TypedState<S> {
     /// Applies a command on all members. Retrying after [`RequestError::Unknown`] may apply it twice.
-    pub async fn command(&self, command: &S::Command) -> Result<S::Reply, RequestError> {
-        self.send(None, command).await
+    #[track_caller]
+    pub fn command(&self, command: &S::Command) -> impl Future<Output = Result<S::Reply, RequestError>> {
+        trace::write("command", self.send(None, command))
     }
 
     /// Applies a command at most once per idempotency key. A duplicate returns the original reply.
@@ -135,8 +136,13 @@ impl<S: StateMachine> TypedState<S> {
     /// A state keeps its latest 100,000 keys, or as many as fit into 16 MiB with their replies. An older key counts as
     /// new. A retry that is refused says nothing about the calls before it.
     #[doc(alias = "idempotent")]
-    pub async fn command_once(&self, key: &str, command: &S::Command) -> Result<S::Reply, RequestError> {
-        self.send(Some(key.as_bytes()), command).await
+    #[track_caller]
+    pub fn command_once(
+        &self,
+        key: &str,
+        command: &S::Command,
+    ) -> impl Future<Output = Result<S::Reply, RequestError>> {
+        trace::write("command_once", self.send(Some(key.as_bytes()), command))
     }
 
     async fn send(&self, key: Option<&[u8]>, command: &S::Command) -> Result<S::Reply, RequestError> {
@@ -146,19 +152,24 @@ impl<S: StateMachine> TypedState<S> {
     }
 
     /// Reads the local replica, which may be stale, like [`Replicated::read`].
-    pub async fn read<T: Send + 'static>(&self, read: impl FnOnce(&S) -> T + Send + 'static) -> Option<T> {
-        self.0.read(|machine| read(&machine.state)).await
+    #[track_caller]
+    pub fn read<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&S) -> T + Send + 'static,
+    ) -> impl Future<Output = Option<T>> {
+        trace::read("read", async move { self.0.read(|machine| read(&machine.state)).await })
     }
 
     /// A linearizable read: it sees every change committed before the call.
     ///
     /// # Errors
     /// There is no majority, or the state has stopped at this member.
-    pub async fn read_current<T: Send + 'static>(
+    #[track_caller]
+    pub fn read_current<T: Send + 'static>(
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
-    ) -> Result<T, Refusal> {
-        self.0.read_current(|machine| read(&machine.state)).await
+    ) -> impl Future<Output = Result<T, Refusal>> {
+        trace::query("read_current", async move { self.0.read_current(|machine| read(&machine.state)).await })
     }
 }
 
@@ -172,8 +183,15 @@ impl Fleet {
     /// # Errors
     /// This program cannot decode the stored snapshot or commands, or has used the name already, or needs `initial`
     /// and cannot read it back.
-    pub async fn state<S: StateMachine>(&self, name: &str, initial: S) -> Result<TypedState<S>, JoinError> {
-        let machine = Machine::new(initial, IdempotencyTable::default());
-        self.register_blocking(format!("typed/{name}"), machine).await.map(TypedState)
+    #[track_caller]
+    pub fn state<S: StateMachine>(
+        &self,
+        name: &str,
+        initial: S,
+    ) -> impl Future<Output = Result<TypedState<S>, JoinError>> {
+        trace::plain("state", async move {
+            let machine = Machine::new(initial, IdempotencyTable::default());
+            self.register_blocking(format!("typed/{name}"), machine).await.map(TypedState)
+        })
     }
 }

@@ -1,10 +1,10 @@
 //! Membership and quorum status.
 
 use super::engine::Shared;
-use super::{Fleet, Primary, Trouble, Why};
+use super::ordered_watch as watch;
+use super::{Fleet, Primary, Trouble, Why, trace};
 use std::collections::BTreeSet;
 use std::fmt;
-use tokio::sync::watch;
 use totem_core::member::{Difference, Unreachable};
 use totem_core::services;
 use totem_core::wire::NodeId;
@@ -181,24 +181,27 @@ pub struct Views {
 impl Views {
     /// Returns the current view first, then each new one. Rapid changes are coalesced. Returns `None` once the member
     /// has left.
-    pub async fn next(&mut self) -> Option<View> {
-        if !std::mem::take(&mut self.fresh) || self.views.borrow().is_none() {
-            loop {
-                tokio::select! {
-                    biased;
-                    changed = self.troubles.changed() => changed.ok()?,
-                    changed = self.views.changed() => changed.ok()?,
-                    changed = self.differences.changed() => changed.ok()?,
-                }
-                if self.views.borrow().is_some() {
-                    break;
+    #[track_caller]
+    pub fn next(&mut self) -> impl Future<Output = Option<View>> {
+        trace::plain("next", async move {
+            if !std::mem::take(&mut self.fresh) || self.views.borrow().is_none() {
+                loop {
+                    tokio::select! {
+                        biased;
+                        changed = self.troubles.changed() => changed.ok()?,
+                        changed = self.views.changed() => changed.ok()?,
+                        changed = self.differences.changed() => changed.ok()?,
+                    }
+                    if self.views.borrow().is_some() {
+                        break;
+                    }
                 }
             }
-        }
-        self.differences.mark_unchanged();
-        self.troubles.mark_unchanged();
-        self.views.borrow_and_update().as_ref()?;
-        Some(self.fleet.view())
+            self.differences.mark_unchanged();
+            self.troubles.mark_unchanged();
+            self.views.borrow_and_update().as_ref()?;
+            Some(self.fleet.view())
+        })
     }
 }
 

@@ -63,6 +63,11 @@ pub enum BuildError {
         /// The existing name that is most like it.
         nearest: Option<String>,
     },
+    /// A search or a deploy in a test that has no programs, or describes a cluster beside them.
+    #[error(
+        "`search` and `deploy` need a test with programs, and without a cluster; for clusters see `search::Search`"
+    )]
+    NeedsPrograms,
     /// Another error, with its line in a scenario file.
     #[error("line {line}: {error}")]
     Line {
@@ -125,7 +130,8 @@ pub struct Builder {
     pub(super) programs: programs::Described,
     states: Vec<StateMaker>,
     commands: Vec<Command>,
-    always: Vec<Rule>,
+    pub(super) always: Vec<Rule>,
+    pub(super) sometimes: Vec<super::sometimes::Sometimes>,
     pub(super) finally: Vec<Rule>,
     pub(super) single_losses: bool,
     /// The longest limit of [`back_within`](Self::back_within).
@@ -177,6 +183,7 @@ impl Builder {
             states: Vec::new(),
             commands: Vec::new(),
             always: Vec::new(),
+            sometimes: Vec::new(),
             finally: Vec::new(),
             single_losses: false,
             allowed_outage: Duration::ZERO,
@@ -214,7 +221,8 @@ impl Builder {
     ///
     /// The program runs in a tokio runtime without sockets. Its timers follow the node's clock, and can be late by 10
     /// ms or a hundredth of their length. For runs that repeat, `select!` needs `biased`, and nothing may depend on the
-    /// order of a `HashMap`, on threads, or on the real time. A program that panics fails the test.
+    /// order of a `HashMap`, on threads, or on the real time; a failure that does not repeat says so. A program that
+    /// panics fails the test. [`search`](Self::search) injects faults at its await points.
     ///
     /// If the test describes no cluster (no configuration, agents or steps), the machines run only the programs, which
     /// is many times faster. The timeline is then the fleet's log. Its members send plain datagrams, unless there are
@@ -591,6 +599,10 @@ impl Builder {
         }
         #[cfg(feature = "programs")]
         let alone = self.has_only_programs();
+        #[cfg(feature = "programs")]
+        if !alone && (self.programs.search.is_some() || !self.programs.deploys.is_empty()) {
+            return Err(BuildError::NeedsPrograms);
+        }
         let drawn = self.drawn_for(self.seed, &doc);
         let corosync = self.corosync();
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
@@ -742,6 +754,8 @@ impl Builder {
         for step in steps {
             simulation.schedule(step.time, SimEvent::Release(step.what));
         }
+        #[cfg(feature = "programs")]
+        simulation.schedule_deploys();
         Ok(simulation)
     }
 }

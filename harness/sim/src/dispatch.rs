@@ -65,6 +65,8 @@ impl Simulation {
             SimEvent::Replicated { node, what, .. } => self.handle_replica_event(node, what),
             #[cfg(feature = "programs")]
             SimEvent::Program { node, boot, what } => self.handle_program_event(node, boot, what),
+            #[cfg(feature = "programs")]
+            SimEvent::Deploy { node } => self.deploy(node),
             SimEvent::Command(number) => self.command(number),
             SimEvent::ProcessEvent { node, what } => self.process_event(node, what),
             SimEvent::Booted { node } => self.booted(node),

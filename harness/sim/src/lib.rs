@@ -89,7 +89,7 @@
 #![cfg_attr(feature = "programs", doc = "```")]
 #![cfg_attr(not(feature = "programs"), doc = "```ignore")]
 //! use harness::fleet::{Fleet, Token};
-//! use harness::sim::{Faults, Simulation};
+//! use harness::sim::Simulation;
 //! use std::sync::{Arc, Mutex};
 //! use std::time::Duration;
 //!
@@ -111,7 +111,7 @@
 //!     .nodes(&["n1", "n2", "n3"])
 //!     .shared(Sent::default)
 //!     .program(|fleet, place| send_invoices(fleet, place.shared()))
-//!     .faults(&Faults::loss_and_one_crash())
+//!     .search(20) // faults at its awaits and calls; a real test takes a few hundred runs
 //!     .finally(|world| world.shared::<Sent>().lock().unwrap().is_sorted())
 //!     .test();
 //! ```
@@ -148,6 +148,7 @@ mod cibadmin;
 mod clock;
 mod corosync;
 mod detailed;
+mod determinism;
 mod disk;
 mod dispatch;
 mod driver;
@@ -189,6 +190,7 @@ pub mod search;
 mod settled;
 mod shrinking;
 mod snapshots;
+mod sometimes;
 mod starts;
 mod steady;
 mod supervision;
@@ -261,6 +263,9 @@ enum SimEvent {
     /// An event of the process of the test's own programs.
     #[cfg(feature = "programs")]
     Program { node: NodeIx, boot: u32, what: programs::Running },
+    /// A node may have got another version of the programs.
+    #[cfg(feature = "programs")]
+    Deploy { node: NodeIx },
     /// The command of this number is sent.
     Command(usize),
     /// The administrator's command resumes.

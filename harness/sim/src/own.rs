@@ -24,14 +24,16 @@ pub struct Place<'a> {
     pub node: &'a str,
     /// The resource; empty for a program.
     pub resource: &'a str,
+    /// The version of a program, from `Builder::deploy`; 0 for an agent.
+    pub version: u32,
     shared: &'a Shared,
 }
 
 impl<'a> Place<'a> {
     /// The context of a program.
     #[cfg(feature = "programs")]
-    pub(super) fn of_program(node: &'a str, shared: &'a Shared) -> Self {
-        Place { node, resource: "", shared }
+    pub(super) fn of_program(node: &'a str, version: u32, shared: &'a Shared) -> Self {
+        Place { node, resource: "", version, shared }
     }
 }
 
@@ -134,8 +136,9 @@ impl OwnAgents {
         let mut own = OwnAgents::default();
         for Maker { provider, type_name, make } in makers {
             let (make, node, shared) = (make.clone(), node.to_owned(), shared.clone());
-            own.registry()
-                .register(provider, type_name, move |resource| make(&Place { node: &node, resource, shared: &shared }));
+            own.registry().register(provider, type_name, move |resource| {
+                make(&Place { node: &node, resource, version: 0, shared: &shared })
+            });
         }
         own
     }

@@ -2,8 +2,12 @@
 //! faulty network.
 
 mod alone;
+mod deploys;
 mod directory;
+pub(super) mod injection;
+mod process;
 mod tasks;
+pub(super) mod tracer;
 
 pub(super) use alone::concerns_programs;
 
@@ -14,6 +18,7 @@ use super::{BuildError, Builder, Kind, NodeIx, SimEvent, Simulation};
 use bytes::Bytes;
 use directory::Directory;
 use harness_fleet::{Config, Effect, Fleet, Start, Stepped};
+use process::Process;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::panic::{RefUnwindSafe, UnwindSafe};
@@ -21,15 +26,10 @@ use std::path::PathBuf;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
-use tasks::{TICK, Tasks};
-use totem_core::services::Services;
+use tasks::Tasks;
+use totem_core::services::{Position, Services};
+use tracer::{Probe, Tracer};
 
-/// The runtime's own timers have whole milliseconds.
-const TIMER: Duration = Duration::from_millis(1);
-/// How often a program and its fleet alternate within one instant. A program that keeps sending requests then gets its
-/// answers with a growing delay.
-const ROUNDS: usize = 100;
-const LATER: Duration = Duration::from_micros(100);
 /// How soon a process that could not start is started again.
 const RESTART: Duration = Duration::from_secs(1);
 
@@ -70,11 +70,25 @@ pub(super) enum Running {
 pub(super) struct Described {
     pub(super) all: Vec<Program>,
     state_dir: Option<PathBuf>,
+    pub(super) deploys: deploys::Deploys,
+    /// The limit of runs of the search.
+    pub(super) search: Option<usize>,
+}
+
+impl Described {
+    pub(super) fn has_state_dir(&self) -> bool {
+        self.state_dir.is_some()
+    }
 }
 
 impl Default for Described {
     fn default() -> Self {
-        Described { all: Vec::new(), state_dir: Some("/var/lib/fleet".into()) }
+        Described {
+            all: Vec::new(),
+            state_dir: Some("/var/lib/fleet".into()),
+            deploys: Default::default(),
+            search: None,
+        }
     }
 }
 
@@ -111,6 +125,7 @@ pub(super) struct Programs {
     nodes: Vec<OfNode>,
     /// Processes that were killed. They are dropped with the simulation, because a process that dies cleans up nothing.
     dead_processes: Vec<Process>,
+    pub(super) tracer: Option<Tracer>,
 }
 
 #[derive(Default)]
@@ -121,47 +136,8 @@ struct OfNode {
     /// When its member or its directory has something to do, and when anything has, in virtual time.
     works: Duration,
     wakes: Option<Duration>,
-}
-
-struct Process {
-    /// `None` while it shuts down cleanly.
-    tasks: Option<Tasks>,
-    member: Stepped,
-    /// When its programs must notice that the lease is over.
-    lease_expiry: Duration,
-    /// How long a program has to wait that never stops asking.
-    delay: Duration,
-}
-
-impl Process {
-    /// Runs the member and the programs alternately. `had_input`: the member has received an input. Returns the
-    /// member's next deadline.
-    fn advance(&mut self, now: Duration, had_input: bool) -> Duration {
-        let due = |member: &Stepped| member.poll_timeout().unwrap_or(now + RESTART);
-        let Some(tasks) = &mut self.tasks else {
-            self.member.settle(now);
-            return due(&self.member);
-        };
-        if self.lease_expiry <= now {
-            tasks.due = now;
-        }
-        self.member.set(now);
-        let mut notified = (had_input || due(&self.member) <= now) && self.member.settle(now);
-        let mut rounds = 0;
-        while rounds < ROUNDS && tasks.run(now, notified) {
-            (notified, rounds) = (self.member.settle(now), rounds + 1);
-        }
-        if rounds == ROUNDS {
-            (tasks.due, self.delay) = (now + self.delay, TICK.min(self.delay * 2));
-        } else if rounds > 0 {
-            self.delay = LATER;
-        }
-        self.lease_expiry = match self.member.services().and_then(Services::lease) {
-            Some(until) if until + TIMER > now => until + TIMER,
-            _ => Duration::MAX,
-        };
-        due(&self.member).min(self.lease_expiry)
-    }
+    /// Its process shuts down, and is started again so long after its end.
+    restarts_after: Option<Duration>,
 }
 
 /// Whether the nodes can form a fleet.
@@ -194,6 +170,11 @@ impl Programs {
         Some(format!("{}: No space left on device", self.described.state_dir.as_ref()?.display()))
     }
 
+    /// The last change that any member knows to be committed.
+    fn newest_position(&self) -> Option<Position> {
+        (0..self.nodes.len()).filter_map(|at| self.services(at)).map(Services::position).max()
+    }
+
     /// The services of a node's process, while it runs and its program has not left the fleet.
     pub(super) fn services(&self, at: NodeIx) -> Option<&Services> {
         self.nodes.get(at)?.process.as_ref()?.member.services()
@@ -219,20 +200,21 @@ impl Simulation {
         self.programs.nodes.resize_with(self.hosts.len(), OfNode::default);
         let host = &self.hosts[at];
         let now = host.clock.local(self.now);
+        let version = self.programs.described.deploys.version(at, self.now);
         let started = match self.programs.no_space().filter(|_| host.disk.full) {
             Some(full) => Err(full),
-            None => Stepped::new(self.start_of(at), now).map_err(|error| error.to_string()),
+            None => Stepped::with_version(self.start_of(at), version, now).map_err(|error| error.to_string()),
         };
         let host = &self.hosts[at];
         match started {
             Ok((member, fleet)) => {
-                let place = Place::of_program(&host.name, &self.shared);
+                let place = Place::of_program(&host.name, version, &self.shared);
                 let tasks = Tasks::new(
                     self.programs.described.all.iter().map(move |program| (program.0)(fleet.clone(), &place)),
                     now,
                 );
-                self.programs.nodes[at].process =
-                    Some(Process { tasks: Some(tasks), member, lease_expiry: Duration::MAX, delay: LATER });
+                self.programs.nodes[at].process = Some(Process::new(tasks, member, version));
+                self.programs.tracer.iter_mut().for_each(|tracer| tracer.process_starts(at, version));
                 self.advance_programs(at, true);
             }
             Err(error) if host.disk.full => {
@@ -271,6 +253,7 @@ impl Simulation {
             node.wakes = None;
             node.directory.interrupt(&self.hosts[at].disk, &mut self.rng);
             self.programs.dead_processes.extend(node.process.take());
+            node.restarts_after.take().into_iter().for_each(|delay| self.boot_after(at, delay));
         }
     }
 
@@ -352,12 +335,14 @@ impl Simulation {
         let now = clock.local(self.now);
         let stored = self.programs.nodes[at].directory.poll(self.now, &self.hosts[at].disk);
         let stored = stored.map(|done| done.map_err(|_| self.programs.no_space().unwrap_or_default()));
+        let newest = self.programs.tracer.as_ref().and_then(|_| self.programs.newest_position());
+        let probe = self.programs.tracer.as_mut().map(|tracer| Probe { tracer, node: at, time: self.now, newest });
         let Some(process) = &mut self.programs.nodes[at].process else { return };
         let had_input = had_input || stored.is_some();
         if let Some(done) = stored {
             process.member.handle_stored(now, done);
         }
-        let due = process.advance(now, had_input);
+        let due = process.advance(now, had_input, probe);
         let tasks_due = process.tasks.as_ref().map(|tasks| tasks.due).filter(|tasks| *tasks < due);
         let ended = process.tasks.is_none() && process.member.services().is_none();
         if let Some(text) = process.tasks.as_mut().and_then(|tasks| tasks.panic.take()) {
@@ -375,6 +360,9 @@ impl Simulation {
         node.works = clock.virtual_time(due).min(node.directory.due().unwrap_or(Duration::MAX));
         let due = tasks_due.map_or(node.works, |due| clock.virtual_time(due).min(node.works));
         node.wakes = Some(due.max(self.now + Duration::from_micros(1)));
+        if let Some(injection) = self.programs.tracer.as_mut().and_then(|tracer| tracer.due.take()) {
+            self.inject(injection);
+        }
     }
 
     fn programs_carry_out(&mut self, at: NodeIx, effect: Effect) {
@@ -402,6 +390,8 @@ impl Simulation {
 
 #[cfg(test)]
 mod tests {
+    use super::process::TIMER;
+    use super::tasks::TICK;
     use super::*;
     use crate::scenario::DiskFault;
     use crate::scenario::Event;

@@ -2,7 +2,7 @@
 
 use super::scenario::{At, Event, at};
 use super::shrinking::shorten;
-use super::{BuildError, Builder, Ordinary, Simulation, check};
+use super::{BuildError, Builder, Line, Ordinary, Simulation, check, determinism};
 use std::ops::RangeInclusive;
 use std::panic::{self, AssertUnwindSafe, Location};
 use std::sync::{Mutex, PoisonError};
@@ -10,11 +10,11 @@ use std::time::Duration;
 use std::{fmt, iter, thread};
 
 /// The environment variable that selects a single seed.
-const SEED: &str = "METRONOME_SEED";
+pub(super) const SEED: &str = "METRONOME_SEED";
 /// How long a cluster has to settle after the last event.
 const SETTLE_TIME: Duration = Duration::from_secs(180);
 /// The same for programs alone: a machine boots, and the members find each other.
-const FLEET_SETTLE_TIME: Duration = Duration::from_secs(20);
+pub(super) const FLEET_SETTLE_TIME: Duration = Duration::from_secs(20);
 /// How many shorter lists of events are tried.
 const TRIES: usize = 60;
 /// How many of the last lines of the timeline are reported.
@@ -29,20 +29,51 @@ pub struct Failure {
     pub time: Duration,
     /// What is wrong.
     pub what: String,
-    /// The fault schedule that leads to it, in addition to the test's own events: the shortest that was found.
+    /// The fault schedule that leads to it, in addition to the test's own events: the shortest that was found. It is
+    /// empty for the faults of a search, which are tied to points of a program instead of times.
     #[doc(alias = "fault_schedule")]
     pub story: Vec<At<Event>>,
     /// How many events were drawn.
-    drawn: usize,
+    pub(super) drawn: usize,
     /// When everything was repaired, if the shrunk schedule leaves that out.
-    repaired: Option<Duration>,
-    moments: Vec<String>,
-    test: Option<String>,
+    pub(super) repaired: Option<Duration>,
+    /// The faults of a search, and the number of its run.
+    pub(super) injected: Vec<String>,
+    pub(super) run: Option<usize>,
+    /// The value of [`SEED`] that repeats it.
+    pub(super) selection: String,
+    /// How two repetitions differ.
+    pub(super) difference: Option<String>,
+    pub(super) moments: Vec<String>,
+    pub(super) test: Option<String>,
+}
+
+impl Failure {
+    pub(super) fn new<'a>(seed: u64, broken: Broken, lines: impl DoubleEndedIterator<Item = &'a Line>) -> Self {
+        let mut moments: Vec<_> = lines.rev().take(TIMELINE_LINES).map(ToString::to_string).collect();
+        moments.reverse();
+        Failure {
+            seed,
+            time: broken.time,
+            what: broken.what,
+            story: Vec::new(),
+            drawn: 0,
+            repaired: None,
+            injected: Vec::new(),
+            run: None,
+            selection: seed.to_string(),
+            difference: None,
+            moments,
+            // The test harness names the thread after the test.
+            test: thread::current().name().filter(|name| *name != "main").map(str::to_owned),
+        }
+    }
 }
 
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Failure { seed, time, what, story, drawn, repaired, moments, test } = self;
+        let Failure { seed, time, what, story, drawn, repaired, injected, run, selection, difference, moments, test } =
+            self;
         writeln!(f, "seed {seed}, after {:.3}s: {what}", time.as_secs_f64())?;
         if *drawn > 0 {
             writeln!(f, "\nWhat led there, shortened from {drawn} to {} events:", story.len())?;
@@ -51,11 +82,24 @@ impl fmt::Display for Failure {
                 writeln!(f, "At {:.3}s all machines are switched on; nothing fails any more.", time.as_secs_f64())?;
             }
         }
+        if !injected.is_empty() {
+            writeln!(
+                f,
+                "\nWhat led there{}:",
+                run.map_or(String::new(), |run| format!(", in run {run} of the search"))
+            )?;
+            injected.iter().try_for_each(|fault| writeln!(f, "  {fault}"))?;
+        }
         writeln!(f, "\nThe moments before:")?;
         moments.iter().try_for_each(|line| writeln!(f, "{line}"))?;
-        match test {
-            Some(test) => write!(f, "\nAgain: {SEED}={seed} cargo test {test}"),
-            None => write!(f, "\nAgain: Simulation::builder({seed}), or {SEED}={seed} before the command"),
+        match (difference, test) {
+            (Some(difference), _) => write!(
+                f,
+                "\nThe test is not deterministic, so no seed repeats this: {difference}.\n{}",
+                determinism::CAUSES
+            ),
+            (None, Some(test)) => write!(f, "\nAgain: {SEED}={selection} cargo test {test}"),
+            (None, None) => write!(f, "\nAgain: Simulation::builder({seed}), or {SEED}={selection} before the command"),
         }
     }
 }
@@ -81,6 +125,15 @@ pub enum TestError {
     /// `METRONOME_SEED` is not a number.
     #[error("METRONOME_SEED is '{0}', expected a number")]
     Seed(String),
+    /// No run has reached a condition of [`Builder::sometimes`].
+    #[error("no run has reached '{name}' ({place})")]
+    #[non_exhaustive]
+    Unreached {
+        /// Its name.
+        name: String,
+        /// Its place in the test's source.
+        place: &'static Location<'static>,
+    },
 }
 
 impl fmt::Debug for TestError {
@@ -90,13 +143,20 @@ impl fmt::Debug for TestError {
 }
 
 /// The first thing that went wrong.
-struct Broken {
-    time: Duration,
+pub(super) struct Broken {
+    pub(super) time: Duration,
     what: String,
     /// The safety invariant, and the rule of the test.
-    rule: (u8, Option<&'static Location<'static>>),
+    pub(super) rule: (u8, Option<&'static Location<'static>>),
     /// Whether only the end of the run shows it.
     at_end: bool,
+}
+
+#[cfg(feature = "programs")]
+impl Broken {
+    pub(super) fn at_end(simulation: &Simulation, what: String) -> Self {
+        Broken { time: simulation.now(), what, rule: (check::OWN_RULE, None), at_end: true }
+    }
 }
 
 /// Searches the seeds in parallel, and returns the finding with the lowest seed.
@@ -132,33 +192,61 @@ impl Builder {
     /// # Errors
     /// See [`TestError`].
     pub fn run(self) -> Result<(), TestError> {
-        let seeds = match std::env::var(SEED) {
-            Ok(text) => {
-                let seed = text.trim().parse().map_err(|_| TestError::Seed(text))?;
-                seed..=seed
-            }
-            Err(_) => self.seed..=self.seed.saturating_add(self.seeds.saturating_sub(1)),
-        };
+        #[cfg(feature = "programs")]
+        return self.run_with_coverage().map(drop);
+        #[cfg(not(feature = "programs"))]
+        self.run_seeds(|_, _| Ok(()))
+    }
+
+    /// Runs the seeds, and then `search` with the first one.
+    pub(super) fn run_seeds<T>(
+        mut self,
+        search: impl FnOnce(&Self, u64) -> Result<T, TestError>,
+    ) -> Result<T, TestError> {
+        let selected =
+            std::env::var(SEED).ok().map(|text| text.trim().parse().map_err(|_| TestError::Seed(text))).transpose()?;
+        let (first_seed, count) = selected.map_or((self.seed, self.seeds), |seed| (seed, 1));
+        let check_conditions = self.watch_conditions();
         let tried = |seed| {
             let drawn = self.drawn(seed)?;
             let end = self.end(&drawn);
-            Ok::<_, BuildError>(self.once(seed, &drawn, end)?.1.map(|broken| (seed, drawn, end, broken)))
+            Ok::<_, BuildError>(self.once(seed, &drawn, end, false)?.1.map(|broken| (seed, drawn, end, broken)))
         };
-        match first(seeds, self.threads, |seed| tried(seed).transpose()).transpose()? {
-            Some((seed, drawn, end, broken)) => {
-                Err(TestError::Failure(Box::new(self.failure(seed, drawn, end, broken)?)))
-            }
-            None => Ok(()),
+        let seeds = first_seed..=first_seed.saturating_add(count.saturating_sub(1));
+        if !self.only_searches()
+            && let Some((seed, drawn, end, broken)) =
+                first(seeds, self.threads, |seed| tried(seed).transpose()).transpose()?
+        {
+            return Err(TestError::Failure(Box::new(self.failure(seed, drawn, end, broken)?)));
         }
+        let result = search(&self, first_seed)?;
+        if selected.is_none() {
+            check_conditions()?;
+        }
+        Ok(result)
     }
 
-    /// Like [`run`](Self::run), for the last line of a `#[test]`.
+    /// Whether it has a search, and its seeds would add only a run without faults.
+    fn only_searches(&self) -> bool {
+        #[cfg(feature = "programs")]
+        if self.programs.search.is_some() {
+            return self.faults.is_none() && !self.single_losses && self.seeds == 1;
+        }
+        false
+    }
+
+    /// Like [`run`](Self::run), for the last line of a `#[test]`. After a search it prints what was tried, which
+    /// `cargo test -- --show-output` shows.
     ///
     /// # Panics
     /// If the test fails, with the description of the failure.
     #[track_caller]
     pub fn test(self) {
-        if let Err(error) = self.run() {
+        #[cfg(feature = "programs")]
+        let result = self.run_with_coverage().map(|tried| _ = (tried.runs() > 0).then(|| print!("{tried}")));
+        #[cfg(not(feature = "programs"))]
+        let result = self.run();
+        if let Err(error) = result {
             panic!("{error}");
         }
     }
@@ -176,40 +264,63 @@ impl Builder {
         drawn.last().filter(|_| self.has_only_programs() && !self.single_losses).map(|last| last.time)
     }
 
+    /// The times of the test's own events.
+    pub(super) fn own_events(&self) -> impl Iterator<Item = Duration> {
+        let times = self.events.iter().map(|event| event.time);
+        #[cfg(feature = "programs")]
+        let times = times.chain(self.programs.deploys.end(self.nodes.len()));
+        times
+    }
+
     fn end(&self, drawn: &[At<Event>]) -> Duration {
         if let Some(repair) = self.repair(drawn) {
-            let own = self.events.iter().map(|event| event.time + SETTLE_TIME);
+            let own = self.own_events().map(|time| time + SETTLE_TIME);
             return self.until.unwrap_or(own.fold(repair + FLEET_SETTLE_TIME, Duration::max));
         }
-        let events = self.events.iter().chain(drawn).map(|event| event.time);
+        let events = self.own_events().chain(drawn.iter().map(|event| event.time));
         let last = events.chain(self.steps.iter().map(|step| step.time)).max().unwrap_or_default();
         let last = self.gray_failures.iter().map(Ordinary::end).fold(last, Duration::max);
         self.until.unwrap_or(last + SETTLE_TIME)
     }
 
-    fn once(&self, seed: u64, drawn: &[At<Event>], end: Duration) -> Result<(Simulation, Option<Broken>), BuildError> {
+    /// With `traced`, the calls of programs are recorded.
+    fn once(
+        &self,
+        seed: u64,
+        drawn: &[At<Event>],
+        end: Duration,
+        traced: bool,
+    ) -> Result<(Simulation, Option<Broken>), BuildError> {
         let mut simulation = self.of_seed(seed, drawn).build()?;
+        if traced {
+            #[cfg(feature = "programs")]
+            simulation.trace_programs(&[], true);
+        }
         simulation.run_until(end);
+        let broken = self.judge(&simulation, self.faults.is_some() || self.gray_failures.is_some());
+        Ok((simulation, broken))
+    }
+
+    /// What is wrong at the end of a run.
+    pub(super) fn judge(&self, simulation: &Simulation, must_settle: bool) -> Option<Broken> {
         let now = simulation.now();
         if let Some(v) = simulation.violations().first() {
             let engine = format!("safety invariant {} is broken: {}", v.invariant, v.text);
             let what = if v.invariant == check::OWN_RULE { v.text.clone() } else { engine };
-            let rule = (v.invariant, simulation.broken_rule);
-            return Ok((simulation, Some(Broken { time: now, what, rule, at_end: false })));
+            return Some(Broken { time: now, what, rule: (v.invariant, simulation.broken_rule), at_end: false });
         }
-        let keep_repairs = self.faults.is_some() || self.gray_failures.is_some();
-        let settle_failure = simulation.unsettled().filter(|_| keep_repairs).map(|(n, what)| ((n, None), what));
+        let settle_failure = simulation.unsettled().filter(|_| must_settle).map(|(n, what)| ((n, None), what));
         let lasting = || {
-            let looks = self.finally.iter().find_map(|rule| Some((rule.place, rule.inspect(&simulation)?)));
+            let looks = self.finally.iter().find_map(|rule| Some((rule.place, rule.inspect(simulation)?)));
             looks.map(|(place, what)| ((check::OWN_RULE, Some(place)), what))
         };
-        let broken = settle_failure.or_else(lasting).map(|(rule, what)| Broken { time: now, what, rule, at_end: true });
-        Ok((simulation, broken))
+        settle_failure.or_else(lasting).map(|(rule, what)| Broken { time: now, what, rule, at_end: true })
     }
 
     fn failure(&self, seed: u64, drawn: Vec<At<Event>>, end: Duration, broken: Broken) -> Result<Failure, BuildError> {
         let fails = |events: &[At<Event>]| {
-            self.once(seed, events, end).is_ok_and(|(_, again)| again.is_some_and(|again| again.rule == broken.rule))
+            self.once(seed, events, end, false)
+                .is_ok_and(|(_, again)| again.is_some_and(|again| again.rule == broken.rule))
         };
         let mut events = if self.single_losses && self.faults.is_none() {
             // Only whole losses are left out: without its return, a node would be missing during the next loss.
@@ -220,15 +331,13 @@ impl Builder {
         } else {
             shorten(&drawn, broken.at_end, TRIES, fails)
         };
-        let (simulation, again) = self.once(seed, &events, end)?;
-        let Broken { time, what, .. } = again.unwrap_or(broken);
+        let difference = determinism::difference(true, || self.once(seed, &events, end, true))?;
+        let (simulation, again) = self.once(seed, &events, end, false)?;
         let repair = self.repair(&drawn);
         let repaired = events.extract_if(.., |event| Some(event.time) == repair).last().map(|event| event.time);
-        let lines: Vec<_> = simulation.timeline().iter().filter(|line| Some(line.time) != repair).collect();
-        let moments = lines[lines.len().saturating_sub(TIMELINE_LINES)..].iter().map(ToString::to_string).collect();
-        // The test harness names the thread after the test.
-        let test = std::thread::current().name().filter(|name| *name != "main").map(str::to_owned);
-        Ok(Failure { seed, time, what, story: events, drawn: drawn.len(), repaired, moments, test })
+        let lines = simulation.timeline().iter().filter(|line| Some(line.time) != repair);
+        let failure = Failure::new(seed, again.unwrap_or(broken), lines);
+        Ok(Failure { story: events, drawn: drawn.len(), repaired, difference, ..failure })
     }
 }
 

@@ -5,7 +5,7 @@
 
 use super::Task;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
 use std::time::Duration;
 use tokio::runtime::{self, Runtime, RuntimeMetrics};
@@ -40,6 +40,8 @@ pub(super) struct Tasks {
     programs: Vec<JoinHandle<()>>,
     /// One of them can continue.
     woken: Arc<AtomicBool>,
+    /// How often they were polled.
+    polls: Arc<AtomicU64>,
     /// There are other tasks, of which that is not known.
     others: bool,
     /// What the runtime's clock shows.
@@ -56,13 +58,17 @@ impl Tasks {
     pub(super) fn new(programs: impl Iterator<Item = Task>, now: Duration) -> Tasks {
         let runtime = runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
         let runtime = runtime.expect("a runtime without sockets needs nothing of the system");
-        let woken = Arc::new(AtomicBool::new(true));
+        let (woken, polls) = (Arc::new(AtomicBool::new(true)), Arc::<AtomicU64>::default());
         let spawn = |mut program: Task| {
-            let woken = woken.clone();
+            let (woken, polls) = (woken.clone(), polls.clone());
             runtime.spawn(async move {
                 let task = std::future::poll_fn(|context| Poll::Ready(context.waker().clone())).await;
                 let waker = Arc::new(FlagWaker(woken, task)).into();
-                std::future::poll_fn(|_| program.as_mut().poll(&mut Context::from_waker(&waker))).await
+                std::future::poll_fn(|_| {
+                    polls.fetch_add(1, Ordering::Relaxed);
+                    program.as_mut().poll(&mut Context::from_waker(&waker))
+                })
+                .await
             })
         };
         let programs = {
@@ -75,6 +81,7 @@ impl Tasks {
             runtime,
             programs,
             woken,
+            polls,
             others: true,
             time: now,
             last_run: now,
@@ -107,6 +114,11 @@ impl Tasks {
         }
         self.due = next_try(now, self.last_run);
         ran
+    }
+
+    /// How often the programs were polled, without the tasks that they have spawned.
+    pub(super) fn polls(&self) -> u64 {
+        self.polls.load(Ordering::Relaxed)
     }
 
     /// Whether all that can wake a task is noted, and nothing has.

@@ -5,6 +5,8 @@
 //! remain that no fault excuses: `always at most one`, and `by T RESOURCE started` or `promoted` without a node, which
 //! must hold at the end if T is after the last event.
 //!
+//! For the programs of a fleet, use `Builder::search` instead.
+//!
 //! ```
 //! use harness::sim::{scenario::Script, search::Search};
 //!
@@ -25,7 +27,12 @@
 mod bases;
 mod faults;
 mod points;
+#[cfg(feature = "programs")]
+mod programs;
 mod run;
+
+#[cfg(feature = "programs")]
+pub use programs::Coverage;
 
 use super::scenario::Script;
 use super::{Broken, BuildError};

@@ -1,0 +1,173 @@
+//! Tells the simulator which calls a program makes, from where, and with what result.
+//!
+//! `#[track_caller]` has no effect on an `async fn`, so the methods that are traced return `impl Future` instead.
+
+use super::{Outcome, Request, RequestError};
+use std::cell::RefCell;
+use std::fmt::{self, Write};
+use std::panic::Location;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+
+/// A call in a program's source.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[non_exhaustive]
+pub struct CallSite {
+    /// Where it is.
+    pub location: &'static Location<'static>,
+    /// The method.
+    pub name: &'static str,
+    /// The results that it can have while its member runs.
+    pub results: &'static [&'static str],
+}
+
+impl CallSite {
+    /// The results of a read of the local replica. It reports the first: only the simulator knows the other replicas.
+    pub const READ: &[&str] = &["current", "stale"];
+
+    /// Whether this crate makes the call itself. In generic code its paths can be absolute.
+    fn is_internal(&self) -> bool {
+        self.location.file().contains(file!().trim_end_matches("trace.rs"))
+    }
+}
+
+impl fmt::Display for CallSite {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "`{}` at {}:{}", self.name, self.location.file(), self.location.line())
+    }
+}
+
+/// What a program did while it was [recorded](Trace::record).
+#[derive(Debug, Default)]
+#[non_exhaustive]
+pub struct Trace {
+    /// The calls that began (without a result) or returned, in order.
+    pub calls: Vec<(CallSite, Option<&'static str>)>,
+    /// Whether any call was polled.
+    pub polled: bool,
+    /// A digest of the requests in their order, if it was asked for. The order of the bytes within one has no effect, so
+    /// that a value may contain a `HashMap`.
+    pub digest: Option<u64>,
+}
+
+thread_local! {
+    static TRACE: RefCell<Option<Trace>> = const { RefCell::new(None) };
+}
+
+impl Trace {
+    /// Records what `run` does on this thread.
+    #[cfg(feature = "sim")]
+    pub fn record<T>(with_digest: bool, run: impl FnOnce() -> T) -> (T, Trace) {
+        TRACE.set(Some(Trace { digest: with_digest.then_some(0), ..Trace::default() }));
+        (run(), TRACE.take().unwrap_or_default())
+    }
+}
+
+fn note(change: impl FnOnce(&mut Trace)) {
+    // It fails only while the thread ends.
+    _ = TRACE.try_with(|trace| trace.borrow_mut().as_mut().map(change));
+}
+
+pub(super) fn request(request: &Request) {
+    struct Sum<'a>(&'a mut u64);
+
+    impl Write for Sum<'_> {
+        fn write_str(&mut self, text: &str) -> fmt::Result {
+            *self.0 = text.bytes().fold(*self.0, |sum, byte| sum.wrapping_add(u64::from(byte).pow(7)));
+            Ok(())
+        }
+    }
+
+    note(|trace| {
+        if let Some(digest) = &mut trace.digest {
+            *digest = digest.rotate_left(7);
+            _ = write!(Sum(digest), "{request:?}");
+        }
+    });
+}
+
+pin_project_lite::pin_project! {
+    pub(super) struct Traced<F, T> {
+        #[pin]
+        future: F,
+        site: CallSite,
+        result: fn(&T) -> &'static str,
+        has_begun: bool,
+    }
+}
+
+impl<F: Future<Output = T>, T> Future for Traced<F, T> {
+    type Output = T;
+
+    fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<T> {
+        let this = self.project();
+        let (site, is_first) = (*this.site, !std::mem::replace(this.has_begun, true));
+        note(|trace| {
+            trace.polled = true;
+            trace.calls.extend((is_first && !site.is_internal()).then_some((site, None)));
+        });
+        let output = ready!(this.future.poll(context));
+        note(|trace| trace.calls.extend((!site.is_internal()).then(|| (site, Some((this.result)(&output))))));
+        Poll::Ready(output)
+    }
+}
+
+/// Traces a call, whose `result` is one of the `results` or [`LEFT`].
+#[track_caller]
+pub(super) fn call<F: Future<Output = T>, T>(
+    name: &'static str,
+    results: &'static [&'static str],
+    result: fn(&T) -> &'static str,
+    future: F,
+) -> Traced<F, T> {
+    Traced { future, site: CallSite { location: Location::caller(), name, results }, result, has_begun: false }
+}
+
+/// The result of a call after its member has left.
+pub(super) const LEFT: &str = "left";
+
+/// Traces a call that has only one result.
+#[track_caller]
+pub(super) fn plain<F: Future<Output = T>, T>(name: &'static str, future: F) -> Traced<F, T> {
+    call(name, &[], |_| "done", future)
+}
+
+#[track_caller]
+pub(super) fn read<F: Future<Output = T>, T>(name: &'static str, future: F) -> Traced<F, T> {
+    call(name, CallSite::READ, |_| CallSite::READ[0], future)
+}
+
+/// Traces a call that changes nothing, and can be refused.
+#[track_caller]
+pub(super) fn query<F: Future<Output = Result<T, E>>, T, E>(name: &'static str, future: F) -> Traced<F, Result<T, E>> {
+    call(name, &["done", "refused"], |result| if result.is_ok() { "done" } else { "refused" }, future)
+}
+
+#[track_caller]
+pub(super) fn write<F: Future<Output = T>, T: WriteResult>(name: &'static str, future: F) -> Traced<F, T> {
+    call(name, &["done", "refused", "unknown"], T::name, future)
+}
+
+pub(super) trait WriteResult {
+    fn name(&self) -> &'static str;
+}
+
+impl WriteResult for Outcome {
+    fn name(&self) -> &'static str {
+        match self {
+            Outcome::Done { .. } => "done",
+            Outcome::Refused(_) => "refused",
+            _ => "unknown",
+        }
+    }
+}
+
+impl<T> WriteResult for Result<T, RequestError> {
+    fn name(&self) -> &'static str {
+        match self {
+            Ok(_) | Err(RequestError::Reply(_)) => "done",
+            Err(RequestError::Unknown) => "unknown",
+            Err(_) => "refused",
+        }
+    }
+}

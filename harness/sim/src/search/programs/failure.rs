@@ -1,0 +1,40 @@
+//! Describes a run of the search that has failed.
+
+use super::Run;
+use crate::programs::tracer::Point;
+use crate::trial::{Broken, Failure};
+use crate::{BuildError, Builder, Simulation, determinism};
+
+impl Builder {
+    /// Repeats a run, and returns its failure. It is one too if the repetitions differ. `number`: of the run in a search,
+    /// if it has failed there.
+    pub(super) fn failure_of(&self, run: &Run, number: Option<usize>) -> Result<Option<Failure>, BuildError> {
+        let difference = determinism::difference(number.is_some(), || self.run_of_search(run, true))?;
+        let (simulation, broken) = self.run_of_search(run, false)?;
+        let unrepeatable = || Broken::at_end(&simulation, "the search needs runs that repeat".to_owned());
+        let Some(broken) = broken.or_else(|| difference.as_ref().map(|_| unrepeatable())) else { return Ok(None) };
+        let (injected, selection) = (self.injected(run, &simulation)?, run.to_string());
+        let failure = Failure::new(run.seed, broken, simulation.timeline().iter());
+        Ok(Some(Failure { injected, selection, difference, run: number, ..failure }))
+    }
+
+    /// Each fault of a run, with its place in the program.
+    fn injected(&self, run: &Run, simulation: &Simulation) -> Result<Vec<String>, BuildError> {
+        let mut lines = Vec::new();
+        for (time, injection) in simulation.programs.tracer.iter().flat_map(|tracer| &tracer.injected) {
+            let (node, does) = (&self.nodes[injection.node], injection.fault.words().1);
+            let place = self.place(run, lines.len())?.map_or(String::new(), |point| format!(" {point}"));
+            lines.push(format!("at {:.3}s {node} {does} for {:?}{place}", time.as_secs_f64(), injection.length()));
+        }
+        Ok(lines)
+    }
+
+    /// The point of a fault. Only the run without it shows which call was about to return.
+    fn place(&self, run: &Run, index: usize) -> Result<Option<Point>, BuildError> {
+        let (before, injection) =
+            (Run { seed: run.seed, injections: run.injections[..index].into() }, run.injections[index]);
+        let visits = self.run_of_search(&before, false)?.0.programs.tracer.map_or(Vec::new(), |tracer| tracer.visits);
+        let visit = visits.into_iter().rfind(|visit| (visit.node, visit.step) == (injection.node, injection.step));
+        Ok(visit.map(|visit| visit.point))
+    }
+}

@@ -1,0 +1,238 @@
+//! The search in a test's own programs. Each run repeats an earlier one up to a point, and injects a fault there. The
+//! points that only this run reaches, such as those of recovery code, are searched in turn.
+
+mod coverage;
+mod failure;
+
+pub use coverage::Coverage;
+
+use super::in_parallel;
+use crate::programs::injection::{Fault, Injection};
+use crate::programs::tracer::{Moment, Point, Tracer};
+use crate::trial::{Broken, FLEET_SETTLE_TIME, SEED};
+use crate::{BuildError, Builder, NodeIx, Simulation, TestError};
+use rand::rngs::ChaCha8Rng;
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The most faults in one run.
+const DEPTH: usize = 3;
+/// How many runs are chosen together. It does not depend on the threads, so neither does the result.
+const BATCH: usize = 8;
+/// After so many batches, a run without faults is added with the next seed.
+const NEW_SEED: usize = 8;
+/// How many visits of each point are kept from a run without faults.
+const SAMPLES: usize = 16;
+/// How long faults last, in milliseconds. The first is for first tries; the last exceeds the request timeout.
+const LENGTHS: [u32; 8] = [5000, 300, 1000, 2000, 3000, 5000, 12_000, 35_000];
+const RESTART: u32 = 100;
+
+/// One run of a search.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Run {
+    seed: u64,
+    injections: Vec<Injection>,
+}
+
+impl Run {
+    /// Reads it as it is displayed.
+    fn read(text: &str) -> Option<Run> {
+        let (seed, faults) = text.split_once(':')?;
+        let numbers =
+            faults.split_terminator(['.', ':']).map(|number| number.parse().ok()).collect::<Option<Vec<_>>>()?;
+        Some(Run { seed: seed.parse().ok()?, injections: numbers.chunks(4).map(Injection::of).collect::<Option<_>>()? })
+    }
+}
+
+impl fmt::Display for Run {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}:{}", self.seed, Vec::from_iter(self.injections.iter().map(Injection::to_string)).join(":"))
+    }
+}
+
+/// The faults that differ in their effect at a moment.
+fn faults(moment: Moment) -> &'static [Fault] {
+    match moment {
+        Moment::Calls(_) | Moment::Awaits { .. } => &Fault::ALL,
+        Moment::Sends(..) => &[Fault::Partition],
+        Moment::Returns(_) => &[Fault::Crash, Fault::Pause, Fault::Stall],
+        Moment::Ticks(_) => &[Fault::Crash, Fault::Pause],
+    }
+}
+
+/// A step of an earlier run.
+type Step = (Arc<Run>, NodeIx, u64);
+
+/// What is known of a point.
+struct Reached {
+    /// The faults before its first visit, and how often that run has reached it.
+    depth: usize,
+    count: usize,
+    first: Step,
+    /// Visits in runs without faults, and after faults.
+    steps: [Vec<Step>; 2],
+    tried: BTreeMap<Fault, usize>,
+}
+
+struct Search {
+    rng: ChaCha8Rng,
+    /// The programs have no state directories, so they lose their data if several processes end.
+    is_volatile: bool,
+    points: BTreeMap<Point, Reached>,
+    chosen: BTreeSet<Run>,
+    coverage: Coverage,
+}
+
+impl Search {
+    /// Adds the points that a run has reached after its last fault.
+    fn learn(&mut self, run: Run, tracer: Tracer) {
+        self.coverage.add(&tracer.returned);
+        let (depth, run) = (run.injections.len(), Arc::new(run));
+        let from = tracer.injected.last().map(|(time, _)| *time);
+        if depth == DEPTH || tracer.injected.len() < depth {
+            return;
+        }
+        let mut visits = BTreeMap::<Point, Vec<_>>::new();
+        for visit in tracer.visits.iter().filter(|visit| Some(visit.time) > from) {
+            visits.entry(visit.point).or_default().push((visit.node, visit.step));
+        }
+        for (point, all) in visits {
+            let step = |&(node, step): &(NodeIx, u64)| (run.clone(), node, step);
+            let (count, first) = (all.len(), step(&all[0]));
+            let new =
+                || Reached { depth, count, first: first.clone(), steps: Default::default(), tried: BTreeMap::new() };
+            let reached = self.points.entry(point).or_insert_with(new);
+            match depth {
+                0 => reached.steps[0].extend(all.sample(&mut self.rng, SAMPLES).map(step)),
+                _ => reached.steps[1].push(first),
+            }
+        }
+    }
+
+    /// The pairs of point and fault, with how often each was tried.
+    fn pairs(&self) -> impl Iterator<Item = (&Point, &Reached, Fault, usize)> {
+        self.points.iter().flat_map(move |(point, reached)| {
+            let faults = faults(point.moment).iter().filter(|fault| !self.is_volatile || **fault != Fault::Blackout);
+            faults.map(move |&fault| (point, reached, fault, reached.tried.get(&fault).copied().unwrap_or(0)))
+        })
+    }
+
+    /// Takes the pair that was tried least, and among those the rarest point. `None` if that gives no new run.
+    fn choose(&mut self) -> Option<Run> {
+        let rank = |&(_, reached, _, tried): &(_, &Reached, _, _)| (tried + reached.depth, tried, reached.count);
+        let (&point, _, fault, tried) = self.pairs().min_by_key(rank)?;
+        let reached = self.points.get_mut(&point)?;
+        reached.tried.insert(fault, tried + 1);
+        // The first visit, and then by turns one without and one after an earlier fault.
+        let later = reached.steps[1 - tried % 2]
+            .choose(&mut self.rng)
+            .or_else(|| reached.steps[tried % 2].choose(&mut self.rng));
+        let (earlier, node, step) = later.filter(|_| tried > 0).unwrap_or(&reached.first).clone();
+        let length = LENGTHS[if tried == 0 { 0 } else { self.rng.random_range(0..LENGTHS.len()) }];
+        let mut run = Run::clone(&earlier);
+        run.injections.push(Injection {
+            node,
+            step,
+            fault,
+            millis: if fault == Fault::Restart { RESTART } else { length },
+        });
+        let is_allowed = !self.is_volatile || run.injections.iter().filter(|it| it.fault.loses_memory()).count() < 2;
+        (is_allowed && self.chosen.insert(run.clone())).then_some(run)
+    }
+}
+
+impl Builder {
+    /// Makes a [test](Self::test) search its [programs](Self::program) with up to this many runs. A few hundred suit a
+    /// small program. Random [faults](Self::faults) rarely hit a window of milliseconds; the search aims at each one.
+    ///
+    /// Every `await` and every call into the fleet is an injection point, and rare ones come first. There the process
+    /// crashes, restarts at once, shuts down, is paused or cut off for longer than its lease, or blocks its runtime; or
+    /// all processes crash. Calls then end as unknown or refused, reads are stale, and jobs are repeated. Points that are
+    /// reached only after a fault get faults too, up to three in a run. [`Coverage`] says what was tried.
+    ///
+    /// A run without faults ends at [`until`](Self::until), or 20 seconds after the test's last event. After injected
+    /// faults the programs get that much time again. Random faults, if the test has any, run first and apart from the
+    /// search. [Without state directories](Self::without_state_dir), the search ends only one process in a run.
+    ///
+    /// The test must describe no cluster, and it fails if the programs are not deterministic.
+    #[must_use]
+    pub fn search(mut self, runs: usize) -> Self {
+        self.programs.search = Some(runs);
+        self
+    }
+
+    /// Like [`run`](Self::run), and says what the [search](Self::search) has tried.
+    ///
+    /// # Errors
+    /// See [`TestError`].
+    pub fn run_with_coverage(self) -> Result<Coverage, TestError> {
+        let selected = std::env::var(SEED).ok();
+        if let Some(run) = selected.as_deref().and_then(|text| Run::read(text.trim())) {
+            // The variable reaches all tests whose names match.
+            self.programs.search.map(|_| self.repeat(&run, None)).transpose()?;
+            return Ok(Coverage::default());
+        }
+        self.run_seeds(|test, seed| {
+            test.programs.search.map_or(Ok(Coverage::default()), |runs| test.search_programs(seed, runs))
+        })
+    }
+
+    fn repeat(&self, run: &Run, number: Option<usize>) -> Result<(), TestError> {
+        self.failure_of(run, number)?.map_or(Ok(()), |failure| Err(TestError::Failure(Box::new(failure))))
+    }
+
+    fn search_programs(&self, seed: u64, limit: usize) -> Result<Coverage, TestError> {
+        self.repeat(&Run { seed, injections: Vec::new() }, None)?;
+        let mut search = Search {
+            rng: ChaCha8Rng::seed_from_u64(seed),
+            is_volatile: !self.programs.has_state_dir(),
+            points: BTreeMap::new(),
+            chosen: BTreeSet::new(),
+            coverage: Coverage::default(),
+        };
+        for batch in 0.. {
+            let seed = seed.wrapping_add((batch / NEW_SEED) as u64);
+            let base = (batch % NEW_SEED == 0).then(|| Run { seed, injections: Vec::new() });
+            let count = BATCH.min(limit - search.coverage.runs());
+            // Some choices give no run, and a program may have few.
+            let chosen = (0..BATCH * BATCH).filter_map(|_| search.choose());
+            let runs = Vec::from_iter(base.into_iter().chain(chosen).take(count));
+            let traced = |run: &Run| {
+                let (mut simulation, broken) = self.run_of_search(run, false)?;
+                Ok::<_, BuildError>(simulation.programs.tracer.take().filter(|_| broken.is_none()))
+            };
+            for (run, tracer) in runs.iter().zip(in_parallel(&runs, self.threads, traced)) {
+                match tracer? {
+                    Some(tracer) => search.learn(run.clone(), tracer),
+                    None => self.repeat(run, Some(search.coverage.runs() + 1))?,
+                }
+            }
+            if search.coverage.runs() == limit {
+                break;
+            }
+        }
+        let mut coverage = std::mem::take(&mut search.coverage);
+        coverage.add_pairs(search.pairs().map(|(point, _, fault, tried)| (*point, fault, tried)));
+        Ok(coverage)
+    }
+
+    fn run_of_search(&self, run: &Run, with_digests: bool) -> Result<(Simulation, Option<Broken>), BuildError> {
+        let mut simulation = self.of_seed(run.seed, &[]).build()?;
+        simulation.trace_programs(&run.injections, with_digests);
+        let last_event = self.own_events().max().unwrap_or_default();
+        let mut end = self.until.unwrap_or(last_event + FLEET_SETTLE_TIME);
+        let settle_time = FLEET_SETTLE_TIME.max(end.saturating_sub(last_event));
+        while simulation.now() < end && simulation.violations().is_empty() {
+            simulation.run_until(end);
+            let injected = simulation.programs.tracer.iter().flat_map(|tracer| &tracer.injected);
+            end = injected.map(|(time, injection)| *time + injection.length() + settle_time).fold(end, Duration::max);
+        }
+        // The test's own events need not repair what they break.
+        let broken = self.judge(&simulation, self.events.is_empty());
+        Ok((simulation, broken))
+    }
+}
