@@ -169,6 +169,11 @@ impl Ring {
         self.last_token.is_some_and(|at| self.now >= at + self.config.timers.token_retransmit)
     }
 
+    /// Whether a member has lacked a message for this many rotations of the token.
+    pub(crate) fn lacks_message_for(&self, rotations: u32) -> bool {
+        self.my_aru_count >= rotations
+    }
+
     /// The present state of the ring.
     pub fn status(&self) -> Status<'_> {
         Status {

@@ -24,6 +24,8 @@ use std::time::Duration;
 
 /// Probing begins if a ring takes longer to form, or a link to answer, than this fraction of the token timeout.
 const PATIENCE: u32 = 8;
+/// It also begins if a message is still missing after so many rotations: the token need not use the broken path.
+const RETRANSMISSIONS: u32 = 8;
 
 #[derive(Debug)]
 pub(super) struct Connectivity {
@@ -171,7 +173,7 @@ impl Member {
         let (patience, consensus) = (timers.token / PATIENCE, timers.consensus);
         let is_amiss = match self.ring.state() {
             State::Stopped => return self.connectivity.set_nodes(Vec::new()),
-            State::Operational => self.ring.is_token_overdue(),
+            State::Operational => self.ring.is_token_overdue() || self.ring.lacks_message_for(RETRANSMISSIONS),
             _ => now >= *self.connectivity.forming_since.get_or_insert(now) + patience,
         };
         let is_late = |links: &crate::link::Knet| links.is_waiting_since(now.saturating_sub(patience));

@@ -27,7 +27,7 @@ fn setups(nodes: usize, seed: u64) -> impl Iterator<Item = Setup> {
     all.filter(move |setup| is_full() || u64::from(setup.links) == (seed + setup.purpose as u64) % 3)
 }
 
-/// The rule: a majority of the `healthy` members has one ring, and its leases, from `bound` token timeouts after `begin`
+/// The rule: a majority of the `healthy` members has one ring, its messages and its leases, from `bound` token timeouts after `begin`
 /// on. Before that, all rings of these members have kept them together.
 fn check_rule(world: &World, begin: Duration, bound: u32, healthy: &[usize]) -> Result<(), String> {
     let settled = begin + world.token() * bound;
@@ -42,6 +42,10 @@ fn check_rule(world: &World, begin: Duration, bound: u32, healthy: &[usize]) -> 
         }
         if world.ring(at) != ring {
             return Err(format!("{at} is in {:?}, not in {ring:?}", world.ring(at)));
+        }
+        let received = |at: usize| world.machines[at].member().unwrap().status().ring.aru;
+        if let Some(behind) = ring.iter().find(|other| received(**other) < received(at)) {
+            return Err(format!("{behind} lacks a message that {at} has"));
         }
         let lapse = machine.lapses.last().filter(|time| **time > settled);
         if world.setup.purpose == Use::Fleet && (lapse.is_some() || !world.has_lease(at)) {
@@ -109,6 +113,12 @@ fn sampled_graphs_of_five_to_nine_members_keep_a_ring() {
         let cuts: Cuts = paths.filter(|_| rng.random_ratio(density, 100)).collect();
         setups(nodes, seed).map(move |setup| cut(setup, &cuts, seed % 4 == 0))
     }));
+}
+
+#[test]
+fn a_path_that_only_messages_and_their_retransmissions_need_is_found() {
+    let setup = Setup { nodes: 6, links: 0, purpose: Use::Fleet, seed: 16 };
+    assert_none_fails([cut(setup, &vec![(0, 4), (5, 4)], true)].into_iter());
 }
 
 #[derive(Clone, Copy, Debug)]
