@@ -161,7 +161,10 @@ impl Model {
         let start_flags = |r: ResourceIx| first(self, r, Task::Start, None).map(|start| self[start].flags);
         let cannot_start = |r: ResourceIx| {
             let node = self[r].assigned_node().filter(|node| !self[r].active.contains(node))?;
-            let is_instance = self[r].is_primitive() && self[self.top_with_bundle(r)].kind() >= Kind::Clone;
+            // The connection of a replica is given a node even if its container has none.
+            let is_instance = self[r].is_primitive()
+                && !self[r].is(ResourceFlags::REMOTE_CONNECTION)
+                && self[self.top_with_bundle(r)].kind() >= Kind::Clone;
             (is_instance && !start_flags(r)?.has(ActionFlags::RUNNABLE)).then_some((r, node))
         };
         let blocked = (0..self.resources.len()).map(ResourceIx::new).filter_map(cannot_start);
