@@ -80,12 +80,13 @@ impl Shards {
     ///
     /// # Panics
     /// If `work` panics. The shards then move to the other members.
-    pub async fn run<F: Future<Output = ()> + Send + 'static>(
+    #[track_caller]
+    pub fn run<F: Future<Output = ()> + Send + 'static>(
         &self,
         work: impl Fn(Shard) -> F + Send + Sync + 'static,
-    ) {
+    ) -> impl Future<Output = ()> {
         let work = Arc::new(work);
-        while self.take_part(work.clone()).await.is_some() {}
+        trace::plain("run", async move { while self.take_part(work.clone()).await.is_some() {} })
     }
 
     /// Runs until this member's session ends. Returns `None` if the member has left.

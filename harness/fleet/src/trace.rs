@@ -23,7 +23,7 @@ pub struct CallSite {
 
 impl CallSite {
     /// The results of a read of the local replica. It reports the first: only the simulator knows the other replicas.
-    pub const READ: &[&str] = &["current", "stale"];
+    pub const READ: &[&str] = &["current", "from a lagging replica"];
 
     /// Whether this crate makes the call itself. In generic code its paths can be absolute.
     fn is_internal(&self) -> bool {

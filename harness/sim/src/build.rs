@@ -222,7 +222,7 @@ impl Builder {
     /// The program runs in a tokio runtime without sockets. Its timers follow the node's clock, and can be late by 10
     /// ms or a hundredth of their length. For runs that repeat, `select!` needs `biased`, and nothing may depend on the
     /// order of a `HashMap`, on threads, or on the real time; a failure that does not repeat says so. A program that
-    /// panics fails the test. [`search`](Self::search) injects faults at its await points.
+    /// panics fails the test; a task that it has spawned does so only through its `JoinHandle`. [`search`](Self::search) injects faults at its await points.
     ///
     /// If the test describes no cluster (no configuration, agents or steps), the machines run only the programs, which
     /// is many times faster. The timeline is then the fleet's log. Its members send plain datagrams, unless there are

@@ -38,7 +38,11 @@ impl Simulation {
                 }
             }
             SimEvent::Arbiter(what) => self.at_arbiter(what),
-            SimEvent::Script(event) => self.event(*event),
+            SimEvent::Script(event) => {
+                #[cfg(feature = "programs")]
+                self.cancel_restart(&event);
+                self.event(*event);
+            }
             SimEvent::Release(step) => self.release(step),
             SimEvent::Resume { node, boot, noted } => {
                 if self.hosts[node].boot == boot {
@@ -66,7 +70,7 @@ impl Simulation {
             #[cfg(feature = "programs")]
             SimEvent::Program { node, boot, what } => self.handle_program_event(node, boot, what),
             #[cfg(feature = "programs")]
-            SimEvent::Deploy { node } => self.deploy(node),
+            SimEvent::Supervise { node } => self.supervise_programs(node),
             SimEvent::Command(number) => self.command(number),
             SimEvent::ProcessEvent { node, what } => self.process_event(node, what),
             SimEvent::Booted { node } => self.booted(node),

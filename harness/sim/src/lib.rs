@@ -263,9 +263,9 @@ enum SimEvent {
     /// An event of the process of the test's own programs.
     #[cfg(feature = "programs")]
     Program { node: NodeIx, boot: u32, what: programs::Running },
-    /// A node may have got another version of the programs.
+    /// The process of the programs may have to be started, or replaced by another version.
     #[cfg(feature = "programs")]
-    Deploy { node: NodeIx },
+    Supervise { node: NodeIx },
     /// The command of this number is sent.
     Command(usize),
     /// The administrator's command resumes.

@@ -27,7 +27,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 use tasks::Tasks;
-use totem_core::services::{Position, Services};
+use totem_core::services::Services;
 use tracer::{Probe, Tracer};
 
 /// How soon a process that could not start is started again.
@@ -138,6 +138,10 @@ struct OfNode {
     wakes: Option<Duration>,
     /// Its process shuts down, and is started again so long after its end.
     restarts_after: Option<Duration>,
+    /// When its process, which has ended, is started again.
+    starts_at: Option<Duration>,
+    /// The end of an injected partition. That is kept apart from the test's own cuts, which outlast it.
+    cut_off_until: Duration,
 }
 
 /// Whether the nodes can form a fleet.
@@ -168,11 +172,6 @@ impl Programs {
 
     fn no_space(&self) -> Option<String> {
         Some(format!("{}: No space left on device", self.described.state_dir.as_ref()?.display()))
-    }
-
-    /// The last change that any member knows to be committed.
-    fn newest_position(&self) -> Option<Position> {
-        (0..self.nodes.len()).filter_map(|at| self.services(at)).map(Services::position).max()
     }
 
     /// The services of a node's process, while it runs and its program has not left the fleet.
@@ -253,7 +252,7 @@ impl Simulation {
             node.wakes = None;
             node.directory.interrupt(&self.hosts[at].disk, &mut self.rng);
             self.programs.dead_processes.extend(node.process.take());
-            node.restarts_after.take().into_iter().for_each(|delay| self.boot_after(at, delay));
+            node.restarts_after.take().into_iter().for_each(|delay| self.start_after(at, delay));
         }
     }
 
@@ -335,9 +334,15 @@ impl Simulation {
         let now = clock.local(self.now);
         let stored = self.programs.nodes[at].directory.poll(self.now, &self.hosts[at].disk);
         let stored = stored.map(|done| done.map_err(|_| self.programs.no_space().unwrap_or_default()));
-        let newest = self.programs.tracer.as_ref().and_then(|_| self.programs.newest_position());
-        let probe = self.programs.tracer.as_mut().map(|tracer| Probe { tracer, node: at, time: self.now, newest });
-        let Some(process) = &mut self.programs.nodes[at].process else { return };
+        let Programs { nodes, tracer, described, .. } = &mut self.programs;
+        let probe = tracer.as_mut().map(|tracer| Probe {
+            tracer,
+            node: at,
+            time: self.now,
+            newest: nodes.iter().filter_map(|node| Some(node.process.as_ref()?.member.services()?.position())).max(),
+            other_versions: described.deploys.others(at, nodes.len(), self.now),
+        });
+        let Some(process) = &mut nodes[at].process else { return };
         let had_input = had_input || stored.is_some();
         if let Some(done) = stored {
             process.member.handle_stored(now, done);
@@ -378,6 +383,10 @@ impl Simulation {
             Effect::Log(line) => self.note(Some(at), Kind::Ring, line),
             Effect::Transmit(to, datagram) => {
                 let Some(to) = place(to).filter(|&to| to < self.hosts.len()) else { return };
+                let nodes = &self.programs.nodes;
+                if at != to && self.now < nodes[at].cut_off_until.max(nodes[to].cut_off_until) {
+                    return;
+                }
                 let boot = self.hosts[to].boot;
                 for delay in self.network.route(at, to, 0, &mut self.rng).into_iter().flatten() {
                     let what = Running::Datagram(at, datagram.clone());

@@ -122,8 +122,8 @@ pub enum TestError {
     /// A rule was broken.
     #[error(transparent)]
     Failure(Box<Failure>),
-    /// `METRONOME_SEED` is not a number.
-    #[error("METRONOME_SEED is '{0}', expected a number")]
+    /// `METRONOME_SEED` is neither a number nor a run of a search.
+    #[error("METRONOME_SEED is '{0}', expected a number, or the whole value that a failure has printed")]
     Seed(String),
     /// No run has reached a condition of [`Builder::sometimes`].
     #[error("no run has reached '{name}' ({place})")]
@@ -145,7 +145,7 @@ impl fmt::Debug for TestError {
 /// The first thing that went wrong.
 pub(super) struct Broken {
     pub(super) time: Duration,
-    what: String,
+    pub(super) what: String,
     /// The safety invariant, and the rule of the test.
     pub(super) rule: (u8, Option<&'static Location<'static>>),
     /// Whether only the end of the run shows it.
@@ -331,8 +331,7 @@ impl Builder {
         } else {
             shorten(&drawn, broken.at_end, TRIES, fails)
         };
-        let difference = determinism::difference(true, || self.once(seed, &events, end, true))?;
-        let (simulation, again) = self.once(seed, &events, end, false)?;
+        let ((simulation, again), difference) = determinism::repeat(true, || self.once(seed, &events, end, true))?;
         let repair = self.repair(&drawn);
         let repaired = events.extract_if(.., |event| Some(event.time) == repair).last().map(|event| event.time);
         let lines = simulation.timeline().iter().filter(|line| Some(line.time) != repair);

@@ -1,4 +1,4 @@
-//! Rolling deploys of the test's programs.
+//! Restarts of the test's programs: in rolling deploys, and after injected faults.
 
 use super::Running;
 use crate::host::Power;
@@ -31,6 +31,12 @@ impl Deploys {
         self.of(node).take_while(|(time, _)| *time <= now).last().map_or(0, |(_, version)| version)
     }
 
+    /// How many of the nodes have another version installed than this one.
+    pub(super) fn others(&self, node: NodeIx, nodes: usize, now: Duration) -> usize {
+        let version = self.version(node, now);
+        (0..nodes).filter(|&other| self.version(other, now) != version).count()
+    }
+
     /// When the last of so many nodes gets its last version.
     pub(crate) fn end(&self, nodes: usize) -> Option<Duration> {
         self.of(nodes.saturating_sub(1)).last().map(|(time, _)| time)
@@ -56,20 +62,24 @@ impl Simulation {
     pub(crate) fn schedule_deploys(&mut self) {
         for node in 0..self.hosts.len() {
             for (time, _) in Vec::from_iter(self.programs.described.deploys.of(node)) {
-                self.schedule(time, SimEvent::Deploy { node });
+                self.schedule(time, SimEvent::Supervise { node });
             }
         }
     }
 
-    /// Restarts a process if another version is installed. One that is paused is restarted when it resumes.
-    pub(crate) fn deploy(&mut self, at: NodeIx) {
+    /// Starts a process whose time has come, or restarts it if another version is installed. One that is paused is
+    /// restarted when it resumes.
+    pub(crate) fn supervise_programs(&mut self, at: NodeIx) {
+        if self.programs.nodes.get_mut(at).and_then(|node| node.starts_at.take_if(|time| *time <= self.now)).is_some() {
+            self.boot(at);
+        }
         let installed = self.programs.described.deploys.version(at, self.now);
         let process = self.programs.nodes.get(at).and_then(|node| node.process.as_ref());
         if process.is_none_or(|process| process.version == installed) {
             return;
         }
         if self.hosts[at].paused.is_some() {
-            return self.schedule(self.now + DOWNTIME, SimEvent::Deploy { node: at });
+            return self.schedule(self.now + DOWNTIME, SimEvent::Supervise { node: at });
         }
         self.note(Some(at), crate::Kind::Fault, format!("shuts down for version {installed}"));
         self.restart_process(at, DOWNTIME);
@@ -83,7 +93,18 @@ impl Simulation {
         }
     }
 
-    pub(super) fn boot_after(&mut self, at: NodeIx, delay: Duration) {
-        self.schedule(self.now + delay, SimEvent::Script(Box::new(Event::Boot(self.hosts[at].name.clone()))));
+    /// Starts a process that has ended, unless an event of the test ends it meanwhile.
+    pub(super) fn start_after(&mut self, at: NodeIx, delay: Duration) {
+        self.programs.nodes[at].starts_at = Some(self.now + delay);
+        self.schedule(self.now + delay, SimEvent::Supervise { node: at });
+    }
+
+    /// An event of the test comes next.
+    pub(crate) fn cancel_restart(&mut self, event: &Event) {
+        if let Event::Crash(name) | Event::Die(name) | Event::Stop(name) = event
+            && let Some(node) = self.index(name).and_then(|at| self.programs.nodes.get_mut(at))
+        {
+            (node.restarts_after, node.starts_at) = (None, None);
+        }
     }
 }

@@ -2,8 +2,8 @@
 //! returns after them can happen on real machines too.
 
 use crate::host::Power;
-use crate::scenario::{Between, Event, Stretch};
-use crate::{Kind, NodeIx, SimEvent, Simulation};
+use crate::scenario::Event;
+use crate::{Kind, NodeIx, Simulation};
 use std::fmt;
 use std::time::Duration;
 
@@ -20,13 +20,27 @@ pub(crate) enum Fault {
     Shutdown,
     /// All processes crash.
     Blackout,
+    /// It ends just after the others have taken over.
+    ShortPause,
+    /// It outlasts the request timeout.
+    LongPartition,
 }
 
 impl Fault {
-    pub(crate) const ALL: [Fault; 7] = {
-        use Fault::{Blackout, Crash, Partition, Pause, Restart, Shutdown, Stall};
-        [Crash, Pause, Partition, Stall, Restart, Shutdown, Blackout]
+    pub(crate) const ALL: [Fault; 9] = {
+        use Fault::{Blackout, Crash, LongPartition, Partition, Pause, Restart, ShortPause, Shutdown, Stall};
+        [Crash, Pause, Partition, Stall, Restart, Shutdown, Blackout, ShortPause, LongPartition]
     };
+
+    /// Its length in milliseconds, if that is what defines it.
+    pub(crate) fn millis(self) -> Option<u32> {
+        match self {
+            Fault::Restart => Some(100),
+            Fault::ShortPause => Some(1200),
+            Fault::LongPartition => Some(33_000),
+            _ => None,
+        }
+    }
 
     /// Its name, and what its node does.
     pub(crate) fn words(self) -> (&'static str, &'static str) {
@@ -38,11 +52,13 @@ impl Fault {
             Fault::Restart => ("restart", "crashes"),
             Fault::Shutdown => ("shutdown", "shuts down cleanly"),
             Fault::Blackout => ("blackout", "crashes with all others"),
+            Fault::ShortPause => ("short pause", "is paused"),
+            Fault::LongPartition => ("long partition", "is cut off"),
         }
     }
 
     pub(crate) fn loses_memory(self) -> bool {
-        !matches!(self, Fault::Pause | Fault::Partition | Fault::Stall)
+        matches!(self, Fault::Crash | Fault::Restart | Fault::Shutdown | Fault::Blackout)
     }
 }
 
@@ -81,11 +97,11 @@ impl Simulation {
         match injection.fault {
             Fault::Crash | Fault::Restart => self.crash_for(at, length),
             Fault::Blackout => (0..self.hosts.len()).for_each(|node| self.crash_for(node, length)),
-            Fault::Pause => self.event(Event::Pause(name, length)),
-            Fault::Partition => {
-                let stretch = Stretch { between: Between::Node(name), link: None };
-                self.event(Event::Cut(stretch.clone()));
-                self.schedule(self.now + length, SimEvent::Script(Box::new(Event::Mend(stretch))));
+            Fault::Pause | Fault::ShortPause => self.event(Event::Pause(name, length)),
+            Fault::Partition | Fault::LongPartition => {
+                self.note(Some(at), Kind::Fault, format!("is cut off for {length:?}"));
+                let until = &mut self.programs.nodes[at].cut_off_until;
+                *until = (self.now + length).max(*until);
             }
             Fault::Stall => {
                 self.note(Some(at), Kind::Fault, format!("blocks its runtime for {length:?}"));
@@ -102,7 +118,7 @@ impl Simulation {
     fn crash_for(&mut self, at: NodeIx, downtime: Duration) {
         if self.hosts[at].power == Power::On {
             self.event(Event::Die(self.hosts[at].name.clone()));
-            self.boot_after(at, downtime);
+            self.start_after(at, downtime);
         }
     }
 }

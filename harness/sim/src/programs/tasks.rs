@@ -121,9 +121,14 @@ impl Tasks {
         self.polls.load(Ordering::Relaxed)
     }
 
+    /// Whether one of the programs can continue.
+    pub(super) fn is_woken(&self) -> bool {
+        self.woken.load(Ordering::Relaxed)
+    }
+
     /// Whether all that can wake a task is noted, and nothing has.
     pub(super) fn are_asleep(&self) -> bool {
-        !self.others && !self.woken.load(Ordering::Relaxed)
+        !self.others && !self.is_woken()
     }
 
     /// Tries the timers of [sleeping](Self::are_asleep) tasks from `now` on, as often as that is due before `end`,

@@ -11,11 +11,13 @@ use std::fmt;
 use std::time::Duration;
 use totem_core::services::{Position, Services};
 
-/// How many inputs of a member after a write are points. By then the write has been sent.
-const INPUTS: u8 = 4;
-/// Later awaits after a call are one point.
-const AWAITS: u8 = 3;
-/// A wait that is over within this time is unlike a longer one, and easy to miss.
+/// A write that takes more inputs of its member than this has waited for something else.
+const INPUTS: usize = 32;
+/// Later awaits of a sequence are one point, and so are later ticks, of which only one in so many is noted.
+const AWAITS: u8 = 16;
+const TICKS: u8 = 3;
+const LATER_TICKS: u32 = 16;
+/// A wait that is over within this time is easy to miss.
 const SHORT: Duration = Duration::from_millis(25);
 
 /// A call with its result.
@@ -26,12 +28,13 @@ pub(crate) type Returned = (CallSite, &'static str);
 pub(crate) enum Moment {
     /// It has made a call, which its member has not seen yet.
     Calls(CallSite),
-    /// Its member has had so many inputs since the call.
+    /// A write is in flight: at the first (0), middle (1) or last (2) input of its member before it ends.
     Sends(CallSite, u8),
     /// The call is over, and the program has not seen the result yet.
     Returns(Returned),
-    /// It is at another await, with this number since the last call.
-    Awaits { number: u8, is_short: bool },
+    /// It is at another await: this one of a sequence of so many short waits, or the long one that ends it. These awaits
+    /// have no location, so the length of the sequence tells one path through the code from another.
+    Awaits { number: u8, short: u8 },
     /// So many timer ticks later. Tokio does not show the awaits of spawned tasks.
     Ticks(u8),
 }
@@ -39,7 +42,8 @@ pub(crate) enum Moment {
 /// An injection point: a moment that recurs, on any node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Point {
-    pub(crate) version: u32,
+    /// The version of the process, and how many nodes have another one.
+    pub(crate) version: (u32, usize),
     /// The call that has led there.
     pub(crate) after: Option<Returned>,
     pub(crate) moment: Moment,
@@ -63,7 +67,8 @@ impl fmt::Display for Point {
             Moment::Returns((site, result)) => write!(f, "just before {site} returns ({result})")?,
             Moment::Awaits { .. } | Moment::Ticks(_) => write!(f, "at an await")?,
         }
-        self.after.map_or(Ok(()), |(site, result)| write!(f, " after {site} ({result})"))
+        // That call may belong to another task or branch.
+        self.after.map_or(Ok(()), |(site, result)| write!(f, "; its last call was {site} ({result})"))
     }
 }
 
@@ -83,13 +88,12 @@ pub(crate) struct Visit {
 struct Progress {
     version: u32,
     last: Option<Returned>,
-    /// A write that has not returned, and the inputs since.
-    write: Option<(CallSite, u8)>,
-    awaits: u8,
+    /// The writes that have not returned, with the time and step of each input since.
+    writes: Vec<(CallSite, Vec<(Duration, u64)>)>,
     /// The timer ticks since it has last run, and the time of the last one.
     ticks: (u8, Duration),
-    /// Its last visit, if that is at another await.
-    waiting: Option<usize>,
+    /// The visits of its present sequence of other awaits, and the time of the last one.
+    awaits: (Vec<usize>, Duration),
 }
 
 #[derive(Default)]
@@ -143,6 +147,8 @@ pub(super) struct Probe<'a> {
     pub(super) time: Duration,
     /// The last change that any member knows to be committed.
     pub(super) newest: Option<Position>,
+    /// How many nodes have another version than this one.
+    pub(super) other_versions: usize,
 }
 
 impl Probe<'_> {
@@ -161,11 +167,14 @@ impl Probe<'_> {
         if self.step() {
             return false;
         }
-        let polls = tasks.polls();
+        let (polls, is_woken_by_member) = (tasks.polls(), notified && tasks.is_woken());
         let (ran, trace) = Trace::record(self.tracer.with_digests, || tasks.run(now, notified));
-        if ran {
-            let is_stale = member.services().map(Services::position) < self.newest;
-            self.ran(trace, tasks.polls() != polls, is_stale);
+        // What the member wakes is inside a call, unless that returns.
+        let by_timer = if tasks.polls() != polls { !is_woken_by_member } else { trace.polled && !notified };
+        if by_timer || !trace.calls.is_empty() {
+            self.ran(trace, member.services().map(Services::position) < self.newest);
+        } else if ran && !notified {
+            self.tick();
         }
         ran && !self.step()
     }
@@ -190,7 +199,7 @@ impl Probe<'_> {
     /// Notes a visit at the last step, or with `is_next` at the coming one.
     fn visit(&mut self, is_next: bool, after: Option<Returned>, moment: Moment, digest: Option<u64>) {
         let (step, progress) = &self.tracer.nodes[self.node];
-        let point = Point { version: progress.version, after, moment };
+        let point = Point { version: (progress.version, self.other_versions), after, moment };
         self.tracer.visits.push(Visit {
             time: self.time,
             node: self.node,
@@ -202,24 +211,31 @@ impl Probe<'_> {
 
     /// The member has had an input. The next step follows it.
     fn had_input(&mut self) {
-        if let Some((site, inputs)) = self.progress().write.take().filter(|(_, inputs)| *inputs < INPUTS) {
-            self.progress().write = Some((site, inputs + 1));
-            self.visit(true, None, Moment::Sends(site, inputs), None);
+        let (step, progress) = &mut self.tracer.nodes[self.node];
+        progress.writes.retain(|(_, inputs)| inputs.len() < INPUTS);
+        progress.writes.iter_mut().for_each(|(_, inputs)| inputs.push((self.time, *step + 1)));
+    }
+
+    fn write_returns(&mut self, site: CallSite) {
+        let writes = &mut self.progress().writes;
+        let Some((_, inputs)) = writes.iter().position(|(it, _)| *it == site).map(|at| writes.remove(at)) else {
+            return;
+        };
+        // The very last input has ended it.
+        let last = inputs.len().saturating_sub(2);
+        let version = (self.progress().version, self.other_versions);
+        for (number, &(time, step)) in
+            [0, last.div_ceil(2), last].into_iter().filter_map(|at| inputs.get(at)).enumerate()
+        {
+            let point = Point { version, after: None, moment: Moment::Sends(site, number as u8) };
+            self.tracer.visits.push(Visit { time, node: self.node, step, point, digest: None });
         }
     }
 
-    /// The tasks have run, after the last step. `was_polled`: a program's own task has. `is_stale`: another replica is
-    /// ahead.
-    fn ran(&mut self, trace: Trace, was_polled: bool, is_stale: bool) {
-        if !was_polled && !trace.polled {
-            return self.tick();
-        }
+    /// Code of the programs has run, after the last step. `is_stale`: another replica is ahead.
+    fn ran(&mut self, trace: Trace, is_stale: bool) {
         let time = self.time;
-        if let Some(visit) = self.progress().waiting.take().map(|at| &mut self.tracer.visits[at])
-            && let Moment::Awaits { is_short, .. } = &mut visit.point.moment
-        {
-            *is_short = time - visit.time <= SHORT;
-        }
+        self.wait_ends();
         let (mut begun, mut last) = (Vec::new(), None);
         for (site, result) in trace.calls {
             let Some(result) = result else {
@@ -232,29 +248,50 @@ impl Probe<'_> {
                 None => self.visit(false, None, Moment::Returns(returned), None),
             }
             self.tracer.returned.push(returned);
-            self.progress().write.take_if(|(write, _)| *write == site);
+            self.write_returns(site);
             last = Some(returned);
         }
         let progress = self.progress();
-        progress.awaits = if last.is_some() { 0 } else { AWAITS.min(progress.awaits + 1) };
-        (progress.last, progress.ticks) = (last.or(progress.last), (0, time));
-        if let Some(&write) = begun.iter().rfind(|site| site.results.contains(&"unknown")) {
-            progress.write = Some((write, 0));
+        // `run` is not what the program waits for, but only encloses it.
+        let enclosing = begun.extract_if(.., |site| site.name == "run").last().map(|site| (site, "running"));
+        (progress.last, progress.ticks) = (last.or(progress.last).or(enclosing), (0, time));
+        let writes = begun.iter().filter(|site| site.results.contains(&"unknown"));
+        progress.writes.extend(writes.map(|&site| (site, Vec::new())));
+        if last.is_some() || enclosing.is_some() || !begun.is_empty() {
+            progress.awaits.0.clear();
         }
         if begun.is_empty() {
-            let (after, number) = (progress.last, progress.awaits);
-            self.progress().waiting = Some(self.tracer.visits.len());
-            self.visit(true, after, Moment::Awaits { number, is_short: false }, trace.digest);
+            self.wait_begins(trace.digest);
         }
         begun.into_iter().for_each(|site| self.visit(true, last, Moment::Calls(site), trace.digest));
     }
 
+    fn wait_begins(&mut self, digest: Option<u64>) {
+        let (visit, time, progress) = (self.tracer.visits.len(), self.time, self.progress());
+        let (after, number) = (progress.last, progress.awaits.0.len() as u8);
+        progress.awaits.0.extend((number < AWAITS).then_some(visit));
+        progress.awaits.1 = time;
+        self.visit(true, after, Moment::Awaits { number, short: number }, digest);
+    }
+
+    fn wait_ends(&mut self) {
+        let (sequence, since) = &mut self.tracer.nodes[self.node].1.awaits;
+        if self.time - *since > SHORT {
+            sequence.clear();
+        }
+        for &visit in sequence.iter() {
+            if let Moment::Awaits { short, .. } = &mut self.tracer.visits[visit].point.moment {
+                *short = sequence.len() as u8;
+            }
+        }
+    }
+
     /// Spawned tasks may have run.
     fn tick(&mut self) {
-        let time = self.time;
-        let progress = self.progress();
-        if time >= progress.ticks.1 + TICK / 2 {
-            progress.ticks = (AWAITS.min(progress.ticks.0 + 1), time);
+        let (time, progress) = (self.time, self.progress());
+        let (count, last) = progress.ticks;
+        if time >= last + if count < TICKS { TICK / 2 } else { TICK * LATER_TICKS } {
+            progress.ticks = (TICKS.min(count + 1), time);
             let (after, number) = (progress.last, progress.ticks.0);
             self.visit(true, after, Moment::Ticks(number), None);
         }

@@ -9,10 +9,19 @@ impl Builder {
     /// Repeats a run, and returns its failure. It is one too if the repetitions differ. `number`: of the run in a search,
     /// if it has failed there.
     pub(super) fn failure_of(&self, run: &Run, number: Option<usize>) -> Result<Option<Failure>, BuildError> {
-        let difference = determinism::difference(number.is_some(), || self.run_of_search(run, true))?;
-        let (simulation, broken) = self.run_of_search(run, false)?;
-        let unrepeatable = || Broken::at_end(&simulation, "the search needs runs that repeat".to_owned());
-        let Some(broken) = broken.or_else(|| difference.as_ref().map(|_| unrepeatable())) else { return Ok(None) };
+        let ((simulation, broken), difference) =
+            determinism::repeat(number.is_some(), || self.run_of_search(run, true))?;
+        let is_outdated =
+            simulation.programs.tracer.as_ref().is_some_and(|it| it.injected.len() < run.injections.len());
+        let problem = match difference {
+            Some(_) => Some("the search needs runs that repeat"),
+            None => {
+                is_outdated.then_some("this run never reaches one of its faults; search again without METRONOME_SEED")
+            }
+        };
+        let Some(broken) = broken.or_else(|| Some(Broken::at_end(&simulation, problem?.to_owned()))) else {
+            return Ok(None);
+        };
         let (injected, selection) = (self.injected(run, &simulation)?, run.to_string());
         let failure = Failure::new(run.seed, broken, simulation.timeline().iter());
         Ok(Some(Failure { injected, selection, difference, run: number, ..failure }))

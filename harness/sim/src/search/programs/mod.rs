@@ -27,9 +27,8 @@ const BATCH: usize = 8;
 const NEW_SEED: usize = 8;
 /// How many visits of each point are kept from a run without faults.
 const SAMPLES: usize = 16;
-/// How long faults last, in milliseconds. The first is for first tries; the last exceeds the request timeout.
-const LENGTHS: [u32; 8] = [5000, 300, 1000, 2000, 3000, 5000, 12_000, 35_000];
-const RESTART: u32 = 100;
+/// How long faults last, in milliseconds. The first is for first tries.
+const LENGTHS: [u32; 6] = [5000, 300, 700, 2000, 3000, 12_000];
 
 /// One run of a search.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,13 +53,18 @@ impl fmt::Display for Run {
     }
 }
 
-/// The faults that differ in their effect at a moment.
-fn faults(moment: Moment) -> &'static [Fault] {
+/// The faults that differ in their effect at a moment: those that find most bugs, and the others.
+fn faults(moment: Moment) -> [&'static [Fault]; 2] {
+    use Fault::{Blackout, Crash, LongPartition, Partition, Pause, Restart, ShortPause, Shutdown, Stall};
     match moment {
-        Moment::Calls(_) | Moment::Awaits { .. } => &Fault::ALL,
-        Moment::Sends(..) => &[Fault::Partition],
-        Moment::Returns(_) => &[Fault::Crash, Fault::Pause, Fault::Stall],
-        Moment::Ticks(_) => &[Fault::Crash, Fault::Pause],
+        Moment::Calls(_) => [&[Crash, Pause], &[ShortPause, Partition, Stall, Restart, Shutdown, Blackout]],
+        Moment::Awaits { number, short } if number < short => {
+            [&[Crash, ShortPause, Stall], &[Pause, Partition, Restart, Shutdown, Blackout]]
+        }
+        Moment::Awaits { .. } => [&[Crash], &[Pause, Partition, Stall, Restart, Shutdown, Blackout]],
+        Moment::Sends(..) => [&[Partition, LongPartition], &[]],
+        Moment::Returns(_) => [&[Crash, Stall], &[Pause]],
+        Moment::Ticks(_) => [&[], &[Crash, Pause]],
     }
 }
 
@@ -75,7 +79,16 @@ struct Reached {
     first: Step,
     /// Visits in runs without faults, and after faults.
     steps: [Vec<Step>; 2],
-    tried: BTreeMap<Fault, usize>,
+    tried: [usize; Fault::ALL.len()],
+}
+
+/// A fault at a point.
+struct Pair<'a> {
+    point: &'a Point,
+    fault: Fault,
+    tried: usize,
+    /// The lowest comes next.
+    rank: (usize, usize, usize),
 }
 
 struct Search {
@@ -104,7 +117,7 @@ impl Search {
             let step = |&(node, step): &(NodeIx, u64)| (run.clone(), node, step);
             let (count, first) = (all.len(), step(&all[0]));
             let new =
-                || Reached { depth, count, first: first.clone(), steps: Default::default(), tried: BTreeMap::new() };
+                || Reached { depth, count, first: first.clone(), steps: Default::default(), tried: Default::default() };
             let reached = self.points.entry(point).or_insert_with(new);
             match depth {
                 0 => reached.steps[0].extend(all.sample(&mut self.rng, SAMPLES).map(step)),
@@ -113,20 +126,27 @@ impl Search {
         }
     }
 
-    /// The pairs of point and fault, with how often each was tried.
-    fn pairs(&self) -> impl Iterator<Item = (&Point, &Reached, Fault, usize)> {
-        self.points.iter().flat_map(move |(point, reached)| {
-            let faults = faults(point.moment).iter().filter(|fault| !self.is_volatile || **fault != Fault::Blackout);
-            faults.map(move |&fault| (point, reached, fault, reached.tried.get(&fault).copied().unwrap_or(0)))
-        })
+    fn pairs(&self) -> impl Iterator<Item = Pair<'_>> {
+        let pairs = self.points.iter().flat_map(|(point, reached)| {
+            let faults = faults(point.moment).into_iter().enumerate();
+            faults.flat_map(move |(class, faults)| {
+                faults.iter().map(move |&fault| {
+                    let tried = reached.tried[fault as usize];
+                    // Without a location, one point can stand for several awaits.
+                    let is_short_wait = matches!(point.moment, Moment::Awaits { number, short } if number < short);
+                    let round = if is_short_wait && reached.depth == 0 { tried / 2 } else { tried };
+                    Pair { point, fault, tried, rank: (round + reached.depth + class, round, reached.count) }
+                })
+            })
+        });
+        pairs.filter(|pair| !self.is_volatile || pair.fault != Fault::Blackout)
     }
 
     /// Takes the pair that was tried least, and among those the rarest point. `None` if that gives no new run.
     fn choose(&mut self) -> Option<Run> {
-        let rank = |&(_, reached, _, tried): &(_, &Reached, _, _)| (tried + reached.depth, tried, reached.count);
-        let (&point, _, fault, tried) = self.pairs().min_by_key(rank)?;
+        let Pair { point: &point, fault, tried, .. } = self.pairs().min_by_key(|pair| pair.rank)?;
         let reached = self.points.get_mut(&point)?;
-        reached.tried.insert(fault, tried + 1);
+        reached.tried[fault as usize] += 1;
         // The first visit, and then by turns one without and one after an earlier fault.
         let later = reached.steps[1 - tried % 2]
             .choose(&mut self.rng)
@@ -134,12 +154,7 @@ impl Search {
         let (earlier, node, step) = later.filter(|_| tried > 0).unwrap_or(&reached.first).clone();
         let length = LENGTHS[if tried == 0 { 0 } else { self.rng.random_range(0..LENGTHS.len()) }];
         let mut run = Run::clone(&earlier);
-        run.injections.push(Injection {
-            node,
-            step,
-            fault,
-            millis: if fault == Fault::Restart { RESTART } else { length },
-        });
+        run.injections.push(Injection { node, step, fault, millis: fault.millis().unwrap_or(length) });
         let is_allowed = !self.is_volatile || run.injections.iter().filter(|it| it.fault.loses_memory()).count() < 2;
         (is_allowed && self.chosen.insert(run.clone())).then_some(run)
     }
@@ -161,7 +176,7 @@ impl Builder {
     /// The test must describe no cluster, and it fails if the programs are not deterministic.
     #[must_use]
     pub fn search(mut self, runs: usize) -> Self {
-        self.programs.search = Some(runs);
+        self.programs.search = Some(runs.max(1));
         self
     }
 
@@ -216,7 +231,7 @@ impl Builder {
             }
         }
         let mut coverage = std::mem::take(&mut search.coverage);
-        coverage.add_pairs(search.pairs().map(|(point, _, fault, tried)| (*point, fault, tried)));
+        coverage.add_pairs(search.pairs().map(|pair| (*pair.point, pair.fault, pair.tried)));
         Ok(coverage)
     }
 
