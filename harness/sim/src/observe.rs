@@ -98,8 +98,16 @@ impl Simulation {
         let stored_by: Vec<u32> = storing.filter(|host| !host.disk.full).map(|host| host.config.id).collect();
         let epoch = marks::epoch(node);
         let reliable = stored_by.iter().filter(|id| !self.check.marks.has_forgotten(**id, epoch));
-        let in_every_quorum = reliable.count() * 2 > self.hosts.len() && !self.minority_may_write(node.cib());
+        let in_every_quorum = self.is_majority(reliable.copied().collect()) && !self.minority_may_write(node.cib());
         Some(Mark { epoch, stored_by, in_every_quorum })
+    }
+
+    /// Whether these are most nodes, and the others have no majority of the votes.
+    fn is_majority(&self, ids: Vec<u32>) -> bool {
+        let votes = |name: &String| self.corosync.votes.iter().find(|(node, _)| node == name).map_or(1, |(_, n)| *n);
+        let (inside, outside): (Vec<_>, Vec<_>) = self.hosts.iter().partition(|host| ids.contains(&host.config.id));
+        let sum = |hosts: &[&super::Host]| hosts.iter().map(|host| votes(&host.name)).sum::<u32>();
+        inside.len() > outside.len() && sum(&inside) >= sum(&outside)
     }
 
     /// Whether the cluster is configured to continue with fewer than half of its nodes.

@@ -1,34 +1,55 @@
-//! Keeps track of an active resource that is deleted between a refresh and its next probe.
+//! Keeps track of an active resource that is deleted, or becomes a surplus instance, between a refresh and its probe.
 //!
 //! The scheduler stops a deleted resource only where it has a history, and cannot probe one. So its last result is
 //! written back.
 
 use super::record::ResourceHistory;
 use super::{CibWrite, Controller, WriteEnd};
-use cib_core::xml::Document;
-use std::collections::BTreeSet;
+use cib_core::xml::{Document, XmlNode};
+use std::collections::BTreeMap;
 
-/// The ids of the configured primitives and bundles.
+/// The ids of the configured primitives and bundles, each with its number of instances if that is set.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Configured {
-    primitives: BTreeSet<String>,
-    bundles: BTreeSet<String>,
+    primitives: BTreeMap<String, Option<u32>>,
+    bundles: BTreeMap<String, Option<u32>>,
+}
+
+/// The highest `clone-max` of a clone, or the `replicas` of a bundle.
+fn instances(cib: &Document, resource: XmlNode) -> Option<u32> {
+    let sets = cib.children(resource).filter(|&it| cib.name(it) == "meta_attributes");
+    let pairs = sets.flat_map(|set| cib.children(set)).filter(|&it| cib.attr(it, "name") == Some("clone-max"));
+    let replicas = cib.children(resource).filter_map(|it| cib.attr(it, "replicas"));
+    pairs.filter_map(|it| cib.attr(it, "value")).chain(replicas).filter_map(|it| it.trim().parse().ok()).max()
 }
 
 impl Configured {
     fn read(cib: &Document) -> Self {
-        let ids = |kind: &str| {
-            let all = cib.path(cib.root(), &["configuration", "resources"]).into_iter();
-            let of_kind = all.flat_map(|all| cib.descendants(all)).filter(|&it| cib.name(it) == kind);
-            of_kind.filter_map(|it| cib.id(it)).map(str::to_owned).collect()
-        };
-        Configured { primitives: ids("primitive"), bundles: ids("bundle") }
+        let mut configured = Configured::default();
+        let all = cib.path(cib.root(), &["configuration", "resources"]).into_iter();
+        for top in all.flat_map(|all| cib.children(all)) {
+            let count = instances(cib, top);
+            for element in std::iter::once(top).chain(cib.descendants(top)) {
+                let ids = match cib.name(element) {
+                    "primitive" => &mut configured.primitives,
+                    "bundle" => &mut configured.bundles,
+                    _ => continue,
+                };
+                ids.extend(cib.id(element).map(|id| (id.to_owned(), count)));
+            }
+        }
+        configured
     }
 
-    /// The name of an instance may end in `:NUMBER`, and those of a bundle's parts begin with its id.
+    /// The name of an instance may end in `:NUMBER`. Those of a bundle's parts begin with its id, and most end in
+    /// `-NUMBER`.
     fn contains(&self, name: &str) -> bool {
-        self.primitives.contains(name.split_once(':').map_or(name, |(id, _)| id))
-            || name.match_indices('-').any(|(at, _)| self.bundles.contains(&name[..at]))
+        let has = |count: Option<&Option<u32>>, separator: char| {
+            let number = name.rsplit_once(separator).and_then(|(_, number)| number.parse::<u32>().ok());
+            count.is_some_and(|count| number.zip(*count).is_none_or(|(number, count)| number < count))
+        };
+        has(self.primitives.get(name.split_once(':').map_or(name, |(id, _)| id)), ':')
+            || name.match_indices('-').any(|(at, _)| has(self.bundles.get(&name[..at]), '-'))
     }
 }
 
