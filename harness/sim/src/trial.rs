@@ -33,13 +33,14 @@ pub struct Failure {
     /// empty for the faults of a search, which are tied to points of a program instead of times.
     #[doc(alias = "fault_schedule")]
     pub story: Vec<At<Event>>,
+    /// The number of the run, from 1, if a search has found it.
+    pub run: Option<usize>,
     /// How many events were drawn.
     pub(super) drawn: usize,
     /// When everything was repaired, if the shrunk schedule leaves that out.
     pub(super) repaired: Option<Duration>,
-    /// The faults of a search, and the number of its run.
+    /// The faults of a search.
     pub(super) injected: Vec<String>,
-    pub(super) run: Option<usize>,
     /// The value of [`SEED`] that repeats it.
     pub(super) selection: String,
     /// How two repetitions differ.

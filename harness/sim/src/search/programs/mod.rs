@@ -3,6 +3,8 @@
 
 mod coverage;
 mod failure;
+#[cfg(test)]
+mod tests;
 
 pub use coverage::Coverage;
 
