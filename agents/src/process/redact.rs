@@ -1,16 +1,17 @@
 //! Hides secrets in what programs print.
 
 use regex::bytes::Regex;
+use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::LazyLock;
 
 /// A regular expression for the names of secret parameters, to be matched case-insensitively.
 pub const SECRET_NAMES: &str = concat!(
     "passw|passphrase|secret|token|community|credential|api[_-]?key|access[_-]?key|auth[_-]?key|private[_-]?key",
-    "|_pwd?$|^pw$|^pin$|_pass$|^pass$",
+    "|(?:_|bind|root|admin|db)pwd?$|^pw$|^pin$|(?:^|[^y]|[^b]y)pass$|cookie",
 );
 const MASK: &[u8] = b"****";
-/// Shorter values are hidden only as whole words, because too many words contain them.
+/// Shorter values are hidden only as whole words and after an option such as `-p`, because too many words contain them.
 const SHORTEST: usize = 5;
 
 fn regex(text: &str) -> Regex {
@@ -28,28 +29,44 @@ pub(super) fn is_secret_name(name: &[u8]) -> bool {
 fn labelled(text: &[u8]) -> impl Iterator<Item = Range<usize>> {
     static LABEL: LazyLock<Regex> = LazyLock::new(|| regex(r#"(/?[\w.-]+)["']? ?[=:] *|--([\w-]+) +"#));
     static VALUE: LazyLock<Regex> = LazyLock::new(|| regex(r#"^(?:"((?:\\.|[^"])*)|'([^']*)|(\S+))"#));
-    static HTTP: LazyLock<Regex> =
-        LazyLock::new(|| regex(r#"://[^\s/:]*:([^\s/]+)@|(?:authorization: *\w+|bearer) +([^\s"']+)"#));
-    let group = |found: &regex::bytes::Captures<'_>| found.iter().skip(1).flatten().next().map(|it| it.range());
     let values = LABEL.captures_iter(text).filter_map(move |label| {
         group(&label).filter(|name| is_secret_name(&text[name.clone()]))?;
         let at = label.get(0)?.end();
         let value = group(&VALUE.captures(&text[at..])?)?;
         Some(at + value.start..at + value.end)
     });
-    values.chain(HTTP.captures_iter(text).filter_map(move |found| group(&found)))
+    values.chain(credentials(text))
+}
+
+/// Finds the passwords of URLs, and those of HTTP headers.
+fn credentials(text: &[u8]) -> impl Iterator<Item = Range<usize>> {
+    static HTTP: LazyLock<Regex> =
+        LazyLock::new(|| regex(r#"://[^\s/:]*:([^\s/]+)@|(?:authorization: *\w+|bearer) +([^\s"']+)"#));
+    HTTP.captures_iter(text).filter_map(|found| group(&found))
+}
+
+/// The first group that has matched.
+fn group(found: &regex::bytes::Captures<'_>) -> Option<Range<usize>> {
+    found.iter().skip(1).flatten().next().map(|it| it.range())
 }
 
 /// The secrets that a program was given.
 #[derive(Default)]
 pub(super) struct Redactor {
-    values: Vec<Vec<u8>>,
+    values: BTreeSet<Vec<u8>>,
 }
 
 impl Redactor {
-    /// Adds a secret. Output is redacted line by line, so each of its lines counts.
+    /// Adds a secret, also as shells and JSON quote it. Output is redacted line by line, so each of its lines counts.
     pub(super) fn add(&mut self, value: &str) {
-        self.values.extend(value.lines().map(str::trim).filter(|line| !line.is_empty()).map(Vec::from));
+        for line in value.lines().map(str::trim).filter(|line| !line.is_empty()) {
+            let escaped = |signs: &str| -> String {
+                line.chars().flat_map(|sign| signs.contains(sign).then_some('\\').into_iter().chain([sign])).collect()
+            };
+            let in_single_quotes = [r"'\''", r#"'"'"'"#].map(|quote| line.replace('\'', quote));
+            let with_backslashes = ["", "\\\"", "\\\"$`", "\\\"$`' !&()*,;<>?[]^{|}"].map(escaped);
+            self.values.extend(in_single_quotes.into_iter().chain(with_backslashes).map(Vec::from));
+        }
     }
 
     /// Adds the secrets inside a connection string, URL or command line.
@@ -62,9 +79,9 @@ impl Redactor {
         masked(line, self.known(line, was_cut).chain(labelled(line)))
     }
 
-    /// Hides known secrets only.
+    /// Hides known secrets, and those of URLs. Labels do not count: a sentence may go on after `password:`.
     pub(super) fn values_in(&self, text: &str) -> String {
-        masked(text.as_bytes(), self.known(text.as_bytes(), false))
+        masked(text.as_bytes(), self.known(text.as_bytes(), false).chain(credentials(text.as_bytes())))
     }
 
     fn known(&self, text: &[u8], was_cut: bool) -> impl Iterator<Item = Range<usize>> {
@@ -74,7 +91,9 @@ impl Redactor {
                 .filter(move |&at| text[at..].starts_with(value) || (was_cut && value.starts_with(&text[at..])))
                 .map(move |at| at..text.len().min(at + value.len()))
                 .filter(move |it| {
-                    value.len() >= SHORTEST || !(is_word(it.start.checked_sub(1)) || is_word(Some(it.end)))
+                    let follows_option = matches!(text[..it.start], [.., b' ' | b'\'' | b'"', b'-', _]);
+                    let begins_word = follows_option || !is_word(it.start.checked_sub(1));
+                    value.len() >= SHORTEST || (begins_word && !is_word(Some(it.end)))
                 })
         })
     }
@@ -93,4 +112,36 @@ fn masked(text: &[u8], ranges: impl Iterator<Item = Range<usize>>) -> String {
         }
     }
     String::from_utf8_lossy(&out).into_owned()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn secrets_are_hidden_when_quoted_short_or_in_a_url() {
+        let mut redactor = Redactor::default();
+        ["it's $ecret", "Zq7w"].into_iter().for_each(|value| redactor.add(value));
+        for (text, shown) in [
+            (r"+ false 'it'\''s $ecret'", "+ false '****'"),
+            (r#"run "it's \$ecret" it\'s\ \$ecret"#, r#"run "****" ****"#),
+            ("mysql -pZq7w aZq7w", "mysql -p**** aZq7w"),
+            (
+                "password: cannot reach postgres://app:other@db/shop",
+                "password: cannot reach postgres://app:****@db/shop",
+            ),
+        ] {
+            assert_eq!(redactor.values_in(text), shown);
+        }
+    }
+
+    #[test]
+    fn names_of_secrets() {
+        for name in ["dbpass", "keypass", "bindpw", "erlang_cookie", "db_pw", "pass"] {
+            assert!(is_secret_name(name.as_bytes()), "{name}");
+        }
+        for name in ["bypass", "PWD", "OLDPWD", "cookie_file"] {
+            assert!(!is_secret_name(name.as_bytes()), "{name}");
+        }
+    }
 }

@@ -26,6 +26,8 @@ pub(super) enum Error {
     Crm(#[from] Box<CrmError>),
     #[error(transparent)]
     Pattern(#[from] glob::PatternError),
+    #[error("the braces of an include stand for more than {0} patterns")]
+    Alternatives(usize),
     #[error(transparent)]
     Corosync(#[from] CorosyncError),
     #[error(transparent)]

@@ -164,15 +164,52 @@ fn document(text: &str) -> Result<Content, Error> {
     }
 }
 
-/// The files for an `include` of keepalived, relative to the file that it is in.
+/// The patterns that one with braces stands for, in their order, as with `GLOB_BRACE` of glob(3).
+fn alternatives(pattern: &str) -> Result<Vec<String>, Error> {
+    const LIMIT: usize = 1024;
+    let (mut done, mut open) = (Vec::new(), vec![pattern.to_owned()]);
+    while let Some(pattern) = open.pop() {
+        if done.len() + open.len() >= LIMIT {
+            return Err(Error::Alternatives(LIMIT));
+        }
+        let Some(bounds) = first_braces(&pattern) else {
+            done.push(pattern);
+            continue;
+        };
+        let (before, after) = (&pattern[..bounds[0]], &pattern[bounds[bounds.len() - 1] + 1..]);
+        open.extend(bounds.windows(2).rev().map(|part| [before, &pattern[part[0] + 1..part[1]], after].concat()));
+    }
+    Ok(done)
+}
+
+/// The positions of the first opening brace, of the commas that belong to it, and of its closing brace.
+fn first_braces(pattern: &str) -> Option<Vec<usize>> {
+    let (mut bounds, mut depth) = (Vec::new(), 0);
+    for (at, sign) in pattern.char_indices().skip_while(|(_, sign)| *sign != '{') {
+        depth += usize::from(sign == '{');
+        bounds.extend((depth == 1 && matches!(sign, '{' | ',' | '}')).then_some(at));
+        depth -= usize::from(sign == '}');
+        if depth == 0 {
+            return Some(bounds);
+        }
+    }
+    None
+}
+
+/// The files for an `include` of keepalived, relative to the file that it is in. It uses glob(3) with braces
+/// (keepalived.conf(5)), in which no wildcard matches a leading dot.
 pub(super) fn included(pattern: &str, from: &str) -> Result<Vec<(String, String)>, Error> {
     let folder = Path::new(from).parent().unwrap_or(Path::new(""));
-    let pattern = folder.join(pattern.trim_matches('"'));
-    let paths = glob::glob(&pattern.to_string_lossy()).map_err(|error| Error::from(error).in_file(&pattern))?;
+    let options = glob::MatchOptions { require_literal_leading_dot: true, ..glob::MatchOptions::new() };
     let mut files = Vec::new();
-    for path in paths.filter_map(Result::ok).filter(|path| path.is_file()) {
-        let name = path.to_string_lossy().into_owned();
-        files.push((name.clone(), read(&name)?));
+    for pattern in alternatives(pattern.trim_matches('"')).map_err(|error| error.in_file(from))? {
+        let pattern = folder.join(pattern);
+        let paths = glob::glob_with(&pattern.to_string_lossy(), options)
+            .map_err(|error| Error::from(error).in_file(&pattern))?;
+        for path in paths.filter_map(Result::ok).filter(|path| path.is_file()) {
+            let name = path.to_string_lossy().into_owned();
+            files.push((name.clone(), read(&name)?));
+        }
     }
     Ok(files)
 }
@@ -192,6 +229,12 @@ mod tests {
             Ok(content) => format!("{content:?}").split('(').next().unwrap_or_default().to_owned(),
             Err(error) => error.to_string(),
         }
+    }
+
+    #[test]
+    fn braces_are_expanded_in_order() {
+        assert_eq!(alternatives("{w,{a,b}x}/{,1}.{").unwrap(), ["w/.{", "w/1.{", "ax/.{", "ax/1.{", "bx/.{", "bx/1.{"]);
+        assert!(alternatives(&"{a,b}".repeat(60)).is_err());
     }
 
     #[test]

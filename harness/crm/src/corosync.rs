@@ -260,10 +260,13 @@ pub(super) fn wait_for_startup(session: &mut Session, arguments: &[String]) -> b
     }
 }
 
-/// `run COMMAND`: runs it on this machine only.
+/// `run COMMAND`, which is for all nodes. It can reach only this machine.
 pub(super) fn run(session: &mut Session, arguments: &[String]) -> bool {
-    if arguments.len() > 1 {
-        return absent(session, "it runs commands only on this machine; use `ssh` for the others");
+    let nodes = reading::bytes(&path())
+        .and_then(|bytes| conf_text(&bytes))
+        .map_or(0, |text| values(&text, "nodelist.node.ring0_addr").len());
+    if arguments.len() > 1 || nodes > 1 {
+        return absent(session, "it runs no commands on other nodes, and has run nothing; use `ssh` for each node");
     }
     match Command::new("sh").arg("-c").arg(&arguments[0]).status() {
         Ok(status) => status.success(),

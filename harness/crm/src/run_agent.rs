@@ -1,13 +1,16 @@
 //! Commands that run an agent on this machine [SH-11, SH-14, SH-15.7].
 
 use std::collections::BTreeMap;
+use std::process::ExitCode;
 use std::sync::Arc;
 
 use agents::process::run_once;
 use agents::standard::{AgentName, Call, Exit, RunId};
 use cib_core::crmsh::Keyword;
+use harness_shell::resources::crm_resource;
 
 use super::commit::property;
+use super::others::absent;
 use super::session::Session;
 
 /// Why the agent of a resource is not known.
@@ -89,7 +92,15 @@ pub(super) fn maintenance_action(session: &mut Session, arguments: &[String]) ->
     if property(copy.document(), "maintenance-mode").and_then(cib_core::rules::parse_boolean) != Some(true) {
         return session.fail("Not in maintenance mode.");
     }
-    by_hand(session, &arguments[0], &arguments[1])
+    if arguments.len() > 2 {
+        return absent(session, "it runs agents only on this machine; use `ssh` for the others");
+    }
+    let option = match &*arguments[1] {
+        action @ ("start" | "stop" | "promote" | "demote") => format!("--force-{action}"),
+        "monitor" => "--force-check".to_owned(),
+        action => return by_hand(session, &arguments[0], action),
+    };
+    crm_resource(&["--resource", &arguments[0], &option].map(str::to_owned)) == ExitCode::SUCCESS
 }
 
 /// `configure validate-all RESOURCE`.

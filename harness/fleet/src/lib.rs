@@ -131,7 +131,7 @@
 //! | `fleet_request_seconds{outcome}` | histogram | request latency, by `done`, `refused` or `unknown` |
 //! | `fleet_late_rounds_total` | counter | token rotations over half of `suspect_after`: leases are at risk |
 //! | `fleet_can_act`, `fleet_members`, `fleet_members_missing` | gauges | quorum and membership, from the [`View`] |
-//! | `fleet_member_excluded{member}` | gauge | whether it is kept out because of its network paths |
+//! | `fleet_member_excluded{peer}` | gauge | whether that member is kept out because of its network paths |
 //! | `fleet_troubles` | gauge | health issues and configuration mismatches in the [`View`] |
 //! | `fleet_ready` | gauge | [`Health::ready`] |
 //! | `fleet_states_stopped` | gauge | states with a [`Trouble::Stopped`] |

@@ -165,7 +165,7 @@ impl Core {
         for member in view.members.iter().chain(&view.missing) {
             let is_excluded =
                 view.differences.iter().any(|it| matches!(it, Difference::Excluded(it) if it.node == *member));
-            self.config.measure("fleet_member_excluded", Some(("member", member)), Sample::Gauge(is_excluded.into()));
+            self.config.measure("fleet_member_excluded", Some(("peer", member)), Sample::Gauge(is_excluded.into()));
         }
         for (state, bytes) in &usage.states {
             self.config.measure("fleet_state_bytes", Some(("state", state)), Sample::Gauge(*bytes));

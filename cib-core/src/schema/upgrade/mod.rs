@@ -69,13 +69,18 @@ impl UpgradeError {
 }
 
 /// Upgrades a document for reading, to at least the first schema that the scheduler accepts [CB-5.7]. A document with
-/// validation `none` stays as it is. On an error the document is as before. Returns warnings about lost content.
+/// validation `none` stays as it is, except that `<master>` becomes a promotable clone: agents give `crm_mon` such copies
+/// of the CIB. On an error the document is as before. Returns warnings about lost content.
 pub fn upgrade(doc: &mut Document) -> Result<Vec<String>, UpgradeError> {
     let claimed = doc.attr(doc.root(), "validate-with").unwrap_or_default().to_owned();
     let from = match Level::named(&claimed) {
         Some(from) if from < V4_0 => from,
         None if claimed != "none" => return Err(UpgradeError::Unknown(claimed)),
-        _ => return Ok(Vec::new()),
+        None => {
+            to_4_0::masters(doc);
+            return Ok(Vec::new());
+        }
+        Some(_) => return Ok(Vec::new()),
     };
     if from >= V3_0 && grammar::validate(doc, V4_0).is_ok() {
         // Each schema 3.x only adds to the one before, so these upgrades change nothing.

@@ -20,6 +20,15 @@ fn upgraded(schema: &str, configuration: &str) -> String {
 }
 
 #[test]
+fn a_master_is_promotable_without_validation_too() {
+    let mut doc = document("none", r#"<resources><master id="ms"><unknown/></master></resources>"#);
+    upgrade(&mut doc).unwrap();
+    let text = doc.write();
+    assert!(text.contains(r#"<clone id="ms">"#) && text.contains(r#"name="promotable" value="true""#), "{text}");
+    assert!(text.contains(r#"validate-with="none""#) && text.contains("<unknown/>"), "{text}");
+}
+
+#[test]
 fn nothing_changes_without_need() {
     let text = "<crm_config/><nodes/><resources/><constraints/>";
     assert_eq!(upgraded("pacemaker-3.0", text), text);

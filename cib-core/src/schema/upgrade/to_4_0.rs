@@ -234,7 +234,7 @@ fn ping_nodes(doc: &mut Document) {
     }
 }
 
-fn masters(doc: &mut Document) {
+pub(super) fn masters(doc: &mut Document) {
     for master in all(doc, &["master"]) {
         doc.rename(master, "clone");
         let id = format!("{PREFIX}promotable-legacy-{}-meta_attributes", attr(doc, master, "id"));

@@ -42,6 +42,7 @@ pub fn is_secret(name: &str) -> bool {
 pub struct Secrets {
     names: Regex,
     pairs: Regex,
+    urls: Regex,
     values: BTreeSet<String>,
     /// How often each secret was hidden, by name.
     pub hidden: BTreeMap<String, usize>,
@@ -63,6 +64,7 @@ impl Secrets {
         Ok(Secrets {
             names: regex(&format!("(?i:{names})"))?,
             pairs: regex(&format!(r"([\w.-]+)(\s*=\s*|:[ \t]+)({value})"))?,
+            urls: regex(r#"(://[^\s/:"<>]*:)[^\s/"<>]+@"#)?,
             values: BTreeSet::new(),
             hidden: BTreeMap::new(),
         })
@@ -126,8 +128,15 @@ impl Secrets {
         self.replaced(hidden)
     }
 
-    /// Replaces remembered values, the longest first, because one may be part of another.
-    fn replaced(&mut self, mut text: String) -> String {
+    /// Replaces the passwords of URLs, and remembered values: the longest first, because one may be part of another.
+    fn replaced(&mut self, text: String) -> String {
+        let mut text = match self.urls.find_iter(&text).count() {
+            0 => text,
+            times => {
+                *self.hidden.entry("passwords in URLs".to_owned()).or_default() += times;
+                self.urls.replace_all(&text, format!("${{1}}{MASK}@")).into_owned()
+            }
+        };
         let mut values: Vec<String> = self.values.iter().cloned().collect();
         values.sort_by_key(|value| std::cmp::Reverse(value.len()));
         for value in values {
@@ -165,6 +174,7 @@ mod tests {
             ("agent called with x&yz12 and port", "agent called with **** and port"),
             ("OCF_RESKEY_passwd=abc OCF_RESKEY_port=80", "OCF_RESKEY_passwd=**** OCF_RESKEY_port=80"),
             ("db_password: \"a b\" x", "db_password: **** x"),
+            ("url=\"amqp://app:p@ss@mq:5672/a\" http://b:80/c@d", "url=\"amqp://app:****@mq:5672/a\" http://b:80/c@d"),
             ("    token: 3000", "    token: 3000"),
             ("Token has not been received", "Token has not been received"),
         ] {
