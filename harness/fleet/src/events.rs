@@ -42,6 +42,7 @@ pub struct Subscription {
 impl Subscription {
     /// Returns the next event, or `None` once this member has left. All members see the same order.
     #[track_caller]
+    #[expect(clippy::should_implement_trait, reason = "it is asynchronous")]
     pub fn next(&mut self) -> impl Future<Output = Option<News>> {
         let result = |news: &Option<News>| if matches!(news, Some(News::Gap { .. })) { "gap" } else { "event" };
         trace::call("next", &["event", "gap"], result, async move { self.events.next().await })

@@ -43,6 +43,7 @@ impl Watch {
     /// A member that catches up from a snapshot, after a late start or a partition, sees only the latest value of each
     /// entry.
     #[track_caller]
+    #[expect(clippy::should_implement_trait, reason = "it is asynchronous")]
     pub fn next(&mut self) -> impl Future<Output = Option<Change>> {
         trace::read("next", async move {
             self.changes.next().await.map(|change| Change { key: change.key.slice(self.prefix..), ..change })

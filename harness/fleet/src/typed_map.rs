@@ -60,6 +60,7 @@ pub struct TypedChange<V> {
 impl<V: DeserializeOwned> TypedWatch<V> {
     /// As [`Watch::next`].
     #[track_caller]
+    #[expect(clippy::should_implement_trait, reason = "it is asynchronous")]
     pub fn next(&mut self) -> impl Future<Output = Option<TypedChange<V>>> {
         trace::read("next", async move {
             let super::Change { key, entry, at, lagged } = self.watch.next().await?;

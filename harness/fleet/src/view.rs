@@ -182,6 +182,7 @@ impl Views {
     /// Returns the current view first, then each new one. Rapid changes are coalesced. Returns `None` once the member
     /// has left.
     #[track_caller]
+    #[expect(clippy::should_implement_trait, reason = "it is asynchronous")]
     pub fn next(&mut self) -> impl Future<Output = Option<View>> {
         trace::plain("next", async move {
             if !std::mem::take(&mut self.fresh) || self.views.borrow().is_none() {

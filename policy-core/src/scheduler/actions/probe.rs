@@ -25,7 +25,9 @@ pub fn probes(m: &mut Model) {
         if !m[node].online() {
             let failed =
                 m[node].is_remote() && m[node].connection.is_some_and(|c| connection_state(m, c) == Connection::Failed);
-            if failed {
+            // Each fencing aborts the transition, so that the member with the connection would never be fenced.
+            let is_fenced = m.strict.enabled && m[node].is(NodeFlags::REMOTE_FENCED) && m[node].active.is_empty();
+            if failed && !is_fenced {
                 mark_for_fencing(m, node, "the connection is unrecoverable", false);
             }
             continue;
