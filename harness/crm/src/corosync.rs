@@ -262,7 +262,7 @@ pub(super) fn wait_for_startup(session: &mut Session, arguments: &[String]) -> b
 
 /// `run COMMAND`, which is for all nodes. It can reach only this machine.
 pub(super) fn run(session: &mut Session, arguments: &[String]) -> bool {
-    let nodes = reading::bytes(&path())
+    let nodes = reading::bytes(path())
         .and_then(|bytes| conf_text(&bytes))
         .map_or(0, |text| values(&text, "nodelist.node.ring0_addr").len());
     if arguments.len() > 1 || nodes > 1 {
