@@ -152,10 +152,15 @@ impl Lines<'_> {
         }
         let tokens = tokens(&expanded)?;
         match &tokens[..] {
-            [Token::Word(word), Token::Word(pattern)] if word.starts_with("include") && word != "include_check" => {
+            [Token::Word(word), second, ..] if word.starts_with("include") && word != "include_check" => {
+                let pattern = match (second, tokens.len()) {
+                    (Token::Word(pattern), 2) => pattern,
+                    // Its braces begin no block.
+                    _ => expanded.split_whitespace().nth(1).unwrap_or_default(),
+                };
                 let files = (self.include)(pattern, file)?;
                 if files.is_empty() {
-                    self.missing.push(pattern.clone());
+                    self.missing.push(pattern.to_owned());
                 }
                 files.iter().try_for_each(|(name, text)| self.file(name, text, depth + 1))
             }
@@ -326,7 +331,7 @@ mod tests {
     fn parsed(text: &str, node: &str) -> Result<Vec<Statement>, Error> {
         let include = |pattern: &str, _: &str| {
             Ok(match pattern {
-                "one.conf" => vec![("one.conf".to_owned(), "priority 7\n".to_owned())],
+                "one.conf" | "{one,two}.conf" => vec![("one.conf".to_owned(), "priority 7\n".to_owned())],
                 "self.conf" => vec![("self.conf".to_owned(), "include self.conf\n".to_owned())],
                 _ => Vec::new(),
             })
@@ -346,6 +351,11 @@ mod tests {
     fn blocks_in_every_form() {
         let text = "a b\n{\n  c \"d # e\" ! f\n}\ng { h }\ni {\n j { k\n l } m 1\n}\n";
         assert_eq!(shown(&parsed(text, "n").expect("statements")), "a b{c d # e};g{h};i{j{k;l};m 1}");
+    }
+
+    #[test]
+    fn braces_in_an_include_belong_to_its_pattern() {
+        assert_eq!(shown(&parsed("include {one,two}.conf # both\n", "n").expect("statements")), "priority 7");
     }
 
     #[test]
