@@ -79,8 +79,8 @@ pub(crate) struct Visit {
     pub(crate) node: NodeIx,
     pub(crate) step: u64,
     pub(crate) point: Point,
-    /// Of the requests that it has just made.
-    digest: Option<u64>,
+    /// Of the requests that it has made so far.
+    digest: u64,
 }
 
 /// What is known of one process.
@@ -88,6 +88,7 @@ pub(crate) struct Visit {
 struct Progress {
     version: u32,
     last: Option<Returned>,
+    digest: u64,
     /// The writes that have not returned, with the time and step of each input since.
     writes: Vec<(CallSite, Vec<(Duration, u64)>)>,
     /// The timer ticks since it has last run, and the time of the last one.
@@ -169,6 +170,7 @@ impl Probe<'_> {
         }
         let (polls, is_woken_by_member) = (tasks.polls(), notified && tasks.is_woken());
         let (ran, trace) = Trace::record(self.tracer.with_digests, || tasks.run(now, notified));
+        self.progress().digest = self.progress().digest.rotate_left(1) ^ trace.digest.unwrap_or(0);
         // What the member wakes is inside a call, unless that returns.
         let by_timer = if tasks.polls() != polls { !is_woken_by_member } else { trace.polled && !notified };
         if by_timer || !trace.calls.is_empty() {
@@ -197,8 +199,9 @@ impl Probe<'_> {
     }
 
     /// Notes a visit at the last step, or with `is_next` at the coming one.
-    fn visit(&mut self, is_next: bool, after: Option<Returned>, moment: Moment, digest: Option<u64>) {
+    fn visit(&mut self, is_next: bool, after: Option<Returned>, moment: Moment) {
         let (step, progress) = &self.tracer.nodes[self.node];
+        let digest = progress.digest;
         let point = Point { version: (progress.version, self.other_versions), after, moment };
         self.tracer.visits.push(Visit {
             time: self.time,
@@ -223,12 +226,12 @@ impl Probe<'_> {
         };
         // The very last input has ended it.
         let last = inputs.len().saturating_sub(2);
-        let version = (self.progress().version, self.other_versions);
+        let (version, digest) = ((self.progress().version, self.other_versions), self.progress().digest);
         for (number, &(time, step)) in
             [0, last.div_ceil(2), last].into_iter().filter_map(|at| inputs.get(at)).enumerate()
         {
             let point = Point { version, after: None, moment: Moment::Sends(site, number as u8) };
-            self.tracer.visits.push(Visit { time, node: self.node, step, point, digest: None });
+            self.tracer.visits.push(Visit { time, node: self.node, step, point, digest });
         }
     }
 
@@ -245,7 +248,7 @@ impl Probe<'_> {
             let returned = (site, if is_stale && result == CallSite::READ[0] { CallSite::READ[1] } else { result });
             match begun.iter().position(|it| *it == site) {
                 Some(at) => drop(begun.remove(at)),
-                None => self.visit(false, None, Moment::Returns(returned), None),
+                None => self.visit(false, None, Moment::Returns(returned)),
             }
             self.tracer.returned.push(returned);
             self.write_returns(site);
@@ -261,17 +264,17 @@ impl Probe<'_> {
             progress.awaits.0.clear();
         }
         if begun.is_empty() {
-            self.wait_begins(trace.digest);
+            self.wait_begins();
         }
-        begun.into_iter().for_each(|site| self.visit(true, last, Moment::Calls(site), trace.digest));
+        begun.into_iter().for_each(|site| self.visit(true, last, Moment::Calls(site)));
     }
 
-    fn wait_begins(&mut self, digest: Option<u64>) {
+    fn wait_begins(&mut self) {
         let (visit, time, progress) = (self.tracer.visits.len(), self.time, self.progress());
         let (after, number) = (progress.last, progress.awaits.0.len() as u8);
         progress.awaits.0.extend((number < AWAITS).then_some(visit));
         progress.awaits.1 = time;
-        self.visit(true, after, Moment::Awaits { number, short: number }, digest);
+        self.visit(true, after, Moment::Awaits { number, short: number });
     }
 
     fn wait_ends(&mut self) {
@@ -293,7 +296,7 @@ impl Probe<'_> {
         if time >= last + if count < TICKS { TICK / 2 } else { TICK * LATER_TICKS } {
             progress.ticks = (TICKS.min(count + 1), time);
             let (after, number) = (progress.last, progress.ticks.0);
-            self.visit(true, after, Moment::Ticks(number), None);
+            self.visit(true, after, Moment::Ticks(number));
         }
     }
 }
