@@ -289,7 +289,8 @@ impl Builder {
     }
 
     /// The end of a [test](Self::test). The default is three minutes after the last event; for programs alone, 20
-    /// seconds after the last random one.
+    /// seconds after the last random one. If a member is still kept out then because of a flapping link, a test with
+    /// faults waits for its return.
     #[must_use]
     pub fn until(mut self, end: Duration) -> Self {
         self.until = Some(end);

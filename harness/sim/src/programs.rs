@@ -475,6 +475,12 @@ mod tests {
         assert!(written[0].len() > 500 && written[0] == written[1]);
     }
 
+    #[test]
+    fn a_test_waits_for_a_member_that_a_flapping_link_has_kept_out() {
+        let has_waited = |world: &crate::World<'_>| world.now() > SECONDS(100) && world.has_quorum("n2");
+        billing(37).faults(&Faults::dense()).finally(has_waited).test();
+    }
+
     /// The rule finds a program that keeps working after its lease has expired.
     #[test]
     fn a_careless_program_is_found() {

@@ -298,12 +298,16 @@ impl Builder {
             simulation.trace_programs(&[], true);
         }
         simulation.run_until(end);
-        let broken = self.judge(&simulation, self.faults.is_some() || self.gray_failures.is_some());
+        let broken = self.judge(&mut simulation, self.faults.is_some() || self.gray_failures.is_some());
         Ok((simulation, broken))
     }
 
     /// What is wrong at the end of a run.
-    pub(super) fn judge(&self, simulation: &Simulation, must_settle: bool) -> Option<Broken> {
+    pub(super) fn judge(&self, simulation: &mut Simulation, must_settle: bool) -> Option<Broken> {
+        #[cfg(feature = "programs")]
+        if must_settle {
+            simulation.await_readmission(FLEET_SETTLE_TIME);
+        }
         let now = simulation.now();
         if let Some(v) = simulation.violations().first() {
             let engine = format!("safety invariant {} is broken: {}", v.invariant, v.text);

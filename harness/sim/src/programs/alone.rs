@@ -4,10 +4,13 @@
 use crate::host::Power;
 use crate::scenario::{At, Event};
 use crate::{Faults, Kind, NodeIx, Simulation};
+use harness_fleet::{Difference, View};
 use std::time::Duration;
 
 /// From the end of the last fault to the repair of everything.
 const BEFORE_REPAIR: Duration = Duration::from_secs(3);
+/// The longest hold-down time of a path. [PC-2]
+const LONGEST_EXCLUSION: Duration = Duration::from_secs(60);
 
 /// Whether an event means anything without a cluster.
 pub(crate) fn concerns_programs(event: &Event) -> bool {
@@ -49,6 +52,24 @@ impl Simulation {
         (host.boot, host.power, host.paused) = (host.boot + 1, Power::On, None);
         self.note(Some(at), Kind::Fault, "starts");
         self.programs_start(at);
+    }
+
+    /// A member whose network has failed repeatedly is kept out for a while after the repair. Then the run goes on until
+    /// it is back, and for `settle_time` more.
+    pub(crate) fn await_readmission(&mut self, settle_time: Duration) {
+        let is_excluded =
+            |view: View| !view.can_act && view.differences.iter().any(|it| matches!(it, Difference::Excluded(_)));
+        let waits = |simulation: &Simulation| {
+            let mut views = simulation.programs.nodes.iter().filter_map(|node| node.process.as_ref()?.member.view());
+            simulation.programs.alone && simulation.violations().is_empty() && views.any(is_excluded)
+        };
+        let end = self.now;
+        while waits(self) && self.now < end + LONGEST_EXCLUSION {
+            self.run_until(self.now + Duration::from_secs(1));
+        }
+        if self.now > end {
+            self.run_until(self.now + settle_time);
+        }
     }
 
     /// Why a fleet cannot act although all its members run.

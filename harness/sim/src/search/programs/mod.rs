@@ -249,7 +249,7 @@ impl Builder {
             end = injected.map(|(time, injection)| *time + injection.length() + settle_time).fold(end, Duration::max);
         }
         // The test's own events need not repair what they break.
-        let broken = self.judge(&simulation, self.events.is_empty());
+        let broken = self.judge(&mut simulation, self.events.is_empty());
         Ok((simulation, broken))
     }
 }
