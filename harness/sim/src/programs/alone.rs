@@ -57,11 +57,11 @@ impl Simulation {
     /// A member whose network has failed repeatedly is kept out for a while after the repair. Then the run goes on until
     /// it is back, and for `settle_time` more.
     pub(crate) fn await_readmission(&mut self, settle_time: Duration) {
-        let is_excluded =
-            |view: View| !view.can_act && view.differences.iter().any(|it| matches!(it, Difference::Excluded(_)));
+        let excludes = |view: View| view.differences.iter().any(|it| matches!(it, Difference::Excluded(_)));
         let waits = |simulation: &Simulation| {
             let mut views = simulation.programs.nodes.iter().filter_map(|node| node.process.as_ref()?.member.view());
-            simulation.programs.alone && simulation.violations().is_empty() && views.any(is_excluded)
+            let is_unstable = simulation.programs.alone && simulation.fleet_instability().is_some();
+            is_unstable && simulation.violations().is_empty() && views.any(excludes)
         };
         let end = self.now;
         while waits(self) && self.now < end + LONGEST_EXCLUSION {
