@@ -138,96 +138,48 @@
 #[path = "../behaviour/rustdoc.rs"]
 pub mod behaviour;
 
-mod alarms;
-mod arbiter;
-mod availability;
-mod bugs;
-mod build;
-mod check;
-mod cibadmin;
-mod clock;
-mod corosync;
-mod detailed;
-mod determinism;
-mod disk;
-mod dispatch;
-mod driver;
-mod equal_copies;
-pub mod evs;
+mod application;
+mod builder;
+mod checkers;
 mod faults;
-mod gray_failures;
-mod histories;
-mod host;
-mod instances;
-mod joins;
-mod known;
-mod losses;
-mod marks;
-mod minimize;
-mod network;
-mod observe;
-mod oracles;
-mod overlaps;
-mod own;
-mod pacemaker;
-mod pending_actions;
-mod plans;
-#[cfg(feature = "programs")]
-mod programs;
+mod operator;
 #[cfg(test)]
 mod push;
-mod refusals;
 pub mod rehearsal;
-mod releases;
-mod remote;
-mod replacing;
-mod replicated;
 pub mod report;
-mod rules;
-mod run;
+mod runner;
 pub mod scenario;
 pub mod search;
-mod settled;
-mod shrinking;
-mod snapshots;
-mod sometimes;
-mod starts;
-mod steady;
-mod supervision;
-mod swarm;
-mod tampering;
-mod tickets;
-pub mod tools;
-mod total_order;
-mod trial;
-mod watchdog;
+mod world;
 
-pub use bugs::Bug;
-pub use build::{BuildError, Builder};
-pub use check::{Mutation, Violation};
-pub use clock::Clock;
-pub use disk::Disk;
-pub use faults::Faults;
-pub use gray_failures::Ordinary;
+pub use application::native_agents::Place;
+pub use application::replicated::Command;
+pub use builder::{BuildError, Builder};
+pub use checkers::evs;
+pub use checkers::{Mutation, Violation};
+pub use faults::bugs::Bug;
+pub use faults::gray_failures::Ordinary;
+pub use faults::random::Faults;
 pub use harness_node::Mutation as NodeMutation;
 pub use harness_node::timeline::{Kind, Line};
-pub use network::{Network, NodeIx};
-pub use own::Place;
-pub use replicated::Command;
-pub use rules::{Verdict, World};
-pub use run::{Broken, Outcome, RunOptions, run, run_with, story};
-pub use shrinking::shrink;
-pub use trial::{Failure, TestError};
+pub use operator::tools;
+pub use runner::rules::{Verdict, World};
+pub use runner::{Failure, TestError};
+pub use scenario::run::{Broken, Outcome, RunOptions, run, run_with, story};
+pub use search::shrinking::shrink;
+pub use world::clock::Clock;
+pub use world::disk::Disk;
+pub use world::network::{Network, NodeIx};
 
 use agents::standard::RunId;
 use bytes::Bytes;
 use harness_node::{ConnectionId, RemoteEvent};
-use host::Host;
 use rand::rngs::ChaCha8Rng;
 use scenario::{Event, Step};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 use std::time::Duration;
+use world::host::Host;
 
 /// A scheduled event.
 #[derive(Debug)]
@@ -239,7 +191,7 @@ enum SimEvent {
     /// A start or promotion on a member or remote host takes effect.
     TakesEffect { host: String, run: RunId },
     /// An event of the arbiter or its network.
-    Arbiter(arbiter::ArbiterEvent),
+    Arbiter(world::arbiter::ArbiterEvent),
     /// An event of the scenario.
     Script(Box<Event>),
     /// A node gets another release, or the upgrade is confirmed.
@@ -249,20 +201,20 @@ enum SimEvent {
     /// A guest that was suspended resumes, with its clock.
     Wakes { node: NodeIx, boot: u32, duration: Duration },
     /// An event of a machine's supervisor or watchdog.
-    ProcessEvent { node: NodeIx, what: supervision::ProcessEvent },
+    ProcessEvent { node: NodeIx, what: world::supervision::ProcessEvent },
     /// A machine has booted.
     Booted { node: NodeIx },
     /// An event of a remote host.
-    AtRemote { remote: remote::RemoteIx, what: remote::RemoteHostEvent },
+    AtRemote { remote: world::remote::RemoteIx, what: world::remote::RemoteHostEvent },
     /// An event on a connection to a remote host reaches a node.
     FromRemote { node: NodeIx, boot: u32, remote: String, connection: Option<ConnectionId>, event: RemoteEvent },
     /// An event of the test's own agents.
-    Own { node: NodeIx, boot: u32, what: own::Own },
+    Own { node: NodeIx, boot: u32, what: application::native_agents::Own },
     /// An event of a node's copies of replicated states.
-    Replicated { node: NodeIx, boot: u32, what: replicated::Replicated },
+    Replicated { node: NodeIx, boot: u32, what: application::replicated::Replicated },
     /// An event of the process of the test's own programs.
     #[cfg(feature = "programs")]
-    Program { node: NodeIx, boot: u32, what: programs::Running },
+    Program { node: NodeIx, boot: u32, what: application::programs::Running },
     /// The process of the programs may have to be started, or replaced by another version.
     #[cfg(feature = "programs")]
     Supervise { node: NodeIx },
@@ -279,7 +231,7 @@ enum SimEvent {
 enum Next {
     Queued,
     Node(NodeIx),
-    Remote(remote::RemoteIx),
+    Remote(world::remote::RemoteIx),
     #[cfg(feature = "programs")]
     Program(NodeIx),
 }
@@ -331,9 +283,9 @@ pub struct Simulation {
     now: Duration,
     rng: ChaCha8Rng,
     hosts: Vec<Host>,
-    alarms: alarms::Alarms,
-    remotes: Vec<remote::RemoteHost>,
-    remote_index: remote::RemoteIndex,
+    alarms: world::timers::Alarms,
+    remotes: Vec<world::remote::RemoteHost>,
+    remote_index: world::remote::RemoteIndex,
     /// Connections of nodes to remote hosts.
     links: BTreeMap<(NodeIx, String), ConnectionId>,
     next_connection: ConnectionId,
@@ -342,37 +294,37 @@ pub struct Simulation {
     saved_cib: Option<cib_core::xml::Document>,
     tools: tools::Tools,
     network: Network,
-    arbiter: arbiter::ArbiterHost,
+    arbiter: world::arbiter::ArbiterHost,
     world: agents::model::World,
-    corosync: corosync::Corosync,
+    corosync: world::corosync_conf::Corosync,
     queue: BinaryHeap<Reverse<Scheduled>>,
     order: u64,
     lines: Vec<Line>,
     details: bool,
-    check: check::Checker,
+    check: checkers::Checker,
     bug: Option<Bug>,
-    observer: observe::Observer,
+    observer: world::observer::Observer,
     /// `refusals fail`
     refusals_fail: bool,
     /// `ownership off`
     without_record: bool,
     /// Present with `model detailed`.
-    oracles: Option<oracles::Oracles>,
+    oracles: Option<checkers::oracles::Oracles>,
     /// What waits on connections between a node and a remote host that are cut off from each other.
-    stalled: BTreeMap<(NodeIx, remote::RemoteIx), Vec<SimEvent>>,
+    stalled: BTreeMap<(NodeIx, world::remote::RemoteIx), Vec<SimEvent>>,
     /// The test's own agents, and the things outside the cluster that they use.
-    own: Vec<own::Maker>,
-    shared: own::Shared,
+    own: Vec<application::native_agents::Maker>,
+    shared: application::native_agents::Shared,
     /// Agents of processes that have ended.
     dead_processes: Vec<std::sync::Mutex<agents::native::Registry>>,
     dead: Vec<std::sync::Mutex<Box<dyn agents::native::Agent>>>,
     #[cfg(feature = "programs")]
-    programs: programs::Programs,
-    states: Vec<replicated::StateMaker>,
+    programs: application::programs::Programs,
+    states: Vec<application::replicated::StateMaker>,
     commands: Vec<Command>,
-    known: known::Known,
-    replay_log: snapshots::ReplayLog,
-    always: std::sync::Arc<[rules::Rule]>,
+    known: builder::names::Known,
+    replay_log: faults::snapshots::ReplayLog,
+    always: std::sync::Arc<[runner::rules::Rule]>,
     broken_rule: Option<&'static std::panic::Location<'static>>,
     /// Number of changes of where resources are active.
     world_changes: u64,
@@ -458,7 +410,7 @@ impl Simulation {
     pub fn try_event(&mut self, event: Event) -> Result<(), BuildError> {
         self.known.learn_from(&event);
         self.known.event(&event)?;
-        self.replay_log.note(self.steps, self.now, snapshots::Injected::Event(event.clone()));
+        self.replay_log.note(self.steps, self.now, faults::snapshots::Injected::Event(event.clone()));
         self.dispatch(SimEvent::Script(Box::new(event)));
         Ok(())
     }

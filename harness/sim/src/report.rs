@@ -1,9 +1,9 @@
 //! Shows a run as a self-contained web page: a lane for each node with its resources, and rings, elections, transitions
 //! and faults.
 
-use super::run::Outcome;
-use super::scenario::Scenario;
-use super::{Kind, Line};
+use crate::scenario::Scenario;
+use crate::scenario::run::Outcome;
+use crate::{Kind, Line};
 use serde::Serialize;
 use std::collections::BTreeMap;
 

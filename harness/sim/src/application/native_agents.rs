@@ -3,8 +3,8 @@
 //! They live as long as that process. A crash, a power cut or the end of the cluster software ends them without any
 //! call. The agent faults of scenarios (`fails`, `hangs`, `lies`, `takes`) apply to them, too.
 
-use super::driver::Input;
-use super::{NodeIx, SimEvent, Simulation};
+use crate::world::driver::Input;
+use crate::{NodeIx, SimEvent, Simulation};
 use agents::model::{Fault, Role};
 use agents::native::{Agent, Registry};
 use agents::standard::{Call, Exit, ExitStatus, RunId};
@@ -32,13 +32,13 @@ pub struct Place<'a> {
 impl<'a> Place<'a> {
     /// The context of a program.
     #[cfg(feature = "programs")]
-    pub(super) fn of_program(node: &'a str, version: u32, shared: &'a Shared) -> Self {
+    pub(crate) fn of_program(node: &'a str, version: u32, shared: &'a Shared) -> Self {
         Place { node, resource: "", version, shared }
     }
 }
 
 impl Place<'_> {
-    /// The value of this type that [`Builder::shared`](super::Builder::shared) has made for this run.
+    /// The value of this type that [`Builder::shared`](crate::Builder::shared) has made for this run.
     ///
     /// # Panics
     /// If there is nothing of this type.
@@ -49,14 +49,14 @@ impl Place<'_> {
 
 /// Things outside the cluster that all nodes use, one of each type.
 #[derive(Clone, Default)]
-pub(super) struct Shared(Vec<Arc<dyn Any + Send + Sync>>);
+pub(crate) struct Shared(Vec<Arc<dyn Any + Send + Sync>>);
 
 impl Shared {
-    pub(super) fn of(makers: &[SharedMaker]) -> Self {
+    pub(crate) fn of(makers: &[SharedMaker]) -> Self {
         Shared(makers.iter().map(|make| (make.0)()).collect())
     }
 
-    pub(super) fn get<T: Any + Send + Sync>(&self) -> Arc<T> {
+    pub(crate) fn get<T: Any + Send + Sync>(&self) -> Arc<T> {
         let found = self.0.iter().find_map(|one| one.clone().downcast::<T>().ok());
         found.unwrap_or_else(|| panic!("no {} is shared: make one with Builder::shared", type_name::<T>()))
     }
@@ -70,16 +70,16 @@ impl fmt::Debug for Shared {
 
 /// Makes a shared value for a run.
 #[derive(Clone)]
-pub(super) struct SharedMaker(pub(super) Arc<dyn Fn() -> Arc<dyn Any + Send + Sync> + Send + Sync>);
+pub(crate) struct SharedMaker(pub(crate) Arc<dyn Fn() -> Arc<dyn Any + Send + Sync> + Send + Sync>);
 
 type Make = Arc<dyn Fn(&Place<'_>) -> Box<dyn Agent> + Send + Sync>;
 
 /// Makes one kind of agents.
 #[derive(Clone)]
-pub(super) struct Maker {
-    pub(super) provider: String,
-    pub(super) type_name: String,
-    pub(super) make: Make,
+pub(crate) struct Maker {
+    pub(crate) provider: String,
+    pub(crate) type_name: String,
+    pub(crate) make: Make,
 }
 
 impl fmt::Debug for SharedMaker {
@@ -104,7 +104,7 @@ impl RefUnwindSafe for Maker {}
 
 /// A scheduled event of such an agent.
 #[derive(Debug)]
-pub(super) enum Own {
+pub(crate) enum Own {
     /// The agent is called.
     Begins(RunId),
     /// The run ends without the agent having been called.
@@ -122,7 +122,7 @@ struct Run {
 
 /// The agents of one node's process.
 #[derive(Default)]
-pub(super) struct OwnAgents {
+pub(crate) struct OwnAgents {
     /// Behind a lock, because simulations are `Sync` and agents need not be.
     registry: Mutex<Registry>,
     runs: BTreeMap<RunId, Run>,
@@ -132,7 +132,7 @@ pub(super) struct OwnAgents {
 
 impl OwnAgents {
     /// The agents of a process that starts.
-    pub(super) fn new(node: &str, makers: &[Maker], shared: &Shared) -> Self {
+    pub(crate) fn new(node: &str, makers: &[Maker], shared: &Shared) -> Self {
         let mut own = OwnAgents::default();
         for Maker { provider, type_name, make } in makers {
             let (make, node, shared) = (make.clone(), node.to_owned(), shared.clone());
@@ -143,7 +143,7 @@ impl OwnAgents {
         own
     }
 
-    pub(super) fn has(&self, call: &Call) -> bool {
+    pub(crate) fn has(&self, call: &Call) -> bool {
         self.inspect().has(&call.agent)
     }
 
@@ -158,7 +158,7 @@ impl OwnAgents {
 
 impl Simulation {
     /// A node's process starts.
-    pub(super) fn own_start(&mut self, at: NodeIx) {
+    pub(crate) fn own_start(&mut self, at: NodeIx) {
         if !self.own.is_empty() {
             self.hosts[at].own = OwnAgents::new(&self.hosts[at].name, &self.own, &self.shared);
         }
@@ -166,7 +166,7 @@ impl Simulation {
 
     /// A node's process has ended. Its agents are dropped with the simulation, not here, because a process that dies
     /// cleans up nothing.
-    pub(super) fn own_end(&mut self, at: NodeIx) {
+    pub(crate) fn own_end(&mut self, at: NodeIx) {
         if self.own.is_empty() {
             return;
         }
@@ -179,7 +179,7 @@ impl Simulation {
     }
 
     /// A service crashes.
-    pub(super) fn own_dies(&mut self, node: &str, resource: &str) {
+    pub(crate) fn own_dies(&mut self, node: &str, resource: &str) {
         let Some(at) = self.index(node).filter(|_| !self.own.is_empty()) else { return };
         if let Some(dead) = self.hosts[at].own.registry().lose(resource) {
             self.dead.push(Mutex::new(dead));
@@ -194,7 +194,7 @@ impl Simulation {
     }
 
     /// Starts a run of an agent, unless a fault replaces it.
-    pub(super) fn own_run(&mut self, at: NodeIx, call: Call) {
+    pub(crate) fn own_run(&mut self, at: NodeIx, call: Call) {
         let name = self.hosts[at].name.clone();
         let fault = self.world.take_cue(self.now, &name, &call);
         let soon = Duration::from_micros(self.rng.random_range(50..5_000));
@@ -223,7 +223,7 @@ impl Simulation {
     }
 
     /// Kills a run; `false` if it belongs to no agent of the test.
-    pub(super) fn own_kill(&mut self, at: NodeIx, run: RunId) -> bool {
+    pub(crate) fn own_kill(&mut self, at: NodeIx, run: RunId) -> bool {
         if !self.hosts[at].own.runs.contains_key(&run) {
             return false;
         }
@@ -236,7 +236,7 @@ impl Simulation {
     }
 
     /// Handles an event of these agents.
-    pub(super) fn handle_agent_event(&mut self, at: NodeIx, what: Own) {
+    pub(crate) fn handle_agent_event(&mut self, at: NodeIx, what: Own) {
         let local = self.hosts[at].clock.local(self.now);
         match what {
             Own::Begins(run) => {

@@ -1,7 +1,7 @@
 //! The test's own replicated states. Each node's process has a copy. They use a separate ring over the same faulty
 //! network.
 
-use super::{NodeIx, SimEvent, Simulation};
+use crate::{NodeIx, SimEvent, Simulation};
 use bytes::Bytes;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
@@ -16,9 +16,9 @@ use totem_core::wire::NodeId;
 
 /// Makes a state.
 #[derive(Clone)]
-pub(super) struct StateMaker {
-    pub(super) name: String,
-    pub(super) emulate: Arc<dyn Fn(&mut Services) + Send + Sync>,
+pub(crate) struct StateMaker {
+    pub(crate) name: String,
+    pub(crate) emulate: Arc<dyn Fn(&mut Services) + Send + Sync>,
 }
 
 impl fmt::Debug for StateMaker {
@@ -50,14 +50,14 @@ pub struct Command {
 }
 
 impl Command {
-    pub(super) fn new(time: Duration, node: &str, state: &str, command: Bytes) -> Self {
+    pub(crate) fn new(time: Duration, node: &str, state: &str, command: Bytes) -> Self {
         Command { time, node: node.to_owned(), state: state.to_owned(), command, outcome: None }
     }
 }
 
 /// A scheduled event of a node's replicas.
 #[derive(Debug)]
-pub(super) enum Replicated {
+pub(crate) enum Replicated {
     /// A datagram arrives.
     Datagram(NodeIx, Bytes),
     /// A timer is due.
@@ -66,7 +66,7 @@ pub(super) enum Replicated {
 
 /// The copies of a node, and the state of their ring on its disk.
 #[derive(Default)]
-pub(super) struct Copies {
+pub(crate) struct Copies {
     ensemble: Option<Box<Ensemble>>,
     ring_sequence: u64,
     /// Commands that wait for their answers.
@@ -76,7 +76,7 @@ pub(super) struct Copies {
 }
 
 impl Copies {
-    pub(super) fn services(&self) -> Option<&Services> {
+    pub(crate) fn services(&self) -> Option<&Services> {
         self.ensemble.as_deref().map(Ensemble::services)
     }
 }
@@ -99,7 +99,7 @@ fn place(address: SocketAddr) -> Option<NodeIx> {
 
 impl Simulation {
     /// A node's process starts. Its copies are empty until they get their content from the others.
-    pub(super) fn copies_start(&mut self, at: NodeIx) {
+    pub(crate) fn copies_start(&mut self, at: NodeIx) {
         if self.states.is_empty() {
             return;
         }
@@ -121,12 +121,12 @@ impl Simulation {
     }
 
     /// The process has ended, and its copies with it.
-    pub(super) fn copies_end(&mut self, at: NodeIx) {
+    pub(crate) fn copies_end(&mut self, at: NodeIx) {
         let ring_sequence = self.hosts[at].copies.ring_sequence;
         self.hosts[at].copies = Copies { ring_sequence, ..Copies::default() };
     }
 
-    pub(super) fn handle_replica_event(&mut self, at: NodeIx, what: Replicated) {
+    pub(crate) fn handle_replica_event(&mut self, at: NodeIx, what: Replicated) {
         let host = &mut self.hosts[at];
         let now = host.clock.local(self.now);
         let Some(ensemble) = &mut host.copies.ensemble else { return };
@@ -147,7 +147,7 @@ impl Simulation {
     }
 
     /// Sends the command with this number.
-    pub(super) fn command(&mut self, number: usize) {
+    pub(crate) fn command(&mut self, number: usize) {
         let Command { node, state, command, .. } = self.commands[number].clone();
         let Some(at) = self.index(&node).filter(|&at| self.hosts[at].paused.is_none()) else { return };
         let host = &mut self.hosts[at];

@@ -1,20 +1,26 @@
 //! Describing a simulation.
 
-use super::corosync::Corosync;
-use super::driver::Waiting;
-use super::gray_failures::Ordinary;
-use super::host::{Host, Power};
-use super::known::Known;
-use super::network::MAX_LINKS;
-use super::own::{Maker, OwnAgents, Place, Shared, SharedMaker};
+pub(crate) mod names;
+
+use crate::application::native_agents::{Maker, OwnAgents, Place, Shared, SharedMaker};
 #[cfg(feature = "programs")]
-use super::programs::{self, Program, Programs};
-use super::remote::RemoteHost;
-use super::replicated::{Command, Copies, StateMaker};
-use super::rules::{Rule, Verdict, World};
-use super::scenario::{At, Event, NetworkSetting, Step};
-use super::tampering::Tampering;
-use super::{Clock, Disk, Faults, Network, NodeIx, SimEvent, Simulation, check, observe, pacemaker, releases};
+use crate::application::programs::{self, Program, Programs};
+use crate::application::replicated::{Command, Copies, StateMaker};
+use crate::builder::names::Known;
+use crate::checkers;
+use crate::faults::gray_failures::Ordinary;
+use crate::faults::tampering::Tampering;
+use crate::operator::upgrades;
+use crate::runner::rules::{Rule, Verdict, World};
+use crate::scenario::{At, Event, NetworkSetting, Step};
+use crate::world::corosync_conf::Corosync;
+use crate::world::driver::Waiting;
+use crate::world::host::{Host, Power};
+use crate::world::network::MAX_LINKS;
+use crate::world::observer;
+use crate::world::pacemaker;
+use crate::world::remote::RemoteHost;
+use crate::{Clock, Disk, Faults, Network, NodeIx, SimEvent, Simulation};
 use agents::native::Agent;
 use bytes::Bytes;
 use cib_core::cib::Cib;
@@ -35,7 +41,7 @@ use totem_core::link::Settings;
 use totem_core::services::State;
 
 /// Seconds since the epoch at the beginning of every simulation: 2026-01-01 00:00:00 UTC.
-pub(super) const EPOCH: u64 = 1_767_225_600;
+pub(crate) const EPOCH: u64 = 1_767_225_600;
 
 /// Why a simulation cannot be built.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -80,7 +86,7 @@ pub enum BuildError {
 
 impl BuildError {
     /// Adds the line of a scenario file; 0 if there is none.
-    pub(super) fn on(self, line: usize) -> Self {
+    pub(crate) fn on(self, line: usize) -> Self {
         if line == 0 { self } else { BuildError::Line { line, error: Box::new(self) } }
     }
 }
@@ -92,57 +98,57 @@ fn hint(nearest: Option<&str>) -> String {
 /// Describes a simulation.
 #[derive(Clone, Debug)]
 pub struct Builder {
-    pub(super) seed: u64,
-    pub(super) nodes: Vec<String>,
+    pub(crate) seed: u64,
+    pub(crate) nodes: Vec<String>,
     remotes: Vec<(String, Option<String>)>,
     totem: Vec<(String, String)>,
     quorum: Vec<(String, String)>,
     votes: Vec<(String, u32)>,
     nat: Vec<String>,
     first_sequence: u32,
-    pub(super) configuration: String,
+    pub(crate) configuration: String,
     network: Vec<(NetworkSetting, Option<u8>)>,
-    pub(super) events: Vec<At<Event>>,
-    pub(super) faults: Option<Faults>,
-    pub(super) gray_failures: Option<Ordinary>,
+    pub(crate) events: Vec<At<Event>>,
+    pub(crate) faults: Option<Faults>,
+    pub(crate) gray_failures: Option<Ordinary>,
     spared: Option<(Duration, Vec<String>)>,
-    pub(super) links: u8,
+    pub(crate) links: u8,
     interfaces: Vec<(u8, String, String)>,
     drift_ppm: i64,
     details: bool,
-    mutation: Option<check::Mutation>,
-    pub(super) bug: Option<super::Bug>,
-    pub(super) launcher: Option<crate::tools::Launcher>,
+    mutation: Option<checkers::Mutation>,
+    pub(crate) bug: Option<crate::Bug>,
+    pub(crate) launcher: Option<crate::tools::Launcher>,
     marks_until: Option<Duration>,
     stored: Vec<(String, String)>,
     feature_sets: Vec<(String, String)>,
     formats: Vec<(String, u32)>,
-    pub(super) steps: Vec<At<Step>>,
-    pub(super) supervision: super::scenario::Supervision,
-    pub(super) ideal_agents: bool,
-    pub(super) detailed: bool,
-    pub(super) refusals_fail: bool,
-    pub(super) without_record: bool,
-    pub(super) durations: BTreeMap<(String, String), Duration>,
+    pub(crate) steps: Vec<At<Step>>,
+    pub(crate) supervision: crate::scenario::Supervision,
+    pub(crate) ideal_agents: bool,
+    pub(crate) detailed: bool,
+    pub(crate) refusals_fail: bool,
+    pub(crate) without_record: bool,
+    pub(crate) durations: BTreeMap<(String, String), Duration>,
     own: Vec<Maker>,
     shared: Vec<SharedMaker>,
     #[cfg(feature = "programs")]
-    pub(super) programs: programs::Described,
+    pub(crate) programs: programs::Described,
     states: Vec<StateMaker>,
     commands: Vec<Command>,
-    pub(super) always: Vec<Rule>,
-    pub(super) sometimes: Vec<super::sometimes::Sometimes>,
-    pub(super) finally: Vec<Rule>,
-    pub(super) single_losses: bool,
+    pub(crate) always: Vec<Rule>,
+    pub(crate) sometimes: Vec<crate::runner::sometimes::Sometimes>,
+    pub(crate) finally: Vec<Rule>,
+    pub(crate) single_losses: bool,
     /// The longest limit of [`back_within`](Self::back_within).
-    pub(super) allowed_outage: Duration,
-    pub(super) seeds: u64,
-    pub(super) threads: usize,
-    pub(super) until: Option<Duration>,
+    pub(crate) allowed_outage: Duration,
+    pub(crate) seeds: u64,
+    pub(crate) threads: usize,
+    pub(crate) until: Option<Duration>,
 }
 
 impl Builder {
-    pub(super) fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64) -> Self {
         Builder {
             seed,
             nodes: Vec::new(),
@@ -469,7 +475,7 @@ impl Builder {
 
     /// Breaks a rule on purpose, to see that the checkers find it.
     #[must_use]
-    pub fn mutation(mut self, mutation: check::Mutation) -> Self {
+    pub fn mutation(mut self, mutation: checkers::Mutation) -> Self {
         self.mutation = Some(mutation);
         self
     }
@@ -518,7 +524,7 @@ impl Builder {
     }
 
     /// Whether there are programs, and nothing that needs a cluster beside them.
-    pub(super) fn has_only_programs(&self) -> bool {
+    pub(crate) fn has_only_programs(&self) -> bool {
         #[cfg(feature = "programs")]
         if !self.programs.all.is_empty() {
             let of_ring =
@@ -537,17 +543,19 @@ impl Builder {
     }
 
     /// The faults of a seed.
-    pub(super) fn drawn_for(&self, seed: u64, cib: &Document) -> Vec<At<Event>> {
+    pub(crate) fn drawn_for(&self, seed: u64, cib: &Document) -> Vec<At<Event>> {
         match &self.faults {
             None => Vec::new(),
             #[cfg(feature = "programs")]
             Some(faults) if self.has_only_programs() => faults.plan_for_programs(seed, &self.nodes),
-            Some(faults) => faults.plan(seed, &self.nodes, self.links, &check::primitives(cib), &check::switches(cib)),
+            Some(faults) => {
+                faults.plan(seed, &self.nodes, self.links, &checkers::primitives(cib), &checkers::switches(cib))
+            }
         }
     }
 
     /// The same with another seed, and with these events instead of random faults.
-    pub(super) fn of_seed(&self, seed: u64, drawn: &[At<Event>]) -> Self {
+    pub(crate) fn of_seed(&self, seed: u64, drawn: &[At<Event>]) -> Self {
         Builder { seed, faults: None, single_losses: false, ..self.clone() }.events(drawn.iter().cloned())
     }
 
@@ -623,13 +631,13 @@ impl Builder {
                 config.feature_set = version.parse().expect("infallible");
             }
             if let Some((_, newest)) = self.formats.iter().find(|(n, _)| n == name) {
-                releases::install(&mut config, *newest);
+                upgrades::install(&mut config, *newest);
             }
             let is_pacemaker = pacemaker::is_installed(&config);
             config.initial_cib = own(&self.stored).or_else(|| (is_pacemaker || !mixed).then(|| doc.write()));
             config.observed = true;
             config.watchdog = self.supervision.timeout(name);
-            let lies = self.mutation == Some(check::Mutation::AcknowledgeEarly);
+            let lies = self.mutation == Some(checkers::Mutation::AcknowledgeEarly);
             hosts.push(Host {
                 name: name.clone(),
                 config,
@@ -640,7 +648,7 @@ impl Builder {
                 other_files: Disk::default(),
                 waiting: Waiting::default(),
                 tampering: match self.mutation {
-                    Some(check::Mutation::Node(rule)) => Some(Tampering::new(rule, i as u32 + 1, &self.nodes)),
+                    Some(checkers::Mutation::Node(rule)) => Some(Tampering::new(rule, i as u32 + 1, &self.nodes)),
                     _ => None,
                 },
                 clock: Clock::drifting(if self.drift_ppm > 0 {
@@ -666,20 +674,20 @@ impl Builder {
         for &(setting, link) in &self.network {
             network.set(setting, link);
         }
-        let mut check = check::Checker::new(&doc, &self.nodes);
+        let mut check = checkers::Checker::new(&doc, &self.nodes);
         check.mixed = mixed;
         check.order.first_sequence = self.first_sequence;
         if let Some((from, spared)) = &self.spared {
             check.spare(*from, &self.nodes, spared);
         }
         let mut simulation = Simulation {
-            replay_log: super::snapshots::ReplayLog::of(self.clone()),
+            replay_log: crate::faults::snapshots::ReplayLog::of(self.clone()),
             now: Duration::ZERO,
             rng,
-            alarms: super::alarms::Alarms::new(hosts.len()),
+            alarms: crate::world::timers::Alarms::new(hosts.len()),
             hosts,
             remotes: self.remotes.iter().map(|(n, c)| RemoteHost::new(n, c.as_deref())).collect(),
-            remote_index: super::remote::RemoteIndex::of(self.remotes.iter().map(|(name, _)| name)),
+            remote_index: crate::world::remote::RemoteIndex::of(self.remotes.iter().map(|(name, _)| name)),
             links: BTreeMap::new(),
             next_connection: 0,
             alerts: Vec::new(),
@@ -704,9 +712,9 @@ impl Builder {
             order: 0,
             lines: Vec::new(),
             details: self.details,
-            observer: observe::Observer::default(),
+            observer: observer::Observer::default(),
             refusals_fail: self.refusals_fail,
-            without_record: self.without_record || self.bug == Some(super::Bug::FalsifyStatusWithoutRecord),
+            without_record: self.without_record || self.bug == Some(crate::Bug::FalsifyStatusWithoutRecord),
             oracles: self.detailed.then(Default::default),
             stalled: BTreeMap::new(),
             world_changes: 0,
@@ -733,7 +741,7 @@ impl Builder {
         let (mut events, mut steps) = (self.events, self.steps);
         if let Some(kinds) = &self.gray_failures {
             let gray_schedule =
-                kinds.within(&self.totem).gray_schedule(self.seed, &self.nodes, &check::primitives(&doc));
+                kinds.within(&self.totem).gray_schedule(self.seed, &self.nodes, &checkers::primitives(&doc));
             events.extend(gray_schedule.events);
             steps.extend(gray_schedule.steps);
             if !gray_schedule.spared.is_empty() {
@@ -762,12 +770,12 @@ impl Builder {
 }
 
 /// The address of a node on a link.
-pub(super) fn address_of(node: NodeIx, link: usize) -> SocketAddr {
+pub(crate) fn address_of(node: NodeIx, link: usize) -> SocketAddr {
     SocketAddr::new(IpAddr::V4(Ipv4Addr::new(10, 95 - link as u8, 0, node as u8 + 1)), 5405 + link as u16)
 }
 
 /// The node and link of an address.
-pub(super) fn place_of(address: SocketAddr) -> Option<(NodeIx, usize)> {
+pub(crate) fn place_of(address: SocketAddr) -> Option<(NodeIx, usize)> {
     let IpAddr::V4(ip) = address.ip() else { return None };
     let [10, net, 0 | 1, host] = ip.octets() else { return None };
     Some((usize::from(host.checked_sub(1)?), usize::from(95u8.checked_sub(net)?)))
@@ -779,7 +787,7 @@ const INTERFACE_MTU: u32 = 1500;
 /// The redundant links of a node. Each start has another seed for them.
 fn knet(config: &Config) -> Settings {
     let interface_mtu = config.links.iter().map(|link| (link.number, INTERFACE_MTU)).collect();
-    let protection = super::corosync::protection(config);
+    let protection = crate::world::corosync_conf::protection(config);
     Settings { config: config.clone(), protection, interface_mtu, seed: [0; 32] }
 }
 

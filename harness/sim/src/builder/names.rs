@@ -1,13 +1,13 @@
 //! The names in a simulation. A test that uses another name has a typing mistake, and would test nothing.
 
-use super::BuildError;
-use super::scenario::{Between, Condition, Event, Step};
+use crate::BuildError;
+use crate::scenario::{Between, Condition, Event, Step};
 use cib_core::xml::Document;
 use std::collections::BTreeSet;
 
 /// Names of nodes, resources and replicated states.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Known {
+pub(crate) struct Known {
     nodes: BTreeSet<String>,
     resources: BTreeSet<String>,
     /// Bundles. The names of their parts begin with the bundle's.
@@ -19,7 +19,7 @@ pub(super) struct Known {
 
 impl Known {
     /// The names in a configuration, and in events that configure more.
-    pub(super) fn new<'a>(
+    pub(crate) fn new<'a>(
         nodes: impl IntoIterator<Item = &'a String>,
         cib: &Document,
         later: &[&Event],
@@ -32,7 +32,7 @@ impl Known {
     }
 
     /// Learns names that are configured while the simulation runs.
-    pub(super) fn learn_from(&mut self, event: &Event) {
+    pub(crate) fn learn_from(&mut self, event: &Event) {
         if let Event::Configure(text, _) | Event::Crm(text) = event {
             self.resources.extend(text.split_whitespace().map(str::to_owned));
             let pairs = text.split_whitespace().zip(text.split_whitespace().skip(1));
@@ -42,14 +42,14 @@ impl Known {
     }
 
     /// Any name in a command may be that of a new resource.
-    pub(super) fn learn_from_step(&mut self, step: &Step) {
+    pub(crate) fn learn_from_step(&mut self, step: &Step) {
         if let Step::Command(_, line) = step {
             self.resources.extend(line.split([' ', '"', '\'']).map(str::to_owned));
         }
     }
 
     /// Learns resources of another configuration, which a node may have on its disk.
-    pub(super) fn learn(&mut self, cib: &Document) {
+    pub(crate) fn learn(&mut self, cib: &Document) {
         let top = cib.path(cib.root(), &["configuration", "resources"]);
         for node in top.into_iter().flat_map(|top| cib.descendants(top)) {
             let Some(id) = cib.id(node) else { continue };
@@ -65,22 +65,22 @@ impl Known {
 
     /// # Errors
     /// No node and no remote host has this name.
-    pub(super) fn node(&self, name: &str) -> Result<(), BuildError> {
+    pub(crate) fn node(&self, name: &str) -> Result<(), BuildError> {
         check("node", name, &self.nodes)
     }
 
     /// # Errors
     /// No resource has this id.
-    pub(super) fn resource(&self, name: &str) -> Result<(), BuildError> {
+    pub(crate) fn resource(&self, name: &str) -> Result<(), BuildError> {
         if self.bundles.iter().any(|bundle| name.starts_with(bundle)) {
             return Ok(());
         }
-        check("resource", super::observe::base_name(name), &self.resources)
+        check("resource", crate::world::observer::base_name(name), &self.resources)
     }
 
     /// # Errors
     /// No resource uses this agent, but one uses an agent with a similar name, which would run as a model instead.
-    pub(super) fn agent(&self, provider: &str, of: &str, served: &BTreeSet<String>) -> Result<(), BuildError> {
+    pub(crate) fn agent(&self, provider: &str, of: &str, served: &BTreeSet<String>) -> Result<(), BuildError> {
         let name = format!("ocf:{provider}:{of}");
         let alike = |other: &&String| {
             let mut parts = other.split(':').skip(1);
@@ -95,13 +95,13 @@ impl Known {
 
     /// # Errors
     /// No replicated state has this name.
-    pub(super) fn state(&self, name: &str) -> Result<(), BuildError> {
+    pub(crate) fn state(&self, name: &str) -> Result<(), BuildError> {
         check("state", name, &self.states)
     }
 
     /// # Errors
     /// It refers to a node or a resource that does not exist.
-    pub(super) fn event(&self, event: &Event) -> Result<(), BuildError> {
+    pub(crate) fn event(&self, event: &Event) -> Result<(), BuildError> {
         match event {
             Event::Crash(node)
             | Event::Boot(node)
@@ -131,7 +131,7 @@ impl Known {
 
     /// # Errors
     /// It refers to a node that does not exist.
-    pub(super) fn step(&self, step: &Step) -> Result<(), BuildError> {
+    pub(crate) fn step(&self, step: &Step) -> Result<(), BuildError> {
         match step {
             Step::Upgrade(node) | Step::Downgrade(node) | Step::Remove(node) | Step::Add(node) => self.node(node),
             Step::Pacemaker(node) | Step::Unreachable(node) | Step::Revert(node, _) => self.node(node),
@@ -146,7 +146,7 @@ impl Known {
 
     /// # Errors
     /// It refers to a node or a resource that does not exist, so it would never hold, or always.
-    pub(super) fn condition(&self, condition: &Condition) -> Result<(), BuildError> {
+    pub(crate) fn condition(&self, condition: &Condition) -> Result<(), BuildError> {
         match condition {
             Condition::Started(resource, node)
             | Condition::Promoted(resource, node)

@@ -10,21 +10,21 @@ use harness_node::Node;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// `admin_epoch` and `epoch`: the version of a configuration.
-pub(super) type Epoch = (i64, i64);
+pub(crate) type Epoch = (i64, i64);
 
-pub(super) fn epoch(node: &Node) -> Epoch {
+pub(crate) fn epoch(node: &Node) -> Epoch {
     let (admin_epoch, epoch, _) = node.cib_version();
     (admin_epoch, epoch)
 }
 
 /// An acknowledged mark.
 #[derive(Debug)]
-pub(super) struct Mark {
-    pub(super) epoch: Epoch,
+pub(crate) struct Mark {
+    pub(crate) epoch: Epoch,
     /// The ids of the nodes that have stored it.
-    pub(super) stored_by: Vec<u32>,
+    pub(crate) stored_by: Vec<u32>,
     /// Whether every later quorum has one of these nodes.
-    pub(super) in_every_quorum: bool,
+    pub(crate) in_every_quorum: bool,
 }
 
 /// A configuration that a group of nodes had.
@@ -36,7 +36,7 @@ struct Seen {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Marks {
+pub(crate) struct Marks {
     acknowledged: BTreeMap<u64, Mark>,
     seen: Vec<Seen>,
     /// The version and the group that each node had last.
@@ -46,12 +46,12 @@ pub(super) struct Marks {
 }
 
 impl Marks {
-    pub(super) fn acknowledged(&mut self, number: u64, mark: Mark) {
+    pub(crate) fn acknowledged(&mut self, number: u64, mark: Mark) {
         self.acknowledged.insert(number, mark);
     }
 
     /// One of so many `nodes` has lost its disk.
-    pub(super) fn erased(&mut self, id: u32, nodes: usize) {
+    pub(crate) fn erased(&mut self, id: u32, nodes: usize) {
         self.not_stored(id);
         for mark in self.acknowledged.values_mut() {
             mark.stored_by.retain(|other| *other != id);
@@ -60,7 +60,7 @@ impl Marks {
     }
 
     /// The disk of a node does not have the version that the node had last.
-    pub(super) fn not_stored(&mut self, id: u32) {
+    pub(crate) fn not_stored(&mut self, id: u32) {
         if let Some((epoch, _)) = self.last.get(&id) {
             self.unstored.entry(id).and_modify(|known| *known = (*known).max(*epoch)).or_insert(*epoch);
         }
@@ -68,12 +68,12 @@ impl Marks {
 
     /// Whether a node has had this version or a later one, which its disk did not keep. It may then have been in two
     /// quorums that know nothing of each other.
-    pub(super) fn has_forgotten(&self, id: u32, epoch: Epoch) -> bool {
+    pub(crate) fn has_forgotten(&self, id: u32, epoch: Epoch) -> bool {
         self.unstored.get(&id).is_some_and(|unstored| *unstored >= epoch)
     }
 
     /// Call this after every input to a node.
-    pub(super) fn inspect(&mut self, id: u32, node: &Node) {
+    pub(crate) fn inspect(&mut self, id: u32, node: &Node) {
         let epoch = epoch(node);
         if self.last.get(&id).is_some_and(|(known, group)| *known == epoch && group == node.group()) {
             return;
@@ -87,7 +87,7 @@ impl Marks {
     }
 
     /// The marks that a stable `group` must have, and that are not in its CIB.
-    pub(super) fn lost(&self, cib: &Document, group: &[u32]) -> Vec<u64> {
+    pub(crate) fn lost(&self, cib: &Document, group: &[u32]) -> Vec<u64> {
         let kept = marks_in(cib);
         let is_owed = |number: &u64, mark: &Mark| {
             let is_in = |group: &[u32]| mark.stored_by.iter().any(|id| group.contains(id));

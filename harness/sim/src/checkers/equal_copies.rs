@@ -5,9 +5,9 @@
 //! among the nodes that make a patch set of it, which costs as much as that change. The whole documents are compared as
 //! well, from time to time, for all other changes.
 
-use super::NodeIx;
-use super::host::Host;
-use super::marks::epoch;
+use crate::NodeIx;
+use crate::checkers::durability::epoch;
+use crate::world::host::Host;
 use cib_core::patch::digest::fingerprint;
 use cib_core::patch::{Operation, Patch};
 use cib_core::xml::{Document, XmlNode};
@@ -33,7 +33,7 @@ type Digests = FxHashMap<(Version, Part), (u64, NodeIx)>;
 
 /// What was seen of the copies.
 #[derive(Debug)]
-pub(super) struct EqualCopies {
+pub(crate) struct EqualCopies {
     compare_every: i64,
     /// For each node that is up: how often its copy had changed, and its version.
     seen: Vec<Option<(u64, Version)>>,
@@ -45,23 +45,23 @@ pub(super) struct EqualCopies {
 
 impl EqualCopies {
     /// A comparison of whole documents reads all `histories`, so in a large cluster it waits for half as many changes.
-    pub(super) fn new(nodes: usize, histories: usize) -> Self {
+    pub(crate) fn new(nodes: usize, histories: usize) -> Self {
         let compare_every = COMPARE_EVERY.max(histories / 2) as i64;
         EqualCopies { compare_every, seen: vec![None; nodes], written: vec![0; nodes], digests: FxHashMap::default() }
     }
 
     /// A node's software has ended.
-    pub(super) fn down(&mut self, at: NodeIx) {
+    pub(crate) fn down(&mut self, at: NodeIx) {
         self.seen[at] = None;
     }
 
     /// A node that was alone has ended before the number of its ring was on disk, so it will use that again.
-    pub(super) fn forget_ring(&mut self, ring: &str) {
+    pub(crate) fn forget_ring(&mut self, ring: &str) {
         self.digests.remove(ring);
     }
 
     /// A node has lost its disk, so it may give new rings the ids of those that it has represented.
-    pub(super) fn forget_rings_of(&mut self, id: u32) {
+    pub(crate) fn forget_rings_of(&mut self, id: u32) {
         self.digests.retain(|ring, _| !ring.starts_with(&format!("{id}.")));
     }
 
@@ -81,7 +81,7 @@ impl EqualCopies {
     }
 
     /// Call this after every input to a node. Returns the violation, if any.
-    pub(super) fn inspect(&mut self, hosts: &[Host], at: NodeIx) -> Option<String> {
+    pub(crate) fn inspect(&mut self, hosts: &[Host], at: NodeIx) -> Option<String> {
         let (node, name) = (hosts[at].node()?, &hosts[at].name);
         if self.seen[at].is_some_and(|(changes, _)| changes == node.cib_changes()) {
             return None;

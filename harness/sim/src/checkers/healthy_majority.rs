@@ -1,13 +1,13 @@
 //! Invariant 10: a healthy, connected majority keeps its ring and its services despite gray failures of the others.
 
-use super::NodeIx;
+use crate::NodeIx;
 use agents::model::Role;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 /// Nodes to which nothing happens, and what they had.
 #[derive(Debug, Default)]
-pub(super) struct Steady {
+pub(crate) struct Steady {
     /// From when on.
     from: Duration,
     nodes: BTreeMap<String, NodeIx>,
@@ -16,12 +16,12 @@ pub(super) struct Steady {
 }
 
 impl Steady {
-    pub(super) fn new(from: Duration, nodes: BTreeMap<String, NodeIx>) -> Self {
+    pub(crate) fn new(from: Duration, nodes: BTreeMap<String, NodeIx>) -> Self {
         Steady { from, nodes, had: BTreeMap::new() }
     }
 
     /// A node has entered a ring with these members. Returns the violation, if any.
-    pub(super) fn ring(&self, now: Duration, at: NodeIx, members: &[String]) -> Option<String> {
+    pub(crate) fn ring(&self, now: Duration, at: NodeIx, members: &[String]) -> Option<String> {
         if now < self.from || !self.nodes.values().any(|node| *node == at) {
             return None;
         }
@@ -32,7 +32,7 @@ impl Steady {
     }
 
     /// Resources have started or stopped. Returns the violation, if any.
-    pub(super) fn instances(&mut self, now: Duration, seen: &BTreeMap<(String, String), Role>) -> Option<String> {
+    pub(crate) fn instances(&mut self, now: Duration, seen: &BTreeMap<(String, String), Role>) -> Option<String> {
         let here = seen.iter().filter(|((_, node), _)| self.nodes.contains_key(node));
         let has: BTreeMap<(String, String), Role> = here.map(|(place, role)| (place.clone(), *role)).collect();
         let had = std::mem::replace(&mut self.had, has);

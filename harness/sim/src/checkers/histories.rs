@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 /// Whether each resource is active on a node, from its history in the CIB. Only for resources with a recurring monitor
 /// on that node. If the last operation has failed, the state is not known.
-pub(super) fn active_by_history(cib: &Document) -> BTreeMap<(String, String), bool> {
+pub(crate) fn active_by_history(cib: &Document) -> BTreeMap<(String, String), bool> {
     // The last failure of a monitor stays in the history when the monitor is cancelled, as in maintenance.
     // So does its last success when the resource is restarted.
     let runs = |e: &Entry<'_>, all: &[Entry<'_>]| {
@@ -19,7 +19,7 @@ pub(super) fn active_by_history(cib: &Document) -> BTreeMap<(String, String), bo
 }
 
 /// Whether a resource is active after the last operation of a history; `None` if that failed.
-pub(super) fn last_state(entries: &[Entry<'_>]) -> Option<bool> {
+pub(crate) fn last_state(entries: &[Entry<'_>]) -> Option<bool> {
     let done = entries.iter().filter(|e| e.call_id > 0 && ACTS.contains(&e.operation));
     let last = done.reduce(|kept, next| if next.is_after(kept) { next } else { kept })?;
     // Of a cancelled monitor only its last failure is left, whatever it found afterwards.
@@ -28,7 +28,7 @@ pub(super) fn last_state(entries: &[Entry<'_>]) -> Option<bool> {
 }
 
 /// The histories of all resources but fence devices, by resource and node.
-pub(super) fn histories(cib: &Document) -> BTreeMap<(&str, &str), Vec<Entry<'_>>> {
+pub(crate) fn histories(cib: &Document) -> BTreeMap<(&str, &str), Vec<Entry<'_>>> {
     let mut found = BTreeMap::new();
     let states = cib.path(cib.root(), &["status"]).into_iter().flat_map(|s| cib.children_named(s, "node_state"));
     for state in states {
@@ -49,7 +49,7 @@ pub(super) fn histories(cib: &Document) -> BTreeMap<(&str, &str), Vec<Entry<'_>>
 const ACTS: [&str; 7] = ["start", "stop", "promote", "demote", "monitor", "migrate_from", "migrate_to"];
 
 /// An operation in a history.
-pub(super) struct Entry<'a> {
+pub(crate) struct Entry<'a> {
     operation: &'a str,
     on_node: &'a str,
     call_id: i64,

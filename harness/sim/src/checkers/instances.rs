@@ -5,7 +5,7 @@
 //! stop the surplus. Members, remote hosts and guests count alike. A live migration is no exception, because the
 //! source has given the resource up before the target has it.
 
-use super::observe::base_name;
+use crate::world::observer::base_name;
 use agents::model::Role;
 use cib_core::xml::Document;
 use policy_core::scheduler::model::{Model, Resource, ResourceFlags};
@@ -13,10 +13,10 @@ use policy_core::{Options, prepare};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The role of everything that is active, by resource and node.
-pub(super) type Active = BTreeMap<(String, String), Role>;
+pub(crate) type Active = BTreeMap<(String, String), Role>;
 
 /// Whether an action makes a resource active on its node, or promotes it.
-pub(super) fn activates(task: &str) -> bool {
+pub(crate) fn activates(task: &str) -> bool {
     matches!(task, "start" | "promote" | "migrate_from")
 }
 
@@ -73,7 +73,7 @@ impl Limits {
 
 /// The limits of all primitives that fencing protects.
 #[derive(Debug, Default)]
-pub(super) struct Instances {
+pub(crate) struct Instances {
     /// By id, without an instance number. A resource that was deleted keeps its last limits.
     limits: BTreeMap<String, Limits>,
     /// The limits of each when it was last told to become active. A slow start may outlast them.
@@ -82,14 +82,14 @@ pub(super) struct Instances {
 
 impl Instances {
     /// The limits of all primitives, whether fencing protects them or not.
-    pub(super) fn of_all(model: &Model) -> Self {
+    pub(crate) fn of_all(model: &Model) -> Self {
         let configured = services(model).filter(|(_, primitive)| !primitive.is(ResourceFlags::REMOVED));
         let limits = configured.map(|(id, primitive)| (id.to_owned(), Limits::of(model, primitive))).collect();
         Instances { limits, ..Instances::default() }
     }
 
     /// Takes the limits from a CIB. One that the scheduler refuses changes nothing, as it starts nothing.
-    pub(super) fn configure(&mut self, cib: &Document, clock: i64) {
+    pub(crate) fn configure(&mut self, cib: &Document, clock: i64) {
         let Some(model) = read_configuration(cib, clock) else { return };
         for (id, primitive) in services(&model) {
             let is_protected =
@@ -103,12 +103,12 @@ impl Instances {
     }
 
     /// A coordinator orders an action that activates this primitive.
-    pub(super) fn note_order(&mut self, id: &str) {
+    pub(crate) fn note_order(&mut self, id: &str) {
         self.ordered_under.extend(self.limits.get(id).map(|limits| (id.to_owned(), *limits)));
     }
 
     /// Checks the instances that have started or were promoted since `before`. Returns the violation, if any.
-    pub(super) fn check(&self, before: &Active, now: &Active) -> Option<String> {
+    pub(crate) fn check(&self, before: &Active, now: &Active) -> Option<String> {
         now.iter().find_map(|(place @ (instance, node), &role)| {
             let was = before.get(place).copied();
             if was >= Some(role) {
@@ -137,7 +137,7 @@ impl Instances {
 }
 
 /// The ids of the configured primitives and of the parts of bundles, without fence devices and instance numbers.
-pub(super) fn configured(cib: &Document, clock: i64) -> BTreeSet<String> {
+pub(crate) fn configured(cib: &Document, clock: i64) -> BTreeSet<String> {
     read_configuration(cib, clock).iter().flat_map(services).map(|(id, _)| id.to_owned()).collect()
 }
 

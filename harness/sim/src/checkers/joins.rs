@@ -1,23 +1,23 @@
 //! Checks that a node that the CIB calls a member has confirmed the latest join in which it took part ([CT-12.1] I6).
 
-use super::NodeIx;
-use super::host::Host;
+use crate::NodeIx;
+use crate::world::host::Host;
 use policy_core::coordinator::controller::State;
 
 /// When each coordinator was last checked.
 #[derive(Debug, Default)]
-pub(super) struct Joins {
+pub(crate) struct Joins {
     changes: Vec<u64>,
 }
 
 impl Joins {
-    pub(super) fn new(nodes: usize) -> Self {
+    pub(crate) fn new(nodes: usize) -> Self {
         Joins { changes: vec![u64::MAX; nodes] }
     }
 
     /// Call this after every input to a coordinator. In a stable ring, reports a node of its group that its CIB wrongly
     /// calls a member. While a new join is being offered, the CIB still has the result of the one before.
-    pub(super) fn inspect(&mut self, hosts: &[Host], at: NodeIx, settled: impl Fn(NodeIx) -> bool) -> Option<String> {
+    pub(crate) fn inspect(&mut self, hosts: &[Host], at: NodeIx, settled: impl Fn(NodeIx) -> bool) -> Option<String> {
         let dc = hosts[at].node().filter(|n| n.is_dc())?;
         if !matches!(dc.state(), State::PolicyEngine | State::TransitionEngine | State::Idle) || !settled(at) {
             return None;

@@ -1,28 +1,45 @@
 //! The safety invariants, read from public status only. `ARCHITECTURE.md` lists them.
 
-use super::NodeIx;
-use super::equal_copies::EqualCopies;
-use super::host::Host;
-use super::instances::{Active, Instances, activates};
-use super::joins::Joins;
-use super::marks::{self, Epoch, Marks};
-use super::overlaps::{Overlaps, changed};
-use super::pacemaker::ProtocolChecker;
-use super::pending_actions::PendingActions;
-use super::plans::Plans;
-use super::starts::Starts;
-use super::steady::Steady;
-use super::tickets::Tickets;
-use super::total_order::TotalOrder;
+pub(crate) mod durability;
+pub(crate) mod equal_copies;
+pub mod evs;
+pub(crate) mod healthy_majority;
+pub(crate) mod histories;
+pub(crate) mod instances;
+pub(crate) mod joins;
+pub(crate) mod oracles;
+pub(crate) mod overlaps;
+pub(crate) mod pending_actions;
+pub(crate) mod plans;
+mod refusals;
+mod settled;
+pub(crate) mod starts;
+pub(crate) mod tickets;
+pub(crate) mod total_order;
+
+use crate::NodeIx;
+use crate::world::host::Host;
+use crate::world::pacemaker::ProtocolChecker;
 use cib_core::xml::{Document, XmlNode};
+use durability::{Epoch, Marks};
+use equal_copies::EqualCopies;
 use harness_node::{Node, Order};
+use healthy_majority::Steady;
+use instances::{Active, Instances, activates};
+use joins::Joins;
+use overlaps::{Overlaps, changed};
+use pending_actions::PendingActions;
+use plans::Plans;
 use policy_core::coordinator::controller::{Event, State};
+use starts::Starts;
 use std::collections::BTreeSet;
 use std::time::Duration;
+use tickets::Tickets;
+use total_order::TotalOrder;
 use totem_core::member;
 
 /// The number for rules of the test itself.
-pub(super) const OWN_RULE: u8 = 0;
+pub(crate) const OWN_RULE: u8 = 0;
 
 /// A broken invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -92,8 +109,8 @@ const RULES_OF_PLANS: [u8; 5] = [6, 9, 10, 13, 14];
 
 /// Checks the invariants after every step.
 #[derive(Debug)]
-pub(super) struct Checker {
-    pub(super) violations: Vec<Violation>,
+pub(crate) struct Checker {
+    pub(crate) violations: Vec<Violation>,
     instances: Instances,
     /// The coordinator and the version of the configuration that the limits of instances were read from.
     limits_from: Option<(NodeIx, Epoch)>,
@@ -101,29 +118,29 @@ pub(super) struct Checker {
     fenced: Vec<bool>,
     fenced_remotes: BTreeSet<String>,
     /// When which host was switched off, or reset itself.
-    pub(super) fencings: Vec<(Duration, String)>,
-    pub(super) marks: Marks,
-    pub(super) tickets: Tickets,
-    pub(super) copies: EqualCopies,
-    pub(super) order: TotalOrder,
-    pub(super) pending_actions: PendingActions,
+    pub(crate) fencings: Vec<(Duration, String)>,
+    pub(crate) marks: Marks,
+    pub(crate) tickets: Tickets,
+    pub(crate) copies: EqualCopies,
+    pub(crate) order: TotalOrder,
+    pub(crate) pending_actions: PendingActions,
     overlaps: Overlaps,
     starts: Starts,
     joins: Joins,
     plans: Plans,
     steady: Steady,
-    pub(super) protocol_checker: ProtocolChecker,
+    pub(crate) protocol_checker: ProtocolChecker,
     /// Whether the cluster began with Pacemaker nodes.
-    pub(super) mixed: bool,
+    pub(crate) mixed: bool,
     /// Whether plans are made from a falsified status.
-    pub(super) has_wrong_plans: bool,
-    pub(super) refusals: Vec<harness_node::RefusedOperation>,
+    pub(crate) has_wrong_plans: bool,
+    pub(crate) refusals: Vec<harness_node::RefusedOperation>,
     /// When a node last woke by a timer, and how many did at that instant.
     woken: (Duration, u32),
 }
 
 impl Checker {
-    pub(super) fn new(cib: &Document, nodes: &[String]) -> Self {
+    pub(crate) fn new(cib: &Document, nodes: &[String]) -> Self {
         let mut instances = Instances::default();
         instances.configure(cib, calendar(Duration::ZERO));
         Checker {
@@ -152,47 +169,47 @@ impl Checker {
         }
     }
 
-    pub(super) fn broken(&mut self, time: Duration, invariant: u8, text: String) {
+    pub(crate) fn broken(&mut self, time: Duration, invariant: u8, text: String) {
         if !(self.has_wrong_plans && RULES_OF_PLANS.contains(&invariant)) {
             self.violations.push(Violation { time, invariant, text });
         }
     }
 
-    pub(super) fn own_rule(&mut self, time: Duration, text: String) {
+    pub(crate) fn own_rule(&mut self, time: Duration, text: String) {
         self.broken(time, OWN_RULE, text);
     }
 
-    pub(super) fn ring_changed(&mut self, node: NodeIx, now: Duration) {
+    pub(crate) fn ring_changed(&mut self, node: NodeIx, now: Duration) {
         self.ring_since[node] = now;
     }
 
     /// Whether a node has been in its ring for a while.
-    pub(super) fn has_settled(&self, node: NodeIx, now: Duration) -> bool {
+    pub(crate) fn has_settled(&self, node: NodeIx, now: Duration) -> bool {
         now >= self.ring_since[node] + SETTLING
     }
 
-    pub(super) fn fenced(&mut self, node: NodeIx) {
+    pub(crate) fn fenced(&mut self, node: NodeIx) {
         self.fenced[node] = true;
     }
 
-    pub(super) fn fenced_remote(&mut self, name: &str) {
+    pub(crate) fn fenced_remote(&mut self, name: &str) {
         self.fenced_remotes.insert(name.to_owned());
     }
 
-    pub(super) fn was_remote_fenced(&self, name: &str) -> bool {
+    pub(crate) fn was_remote_fenced(&self, name: &str) -> bool {
         self.fenced_remotes.contains(name)
     }
 
-    pub(super) fn was_fenced(&self, node: NodeIx) -> bool {
+    pub(crate) fn was_fenced(&self, node: NodeIx) -> bool {
         self.fenced[node]
     }
 
     /// A node's software starts. The others may only now receive messages that it sent before its last end.
-    pub(super) fn started(&mut self, node: NodeIx, name: &str) {
+    pub(crate) fn started(&mut self, node: NodeIx, name: &str) {
         self.starts.down(node, name);
     }
 
-    pub(super) fn down(&mut self, now: Duration, node: NodeIx, name: &str) {
+    pub(crate) fn down(&mut self, now: Duration, node: NodeIx, name: &str) {
         self.copies.down(node);
         self.overlaps.forget(node);
         self.protocol_checker.down(node);
@@ -201,11 +218,11 @@ impl Checker {
     }
 
     /// Checks the step invariants on an event of a controller.
-    pub(super) fn on_event(&mut self, now: Duration, at: NodeIx, host: &Host, event: &Event) {
+    pub(crate) fn on_event(&mut self, now: Duration, at: NodeIx, host: &Host, event: &Event) {
         if let (Event::Initiating { task, operation_key, .. }, Some(node)) = (event, host.node())
             && activates(task)
         {
-            if self.limits_from.replace((at, marks::epoch(node))) != self.limits_from {
+            if self.limits_from.replace((at, durability::epoch(node))) != self.limits_from {
                 self.instances.configure(node.cib(), calendar(now));
             }
             self.instances.note_order(changed(task, operation_key).unwrap_or_default());
@@ -223,7 +240,7 @@ impl Checker {
     }
 
     /// Checks the step invariants on a node's status, after every input to it.
-    pub(super) fn check_status(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
+    pub(crate) fn check_status(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
         if let Some(text) = check.starts.inspect(hosts, at) {
             check.broken(now, 6, text);
         }
@@ -240,20 +257,20 @@ impl Checker {
     }
 
     /// Declares these nodes fault-free from this time on.
-    pub(super) fn spare(&mut self, from: Duration, nodes: &[String], spared: &[String]) {
+    pub(crate) fn spare(&mut self, from: Duration, nodes: &[String], spared: &[String]) {
         let spared = nodes.iter().enumerate().filter(|(_, name)| spared.contains(name));
         self.steady = Steady::new(from, spared.map(|(at, name)| (name.clone(), at)).collect());
     }
 
     /// Invariant 10: a node has entered a ring.
-    pub(super) fn entered(&mut self, now: Duration, at: NodeIx, members: &[String]) {
+    pub(crate) fn entered(&mut self, now: Duration, at: NodeIx, members: &[String]) {
         if let Some(text) = self.steady.ring(now, at, members) {
             self.broken(now, 10, text);
         }
     }
 
     /// Invariant 10: a healthy node keeps its services. Invariant 3: no resource exceeds its limits.
-    pub(super) fn instances(&mut self, now: Duration, before: &Active, seen: &Active) {
+    pub(crate) fn instances(&mut self, now: Duration, before: &Active, seen: &Active) {
         if let Some(text) = self.steady.instances(now, seen) {
             self.broken(now, 10, text);
         }
@@ -263,7 +280,7 @@ impl Checker {
     }
 
     /// Invariant 3, for the instances that there would be if the ownership record had not refused an order.
-    pub(super) fn refused(&mut self, now: Duration, before: &Active, after: &Active) {
+    pub(crate) fn refused(&mut self, now: Duration, before: &Active, after: &Active) {
         if let Some(text) = self.instances.check(before, after) {
             self.broken(now, 3, format!("{text}, had the ownership record not refused the coordinator's order"));
         }
@@ -271,7 +288,7 @@ impl Checker {
 
     /// Invariant 11: a timer that was served does not stay due. On a machine the node would spin, and here time would
     /// stop advancing.
-    pub(super) fn wakes(&mut self, now: Duration, name: &str) {
+    pub(crate) fn wakes(&mut self, now: Duration, name: &str) {
         const AT_ONE_INSTANT: u32 = 10_000;
         self.woken = (now, if self.woken.0 == now { self.woken.1 + 1 } else { 0 });
         if self.woken.1 == AT_ONE_INSTANT {
@@ -280,7 +297,7 @@ impl Checker {
     }
 
     /// Invariant 12: checks an output of an emulated Pacemaker's ring member.
-    pub(super) fn pacemaker_receives(&mut self, now: Duration, hosts: &[Host], at: NodeIx, output: &member::Output) {
+    pub(crate) fn pacemaker_receives(&mut self, now: Duration, hosts: &[Host], at: NodeIx, output: &member::Output) {
         let names: Vec<(u32, &str)> = hosts.iter().map(|host| (host.config.id, host.name.as_str())).collect();
         if let Some(text) = self.protocol_checker.on_event(now, at, &names, output) {
             self.broken(now, 12, text);
@@ -288,7 +305,7 @@ impl Checker {
     }
 
     /// Invariant 12: a Pacemaker does not wait forever.
-    pub(super) fn pacemaker_waits(&mut self, now: Duration, hosts: &[Host], at: NodeIx) {
+    pub(crate) fn pacemaker_waits(&mut self, now: Duration, hosts: &[Host], at: NodeIx) {
         if let Some((question, id)) = self.protocol_checker.overdue(now, at) {
             let silent = hosts.iter().find(|host| host.config.id == id).map_or("", |host| &host.name);
             self.broken(now, 12, format!("{silent} leaves a {question} of Pacemaker on {} unanswered", hosts[at].name));
@@ -297,12 +314,12 @@ impl Checker {
 
     /// Whether Metronome's guarantees about versions and acknowledged changes hold for a node. Pacemaker's protocol
     /// does not make them.
-    pub(super) fn keeps_copies(&self, node: &Node) -> bool {
+    pub(crate) fn keeps_copies(&self, node: &Node) -> bool {
         !self.mixed || node.upgrade().confirmed > 1
     }
 
     /// Invariant 4: a stable ring has one coordinator.
-    pub(super) fn coordinators(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
+    pub(crate) fn coordinators(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
         let works = |h: &Host| {
             h.paused.is_none()
                 && h.node().is_some_and(|n| {
@@ -326,14 +343,14 @@ impl Checker {
     }
 
     /// Invariant 1: the order of the ring's deliveries.
-    pub(super) fn ordered(&mut self, now: Duration, node: NodeIx, order: &Order) {
+    pub(crate) fn ordered(&mut self, now: Duration, node: NodeIx, order: &Order) {
         if let Err(violation) = self.order.observe(node, order) {
             self.broken(now, 1, violation.to_string());
         }
     }
 
     /// Invariant 2: a copy is never replaced by an earlier one, and two copies of the same version are equal.
-    pub(super) fn copies(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
+    pub(crate) fn copies(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
         let Some(node) = hosts[at].node() else { return };
         check.marks.inspect(hosts[at].config.id, node);
         if hosts[at].disk.full {
@@ -348,8 +365,8 @@ impl Checker {
 }
 
 /// A virtual time in seconds since 1970.
-pub(super) fn calendar(now: Duration) -> i64 {
-    (super::build::EPOCH + now.as_secs()).cast_signed()
+pub(crate) fn calendar(now: Duration) -> i64 {
+    (crate::builder::EPOCH + now.as_secs()).cast_signed()
 }
 
 /// How many histories the status will have: one for each resource on each node.
@@ -359,7 +376,7 @@ fn history_size(cib: &Document, members: usize) -> usize {
 }
 
 /// Ids of all primitives.
-pub(super) fn primitives(cib: &Document) -> Vec<String> {
+pub(crate) fn primitives(cib: &Document) -> Vec<String> {
     resources(cib)
         .filter(|&n| cib.attr(n, "class") != Some("stonith"))
         .filter_map(|n| cib.id(n))
@@ -368,7 +385,7 @@ pub(super) fn primitives(cib: &Document) -> Vec<String> {
 }
 
 /// Ids of all fence devices.
-pub(super) fn switches(cib: &Document) -> Vec<String> {
+pub(crate) fn switches(cib: &Document) -> Vec<String> {
     let fencing = resources(cib).filter(|&n| cib.attr(n, "class") == Some("stonith"));
     fencing.filter_map(|n| cib.id(n)).map(str::to_owned).collect()
 }

@@ -6,8 +6,8 @@
 //!
 //! The constraints are read from the XML, independently of the scheduler.
 
-use super::NodeIx;
-use super::observe::base_name;
+use crate::NodeIx;
+use crate::world::observer::base_name;
 use cib_core::cib::pairs;
 use cib_core::rules::is_true;
 use cib_core::xml::{Document, XmlNode};
@@ -25,23 +25,23 @@ struct Change {
 }
 
 /// The primitive whose state an action changes.
-pub(super) fn changed<'k>(task: &str, key: &'k str) -> Option<&'k str> {
+pub(crate) fn changed<'k>(task: &str, key: &'k str) -> Option<&'k str> {
     let changes = matches!(task, "start" | "stop" | "promote" | "demote" | "migrate_to" | "migrate_from");
     key.strip_suffix("_0")?.strip_suffix(task)?.strip_suffix('_').filter(|_| changes).map(base_name)
 }
 
 /// The changes in flight, by coordinator, transition and action.
 #[derive(Debug, Default)]
-pub(super) struct Overlaps(BTreeMap<(NodeIx, i64, u32), Change>);
+pub(crate) struct Overlaps(BTreeMap<(NodeIx, i64, u32), Change>);
 
 impl Overlaps {
     /// A node's transitions are over: its software has ended, or it was elected anew.
-    pub(super) fn forget(&mut self, at: NodeIx) {
+    pub(crate) fn forget(&mut self, at: NodeIx) {
         self.0.retain(|(coordinator, ..), _| *coordinator != at);
     }
 
     /// Checks an event of a controller. Returns the violation, if any.
-    pub(super) fn on_event(&mut self, at: NodeIx, coordinator: &Node, event: &Event) -> Option<String> {
+    pub(crate) fn on_event(&mut self, at: NodeIx, coordinator: &Node, event: &Event) -> Option<String> {
         match event {
             Event::StateTransition { from: State::Election, to: State::Integration } => self.forget(at),
             Event::ActionEnded { number, action, .. } => _ = self.0.remove(&(at, *number, *action)),

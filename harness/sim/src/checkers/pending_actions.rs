@@ -5,7 +5,7 @@
 //! A cluster recovers from a missing answer by itself, only late. So without this checker, such a fault would go
 //! unnoticed.
 
-use super::NodeIx;
+use crate::NodeIx;
 use agents::standard::RunId;
 use policy_core::coordinator::controller::{ActionEnd, Event, State};
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,7 +33,7 @@ type ActionId = (NodeIx, i64, u32);
 
 /// All actions that have not ended, and everything that may delay them.
 #[derive(Debug, Default)]
-pub(super) struct PendingActions {
+pub(crate) struct PendingActions {
     open: BTreeMap<ActionId, PendingAction>,
     /// Those that have a timer, by the time at which they are overdue.
     deadlines: BTreeSet<(Duration, ActionId)>,
@@ -51,12 +51,12 @@ pub(super) struct PendingActions {
 
 impl PendingActions {
     /// Something has begun or stopped to keep a machine from working, or its clock has jumped.
-    pub(super) fn disturb(&mut self, now: Duration, machine: &str) {
+    pub(crate) fn disturb(&mut self, now: Duration, machine: &str) {
         self.disturbed.insert(machine.to_owned(), now);
     }
 
     /// A machine is paused or resumed.
-    pub(super) fn set_paused(&mut self, now: Duration, machine: &str, paused: bool) {
+    pub(crate) fn set_paused(&mut self, now: Duration, machine: &str, paused: bool) {
         self.disturb(now, machine);
         match paused {
             true => self.paused.insert(machine.to_owned()),
@@ -65,7 +65,7 @@ impl PendingActions {
     }
 
     /// Notes whether a node's ring delivers messages.
-    pub(super) fn note_ring(&mut self, now: Duration, at: NodeIx, machine: &str, is_settled: bool) {
+    pub(crate) fn note_ring(&mut self, now: Duration, at: NodeIx, machine: &str, is_settled: bool) {
         if is_settled {
             self.forming.remove(&at);
         } else if *self.forming.entry(at).or_insert(now) + WITHOUT_RING < now {
@@ -74,7 +74,7 @@ impl PendingActions {
     }
 
     /// An agent's run has begun.
-    pub(super) fn run_begins(
+    pub(crate) fn run_begins(
         &mut self,
         now: Duration,
         machine: &str,
@@ -88,7 +88,7 @@ impl PendingActions {
     }
 
     /// An agent's run has ended, or was killed.
-    pub(super) fn run_ends(&mut self, now: Duration, machine: &str, run: RunId) {
+    pub(crate) fn run_ends(&mut self, now: Duration, machine: &str, run: RunId) {
         if self.hanging.is_empty() {
             return;
         }
@@ -98,20 +98,20 @@ impl PendingActions {
     }
 
     /// A machine's software has ended, and the graph that it executed with it.
-    pub(super) fn down(&mut self, now: Duration, at: NodeIx, machine: &str) {
+    pub(crate) fn down(&mut self, now: Duration, at: NodeIx, machine: &str) {
         self.set_paused(now, machine, false);
         self.hanging.retain(|(m, _), _| m != machine);
         self.forget(at);
     }
 
     /// The executor of a remote host has ended. The host answers nothing until that is started again.
-    pub(super) fn executor_down(&mut self, now: Duration, machine: &str) {
+    pub(crate) fn executor_down(&mut self, now: Duration, machine: &str) {
         self.set_paused(now, machine, true);
         self.hanging.retain(|(m, _), _| m != machine);
     }
 
     /// A node is no longer the coordinator, or begins a new graph, which takes care of actions that have not ended.
-    pub(super) fn forget(&mut self, at: NodeIx) {
+    pub(crate) fn forget(&mut self, at: NodeIx) {
         self.open.retain(|(a, ..), _| *a != at);
         self.deadlines.retain(|(_, (a, ..))| *a != at);
     }
@@ -125,7 +125,7 @@ impl PendingActions {
     }
 
     /// Checks an event of the controller on the machine `me`. Returns the violation, if any.
-    pub(super) fn on_event(&mut self, now: Duration, at: NodeIx, me: &str, event: &Event) -> Option<String> {
+    pub(crate) fn on_event(&mut self, now: Duration, at: NodeIx, me: &str, event: &Event) -> Option<String> {
         match event {
             Event::Initiating { number, action, operation_key, node, awaited: true, within, .. } => {
                 let due = within.map(|within| now + within + LATE);
@@ -178,7 +178,7 @@ impl PendingActions {
     }
 
     /// Call this after every input to a node. Reports an action that its timer should have ended.
-    pub(super) fn overdue(&mut self, now: Duration, at: NodeIx, me: &str) -> Option<String> {
+    pub(crate) fn overdue(&mut self, now: Duration, at: NodeIx, me: &str) -> Option<String> {
         let &(_, name) = self.deadlines.iter().take_while(|(due, _)| *due < now).find(|(_, name)| name.0 == at)?;
         let pending = self.end(name)?;
         if self.kept(me, pending.asked) {

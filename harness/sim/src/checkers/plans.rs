@@ -1,7 +1,7 @@
 //! Invariant 9: a coordinator makes the same plan as `crm_simulate` from the same input, and not over and over.
 
-use super::NodeIx;
-use super::host::Host;
+use crate::NodeIx;
+use crate::world::host::Host;
 use cib_core::xml::{Document, Limits, XmlNode};
 use policy_core::scheduler::graph::{CompactGraph, ElementKind};
 use policy_core::scheduler::model::Model;
@@ -21,19 +21,19 @@ const WITHIN: Duration = Duration::from_secs(60);
 
 /// The plans that were checked.
 #[derive(Debug)]
-pub(super) struct Plans {
+pub(crate) struct Plans {
     /// For each node, its start and the number of its last plan.
     seen: Vec<Option<(u32, u32)>>,
     repeats: Repeats,
 }
 
 impl Plans {
-    pub(super) fn new(nodes: usize) -> Self {
+    pub(crate) fn new(nodes: usize) -> Self {
         Plans { seen: vec![None; nodes], repeats: Repeats::default() }
     }
 
     /// Call this after every input to a node. Returns the violation, if any.
-    pub(super) fn inspect(&mut self, now: Duration, host: &Host, at: NodeIx) -> Option<String> {
+    pub(crate) fn inspect(&mut self, now: Duration, host: &Host, at: NodeIx) -> Option<String> {
         let plan = host.node()?.plan()?;
         let name = (host.boot, plan.number);
         if self.seen[at].replace(name) == Some(name) {

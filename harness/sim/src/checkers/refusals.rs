@@ -1,6 +1,6 @@
 //! The ownership record in a simulation: reports what it refuses, and gives it wrong plans to refuse.
 
-use super::{Bug, NodeIx, Simulation};
+use crate::{Bug, NodeIx, Simulation};
 use agents::model::Role;
 use cib_core::xml::{Document, XmlNode};
 use harness_node::{Node, RefusedOperation, Work};
@@ -25,12 +25,12 @@ impl Simulation {
         })
     }
 
-    pub(super) fn is_status_falsified(&self) -> bool {
+    pub(crate) fn is_status_falsified(&self) -> bool {
         self.bug.is_some_and(|bug| Bug::OF_STATUS.contains(&bug))
     }
 
     /// Rule 3 for the coordinator: an order that only the record has kept from breaking it is a failure, too.
-    pub(super) fn judge_refusals(&mut self, at: NodeIx) {
+    pub(crate) fn judge_refusals(&mut self, at: NodeIx) {
         while let Some(refusal) = self.hosts[at].node.as_mut().and_then(|node| node.parts().1.poll_refusal()) {
             // The source of a migration is active until the target is.
             if refusal.task != "migrate_to" && (self.refusals_fail || self.bug.is_some()) && !self.is_status_falsified()
@@ -48,7 +48,7 @@ impl Simulation {
     }
 
     /// Makes some active resources look stopped to a scheduler run, and some lost nodes cleanly shut down.
-    pub(super) fn falsify_status(&mut self, work: &mut Work) {
+    pub(crate) fn falsify_status(&mut self, work: &mut Work) {
         // Beside an older release the record is off, and it knows nothing of a node that was lost with one.
         for host in self.hosts.iter_mut().filter(|host| host.had_no_record && !host.installing) {
             let status = host.node().map(Node::status);

@@ -2,13 +2,13 @@
 //!
 //! If the network is still split, each side has a coordinator and a CIB of its own, and each has to be settled.
 
-use super::NodeIx;
-use super::Simulation;
-use super::check::calendar;
-use super::histories::{active_by_history, histories, last_state};
-use super::host::{Host, Power};
-use super::instances;
-use super::observe::base_name;
+use crate::NodeIx;
+use crate::Simulation;
+use crate::checkers::calendar;
+use crate::checkers::histories::{active_by_history, histories, last_state};
+use crate::checkers::instances;
+use crate::world::host::{Host, Power};
+use crate::world::observer::base_name;
 use cib_core::patch::digest::fingerprint;
 use cib_core::xml::Document;
 use harness_node::Node;

@@ -1,16 +1,16 @@
 //! Checks that a coordinator starts, promotes and migrates nothing on a node whose request to shut down it has seen,
 //! nor on one that it has seen in standby ([CT-12.1] I3).
 
-use super::NodeIx;
-use super::host::Host;
-use super::instances::activates;
+use crate::NodeIx;
+use crate::checkers::instances::activates;
+use crate::world::host::Host;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::Event;
 use std::collections::BTreeSet;
 
 /// What each node has seen.
 #[derive(Debug, Default)]
-pub(super) struct Starts {
+pub(crate) struct Starts {
     seen: Vec<Seen>,
 }
 
@@ -27,12 +27,12 @@ struct Seen {
 }
 
 impl Starts {
-    pub(super) fn new(nodes: usize) -> Self {
+    pub(crate) fn new(nodes: usize) -> Self {
         Starts { seen: vec![Seen::default(); nodes] }
     }
 
     /// A machine's software has ended.
-    pub(super) fn down(&mut self, at: NodeIx, machine: &str) {
+    pub(crate) fn down(&mut self, at: NodeIx, machine: &str) {
         self.seen[at] = Seen::default();
         for seen in &mut self.seen {
             seen.leaving.remove(machine);
@@ -40,7 +40,7 @@ impl Starts {
     }
 
     /// Checks an event of a controller. Returns the violation, if any.
-    pub(super) fn on_event(&mut self, at: NodeIx, me: &str, event: &Event) -> Option<String> {
+    pub(crate) fn on_event(&mut self, at: NodeIx, me: &str, event: &Event) -> Option<String> {
         match event {
             Event::ShutdownAsked { node } => {
                 self.seen[at].leaving.insert(node.clone());
@@ -59,7 +59,7 @@ impl Starts {
     }
 
     /// Call this after every input to a node. Returns what is wrong with the starts that it ordered.
-    pub(super) fn inspect(&mut self, hosts: &[Host], at: NodeIx) -> Option<String> {
+    pub(crate) fn inspect(&mut self, hosts: &[Host], at: NodeIx) -> Option<String> {
         let node = hosts[at].node().filter(|n| n.is_dc())?;
         let seen = &mut self.seen[at];
         if std::mem::replace(&mut seen.changes, node.cib_changes()) != node.cib_changes() {

@@ -3,9 +3,9 @@
 //! The simulator is the client of `crm site ticket VERB ID`, so it knows the answer. A revocation is lost if most nodes
 //! have the ticket, or if a coordinator that has gained quorum since starts a resource on the strength of it.
 
-use super::marks::Mark;
-use super::scenario::Step;
-use super::{Kind, NodeIx, Simulation, Violation};
+use crate::checkers::durability::Mark;
+use crate::scenario::Step;
+use crate::{Kind, NodeIx, Simulation, Violation};
 use cib_core::cib::Operation;
 use cib_core::xml::Document;
 use harness_node::{Event, Request};
@@ -86,7 +86,7 @@ impl Command {
 }
 
 /// The arguments of `crm`, if a command line is a ticket command.
-pub(super) fn arguments(line: &str) -> Option<&str> {
+pub(crate) fn arguments(line: &str) -> Option<&str> {
     line.strip_prefix("crm ").filter(|rest| Command::parse(rest).is_some())
 }
 
@@ -116,24 +116,24 @@ struct Acknowledged {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Tickets {
+pub(crate) struct Tickets {
     sent: u64,
     unanswered: BTreeMap<u64, Unanswered>,
     acknowledged: Vec<Acknowledged>,
     /// Tickets may have been granted in a way that this checker does not see.
-    pub(super) untracked: bool,
+    pub(crate) untracked: bool,
 }
 
 impl Tickets {
     /// A node has lost its disk, so a quorum need not have one that knows of the revocations.
-    pub(super) fn erased(&mut self) {
+    pub(crate) fn erased(&mut self) {
         self.acknowledged.clear();
     }
 }
 
 impl Simulation {
     /// Turns a ticket command into a write that is answered. Other requests stay as they are.
-    pub(super) fn track_ticket(&mut self, at: NodeIx, request: Request) -> Request {
+    pub(crate) fn track_ticket(&mut self, at: NodeIx, request: Request) -> Request {
         let (hosts, tickets) = (&self.hosts, &mut self.check.tickets);
         let command = match &request {
             Request::Crm(line) => Command::parse(line),
@@ -161,7 +161,7 @@ impl Simulation {
     }
 
     /// Takes every event of a node. Returns whether it is the answer to a ticket command.
-    pub(super) fn check_tickets(&mut self, at: NodeIx, event: &Event) -> bool {
+    pub(crate) fn check_tickets(&mut self, at: NodeIx, event: &Event) -> bool {
         // A machine that returns to a snapshot repeats old commands, and takes its disk back.
         self.check.tickets.untracked |= self.hosts[at].reverted;
         match *event {

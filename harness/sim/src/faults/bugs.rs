@@ -1,4 +1,4 @@
-//! Deliberate bugs for the rules that [`Mutation`](super::Mutation), which cannot grow, does not break.
+//! Deliberate bugs for the rules that [`Mutation`](crate::Mutation), which cannot grow, does not break.
 
 use agents::standard::Exit;
 use harness_node::{Done, Work};
@@ -73,7 +73,7 @@ impl Bug {
     }
 
     /// Runs a computation of a node.
-    pub(super) fn perform(bug: Option<Bug>, mut work: Work) -> Done {
+    pub(crate) fn perform(bug: Option<Bug>, mut work: Work) -> Done {
         if let (Some(Bug::ExceedLimits), Some((cib, _))) = (bug, work.scheduled()) {
             let is_limit = |name| matches!(name, "clone-max" | "clone-node-max" | "promoted-max");
             let pairs = cib.descendants(cib.root()).filter(|&pair| cib.attr(pair, "name").is_some_and(is_limit));
@@ -98,13 +98,13 @@ impl Bug {
     }
 
     /// What a node is told of the end of an agent.
-    pub(super) fn report(bug: Option<Bug>, exit: Exit) -> Exit {
+    pub(crate) fn report(bug: Option<Bug>, exit: Exit) -> Exit {
         // The OCF codes for a promoted instance that works, and one that has failed.
         if bug == Some(Bug::InventFailures) && exit == Exit::code(8) { Exit::code(9) } else { exit }
     }
 
     /// Whether a Metronome node misses this output of its ring member.
-    pub(super) fn hides(self, output: &member::Output) -> bool {
+    pub(crate) fn hides(self, output: &member::Output) -> bool {
         let member::Output::Message { payload, .. } = output else { return false };
         self == Bug::IgnoreOffers && String::from_utf8_lossy(payload).contains("join_offer")
     }

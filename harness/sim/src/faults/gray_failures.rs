@@ -1,8 +1,9 @@
 //! Gray failures, drawn from a seed: false reports that a live member is unreachable, a stale node list, a full disk,
 //! an agent that fails in `notify`, VM pauses and snapshot rollbacks.
 
-use super::scenario::{AgentFault, At, Between, DiskFault, Event, Script, Step, Stretch};
-use super::{BuildError, Builder, NodeIx, SimEvent, Simulation, check};
+use crate::checkers;
+use crate::scenario::{AgentFault, At, Between, DiskFault, Event, Script, Step, Stretch};
+use crate::{BuildError, Builder, NodeIx, SimEvent, Simulation};
 use harness_node::NodeConfig;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
@@ -53,11 +54,11 @@ pub struct Ordinary {
 
 /// A schedule of gray failures.
 #[derive(Clone, Debug, Default)]
-pub(super) struct GraySchedule {
-    pub(super) events: Vec<At<Event>>,
-    pub(super) steps: Vec<At<Step>>,
+pub(crate) struct GraySchedule {
+    pub(crate) events: Vec<At<Event>>,
+    pub(crate) steps: Vec<At<Step>>,
     /// The members to which nothing happens.
-    pub(super) spared: Vec<String>,
+    pub(crate) spared: Vec<String>,
 }
 
 impl GraySchedule {
@@ -104,18 +105,18 @@ impl Ordinary {
     }
 
     /// Removes the faults that a cluster with these `totem` keys cannot tolerate.
-    pub(super) fn within(&self, totem: &[(String, String)]) -> Self {
+    pub(crate) fn within(&self, totem: &[(String, String)]) -> Self {
         let sealed = totem.iter().any(|(key, value)| key == "crypto_model" && value == "metronome");
         Ordinary { snapshot: if sealed { self.snapshot } else { 0 }, ..self.clone() }
     }
 
     /// When everything is repaired.
-    pub(super) fn end(&self) -> Duration {
+    pub(crate) fn end(&self) -> Duration {
         self.over() + REJOIN_TIME
     }
 
     /// Draws a schedule, which ends by repairing everything.
-    pub(super) fn gray_schedule(&self, seed: u64, nodes: &[String], resources: &[String]) -> GraySchedule {
+    pub(crate) fn gray_schedule(&self, seed: u64, nodes: &[String], resources: &[String]) -> GraySchedule {
         let mut rng = ChaCha8Rng::seed_from_u64(seed ^ 0x0da1_1900_0000_0000);
         let Some(one) = nodes.choose(&mut rng) else { return GraySchedule::default() };
         let mut plan = Plan { rng, pace: self.pace.max(1), nodes, resources, gray_schedule: GraySchedule::default() };
@@ -276,7 +277,7 @@ impl Script {
     /// The configuration is wrong.
     #[doc(alias = "with_gray_failures")]
     pub fn with_day(&self, seed: u64, kinds: &Ordinary) -> Result<Script, BuildError> {
-        let resources = check::primitives(&Builder::cib(&self.scenario.configuration)?);
+        let resources = checkers::primitives(&Builder::cib(&self.scenario.configuration)?);
         let gray_schedule = kinds.within(&self.scenario.totem).gray_schedule(seed, &self.scenario.nodes, &resources);
         let mut script = self.clone();
         script.scenario.events.extend(gray_schedule.events);
@@ -291,7 +292,7 @@ impl Script {
 
 impl Simulation {
     /// The network tells all others that nothing listens at a node's ports, and that its connections are closed.
-    pub(super) fn unreachable(&mut self, at: NodeIx) {
+    pub(crate) fn unreachable(&mut self, at: NodeIx) {
         for other in (0..self.hosts.len()).filter(|other| *other != at) {
             if self.hosts[other].paused.is_none() {
                 let id = NodeId(self.hosts[at].config.id);
@@ -305,9 +306,9 @@ impl Simulation {
     }
 
     /// From its next start on, a node knows only these members.
-    pub(super) fn list(&mut self, at: NodeIx, listed: &[String]) {
+    pub(crate) fn list(&mut self, at: NodeIx, listed: &[String]) {
         let links = self.network.links();
-        let addresses: Vec<IpAddr> = (0..links).map(|link| super::build::address_of(at, link).ip()).collect();
+        let addresses: Vec<IpAddr> = (0..links).map(|link| crate::builder::address_of(at, link).ip()).collect();
         let host = &mut self.hosts[at];
         let text = self.corosync.listing(at, listed);
         match NodeConfig::new(&host.name, &addresses, &text, host.config.epoch) {
@@ -317,12 +318,12 @@ impl Simulation {
                 }
                 host.config.totem = read.totem;
             }
-            Err(error) => self.note(Some(at), super::Kind::Fault, format!("cannot read its configuration: {error}")),
+            Err(error) => self.note(Some(at), crate::Kind::Fault, format!("cannot read its configuration: {error}")),
         }
     }
 
     /// Suspends a guest and its clock.
-    pub(super) fn suspend(&mut self, at: NodeIx, duration: Duration) {
+    pub(crate) fn suspend(&mut self, at: NodeIx, duration: Duration) {
         let host = &mut self.hosts[at];
         if host.node.is_some() && host.paused.is_none() {
             host.paused = Some(VecDeque::new());

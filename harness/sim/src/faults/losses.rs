@@ -1,7 +1,7 @@
 //! One machine after the other is lost, and comes back before the next one goes.
 
-use super::Builder;
-use super::scenario::{At, Event};
+use crate::Builder;
+use crate::scenario::{At, Event};
 use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
@@ -28,7 +28,7 @@ impl Builder {
     }
 
     /// The events of each loss, up to the return of its node.
-    pub(super) fn losses(&self, seed: u64) -> Vec<Vec<At<Event>>> {
+    pub(crate) fn losses(&self, seed: u64) -> Vec<Vec<At<Event>>> {
         if !self.single_losses {
             return Vec::new();
         }

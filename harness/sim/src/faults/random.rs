@@ -1,7 +1,7 @@
 //! Random faults: a list of events drawn from a seed. It is like the events of a scenario, so a failing run can be
 //! shortened by leaving events out and running it again.
 
-use super::scenario::{AgentFault, At, Between, DiskFault, Event, NetworkSetting, Stretch};
+use crate::scenario::{AgentFault, At, Between, DiskFault, Event, NetworkSetting, Stretch};
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 use rand::{Rng, RngExt, SeedableRng};

@@ -3,31 +3,31 @@
 //! Nobody takes the snapshot. The same seed gives the same run, so the simulation is run once more up to that moment,
 //! and the machine is taken from there.
 
-use super::scenario::{Event, Step};
-use super::{Builder, Kind, NodeIx, Simulation};
+use crate::scenario::{Event, Step};
+use crate::{Builder, Kind, NodeIx, Simulation};
 use std::time::Duration;
 
 /// An event that a test injected while the simulation ran.
 #[derive(Clone, Debug)]
-pub(super) enum Injected {
+pub(crate) enum Injected {
     Event(Event),
     Step(Step),
 }
 
 /// Everything needed to replay a simulation.
 #[derive(Debug)]
-pub(super) struct ReplayLog {
+pub(crate) struct ReplayLog {
     begin: Builder,
     /// Each with the number of steps before it, and its time.
     ordered: Vec<(u64, Duration, Injected)>,
 }
 
 impl ReplayLog {
-    pub(super) fn of(begin: Builder) -> Self {
+    pub(crate) fn of(begin: Builder) -> Self {
         ReplayLog { begin, ordered: Vec::new() }
     }
 
-    pub(super) fn note(&mut self, steps: u64, now: Duration, what: Injected) {
+    pub(crate) fn note(&mut self, steps: u64, now: Duration, what: Injected) {
         self.ordered.push((steps, now, what));
     }
 
@@ -49,8 +49,8 @@ impl ReplayLog {
 
 impl Simulation {
     /// Rolls a guest back to its state `age` ago.
-    pub(super) fn revert(&mut self, at: NodeIx, age: Duration) {
-        let runs = |host: &super::Host| host.node().is_some() && host.paused.is_none();
+    pub(crate) fn revert(&mut self, at: NodeIx, age: Duration) {
+        let runs = |host: &crate::Host| host.node().is_some() && host.paused.is_none();
         let time = self.now.checked_sub(age).filter(|_| !age.is_zero() && runs(&self.hosts[at]));
         let Some(then) = time.map(|time| self.replay_log.at(time).hosts.swap_remove(at)).filter(runs) else {
             return self.note(Some(at), Kind::Fault, "is not set back: its node does not run, or did not run then");

@@ -20,7 +20,7 @@ const EVERY: u64 = 40;
 
 /// The mutation of a node, with its state.
 #[derive(Debug)]
-pub(super) struct Tampering {
+pub(crate) struct Tampering {
     rule: Mutation,
     id: u32,
     names: BTreeMap<u32, String>,
@@ -35,13 +35,13 @@ pub(super) struct Tampering {
 }
 
 impl Tampering {
-    pub(super) fn new(rule: Mutation, id: u32, nodes: &[String]) -> Self {
+    pub(crate) fn new(rule: Mutation, id: u32, nodes: &[String]) -> Self {
         let names = (1..).zip(nodes.iter().cloned()).collect();
         Tampering { rule, id, names, seen: 0, ring: (0, Vec::new()), late: None, runs: BTreeSet::new() }
     }
 
     /// The node starts. Messages held back before are gone.
-    pub(super) fn starts(&mut self) {
+    pub(crate) fn starts(&mut self) {
         (self.late, self.runs) = (None, BTreeSet::new());
     }
 
@@ -52,7 +52,7 @@ impl Tampering {
     }
 
     /// Changes what the scheduler is to work on.
-    pub(super) fn plan(&self, work: &mut Work) {
+    pub(crate) fn plan(&self, work: &mut Work) {
         if self.rule == Mutation::StartAnywhere
             && let Some((stored, leaving)) = work.scheduled()
         {
@@ -62,7 +62,7 @@ impl Tampering {
     }
 
     /// Passes an output of the ring member to the services.
-    pub(super) fn deliver(&mut self, services: &mut Services, now: Duration, output: member::Output) {
+    pub(crate) fn deliver(&mut self, services: &mut Services, now: Duration, output: member::Output) {
         let member::Output::Message { from, payload, .. } = &output else {
             let is_view = matches!(output, member::Output::Synchronized(_) | member::Output::Quorum(_));
             if let member::Output::Configuration(change) = &output {
@@ -135,7 +135,7 @@ impl Tampering {
     }
 
     /// The node runs an agent. Returns a result if the agent is to end at once without doing anything.
-    pub(super) fn run_begins(&mut self, call: &Call) -> Option<Cue> {
+    pub(crate) fn run_begins(&mut self, call: &Call) -> Option<Cue> {
         let is_switch = call.agent.standard == Standard::Stonith;
         let is_hit = match self.rule {
             Mutation::ForgetFailures => call.interval_ms > 0,
@@ -152,7 +152,7 @@ impl Tampering {
     }
 
     /// An agent's run has ended. Returns the result to tell the node, if any.
-    pub(super) fn run_ends(&mut self, run: RunId, exit: Exit) -> Option<Exit> {
+    pub(crate) fn run_ends(&mut self, run: RunId, exit: Exit) -> Option<Exit> {
         match (self.runs.remove(&run), self.rule) {
             (true, Mutation::LoseResults) => None,
             // Exit code 8 means a promoted resource that works.

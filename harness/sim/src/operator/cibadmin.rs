@@ -1,7 +1,7 @@
 //! Executes a [`CibEdit`], with the requests that `cibadmin` sends.
 
-use super::scenario::CibEdit;
-use super::{Kind, NodeIx, Simulation};
+use crate::scenario::CibEdit;
+use crate::{Kind, NodeIx, Simulation};
 use cib_core::cib::{CallOptions, Operation, Request, Version};
 use cib_core::xml::Document;
 use rand::seq::IndexedRandom;
@@ -10,7 +10,7 @@ use rand::seq::IndexedRandom;
 const UPDATES_AHEAD: i32 = 1000;
 
 impl Simulation {
-    pub(super) fn edit_cib(&mut self, edit: &CibEdit) {
+    pub(crate) fn edit_cib(&mut self, edit: &CibEdit) {
         let serves = |&at: &NodeIx| {
             self.hosts[at].paused.is_none() && self.hosts[at].node().is_some_and(|node| node.cib_is_synchronized())
         };

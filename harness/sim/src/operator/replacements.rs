@@ -1,18 +1,18 @@
 //! Machines that are taken out of a simulated cluster, and new ones that take their names.
 
-use super::scenario::Event;
-use super::{Kind, NodeIx, Simulation};
+use crate::scenario::Event;
+use crate::{Kind, NodeIx, Simulation};
 
 impl Simulation {
     /// All other nodes take a node out of their lists. Its own list stays as it is.
-    pub(super) fn remove_machine(&mut self, at: NodeIx) {
+    pub(crate) fn remove_machine(&mut self, at: NodeIx) {
         self.corosync.removed.insert(at);
         self.distribute_node_list();
     }
 
     /// A new machine boots in place of this one: with its name and address, an empty disk, and an id that no node has
     /// had.
-    pub(super) fn add_machine(&mut self, at: NodeIx) {
+    pub(crate) fn add_machine(&mut self, at: NodeIx) {
         let name = self.hosts[at].name.clone();
         self.event(Event::Crash(name.clone()));
         self.event(Event::Erase(name));

@@ -2,7 +2,8 @@
 //!
 //! The simulator does no I/O, so the commands themselves come from a [`Launcher`]. `metronome simulate` has one.
 
-use super::{Kind, NodeIx, SimEvent, Simulation, tickets};
+use crate::checkers::tickets;
+use crate::{Kind, NodeIx, SimEvent, Simulation};
 use harness_node::{Request, Services, ServicesOutput};
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
@@ -79,17 +80,17 @@ impl Queued {
 }
 
 /// The tool that runs, and those that wait for it.
-pub(super) struct Tools {
+pub(crate) struct Tools {
     launcher: Option<Launcher>,
     queue: VecDeque<Queued>,
 }
 
 impl Tools {
-    pub(super) fn new(launcher: Option<Launcher>) -> Tools {
+    pub(crate) fn new(launcher: Option<Launcher>) -> Tools {
         Tools { launcher, queue: VecDeque::new() }
     }
 
-    pub(super) fn handle_output(&mut self, at: NodeIx, output: &ServicesOutput) {
+    pub(crate) fn handle_output(&mut self, at: NodeIx, output: &ServicesOutput) {
         if let Some(running) = self.queue.front_mut().filter(|running| running.node == at) {
             running.tool().handle_output(output);
         }
@@ -104,7 +105,7 @@ impl Simulation {
         self.index(node).map(|at| self.queue_tool(at, tool)).is_some()
     }
 
-    pub(super) fn launch(&mut self, at: NodeIx, line: &str) {
+    pub(crate) fn launch(&mut self, at: NodeIx, line: &str) {
         if let Some(arguments) = tickets::arguments(line) {
             return self.ask(at, Request::Crm(arguments.to_owned()));
         }
@@ -124,7 +125,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn resume_tool(&mut self) {
+    pub(crate) fn resume_tool(&mut self) {
         let Some(running) = self.tools.queue.front_mut() else { return };
         let (at, host) = (running.node, &mut self.hosts[running.node]);
         if host.paused.is_some() {

@@ -1,10 +1,11 @@
 //! Upgrades of nodes in a simulation.
 
-use super::driver::Input;
-use super::host::Power;
-use super::scenario::{Event, Step};
-use super::snapshots::Injected;
-use super::{Kind, NodeIx, SimEvent, Simulation, pacemaker};
+use crate::faults::snapshots::Injected;
+use crate::scenario::{Event, Step};
+use crate::world::driver::Input;
+use crate::world::host::Power;
+use crate::world::pacemaker;
+use crate::{Kind, NodeIx, SimEvent, Simulation};
 use harness_node::NodeConfig;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use std::time::Duration;
 const INSTALL: Duration = Duration::from_secs(5);
 
 /// Gives a node a release whose newest message format is `newest`.
-pub(super) fn install(config: &mut NodeConfig, newest: u32) {
+pub(crate) fn install(config: &mut NodeConfig, newest: u32) {
     let this = NodeConfig::of(config.totem.clone(), &config.name, config.epoch);
     let was_pacemaker = pacemaker::is_installed(config);
     config.formats = newest.min(*this.formats.start())..=newest.min(*this.formats.end());
@@ -39,7 +40,7 @@ impl Simulation {
         up.peek().is_some() && up.all(|node| node.upgrade().confirmed == format)
     }
 
-    pub(super) fn release(&mut self, step: Step) {
+    pub(crate) fn release(&mut self, step: Step) {
         let text = step.to_string();
         match step {
             Step::Upgrade(name) => self.on_node(&name, &text, |s, at| s.reinstall(at, u32::MAX)),
@@ -92,7 +93,7 @@ impl Simulation {
     }
 
     /// The software of a node has ended, perhaps to get another release.
-    pub(super) fn installed(&mut self, at: NodeIx) {
+    pub(crate) fn installed(&mut self, at: NodeIx) {
         if std::mem::take(&mut self.hosts[at].installing) && self.hosts[at].power == Power::Ended {
             let again = Event::Boot(self.hosts[at].name.clone());
             self.schedule(self.now + INSTALL, SimEvent::Script(Box::new(again)));

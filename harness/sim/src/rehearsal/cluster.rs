@@ -6,7 +6,7 @@ use super::input::{Input, configured, elements, option, read_model, words};
 use super::known_agents::{self, Fact};
 use super::recorded::{self, Restriction};
 use super::{RehearsalError, startup, unchecked};
-use crate::instances::Instances;
+use crate::checkers::instances::Instances;
 use crate::scenario::{AgentFault, At, Event, Remote, Script, Step};
 use cib_core::rules::{DateTime, parse_boolean, parse_interval};
 use cib_core::xml::Document;
@@ -237,9 +237,9 @@ impl Cluster {
             assumptions.push(format!("Each node has a watchdog with a timeout of {} s.", timeout.as_secs_f64()));
         }
         if elements(given, "date_expression").is_empty() {
-            self.date = crate::build::EPOCH.cast_signed();
+            self.date = crate::builder::EPOCH.cast_signed();
         } else {
-            let offset = self.date - crate::build::EPOCH.cast_signed();
+            let offset = self.date - crate::builder::EPOCH.cast_signed();
             let set = |node: &String| At { time: Duration::ZERO, what: Event::Calendar(node.clone(), offset), line: 0 };
             scenario.events.extend(scenario.nodes.iter().map(set));
             assumptions.push(format!("Rules see the date {}, in UTC.", DateTime::from_epoch(self.date, 0)));

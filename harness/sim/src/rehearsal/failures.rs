@@ -2,7 +2,7 @@
 
 use super::cluster::Cluster;
 use super::{MAX_RUNS, MAX_WORK, Rehearsal, RehearsalError, Run};
-use crate::instances::Active;
+use crate::checkers::instances::Active;
 use crate::scenario::{AgentFault, ArbiterFault, Between, Event, ProcessFault, Step, Stretch};
 use crate::{Faults, Simulation};
 use agents::model::Role;

@@ -76,7 +76,7 @@ impl Input {
         }
         let ring = rehearsal.corosync.as_deref().map(Ring::read).transpose()?.unwrap_or_default();
         let recorded = cib.attr(cib.root(), "execution-date").and_then(|date| date.parse().ok());
-        let date = recorded.or(rehearsal.date).unwrap_or(crate::build::EPOCH.cast_signed()).clamp(0, i32::MAX.into());
+        let date = recorded.or(rehearsal.date).unwrap_or(crate::builder::EPOCH.cast_signed()).clamp(0, i32::MAX.into());
         let model = read_model(&cib, date)?;
         let (mut listed, mut assumptions, mut general) = (ring.members(), Vec::new(), Vec::new());
         if listed.is_empty() {

@@ -6,7 +6,7 @@ use super::failures::Injection;
 use super::view::View;
 use super::{Problem, Run};
 use crate::Simulation;
-use crate::instances::Active;
+use crate::checkers::instances::Active;
 use policy_core::scheduler::graph::ElementKind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

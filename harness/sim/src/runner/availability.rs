@@ -1,6 +1,6 @@
 //! The two rules that most services need: bounded downtime, and at most one active instance.
 
-use super::{BuildError, Builder, World};
+use crate::{BuildError, Builder, World};
 use cib_core::Document;
 use cib_core::cib::Version;
 use cib_core::rules::is_true;

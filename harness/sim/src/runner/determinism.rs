@@ -1,22 +1,22 @@
 //! Checks that a run of a test repeats. One that does not has no seed to replay.
 
-use super::trial::Broken;
-use super::{BuildError, Simulation};
+use crate::runner::Broken;
+use crate::{BuildError, Simulation};
 
 /// How often a pass and a failure are run. An order of two things is the same by chance in every second run.
 const RUNS_OF_PASS: usize = 4;
 const RUNS_OF_FAILURE: usize = 10;
 
 /// What users must look for.
-pub(super) const CAUSES: &str = "The usual causes are the real clock, random numbers, the order of a HashMap, threads, \
+pub(crate) const CAUSES: &str = "The usual causes are the real clock, random numbers, the order of a HashMap, threads, \
     `select!` without `biased`, several tasks that wait on one `tokio::sync::watch`, and state that outlives a run.";
 
 /// A simulation at its end, and what has gone wrong in it.
-pub(super) type Ended = (Simulation, Option<Broken>);
+pub(crate) type Ended = (Simulation, Option<Broken>);
 
 /// Repeats a run. Returns one of the repetitions, and the first difference between two. With `must_fail`, a pass is a
 /// difference too.
-pub(super) fn repeat(
+pub(crate) fn repeat(
     must_fail: bool,
     run: impl Fn() -> Result<Ended, BuildError>,
 ) -> Result<(Ended, Option<String>), BuildError> {

@@ -1,8 +1,14 @@
 //! Runs a test with many seeds. The first failure is shortened, and reported with the command that repeats it.
 
-use super::scenario::{At, Event, at};
-use super::shrinking::shorten;
-use super::{BuildError, Builder, Line, Ordinary, Simulation, check, determinism};
+mod availability;
+pub(crate) mod determinism;
+pub(crate) mod rules;
+pub(crate) mod sometimes;
+
+use crate::checkers;
+use crate::scenario::{At, Event, at};
+use crate::search::shrinking::shorten;
+use crate::{BuildError, Builder, Line, Ordinary, Simulation};
 use std::ops::RangeInclusive;
 use std::panic::{self, AssertUnwindSafe, Location};
 use std::sync::{Mutex, PoisonError};
@@ -10,11 +16,11 @@ use std::time::Duration;
 use std::{fmt, iter, thread};
 
 /// The environment variable that selects a single seed.
-pub(super) const SEED: &str = "METRONOME_SEED";
+pub(crate) const SEED: &str = "METRONOME_SEED";
 /// How long a cluster has to settle after the last event.
 const SETTLE_TIME: Duration = Duration::from_secs(180);
 /// The same for programs alone: a machine boots, and the members find each other.
-pub(super) const FLEET_SETTLE_TIME: Duration = Duration::from_secs(20);
+pub(crate) const FLEET_SETTLE_TIME: Duration = Duration::from_secs(20);
 /// How many shorter lists of events are tried.
 const TRIES: usize = 60;
 /// How many of the last lines of the timeline are reported.
@@ -36,21 +42,21 @@ pub struct Failure {
     /// The number of the run, from 1, if a search has found it.
     pub run: Option<usize>,
     /// How many events were drawn.
-    pub(super) drawn: usize,
+    pub(crate) drawn: usize,
     /// When everything was repaired, if the shrunk schedule leaves that out.
-    pub(super) repaired: Option<Duration>,
+    pub(crate) repaired: Option<Duration>,
     /// The faults of a search.
-    pub(super) injected: Vec<String>,
+    pub(crate) injected: Vec<String>,
     /// The value of [`SEED`] that repeats it.
-    pub(super) selection: String,
+    pub(crate) selection: String,
     /// How two repetitions differ.
-    pub(super) difference: Option<String>,
-    pub(super) moments: Vec<String>,
-    pub(super) test: Option<String>,
+    pub(crate) difference: Option<String>,
+    pub(crate) moments: Vec<String>,
+    pub(crate) test: Option<String>,
 }
 
 impl Failure {
-    pub(super) fn new<'a>(seed: u64, broken: Broken, lines: impl DoubleEndedIterator<Item = &'a Line>) -> Self {
+    pub(crate) fn new<'a>(seed: u64, broken: Broken, lines: impl DoubleEndedIterator<Item = &'a Line>) -> Self {
         let mut moments: Vec<_> = lines.rev().take(TIMELINE_LINES).map(ToString::to_string).collect();
         moments.reverse();
         Failure {
@@ -144,19 +150,19 @@ impl fmt::Debug for TestError {
 }
 
 /// The first thing that went wrong.
-pub(super) struct Broken {
-    pub(super) time: Duration,
-    pub(super) what: String,
+pub(crate) struct Broken {
+    pub(crate) time: Duration,
+    pub(crate) what: String,
     /// The safety invariant, and the rule of the test.
-    pub(super) rule: (u8, Option<&'static Location<'static>>),
+    pub(crate) rule: (u8, Option<&'static Location<'static>>),
     /// Whether only the end of the run shows it.
     at_end: bool,
 }
 
 #[cfg(feature = "programs")]
 impl Broken {
-    pub(super) fn at_end(simulation: &Simulation, what: String) -> Self {
-        Broken { time: simulation.now(), what, rule: (check::OWN_RULE, None), at_end: true }
+    pub(crate) fn at_end(simulation: &Simulation, what: String) -> Self {
+        Broken { time: simulation.now(), what, rule: (checkers::OWN_RULE, None), at_end: true }
     }
 }
 
@@ -200,7 +206,7 @@ impl Builder {
     }
 
     /// Runs the seeds, and then `search` with the first one.
-    pub(super) fn run_seeds<T>(
+    pub(crate) fn run_seeds<T>(
         mut self,
         search: impl FnOnce(&Self, u64) -> Result<T, TestError>,
     ) -> Result<T, TestError> {
@@ -266,7 +272,7 @@ impl Builder {
     }
 
     /// The times of the test's own events.
-    pub(super) fn own_events(&self) -> impl Iterator<Item = Duration> {
+    pub(crate) fn own_events(&self) -> impl Iterator<Item = Duration> {
         let times = self.events.iter().map(|event| event.time);
         #[cfg(feature = "programs")]
         let times = times.chain(self.programs.deploys.end(self.nodes.len()));
@@ -303,7 +309,7 @@ impl Builder {
     }
 
     /// What is wrong at the end of a run.
-    pub(super) fn judge(&self, simulation: &mut Simulation, must_settle: bool) -> Option<Broken> {
+    pub(crate) fn judge(&self, simulation: &mut Simulation, must_settle: bool) -> Option<Broken> {
         #[cfg(feature = "programs")]
         if must_settle {
             simulation.await_readmission(FLEET_SETTLE_TIME);
@@ -311,13 +317,13 @@ impl Builder {
         let now = simulation.now();
         if let Some(v) = simulation.violations().first() {
             let engine = format!("safety invariant {} is broken: {}", v.invariant, v.text);
-            let what = if v.invariant == check::OWN_RULE { v.text.clone() } else { engine };
+            let what = if v.invariant == checkers::OWN_RULE { v.text.clone() } else { engine };
             return Some(Broken { time: now, what, rule: (v.invariant, simulation.broken_rule), at_end: false });
         }
         let settle_failure = simulation.unsettled().filter(|_| must_settle).map(|(n, what)| ((n, None), what));
         let lasting = || {
             let looks = self.finally.iter().find_map(|rule| Some((rule.place, rule.inspect(simulation)?)));
-            looks.map(|(place, what)| ((check::OWN_RULE, Some(place)), what))
+            looks.map(|(place, what)| ((checkers::OWN_RULE, Some(place)), what))
         };
         settle_failure.or_else(lasting).map(|(rule, what)| Broken { time: now, what, rule, at_end: true })
     }
@@ -433,7 +439,7 @@ mod tests {
         });
         let Err(TestError::Failure(failure)) = test.clone().seeds(20).run() else { panic!("some node is lost") };
         let text = failure.to_string();
-        assert!(failure.what.contains("trial.rs:") && failure.what.ends_with("started 2 times"), "{text}");
+        assert!(failure.what.contains(concat!(file!(), ":")) && failure.what.ends_with("started 2 times"), "{text}");
         assert!(failure.story.len() < failure.drawn && failure.story.len() <= 3, "{text}");
         assert!(text.contains(&format!("METRONOME_SEED={} cargo test ", failure.seed)), "{text}");
         let mut again = test;

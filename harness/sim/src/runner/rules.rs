@@ -1,6 +1,6 @@
 //! The test's own rules, which must hold after every event or at the end.
 
-use super::{Command, NodeIx, Simulation};
+use crate::{Command, NodeIx, Simulation};
 use agents::model::Role;
 use std::any::Any;
 use std::fmt;
@@ -38,7 +38,7 @@ impl<'a> World<'a> {
     fn active(&self, resource: &str, promoted: bool) -> Vec<&'a str> {
         self.0.known.resource(resource).unwrap_or_else(|error| panic!("{error}"));
         let wanted = |i: &agents::model::Instance<'_>| {
-            super::observe::base_name(i.resource) == resource && (!promoted || i.role == Role::Promoted)
+            crate::world::observer::base_name(i.resource) == resource && (!promoted || i.role == Role::Promoted)
         };
         self.0.world.instances().filter(wanted).map(|i| i.node).collect()
     }
@@ -54,7 +54,7 @@ impl<'a> World<'a> {
     /// If no node has this name. In a rule, that counts as a failure of the rule.
     pub fn is_up(&self, node: &str) -> bool {
         let host = &self.0.hosts[self.index(node)];
-        host.power == super::host::Power::On && host.paused.is_none()
+        host.power == crate::world::host::Power::On && host.paused.is_none()
     }
 
     /// Whether a node is up and belongs to a majority.
@@ -74,7 +74,7 @@ impl<'a> World<'a> {
         self.0.hosts.iter().filter(|h| h.node().is_some_and(|n| n.is_dc())).map(|h| h.name.as_str()).collect()
     }
 
-    /// The value of this type that [`Builder::shared`](super::Builder::shared) has made for this run.
+    /// The value of this type that [`Builder::shared`](crate::Builder::shared) has made for this run.
     ///
     /// # Panics
     /// There is nothing of this type.
@@ -136,8 +136,8 @@ impl<E: fmt::Display> Verdict for Result<(), E> {
 
 /// A rule, with its place in the test's source.
 #[derive(Clone)]
-pub(super) struct Rule {
-    pub(super) place: &'static Location<'static>,
+pub(crate) struct Rule {
+    pub(crate) place: &'static Location<'static>,
     inspect: Arc<Check>,
 }
 
@@ -155,7 +155,7 @@ impl fmt::Debug for Rule {
 }
 
 impl Rule {
-    pub(super) fn new<V: Verdict>(
+    pub(crate) fn new<V: Verdict>(
         place: &'static Location<'static>,
         rule: impl Fn(&World<'_>) -> V + Send + Sync + 'static,
     ) -> Self {
@@ -163,7 +163,7 @@ impl Rule {
     }
 
     /// Checks the rule now. Returns the violation, if any.
-    pub(super) fn inspect(&self, simulation: &Simulation) -> Option<String> {
+    pub(crate) fn inspect(&self, simulation: &Simulation) -> Option<String> {
         // A failed assertion counts as a result, too.
         let answer = catch_unwind(AssertUnwindSafe(|| (self.inspect)(&World(simulation))));
         let wrong = answer.unwrap_or_else(|panic| {
@@ -176,7 +176,7 @@ impl Rule {
 
 impl Simulation {
     /// Checks the rules that must always hold. Called after every event.
-    pub(super) fn check_rules(&mut self) {
+    pub(crate) fn check_rules(&mut self) {
         if !self.check.violations.is_empty() {
             return;
         }

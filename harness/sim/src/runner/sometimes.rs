@@ -1,14 +1,14 @@
 //! Conditions that some run of a test must reach.
 
-use super::rules::Rule;
-use super::{Builder, TestError, World};
+use crate::runner::rules::Rule;
+use crate::{Builder, TestError, World};
 use std::fmt;
 use std::panic::{Location, RefUnwindSafe, UnwindSafe};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 #[derive(Clone)]
-pub(super) struct Sometimes {
+pub(crate) struct Sometimes {
     name: String,
     place: &'static Location<'static>,
     holds: Arc<dyn Fn(&World<'_>) -> bool + Send + Sync>,
@@ -35,7 +35,7 @@ impl Builder {
     }
 
     /// Has the runs watch the conditions. The result reports the first that none of them has reached so far.
-    pub(super) fn watch_conditions(&mut self) -> impl FnOnce() -> Result<(), TestError> + use<> {
+    pub(crate) fn watch_conditions(&mut self) -> impl FnOnce() -> Result<(), TestError> + use<> {
         let mut watched = Vec::new();
         for Sometimes { name, place, holds } in std::mem::take(&mut self.sometimes) {
             let reached = Arc::new(AtomicBool::new(false));

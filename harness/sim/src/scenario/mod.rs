@@ -56,12 +56,13 @@
 mod cib_edit;
 mod event;
 mod parse;
+pub(crate) mod run;
 mod script;
 mod supervision;
 mod words;
 mod write;
 
-pub use crate::arbiter::ArbiterFault;
+pub use crate::world::arbiter::ArbiterFault;
 pub use cib_edit::CibEdit;
 pub use parse::parse;
 pub use script::{Script, Step};

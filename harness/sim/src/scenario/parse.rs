@@ -3,7 +3,7 @@
 use super::event::event;
 use super::words::Words;
 use super::{At, Condition, Invariant, NetworkSetting, Recovery, Remote, Scenario, ScenarioError, Script};
-use crate::network::MAX_LINKS;
+use crate::world::network::MAX_LINKS;
 use crate::{Bug, Mutation};
 
 const STATEMENTS: &str = "'title', 'seed', 'nodes', 'remote', 'guest', 'links', 'link', 'totem', 'quorum', 'votes', \

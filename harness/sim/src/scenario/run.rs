@@ -1,7 +1,7 @@
 //! Runs a scenario to its end and checks the result.
 
-use super::scenario::{At, Condition, Event, Invariant, Recovery, Scenario, Script};
-use super::{BuildError, Builder, Faults, Line, Mutation, Simulation};
+use crate::scenario::{At, Condition, Event, Invariant, Recovery, Scenario, Script};
+use crate::{BuildError, Builder, Faults, Line, Mutation, Simulation};
 use std::time::Duration;
 
 /// What broke a run.
@@ -99,7 +99,7 @@ impl Script {
             (Some(events), _) => events.clone(),
             (None, Some(faults)) => {
                 let doc = Builder::cib(&scenario.configuration)?;
-                let (resources, switches) = (super::check::primitives(&doc), super::check::switches(&doc));
+                let (resources, switches) = (crate::checkers::primitives(&doc), crate::checkers::switches(&doc));
                 faults.plan(seed, &scenario.nodes, scenario.links, &resources, &switches)
             }
             (None, None) => Vec::new(),
@@ -210,13 +210,13 @@ fn builder(script: &Script, seed: u64, options: &RunOptions, extra: &[At<Event>]
     builder.events(scenario.events.iter().cloned()).events(extra.iter().cloned())
 }
 
-pub(super) fn last_event(script: &Script, extra: &[At<Event>]) -> Duration {
+pub(crate) fn last_event(script: &Script, extra: &[At<Event>]) -> Duration {
     let events = script.scenario.events.iter().chain(extra).map(|e| e.time);
     events.chain(script.steps.iter().map(|s| s.time)).max().unwrap_or_default()
 }
 
 /// The end of a run: as the file says, or a while after the last event or expectation.
-pub(super) fn end_of(script: &Script, extra: &[At<Event>]) -> Duration {
+pub(crate) fn end_of(script: &Script, extra: &[At<Event>]) -> Duration {
     let scenario = &script.scenario;
     let expectations = scenario.expectations.iter().map(|e| e.time).chain(script.confirmed.iter().map(|c| c.time));
     let last = expectations.fold(last_event(script, extra), Duration::max);
@@ -233,7 +233,7 @@ enum Expected<'s> {
 
 /// Runs to the end, or until something is broken. A cluster that has to settle is also checked some time before the
 /// end, and must stay settled.
-pub(super) fn play(script: &Script, simulation: &mut Simulation, end: Duration, settles: bool) -> Option<Broken> {
+pub(crate) fn play(script: &Script, simulation: &mut Simulation, end: Duration, settles: bool) -> Option<Broken> {
     let scenario = &script.scenario;
     let mut rest = settles.then(|| end.saturating_sub(STAYS));
     let mut watches = Watches::new(scenario);

@@ -4,8 +4,9 @@ use super::parse::{node, statement};
 use super::words::Words;
 use super::write::span;
 use super::{ArbiterFault, At, CibEdit, ProcessFault, Scenario, ScenarioError, Supervision};
+use crate::Bug;
 use crate::tools::{self, Launcher};
-use crate::{Bug, pacemaker};
+use crate::world::pacemaker;
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 use std::time::Duration;
@@ -438,7 +439,7 @@ mod tests {
         let wrong = |text: &str| Script::read(text).unwrap_err().to_string();
         assert_eq!(wrong("nodes a\nat 5s upgrade x\n"), "2:15: expected a node (a), found 'x'");
         assert!(wrong("nodes a\nat 5s confirm\n").starts_with("2:14: expected 'upgrade'"));
-        let old = super::super::parse(text).unwrap_err().to_string();
+        let old = crate::parse(text).unwrap_err().to_string();
         assert!(old.contains("Script::read"), "{old}");
     }
 }

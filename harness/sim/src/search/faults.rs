@@ -1,7 +1,8 @@
 //! The faults and operator commands that a search injects.
 
+use crate::checkers;
 use crate::scenario::Script;
-use crate::{BuildError, Builder, check};
+use crate::{BuildError, Builder};
 
 /// Whom a kind of fault hits: each of them in turn, or all members at once.
 #[derive(Clone, Copy)]
@@ -85,8 +86,8 @@ pub(super) fn all(script: &Script) -> Result<Vec<Fault>, BuildError> {
             Member | AllMembers => scenario.nodes.clone(),
             Cluster => vec![String::new()],
             RemoteHost => remotes.clone(),
-            Primitive => check::primitives(&cib).into_iter().filter(|id| !remotes.contains(id)).collect(),
-            FenceDevice => check::switches(&cib),
+            Primitive => checkers::primitives(&cib).into_iter().filter(|id| !remotes.contains(id)).collect(),
+            FenceDevice => checkers::switches(&cib),
             Ticket => cib.descendants(cib.root()).filter_map(|it| cib.attr(it, "ticket")).map(str::to_owned).collect(),
         };
         for names in names.chunks(if matches!(target, AllMembers) { names.len() } else { 1 }) {

@@ -1,7 +1,7 @@
 //! Shrinks a failing scenario as a whole, by delta debugging on its text: events, steps, resources, options and nodes.
 
-use super::run::{Broken, Outcome, RunOptions};
-use super::scenario::{ArbiterFault, DiskFault, Event, NetworkSetting, Script, Step};
+use crate::scenario::run::{Broken, Outcome, RunOptions};
+use crate::scenario::{ArbiterFault, DiskFault, Event, NetworkSetting, Script, Step};
 use std::collections::BTreeSet;
 
 impl Broken {

@@ -26,16 +26,19 @@
 
 mod bases;
 mod faults;
+mod minimize;
 mod points;
 #[cfg(feature = "programs")]
 mod programs;
 mod run;
+pub(crate) mod shrinking;
+mod swarm;
 
 #[cfg(feature = "programs")]
 pub use programs::Coverage;
 
-use super::scenario::Script;
-use super::{Broken, BuildError};
+use crate::scenario::Script;
+use crate::{Broken, BuildError};
 use faults::Fault;
 use points::{Point, Situation};
 use rand::SeedableRng;

@@ -3,7 +3,7 @@
 use super::Finding;
 use super::faults::{Fault, LAST};
 use super::points::Point;
-use crate::run::{end_of, last_event, play};
+use crate::scenario::run::{end_of, last_event, play};
 use crate::scenario::{Condition, Script};
 use crate::{Broken, BuildError, RunOptions, Simulation};
 use std::collections::BTreeSet;

@@ -1,7 +1,7 @@
 //! Shrinks a failing run by removing events as long as it still fails.
 
-use super::run::{Broken, RunOptions, end_of};
-use super::scenario::{At, Event, Scenario, Script};
+use crate::scenario::run::{Broken, RunOptions, end_of};
+use crate::scenario::{At, Event, Scenario, Script};
 use std::time::Duration;
 
 /// Events within this time of the last one repair everything. Without them no run could settle, and every one would
@@ -40,7 +40,7 @@ impl Script {
 
 /// Leaves events out as long as the run `still_fails`. With `keep_repairs`, it fails because the cluster does not
 /// settle, so the repairing events are kept.
-pub(super) fn shorten(
+pub(crate) fn shorten(
     events: &[At<Event>],
     keep_repairs: bool,
     tries: usize,

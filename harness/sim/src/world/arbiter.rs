@@ -2,8 +2,8 @@
 //!
 //! The arbiter is on a network of its own: partitions of the ring do not affect it.
 
-use super::host::Power;
-use super::{Kind, NodeIx, SimEvent, Simulation};
+use crate::world::host::Power;
+use crate::{Kind, NodeIx, SimEvent, Simulation};
 use bytes::Bytes;
 use rand::RngExt;
 use std::collections::{BTreeMap, VecDeque};
@@ -54,7 +54,7 @@ impl fmt::Display for ArbiterFault {
 
 /// What travels on a connection. The first three go to the arbiter.
 #[derive(Debug)]
-pub(super) enum Segment {
+pub(crate) enum Segment {
     Open,
     Bytes(Bytes),
     Close,
@@ -63,7 +63,7 @@ pub(super) enum Segment {
 
 /// A scheduled event of the arbiter or its network.
 #[derive(Debug)]
-pub(super) enum ArbiterEvent {
+pub(crate) enum ArbiterEvent {
     Arrives(NodeIx, ClientId, Segment),
     Timer,
 }
@@ -79,7 +79,7 @@ struct Route {
 
 /// The arbiter's machine and its network.
 #[derive(Debug, Default)]
-pub(super) struct ArbiterHost {
+pub(crate) struct ArbiterHost {
     server: Arbiter,
     is_down: bool,
     /// The connections that the server has accepted.
@@ -92,7 +92,7 @@ pub(super) struct ArbiterHost {
 
 /// The quorum device in a node's process. Its times are those of the node's clock.
 #[derive(Debug)]
-pub(super) struct QuorumDevice {
+pub(crate) struct QuorumDevice {
     client: ArbiterClient,
     master_wins: bool,
     is_registered: bool,
@@ -106,7 +106,7 @@ pub(super) struct QuorumDevice {
 
 impl QuorumDevice {
     /// The device of a configuration, if it has one that can be simulated: the model `net` without heuristics.
-    pub(super) fn of(config: &Config) -> Option<Box<Self>> {
+    pub(crate) fn of(config: &Config) -> Option<Box<Self>> {
         let settings = DeviceSettings::read(config).ok()??;
         let (DeviceModel::Net(net), None) = (&settings.model, &settings.heuristics) else { return None };
         Some(Box::new(QuorumDevice {
@@ -120,12 +120,12 @@ impl QuorumDevice {
         }))
     }
 
-    pub(super) fn poll_timeout(&self) -> Option<Duration> {
+    pub(crate) fn poll_timeout(&self) -> Option<Duration> {
         self.client.poll_timeout().into_iter().chain(self.connect_deadline).min()
     }
 
     /// Handles an output of the ring member.
-    pub(super) fn note(&mut self, now: Duration, output: &Output) {
+    pub(crate) fn note(&mut self, now: Duration, output: &Output) {
         let input = match output {
             Output::Votes(VoteOutput::NodeList { ring, members }) => {
                 DeviceInput::Ring { ring: *ring, members: members.clone() }
@@ -161,7 +161,7 @@ impl QuorumDevice {
 
 impl Simulation {
     /// Executes the next output of a node's quorum device; `false` if there is none.
-    pub(super) fn serve_device(&mut self, at: NodeIx) -> bool {
+    pub(crate) fn serve_device(&mut self, at: NodeIx) -> bool {
         let host = &mut self.hosts[at];
         let (Some(device), Some(node)) = (&mut host.waiting.device, &mut host.node) else { return false };
         let (now, member) = (host.clock.local(self.now), node.parts().0.member());
@@ -195,7 +195,7 @@ impl Simulation {
     }
 
     /// A node closes its connection to the arbiter, or its kernel does when the process ends.
-    pub(super) fn disconnect_device(&mut self, at: NodeIx) {
+    pub(crate) fn disconnect_device(&mut self, at: NodeIx) {
         let Some(device) = &mut self.hosts[at].waiting.device else { return };
         device.unread.clear();
         if let Some(id) = device.connection.take() {
@@ -213,7 +213,7 @@ impl Simulation {
         self.schedule(arrives, SimEvent::Arbiter(ArbiterEvent::Arrives(node, id, segment)));
     }
 
-    pub(super) fn at_arbiter(&mut self, what: ArbiterEvent) {
+    pub(crate) fn at_arbiter(&mut self, what: ArbiterEvent) {
         match what {
             ArbiterEvent::Arrives(node, id, segment) => self.segment_arrives(node, id, segment),
             ArbiterEvent::Timer => {
@@ -267,7 +267,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn arbiter_fault(&mut self, fault: &ArbiterFault) {
+    pub(crate) fn arbiter_fault(&mut self, fault: &ArbiterFault) {
         let node = fault.node().and_then(|name| self.index(name));
         self.note(node, Kind::Fault, format!("arbiter {fault}"));
         match (fault, node) {

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use super::arbiter::QuorumDevice;
-use super::build::address_of;
-use super::{BuildError, NodeIx};
+use crate::builder::address_of;
+use crate::world::arbiter::QuorumDevice;
+use crate::{BuildError, NodeIx};
 use std::net::{IpAddr, SocketAddr};
 use totem_core::config::{Config, CryptoModel, DeviceSettings, Transport};
 use totem_core::link::{Guard, Protection, Secret};
@@ -14,28 +14,28 @@ const KEY: &[u8] = &[1; 128];
 
 /// The settings from which the file is generated.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Corosync {
-    pub(super) nodes: Vec<String>,
+pub(crate) struct Corosync {
+    pub(crate) nodes: Vec<String>,
     /// Their ids.
-    pub(super) ids: Vec<u32>,
+    pub(crate) ids: Vec<u32>,
     /// Those that were taken out of the cluster.
-    pub(super) removed: BTreeSet<NodeIx>,
+    pub(crate) removed: BTreeSet<NodeIx>,
     /// Redundant links; 0: one network of plain datagrams.
-    pub(super) links: u8,
-    pub(super) totem: Vec<(String, String)>,
+    pub(crate) links: u8,
+    pub(crate) totem: Vec<(String, String)>,
     /// Keys of links: number, key, value.
-    pub(super) interfaces: Vec<(u8, String, String)>,
-    pub(super) quorum: Vec<(String, String)>,
-    pub(super) votes: Vec<(String, u32)>,
+    pub(crate) interfaces: Vec<(u8, String, String)>,
+    pub(crate) quorum: Vec<(String, String)>,
+    pub(crate) votes: Vec<(String, u32)>,
     /// Nodes that reach the others at translated addresses.
-    pub(super) nat: Vec<String>,
+    pub(crate) nat: Vec<String>,
     /// Where each ring begins to count its messages and tokens. It is in no file.
-    pub(super) first_sequence: u32,
+    pub(crate) first_sequence: u32,
 }
 
 impl Corosync {
     /// The address that `node` has for `viewer`.
-    pub(super) fn address(&self, viewer: NodeIx, node: NodeIx, link: usize) -> SocketAddr {
+    pub(crate) fn address(&self, viewer: NodeIx, node: NodeIx, link: usize) -> SocketAddr {
         let mut address = address_of(node, link);
         if let IpAddr::V4(ip) = address.ip()
             && viewer != node
@@ -48,7 +48,7 @@ impl Corosync {
     }
 
     /// The file of `viewer` with these nodes in its list.
-    pub(super) fn listing(&self, viewer: NodeIx, listed: &[String]) -> String {
+    pub(crate) fn listing(&self, viewer: NodeIx, listed: &[String]) -> String {
         let mut text = "totem {\n  version: 2\n  cluster_name: metronome\n".to_owned();
         if !self.totem.iter().any(|(key, _)| key == "transport") {
             text.push_str(&entry("transport", if self.links > 0 { "knet" } else { "udpu" }));
@@ -82,7 +82,7 @@ impl Corosync {
     }
 
     /// Refuses a configuration that the simulation would silently run as another one.
-    pub(super) fn check(&self, config: &Config) -> Result<(), BuildError> {
+    pub(crate) fn check(&self, config: &Config) -> Result<(), BuildError> {
         let device = DeviceSettings::read(config).map_err(|error| BuildError::Corosync(error.to_string()))?;
         let problem = if device.is_some() && QuorumDevice::of(config).is_none() {
             "only the quorum device 'net' without heuristics can be simulated"
@@ -104,7 +104,7 @@ fn entry(key: &str, value: &str) -> String {
 }
 
 /// The encryption of the links, if the configuration asks for any.
-pub(super) fn protection(config: &Config) -> Option<Guard> {
+pub(crate) fn protection(config: &Config) -> Option<Guard> {
     config.totem.is_protected().then(|| match config.totem.crypto_model {
         CryptoModel::Metronome => Secret::new("metronome", KEY).expect("long enough").into(),
         CryptoModel::Stock => Protection::new(config.totem.crypto, KEY.into()).expect("long enough").into(),

@@ -1,9 +1,9 @@
 //! `model detailed`: what the default model simplifies. It is a statement of its own, so that the times and seeds of
 //! other scenarios keep their meaning.
 
-use super::remote::RemoteIx;
-use super::scenario::{ProcessFault, Step};
-use super::{Kind, NodeIx, SimEvent, Simulation};
+use crate::scenario::{ProcessFault, Step};
+use crate::world::remote::RemoteIx;
+use crate::{Kind, NodeIx, SimEvent, Simulation};
 use agents::model::Instance;
 use agents::standard::{Call, Exit, RunId, Standard};
 use rand::RngExt;
@@ -13,17 +13,17 @@ use std::time::Duration;
 const SHARED_DISK: &str = "/dev/shared";
 
 impl Simulation {
-    pub(super) fn is_detailed(&self) -> bool {
+    pub(crate) fn is_detailed(&self) -> bool {
         self.oracles.is_some()
     }
 
     /// How long a machine takes from power on to the start of its cluster software.
-    pub(super) fn boot_time(&mut self) -> Duration {
+    pub(crate) fn boot_time(&mut self) -> Duration {
         Duration::from_millis(if self.is_detailed() { self.rng.random_range(2_000..=18_000) } else { 10_000 })
     }
 
     /// The executor of a member or remote host has started an agent.
-    pub(super) fn run_begins(&mut self, host: &str, call: &Call, ends: Option<Duration>) {
+    pub(crate) fn run_begins(&mut self, host: &str, call: &Call, ends: Option<Duration>) {
         self.check.pending_actions.run_begins(self.now, host, call.run, &call.resource, ends);
         self.judge_run(host, call);
         if self.is_detailed() && matches!(&*call.action, "start" | "promote") {
@@ -33,7 +33,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn run_ends(&mut self, host: &str, run: RunId, exit: &Exit) {
+    pub(crate) fn run_ends(&mut self, host: &str, run: RunId, exit: &Exit) {
         self.check.pending_actions.run_ends(self.now, host, run);
         let call = self.oracles.as_mut().and_then(|oracles| oracles.run_ends(host, run, exit));
         if call.is_some_and(|call| call.agent.standard == Standard::Stonith) {
@@ -57,23 +57,23 @@ impl Simulation {
     }
 
     /// The active instances, without those on machines that storage fencing has isolated.
-    pub(super) fn effective_instances(&self) -> impl Iterator<Item = Instance<'_>> {
+    pub(crate) fn effective_instances(&self) -> impl Iterator<Item = Instance<'_>> {
         let is_isolated = |node| self.oracles.as_ref().is_some_and(|it| it.is_isolated(node));
         self.world.instances().filter(move |it| !is_isolated(it.node) || self.world.may_write(it.node, SHARED_DISK))
     }
 
     /// The index of a member or remote host in the network.
-    pub(super) fn endpoint(&self, name: &str) -> Option<NodeIx> {
+    pub(crate) fn endpoint(&self, name: &str) -> Option<NodeIx> {
         self.index(name).or_else(|| Some(self.hosts.len() + self.remote_index(name)?))
     }
 
     /// How many endpoints `cut NODE` and `cut all` cover.
-    pub(super) fn endpoints(&self) -> usize {
+    pub(crate) fn endpoints(&self) -> usize {
         self.hosts.len() + if self.is_detailed() { self.remotes.len() } else { 0 }
     }
 
     /// Whether a member and a remote host can talk. A guest uses the network of the machine on which it runs.
-    pub(super) fn reaches(&self, node: NodeIx, remote: RemoteIx) -> bool {
+    pub(crate) fn reaches(&self, node: NodeIx, remote: RemoteIx) -> bool {
         let container = self.remotes[remote].container.as_ref().filter(|_| self.is_detailed());
         let machine = container.and_then(|id| self.endpoint(self.world.instances().find(|it| it.resource == id)?.node));
         let other = machine.unwrap_or(self.hosts.len() + remote);

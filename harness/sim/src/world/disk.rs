@@ -1,6 +1,6 @@
 //! The virtual disk of a node. Synchronised files survive a crash, and others may be lost or half written.
 
-use super::scenario::DiskFault;
+use crate::scenario::DiskFault;
 use harness_node::Persist;
 use rand::{Rng, RngExt};
 use std::collections::BTreeMap;
@@ -130,7 +130,7 @@ impl Disk {
     }
 
     /// Exchanges the files for those of other cluster software. The sequence of the last ring is common to both.
-    pub(super) fn exchange(&mut self, other: &mut Disk) {
+    pub(crate) fn exchange(&mut self, other: &mut Disk) {
         fn but_ring<T>(ours: &mut BTreeMap<String, T>, theirs: &mut BTreeMap<String, T>) {
             std::mem::swap(ours, theirs);
             ours.extend(theirs.remove_entry("ringid"));

@@ -1,10 +1,10 @@
 //! Dispatches queued events (datagrams, agent exits, scenario events), and executes the outputs of nodes.
 
-use super::driver::{Input, Waiting};
-use super::host::Power;
-use super::scenario::describe;
-use super::scenario::{AgentFault, Between, Event, Stretch};
-use super::{Kind, Network, NodeIx, SimEvent, Simulation, Told};
+use crate::scenario::describe;
+use crate::scenario::{AgentFault, Between, Event, Stretch};
+use crate::world::driver::{Input, Waiting};
+use crate::world::host::Power;
+use crate::{Kind, Network, NodeIx, SimEvent, Simulation, Told};
 use agents::model::{Cue, Effect, Fault};
 use agents::standard::{Exit, RunId, Standard};
 use bytes::Bytes;
@@ -17,7 +17,7 @@ use std::net::SocketAddr;
 use totem_core::member::{self, LinkIx};
 
 impl Simulation {
-    pub(super) fn dispatch(&mut self, what: SimEvent) {
+    pub(crate) fn dispatch(&mut self, what: SimEvent) {
         match what {
             SimEvent::Datagram { to, boot, .. } | SimEvent::AgentEnds { node: to, boot, .. }
                 if self.hosts[to].boot != boot || self.hosts[to].node.is_none() => {}
@@ -80,7 +80,7 @@ impl Simulation {
     }
 
     /// A process that hangs gets its datagrams when it continues, as many as its socket can hold.
-    pub(super) fn postpone(&mut self, node: NodeIx, what: SimEvent) {
+    pub(crate) fn postpone(&mut self, node: NodeIx, what: SimEvent) {
         const SOCKET: usize = 256;
         if let Some(waiting) = &mut self.hosts[node].paused
             && waiting.len() < SOCKET
@@ -102,7 +102,7 @@ impl Simulation {
         self.advance(node);
     }
 
-    pub(super) fn carry_out(&mut self, at: NodeIx, output: Output) {
+    pub(crate) fn carry_out(&mut self, at: NodeIx, output: Output) {
         match output {
             // The ring member sends datagrams, and writes come as `ServicesOutput::Write`.
             Output::Transmit { .. } | Output::Persist(_) => {}
@@ -171,12 +171,12 @@ impl Simulation {
         }
     }
 
-    pub(super) fn transmit(&mut self, from: NodeIx, link: usize, to: SocketAddr, datagram: &Bytes) {
+    pub(crate) fn transmit(&mut self, from: NodeIx, link: usize, to: SocketAddr, datagram: &Bytes) {
         if to.ip().is_multicast() || to.ip() == std::net::Ipv4Addr::BROADCAST {
             let others = (0..self.hosts.len()).filter(|node| *node != from);
-            return others.for_each(|node| self.transmit(from, link, super::build::address_of(node, link), datagram));
+            return others.for_each(|node| self.transmit(from, link, crate::builder::address_of(node, link), datagram));
         }
-        let Some((node, _)) = super::build::place_of(to).filter(|(node, _)| *node < self.hosts.len()) else { return };
+        let Some((node, _)) = crate::builder::place_of(to).filter(|(node, _)| *node < self.hosts.len()) else { return };
         let boot = self.hosts[node].boot;
         for delay in self.network.route(from, node, link, &mut self.rng).into_iter().flatten() {
             let at = self.now + delay;
@@ -191,7 +191,7 @@ impl Simulation {
         self.run_ends(&name, run, &ended.exit);
         let exit = match &mut self.hosts[at].tampering {
             Some(tampering) => tampering.run_ends(run, ended.exit),
-            None => Some(super::Bug::report(self.bug, ended.exit)),
+            None => Some(crate::Bug::report(self.bug, ended.exit)),
         };
         self.watch_resources();
         if let Some(exit) = exit {
@@ -202,7 +202,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn effect(&mut self, at: NodeIx, effect: Effect) {
+    pub(crate) fn effect(&mut self, at: NodeIx, effect: Effect) {
         match effect {
             Effect::Attribute { node, name, value, dampen_ms, permanent } => {
                 self.world.set_attribute(&node, &name, value.as_deref());
@@ -252,14 +252,14 @@ impl Simulation {
     }
 
     /// An operator or an agent asks a node for something.
-    pub(super) fn ask(&mut self, at: NodeIx, request: Request) {
+    pub(crate) fn ask(&mut self, at: NodeIx, request: Request) {
         let request = self.track_ticket(at, request);
         self.reach(at, Input::Request(request));
     }
 
     // --- power -------------------------------------------------------------------------------------------------------
 
-    pub(super) fn power_off(&mut self, at: NodeIx) {
+    pub(crate) fn power_off(&mut self, at: NodeIx) {
         let name = self.hosts[at].name.clone();
         let sequence = self.software_gone(at);
         self.hosts[at].power = Power::Off;
@@ -272,7 +272,7 @@ impl Simulation {
     }
 
     /// The cluster software ends, while the machine and its services continue.
-    pub(super) fn end_software(&mut self, at: NodeIx) {
+    pub(crate) fn end_software(&mut self, at: NodeIx) {
         if self.hosts[at].power == Power::On {
             self.disconnect_device(at);
             let sequence = self.software_gone(at);
@@ -285,7 +285,7 @@ impl Simulation {
 
     /// Whether the sequence of a node's last ring is not on disk. A node whose disk is full can enter such a ring only
     /// alone, so no other node knows it.
-    pub(super) fn has_forgotten(&self, at: NodeIx, sequence: u64) -> bool {
+    pub(crate) fn has_forgotten(&self, at: NodeIx, sequence: u64) -> bool {
         let stored =
             self.hosts[at].disk.read("ringid").and_then(|text| std::str::from_utf8(text).ok()?.trim().parse().ok());
         stored.is_none_or(|stored: u64| stored < sequence)
@@ -314,7 +314,7 @@ impl Simulation {
         ring.map_or(0, |ring| ring.seq)
     }
 
-    pub(super) fn boot(&mut self, at: NodeIx) {
+    pub(crate) fn boot(&mut self, at: NodeIx) {
         match self.hosts[at].power {
             Power::Off => {
                 self.hosts[at].power = Power::Booting;
@@ -326,7 +326,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn booted(&mut self, at: NodeIx) {
+    pub(crate) fn booted(&mut self, at: NodeIx) {
         if self.hosts[at].power != Power::Booting {
             return;
         }
@@ -368,7 +368,7 @@ impl Simulation {
     // --- the script --------------------------------------------------------------------------------------------------
 
     /// A node that is up and can take an order: the coordinator if there is one.
-    pub(super) fn anyone(&self) -> Option<NodeIx> {
+    pub(crate) fn anyone(&self) -> Option<NodeIx> {
         let dc =
             self.hosts.iter().position(|h| h.paused.is_none() && h.node().is_some_and(|n| n.status().controller.is_dc));
         dc.or_else(|| self.hosts.iter().position(|h| h.paused.is_none() && h.node.is_some()))
@@ -380,7 +380,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn event(&mut self, event: Event) {
+    pub(crate) fn event(&mut self, event: Event) {
         let text = describe(&event);
         if self.remote_event(&event, &text) {
             return;
@@ -394,7 +394,7 @@ impl Simulation {
             Event::Boot(name) => self.on_node(&name, &text, |s, at| s.boot(at)),
             #[cfg(feature = "programs")]
             Event::Stop(name) if self.programs.alone => self.on_node(&name, &text, |s, at| {
-                s.handle_program_event(at, s.hosts[at].boot, super::programs::Running::Stops);
+                s.handle_program_event(at, s.hosts[at].boot, crate::application::programs::Running::Stops);
             }),
             Event::Stop(name) => self.on_node(&name, &text, |s, at| s.reach(at, Input::Shutdown)),
             Event::Pause(name, span) => self.on_node(&name, &text, |s, at| {
@@ -520,7 +520,7 @@ impl Simulation {
         true
     }
 
-    pub(super) fn on_node(&mut self, name: &str, text: &str, act: impl FnOnce(&mut Self, NodeIx)) {
+    pub(crate) fn on_node(&mut self, name: &str, text: &str, act: impl FnOnce(&mut Self, NodeIx)) {
         if let Some(at) = self.index(name) {
             self.note(Some(at), Kind::Fault, text);
             act(self, at);

@@ -3,8 +3,8 @@
 //! Messages between the two, disk completions and scheduler results get a random latency: usually zero, sometimes
 //! milliseconds. So the reorderings that threads allow on a real machine also occur here.
 
-use super::arbiter::QuorumDevice;
-use super::{Bug, Kind, NodeIx, Simulation};
+use crate::world::arbiter::QuorumDevice;
+use crate::{Bug, Kind, NodeIx, Simulation};
 use agents::standard::{Exit, RunId};
 use harness_node::{
     Asker, Output, Persist, RemoteEvent, Request, RequestError, RingMember, RingOutput, Services, ServicesOutput, Wish,
@@ -38,7 +38,7 @@ enum FromRing {
 
 /// Any other input for the services. It waits while the process hangs.
 #[derive(Debug)]
-pub(super) enum Input {
+pub(crate) enum Input {
     /// An agent's run has ended.
     Exit(RunId, Exit),
     /// An operator or an agent asks for something.
@@ -86,7 +86,7 @@ struct Writing {
 
 /// The pending inputs of a node.
 #[derive(Debug, Default)]
-pub(super) struct Waiting {
+pub(crate) struct Waiting {
     to_ring: Queue<ToRing>,
     from_ring: Queue<FromRing>,
     inputs: Queue<Input>,
@@ -94,17 +94,17 @@ pub(super) struct Waiting {
     /// Computations, each with the time of its end.
     works: Vec<(Duration, Work)>,
     /// The quorum device, which runs beside the ring member.
-    pub(super) device: Option<Box<QuorumDevice>>,
+    pub(crate) device: Option<Box<QuorumDevice>>,
 }
 
 impl Waiting {
     /// An agent's run has ended.
-    pub(super) fn ends(&mut self, now: Duration, run: RunId, exit: Exit) {
+    pub(crate) fn ends(&mut self, now: Duration, run: RunId, exit: Exit) {
         self.inputs.add(now, Input::Exit(run, exit));
     }
 
     /// When the first of them is due.
-    pub(super) fn due(&self) -> Option<Duration> {
+    pub(crate) fn due(&self) -> Option<Duration> {
         let works = self.works.iter().map(|(at, _)| *at);
         let writing = self.writing.as_ref().map(|writing| writing.due);
         [self.to_ring.due(), self.from_ring.due(), self.inputs.due(), writing].into_iter().flatten().chain(works).min()
@@ -122,7 +122,7 @@ fn latency(rng: &mut impl Rng) -> Duration {
 
 impl Simulation {
     /// Gives the ring member of a node an input, and executes its outputs.
-    pub(super) fn with_ring(&mut self, at: NodeIx, input: impl FnOnce(&mut RingMember, Duration)) {
+    pub(crate) fn with_ring(&mut self, at: NodeIx, input: impl FnOnce(&mut RingMember, Duration)) {
         let local = self.hosts[at].clock.local(self.now);
         let Some(node) = self.hosts[at].node.as_mut() else { return };
         input(node.parts().0, local);
@@ -130,7 +130,7 @@ impl Simulation {
     }
 
     /// The same with the services.
-    pub(super) fn with_services(&mut self, at: NodeIx, input: impl FnOnce(&mut Services, Duration)) {
+    pub(crate) fn with_services(&mut self, at: NodeIx, input: impl FnOnce(&mut Services, Duration)) {
         let local = self.hosts[at].clock.local(self.now);
         let Some(node) = self.hosts[at].node.as_mut() else { return };
         input(node.parts().1, local);
@@ -138,7 +138,7 @@ impl Simulation {
     }
 
     /// Delivers an input to the services. A paused process handles it when it resumes.
-    pub(super) fn reach(&mut self, at: NodeIx, input: Input) {
+    pub(crate) fn reach(&mut self, at: NodeIx, input: Input) {
         if self.hosts[at].node.is_some() {
             self.hosts[at].waiting.inputs.add(self.now, input);
             if self.hosts[at].paused.is_none() {
@@ -148,7 +148,7 @@ impl Simulation {
     }
 
     /// Handles a node's expired timers and queued inputs.
-    pub(super) fn wakes(&mut self, at: NodeIx) {
+    pub(crate) fn wakes(&mut self, at: NodeIx) {
         self.check.wakes(self.now, &self.hosts[at].name);
         let local = self.hosts[at].clock.local(self.now);
         let Some(node) = self.hosts[at].node.as_mut() else { return };
@@ -167,7 +167,7 @@ impl Simulation {
     }
 
     /// Runs the ring member and the services until nothing more is due.
-    pub(super) fn advance(&mut self, at: NodeIx) {
+    pub(crate) fn advance(&mut self, at: NodeIx) {
         loop {
             self.drain_ring(at);
             self.drain_services(at);
@@ -180,7 +180,7 @@ impl Simulation {
     }
 
     /// Call this after every input to a node, when its clock has changed, and when it begins to hang.
-    pub(super) fn set_alarm(&mut self, at: NodeIx) {
+    pub(crate) fn set_alarm(&mut self, at: NodeIx) {
         let host = &self.hosts[at];
         let device = host.waiting.device.as_ref().filter(|_| host.paused.is_none());
         let device = device.and_then(|device| device.poll_timeout()).map(|local| host.clock.virtual_time(local));
@@ -280,7 +280,7 @@ impl Simulation {
     }
 
     /// The software of a node has started. No other node relies on it yet, so its first outputs are executed in order.
-    pub(super) fn begin(&mut self, at: NodeIx) {
+    pub(crate) fn begin(&mut self, at: NodeIx) {
         self.hosts[at].waiting.device = QuorumDevice::of(&self.hosts[at].config.totem);
         let mut unwritten = Vec::new();
         while let Some(output) = self.hosts[at].node.as_mut().and_then(|node| node.poll_output()) {
@@ -340,7 +340,7 @@ impl Simulation {
 
     /// The software of a node ends by itself. The last commands to its ring member are executed before that, and its
     /// last writes.
-    pub(super) fn finish(&mut self, at: NodeIx) {
+    pub(crate) fn finish(&mut self, at: NodeIx) {
         let local = self.hosts[at].clock.local(self.now);
         let host = &mut self.hosts[at];
         let Some(node) = host.node.as_mut() else { return };

@@ -1,18 +1,19 @@
 //! One machine: power, disk, clock, and the node that runs on it.
 
-use super::driver::Waiting;
-use super::own::OwnAgents;
-use super::replicated::Copies;
-use super::supervision::Processes;
-use super::tampering::Tampering;
-use super::{Clock, Disk, pacemaker};
+use crate::application::native_agents::OwnAgents;
+use crate::application::replicated::Copies;
+use crate::faults::tampering::Tampering;
+use crate::world::driver::Waiting;
+use crate::world::pacemaker;
+use crate::world::supervision::Processes;
+use crate::{Clock, Disk};
 use harness_node::{Node, NodeConfig, Readings, Stored};
 use std::collections::VecDeque;
 use std::time::Duration;
 
 /// The power state of a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Power {
+pub(crate) enum Power {
     /// No power.
     Off,
     /// The machine works, but its cluster software has ended.
@@ -23,55 +24,55 @@ pub(super) enum Power {
     On,
 }
 
-pub(super) struct Host {
-    pub(super) name: String,
-    pub(super) config: NodeConfig,
-    pub(super) node: Option<Box<Node>>,
+pub(crate) struct Host {
+    pub(crate) name: String,
+    pub(crate) config: NodeConfig,
+    pub(crate) node: Option<Box<Node>>,
     /// Shared by all hosts.
-    pub(super) readings: Readings,
-    pub(super) disk: Disk,
+    pub(crate) readings: Readings,
+    pub(crate) disk: Disk,
     /// Whether the software that was started last emulates Pacemaker.
-    pub(super) is_pacemaker: bool,
+    pub(crate) is_pacemaker: bool,
     /// The files of Pacemaker while Metronome runs, and the reverse.
-    pub(super) other_files: Disk,
+    pub(crate) other_files: Disk,
     /// The queues between the node's ring member and its services.
-    pub(super) waiting: Waiting,
+    pub(crate) waiting: Waiting,
     /// Changes the node's inputs and outputs, to break a rule on purpose.
-    pub(super) tampering: Option<Tampering>,
+    pub(crate) tampering: Option<Tampering>,
     /// Its supervisor and its watchdog.
-    pub(super) processes: Processes,
-    pub(super) clock: Clock,
-    pub(super) power: Power,
+    pub(crate) processes: Processes,
+    pub(crate) clock: Clock,
+    pub(crate) power: Power,
     /// Number of starts. Events for an earlier start are dropped.
-    pub(super) boot: u32,
+    pub(crate) boot: u32,
     /// The last incarnation number. With an empty disk there is none, and it is derived from the wall clock.
-    pub(super) incarnation: Option<u32>,
+    pub(crate) incarnation: Option<u32>,
     /// How wrong the calendar is, in seconds.
-    pub(super) calendar_off: i64,
+    pub(crate) calendar_off: i64,
     /// Whether it was stopped to install another release, and starts again.
-    pub(super) installing: bool,
+    pub(crate) installing: bool,
     /// It ran a release without an ownership record, and has not joined a coordinator with a newer one since.
-    pub(super) had_no_record: bool,
+    pub(crate) had_no_record: bool,
     /// Whether its node runs with the memory of a snapshot. Its own state is not checked, only its effect on others.
-    pub(super) reverted: bool,
+    pub(crate) reverted: bool,
     /// The test's own agents in its process.
-    pub(super) own: OwnAgents,
+    pub(crate) own: OwnAgents,
     /// Its copies of replicated states.
-    pub(super) copies: Copies,
+    pub(crate) copies: Copies,
     /// The boot and iteration at which it was last checked, if it was not the coordinator.
-    pub(super) observed: Option<(u32, u64)>,
+    pub(crate) observed: Option<(u32, u64)>,
     /// Inputs that wait while the process hangs.
-    pub(super) paused: Option<VecDeque<super::SimEvent>>,
+    pub(crate) paused: Option<VecDeque<crate::SimEvent>>,
 }
 
 impl Host {
     /// Its node, if that runs and was not rolled back.
-    pub(super) fn node(&self) -> Option<&Node> {
+    pub(crate) fn node(&self) -> Option<&Node> {
         self.node.as_deref().filter(|_| !self.reverted)
     }
 
     /// Virtual time of its next timer.
-    pub(super) fn wakes_at(&self) -> Option<Duration> {
+    pub(crate) fn wakes_at(&self) -> Option<Duration> {
         let feeding = self.processes.watchdog.as_ref().map(|watchdog| watchdog.due());
         let local = self.node.as_ref().and_then(|n| n.poll_timeout().into_iter().chain(feeding).min());
         let due = local.map(|local| self.clock.virtual_time(local)).into_iter().chain(self.waiting.due()).min();
@@ -79,12 +80,12 @@ impl Host {
     }
 
     /// Calendar time at the origin of the simulation's time, according to this machine.
-    pub(super) fn epoch(&self) -> Duration {
+    pub(crate) fn epoch(&self) -> Duration {
         Duration::from_secs(self.config.epoch.as_secs().saturating_add_signed(self.calendar_off))
     }
 
     /// Starts the software with the files on disk.
-    pub(super) fn start(&mut self, now: Duration) -> Result<(), harness_node::NodeError> {
+    pub(crate) fn start(&mut self, now: Duration) -> Result<(), harness_node::NodeError> {
         self.boot += 1;
         let mut config = self.config.clone();
         if std::mem::replace(&mut self.is_pacemaker, pacemaker::is_installed(&config)) != self.is_pacemaker {

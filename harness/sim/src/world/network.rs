@@ -1,6 +1,6 @@
 //! The virtual network: which datagrams arrive, and when.
 
-use super::scenario::NetworkSetting;
+use crate::scenario::NetworkSetting;
 use rand::{Rng, RngExt};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use std::time::Duration;
 pub type NodeIx = usize;
 
 /// The maximum number of links between two nodes [LK-2].
-pub(super) const MAX_LINKS: usize = 8;
+pub(crate) const MAX_LINKS: usize = 8;
 
 /// The loss, delay and duplication of one link.
 #[derive(Clone, Copy, Debug)]

@@ -1,10 +1,10 @@
 //! Observes nodes from outside: writes the timeline, and checks conditions.
 
-use super::check::Checker;
-use super::host::Power;
-use super::marks::{self, Mark};
-use super::scenario::Condition;
-use super::{Kind, NodeIx, Simulation};
+use crate::checkers::Checker;
+use crate::checkers::durability::{self, Mark};
+use crate::scenario::Condition;
+use crate::world::host::Power;
+use crate::{Kind, NodeIx, Simulation};
 use agents::model::Role;
 use cib_core::xml::Document;
 use harness_node::Event;
@@ -18,7 +18,7 @@ use totem_core::wire::NodeId;
 
 /// The last observations, to report only changes.
 #[derive(Debug, Default)]
-pub(super) struct Observer {
+pub(crate) struct Observer {
     rings: BTreeSet<String>,
     /// When the last of them formed.
     ring_at: Option<Duration>,
@@ -42,7 +42,7 @@ fn is_routine(event: &Event) -> bool {
 
 impl Simulation {
     /// Adds an event of a node to the timeline.
-    pub(super) fn note_event(&mut self, at: NodeIx, event: &Event) {
+    pub(crate) fn note_event(&mut self, at: NodeIx, event: &Event) {
         if self.check_tickets(at, event) {
             return;
         }
@@ -88,7 +88,7 @@ impl Simulation {
     }
 
     /// A node has acknowledged a write. Those in its group have stored it, unless they have told it that they cannot.
-    pub(super) fn mark_of(&self, at: NodeIx) -> Option<Mark> {
+    pub(crate) fn mark_of(&self, at: NodeIx) -> Option<Mark> {
         let node = self.hosts[at].node().filter(|node| self.check.keeps_copies(node))?;
         let failures = node.attributes().get(DISK_FAILURE).map(|attribute| &attribute.values);
         let fails =
@@ -96,7 +96,7 @@ impl Simulation {
         let storing = self.hosts.iter().filter(|host| node.group().contains(&host.config.id) && !fails(&host.name));
         // The attribute follows the refusal of the first write.
         let stored_by: Vec<u32> = storing.filter(|host| !host.disk.full).map(|host| host.config.id).collect();
-        let epoch = marks::epoch(node);
+        let epoch = durability::epoch(node);
         let reliable = stored_by.iter().filter(|id| !self.check.marks.has_forgotten(**id, epoch));
         let in_every_quorum = self.is_majority(reliable.copied().collect()) && !self.minority_may_write(node.cib());
         Some(Mark { epoch, stored_by, in_every_quorum })
@@ -106,12 +106,12 @@ impl Simulation {
     fn is_majority(&self, ids: Vec<u32>) -> bool {
         let votes = |name: &String| self.corosync.votes.iter().find(|(node, _)| node == name).map_or(1, |(_, n)| *n);
         let (inside, outside): (Vec<_>, Vec<_>) = self.hosts.iter().partition(|host| ids.contains(&host.config.id));
-        let sum = |hosts: &[&super::Host]| hosts.iter().map(|host| votes(&host.name)).sum::<u32>();
+        let sum = |hosts: &[&crate::Host]| hosts.iter().map(|host| votes(&host.name)).sum::<u32>();
         inside.len() > outside.len() && sum(&inside) >= sum(&outside)
     }
 
     /// Whether the cluster is configured to continue with fewer than half of its nodes.
-    pub(super) fn minority_may_write(&self, cib: &Document) -> bool {
+    pub(crate) fn minority_may_write(&self, cib: &Document) -> bool {
         let by_quorum = self.corosync.quorum.iter().any(|(key, value)| {
             matches!(
                 (&**key, &**value),
@@ -129,7 +129,7 @@ impl Simulation {
     }
 
     /// Runs the checkers. Called after every input to a node.
-    pub(super) fn observe(&mut self, at: NodeIx) {
+    pub(crate) fn observe(&mut self, at: NodeIx) {
         if self.hosts[at].is_pacemaker {
             self.check.pacemaker_waits(self.now, &self.hosts, at);
         }
@@ -153,16 +153,16 @@ impl Simulation {
     }
 
     /// The plans of the last step.
-    pub(super) fn new_plans(&self) -> impl Iterator<Item = &harness_node::Plan> {
+    pub(crate) fn new_plans(&self) -> impl Iterator<Item = &harness_node::Plan> {
         self.observer.planners.iter().filter_map(|&at| self.hosts[at].node()?.plan())
     }
 
-    pub(super) fn active_instances(&self) -> &super::instances::Active {
+    pub(crate) fn active_instances(&self) -> &crate::checkers::instances::Active {
         &self.observer.instances
     }
 
     /// Drops the plans of the last step. The checkers, and callers that single-step, have seen them.
-    pub(super) fn forget_plans(&mut self) {
+    pub(crate) fn forget_plans(&mut self) {
         while let Some(at) = self.observer.planners.pop_first() {
             if let Some(node) = &mut self.hosts[at].node {
                 node.parts().1.forget_plan();
@@ -185,14 +185,14 @@ impl Simulation {
     }
 
     /// Reports which resources have started and stopped, and where. Called after every change of the agents' world.
-    pub(super) fn watch_resources(&mut self) {
+    pub(crate) fn watch_resources(&mut self) {
         if std::mem::replace(&mut self.observer.changes, self.world.changes()) == self.world.changes() {
             return;
         }
         self.compare_instances();
     }
 
-    pub(super) fn compare_instances(&mut self) {
+    pub(crate) fn compare_instances(&mut self) {
         let seen: BTreeMap<(String, String), Role> =
             self.effective_instances().map(|i| ((i.resource.to_owned(), i.node.to_owned()), i.role)).collect();
         if seen == self.observer.instances {
@@ -221,7 +221,7 @@ impl Simulation {
     }
 
     fn note_instance(&mut self, host: &str, text: String) {
-        self.lines.push(super::Line { time: self.now, node: Some(host.to_owned()), kind: Kind::Resource, text });
+        self.lines.push(crate::Line { time: self.now, node: Some(host.to_owned()), kind: Kind::Resource, text });
     }
 
     /// Whether a condition holds now.
@@ -235,7 +235,7 @@ impl Simulation {
     }
 
     /// The same for a condition whose names were checked.
-    pub(super) fn sees(&self, condition: &Condition) -> bool {
+    pub(crate) fn sees(&self, condition: &Condition) -> bool {
         match condition {
             Condition::Not(inner) => !self.sees(inner),
             Condition::Started(r, node) => self.active(r, node.as_deref(), false) > 0,
@@ -282,7 +282,7 @@ impl Simulation {
         instances + self.links.keys().filter(|(at, remote)| remote == resource && here(*at)).count()
     }
 
-    pub(super) fn joined(&self, name: &str) -> bool {
+    pub(crate) fn joined(&self, name: &str) -> bool {
         let Some(at) = self.index(name) else { return self.connected(name) };
         let id = self.hosts[at].config.id;
         self.hosts.iter().filter_map(|h| h.node()).any(|n| n.is_dc() && n.status().controller.confirmed.contains(&id))
@@ -325,7 +325,7 @@ impl Simulation {
 }
 
 /// A resource without its instance number.
-pub(super) fn base_name(resource: &str) -> &str {
+pub(crate) fn base_name(resource: &str) -> &str {
     match resource.rsplit_once(':') {
         Some((base, n)) if !n.is_empty() && n.bytes().all(|b| b.is_ascii_digit()) => base,
         _ => resource,

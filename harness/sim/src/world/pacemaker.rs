@@ -4,7 +4,7 @@
 //! release's feature set. Where a real one would not understand a message, or wait forever, [`ProtocolChecker`] ends
 //! the run. It reads the messages by itself, not with the nodes' codec.
 
-use super::NodeIx;
+use crate::NodeIx;
 use cib_core::cib::peer::{self, FEATURE_SET, HIGHEST_SCHEMA};
 use cib_core::cib::{Cib, Operation};
 use cib_core::schema;
@@ -15,7 +15,7 @@ use std::time::Duration;
 use totem_core::member::Output;
 
 /// The message format of a release that has none of Metronome's.
-pub(super) const FORMAT: u32 = 0;
+pub(crate) const FORMAT: u32 = 0;
 
 /// How long a question may stay unanswered while the ring and its groups stay as they are.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -28,12 +28,12 @@ const ATTRIBUTES: &str = "vote no-vote update update-both update-delay clear-fai
 const FENCERS: &str = "poke st_query st_fence st_notify st_relay st_timeout_update st_fence_history rm_node_cache";
 
 /// Whether a node with this configuration emulates Pacemaker.
-pub(super) fn is_installed(config: &NodeConfig) -> bool {
+pub(crate) fn is_installed(config: &NodeConfig) -> bool {
     *config.formats.end() == FORMAT
 }
 
 /// Gives a node that starts Pacemaker's feature set, and its empty document if it has no other.
-pub(super) fn emulate(config: &mut NodeConfig) {
+pub(crate) fn emulate(config: &mut NodeConfig) {
     config.feature_set = FEATURE_SET.parse().expect("infallible");
     config.initial_cib.get_or_insert_with(|| Cib::empty_as_peer().write());
 }
@@ -41,7 +41,7 @@ pub(super) fn emulate(config: &mut NodeConfig) {
 /// Invariant 12: a Pacemaker understands every message, and gets an answer to its offers, pings and requests for a
 /// copy.
 #[derive(Debug, Default)]
-pub(super) struct ProtocolChecker {
+pub(crate) struct ProtocolChecker {
     listeners: BTreeMap<NodeIx, Listener>,
 }
 
@@ -62,11 +62,11 @@ enum Question {
 }
 
 /// The ids and names of all nodes.
-pub(super) type Names<'a> = &'a [(u32, &'a str)];
+pub(crate) type Names<'a> = &'a [(u32, &'a str)];
 
 impl ProtocolChecker {
     /// Checks an output of the ring member of the Pacemaker node `at`. Returns the violation, if any.
-    pub(super) fn on_event(&mut self, now: Duration, at: NodeIx, names: Names<'_>, output: &Output) -> Option<String> {
+    pub(crate) fn on_event(&mut self, now: Duration, at: NodeIx, names: Names<'_>, output: &Output) -> Option<String> {
         let listener = self.listeners.entry(at).or_default();
         match output {
             Output::Configuration(_) => listener.open.clear(),
@@ -94,7 +94,7 @@ impl ProtocolChecker {
     }
 
     /// A question that has waited too long, and the id of the node that owes the answer.
-    pub(super) fn overdue(&self, now: Duration, at: NodeIx) -> Option<(&'static str, u32)> {
+    pub(crate) fn overdue(&self, now: Duration, at: NodeIx) -> Option<(&'static str, u32)> {
         let (&(question, of), _) =
             self.listeners.get(&at)?.open.iter().find(|(_, since)| now > **since + REPLY_TIMEOUT)?;
         let question = match question {
@@ -106,12 +106,12 @@ impl ProtocolChecker {
     }
 
     /// Restarts the timeouts after a machine was paused.
-    pub(super) fn restart_timeouts(&mut self, now: Duration) {
+    pub(crate) fn restart_timeouts(&mut self, now: Duration) {
         self.listeners.values_mut().flat_map(|listener| listener.open.values_mut()).for_each(|since| *since = now);
     }
 
     /// A node's software has ended.
-    pub(super) fn down(&mut self, at: NodeIx) {
+    pub(crate) fn down(&mut self, at: NodeIx) {
         self.listeners.remove(&at);
     }
 }

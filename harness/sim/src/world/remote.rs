@@ -1,9 +1,9 @@
 //! Remote hosts and guests: machines with an executor that are not members of the ring, and the connections to them.
 
-use super::driver::Input;
-use super::host::Power;
-use super::supervision::{Pid, Processes};
-use super::{Kind, NodeIx, SimEvent, Simulation};
+use crate::world::driver::Input;
+use crate::world::host::Power;
+use crate::world::supervision::{Pid, Processes};
+use crate::{Kind, NodeIx, SimEvent, Simulation};
 use agents::standard::{Exit, RunId};
 use bytes::Bytes;
 use harness_node::{ConnectionId, RemoteEvent, RemoteExecutor, RemoteHostOutput, RemoteOutput};
@@ -30,17 +30,17 @@ fn containers_of(node: &str) -> impl Iterator<Item = String> {
 }
 
 /// Index of a remote host.
-pub(super) type RemoteIx = usize;
+pub(crate) type RemoteIx = usize;
 
 /// A remote host.
-pub(super) struct RemoteHost {
-    pub(super) name: String,
+pub(crate) struct RemoteHost {
+    pub(crate) name: String,
     /// The resource that contains this guest; `None`: it is a machine of its own.
-    pub(super) container: Option<String>,
-    pub(super) executor: Option<Box<RemoteExecutor>>,
-    pub(super) power: Power,
-    pub(super) boot: u32,
-    pub(super) processes: Processes,
+    pub(crate) container: Option<String>,
+    pub(crate) executor: Option<Box<RemoteExecutor>>,
+    pub(crate) power: Power,
+    pub(crate) boot: u32,
+    pub(crate) processes: Processes,
     /// Messages that wait while it hangs.
     frozen: Option<Vec<SimEvent>>,
     /// Open connections to it, with the node at the other end and that node's boot number.
@@ -51,19 +51,19 @@ pub(super) struct RemoteHost {
 
 /// Finds remote hosts without looking at each.
 #[derive(Debug, Default)]
-pub(super) struct RemoteIndex {
+pub(crate) struct RemoteIndex {
     by_name: FxHashMap<String, RemoteIx>,
     by_timer: BTreeSet<(Duration, RemoteIx)>,
 }
 
 impl RemoteIndex {
-    pub(super) fn of<'n>(names: impl Iterator<Item = &'n String>) -> Self {
+    pub(crate) fn of<'n>(names: impl Iterator<Item = &'n String>) -> Self {
         RemoteIndex { by_name: names.cloned().zip(0..).collect(), by_timer: BTreeSet::new() }
     }
 }
 
 impl RemoteHost {
-    pub(super) fn new(name: &str, container: Option<&str>) -> Self {
+    pub(crate) fn new(name: &str, container: Option<&str>) -> Self {
         RemoteHost {
             name: name.to_owned(),
             container: container.map(str::to_owned),
@@ -84,7 +84,7 @@ impl RemoteHost {
 
 /// A scheduled event of a remote host.
 #[derive(Debug)]
-pub(super) enum RemoteHostEvent {
+pub(crate) enum RemoteHostEvent {
     /// A node wants to connect.
     Open { from: NodeIx, boot: u32, connection: ConnectionId },
     /// A message of a node.
@@ -102,17 +102,17 @@ pub(super) enum RemoteHostEvent {
 }
 
 impl Simulation {
-    pub(super) fn remote_index(&self, name: &str) -> Option<RemoteIx> {
+    pub(crate) fn remote_index(&self, name: &str) -> Option<RemoteIx> {
         self.remote_index.by_name.get(name).copied()
     }
 
     /// Whether the executor of a remote host runs.
-    pub(super) fn remote_runs(&self, name: &str) -> bool {
+    pub(crate) fn remote_runs(&self, name: &str) -> bool {
         self.remote_index(name).is_some_and(|at| self.remotes[at].executor.is_some())
     }
 
     /// Whether a node or a remote host hangs.
-    pub(super) fn is_paused(&self, name: &str) -> bool {
+    pub(crate) fn is_paused(&self, name: &str) -> bool {
         self.index(name).is_some_and(|at| self.hosts[at].paused.is_some())
             || self.remote_index(name).is_some_and(|at| self.remotes[at].frozen.is_some())
     }
@@ -133,7 +133,7 @@ impl Simulation {
     }
 
     /// The software of a node has ended, and its connections with it.
-    pub(super) fn drop_connections(&mut self, node: NodeIx) {
+    pub(crate) fn drop_connections(&mut self, node: NodeIx) {
         self.links.retain(|(at, _), _| *at != node);
         self.stalled.retain(|(at, _), _| *at != node);
         for host in &mut self.remotes {
@@ -142,7 +142,7 @@ impl Simulation {
     }
 
     /// Executes a node's output for a connection.
-    pub(super) fn remote_output(&mut self, node: NodeIx, remote: &str, output: RemoteOutput) {
+    pub(crate) fn remote_output(&mut self, node: NodeIx, remote: &str, output: RemoteOutput) {
         let Some(at) = self.remote_index(remote).or_else(|| self.add_replica(remote)) else {
             if matches!(output, RemoteOutput::Connect { .. }) {
                 self.reach_node(node, remote, None, RemoteEvent::Refused { bad_key: false });
@@ -195,7 +195,7 @@ impl Simulation {
     }
 
     /// Delivers what has waited for a path that works again.
-    pub(super) fn resume_connections(&mut self) {
+    pub(crate) fn resume_connections(&mut self) {
         for ((node, remote), waiting) in std::mem::take(&mut self.stalled) {
             if self.reaches(node, remote) {
                 waiting.into_iter().for_each(|what| self.schedule(self.now + DELAY, what));
@@ -206,7 +206,7 @@ impl Simulation {
     }
 
     /// Delivers a connection event to a node. Events of an older connection are dropped.
-    pub(super) fn deliver_remote_event(
+    pub(crate) fn deliver_remote_event(
         &mut self,
         node: NodeIx,
         remote: &str,
@@ -224,7 +224,7 @@ impl Simulation {
     }
 
     /// Handles an event at a remote host.
-    pub(super) fn at_remote(&mut self, at: RemoteIx, what: RemoteHostEvent) {
+    pub(crate) fn at_remote(&mut self, at: RemoteIx, what: RemoteHostEvent) {
         match what {
             RemoteHostEvent::Booted { boot } | RemoteHostEvent::Thaw { boot } if self.remotes[at].boot != boot => {}
             RemoteHostEvent::Booted { .. } => self.remote_booted(at),
@@ -298,7 +298,7 @@ impl Simulation {
     }
 
     /// Gives a remote executor an input and executes all its outputs.
-    pub(super) fn with_remote(&mut self, at: RemoteIx, input: impl FnOnce(&mut RemoteExecutor, Duration)) {
+    pub(crate) fn with_remote(&mut self, at: RemoteIx, input: impl FnOnce(&mut RemoteExecutor, Duration)) {
         let now = self.now;
         let Some(executor) = self.remotes[at].executor.as_mut() else { return };
         input(executor, now);
@@ -342,7 +342,7 @@ impl Simulation {
     // --- power -------------------------------------------------------------------------------------------------------
 
     /// Boots the machine, or starts its executor if only that has ended.
-    pub(super) fn remote_boot(&mut self, at: RemoteIx) {
+    pub(crate) fn remote_boot(&mut self, at: RemoteIx) {
         let host = &self.remotes[at];
         if host.power == Power::On && host.executor.is_none() {
             self.start_executor(at);
@@ -365,7 +365,7 @@ impl Simulation {
     fn start_executor(&mut self, at: RemoteIx) {
         let name = self.remotes[at].name.clone();
         self.check.pending_actions.set_paused(self.now, &name, false);
-        let epoch = Duration::from_secs(super::build::EPOCH);
+        let epoch = Duration::from_secs(crate::builder::EPOCH);
         self.remotes[at].executor = Some(Box::new(RemoteExecutor::new(epoch, self.now)));
         self.remotes[at].power = Power::On;
         self.note(None, Kind::Fault, format!("{name} boots"));
@@ -373,7 +373,7 @@ impl Simulation {
     }
 
     /// Power off. The nodes that were connected are not told.
-    pub(super) fn remote_off(&mut self, at: RemoteIx) {
+    pub(crate) fn remote_off(&mut self, at: RemoteIx) {
         let name = self.remotes[at].name.clone();
         let host = &mut self.remotes[at];
         (host.executor, host.power, host.frozen) = (None, Power::Off, None);
@@ -387,7 +387,7 @@ impl Simulation {
     }
 
     /// Only the executor ends, so its machine closes the connections.
-    pub(super) fn remote_ends(&mut self, at: RemoteIx) {
+    pub(crate) fn remote_ends(&mut self, at: RemoteIx) {
         let name = self.remotes[at].name.clone();
         let host = &mut self.remotes[at];
         if host.executor.take().is_none() {
@@ -404,7 +404,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn remote_freeze(&mut self, at: RemoteIx, span: Duration) {
+    pub(crate) fn remote_freeze(&mut self, at: RemoteIx, span: Duration) {
         if self.remotes[at].executor.is_some() && self.remotes[at].frozen.is_none() {
             self.remotes[at].frozen = Some(Vec::new());
             self.refresh_remote(at);
@@ -415,7 +415,7 @@ impl Simulation {
     }
 
     /// Boots and ends guests with the resources that contain them.
-    pub(super) fn watch_guests(&mut self) {
+    pub(crate) fn watch_guests(&mut self) {
         for at in 0..self.remotes.len() {
             let Some(container) = self.remotes[at].container.clone() else { continue };
             match (self.container_runs(&container), self.remotes[at].power) {
@@ -436,7 +436,7 @@ impl Simulation {
         self.remote_index.by_timer.extend(wakes_at.map(|due| (due, at)));
     }
 
-    pub(super) fn remote_wakes_at(&self) -> Option<(Duration, RemoteIx)> {
+    pub(crate) fn remote_wakes_at(&self) -> Option<(Duration, RemoteIx)> {
         self.remote_index.by_timer.first().copied()
     }
 }

@@ -1,11 +1,11 @@
 //! What outlives a node's process on its machine: its supervisor, its agents and its record of active resources.
 
-use super::driver::Input;
-use super::host::Power;
-use super::remote::{RemoteHostEvent, RemoteIx};
-use super::scenario::{ProcessFault, Supervision};
-use super::watchdog::Watchdog;
-use super::{Builder, Kind, NodeIx, SimEvent, Simulation};
+use crate::scenario::{ProcessFault, Supervision};
+use crate::world::driver::Input;
+use crate::world::host::Power;
+use crate::world::remote::{RemoteHostEvent, RemoteIx};
+use crate::world::watchdog::Watchdog;
+use crate::{Builder, Kind, NodeIx, SimEvent, Simulation};
 use agents::executor::{KillScope, Orphan};
 use agents::model::World;
 use agents::standard::{Call, Exit, RunId};
@@ -19,7 +19,7 @@ use totem_core::wire::NodeId;
 const LAUNCH: Duration = Duration::from_millis(50);
 
 /// A process id on one machine. None is used twice.
-pub(super) type Pid = u32;
+pub(crate) type Pid = u32;
 
 /// The number under which the agents' world knows a run that belongs to no node.
 fn run_of(process: Pid) -> RunId {
@@ -28,7 +28,7 @@ fn run_of(process: Pid) -> RunId {
 
 /// Something that will happen on a machine, whether its node runs or not.
 #[derive(Debug)]
-pub(super) enum ProcessEvent {
+pub(crate) enum ProcessEvent {
     WatchdogDue,
     SupervisorDue(Pid),
     /// The node has started a supervisor.
@@ -45,10 +45,10 @@ pub(super) enum ProcessEvent {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Processes {
-    pub(super) watchdog: Option<Watchdog>,
+pub(crate) struct Processes {
+    pub(crate) watchdog: Option<Watchdog>,
     guarded: bool,
-    pub(super) starts_fail: bool,
+    pub(crate) starts_fail: bool,
     /// The state that the current or last node has reported since the machine booted.
     node_state: NodeState,
     /// Each with the time for which its timer is scheduled. One that was replaced stays until its agents have ended.
@@ -68,12 +68,12 @@ pub(super) struct Processes {
 
 impl Supervision {
     /// The timeout of a node's watchdog. Devices count whole seconds.
-    pub(super) fn timeout(&self, node: &str) -> Option<Duration> {
+    pub(crate) fn timeout(&self, node: &str) -> Option<Duration> {
         let (_, timeout) = self.watchdogs.iter().find(|(name, _)| name == node)?;
         Some(Duration::from_secs(timeout.as_secs().max(1)))
     }
 
-    pub(super) fn processes(&self, node: &String) -> Processes {
+    pub(crate) fn processes(&self, node: &String) -> Processes {
         let watchdog = self.timeout(node).map(Watchdog::new);
         Processes { watchdog, guarded: self.supervisors.contains(node), ..Processes::default() }
     }
@@ -104,16 +104,16 @@ impl Processes {
     }
 
     /// The number under which the agents' world knows a run of the executor.
-    pub(super) fn run_in_world(&self, run: RunId) -> RunId {
+    pub(crate) fn run_in_world(&self, run: RunId) -> RunId {
         self.adopted.iter().find(|(_, it)| **it == run).map_or(run, |(process, _)| run_of(*process))
     }
 
-    pub(super) fn kill_supervisors(&mut self) {
+    pub(crate) fn kill_supervisors(&mut self) {
         self.supervisors.clear();
         self.connected = None;
     }
 
-    pub(super) fn power_off(&mut self) {
+    pub(crate) fn power_off(&mut self) {
         self.kill_supervisors();
         self.watchdog.iter_mut().for_each(Watchdog::disarm);
         (self.node_state, self.agents, self.runs, self.adopted, self.has_run) = Default::default();
@@ -121,11 +121,11 @@ impl Processes {
 }
 
 impl Simulation {
-    pub(super) fn schedule_process_event(&mut self, time: Duration, node: NodeIx, what: ProcessEvent) {
+    pub(crate) fn schedule_process_event(&mut self, time: Duration, node: NodeIx, what: ProcessEvent) {
         self.schedule(time, SimEvent::ProcessEvent { node, what });
     }
 
-    pub(super) fn process_event(&mut self, at: NodeIx, what: ProcessEvent) {
+    pub(crate) fn process_event(&mut self, at: NodeIx, what: ProcessEvent) {
         match what {
             ProcessEvent::Notice(_) | ProcessEvent::SupervisorLaunched if self.hosts[at].paused.is_some() => {
                 self.postpone(at, SimEvent::ProcessEvent { node: at, what });
@@ -150,7 +150,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn process_fault(&mut self, at: NodeIx, fault: ProcessFault) {
+    pub(crate) fn process_fault(&mut self, at: NodeIx, fault: ProcessFault) {
         match fault {
             ProcessFault::KillNode => self.end_software(at),
             ProcessFault::KillSupervisor => {
@@ -170,7 +170,7 @@ impl Simulation {
     // --- the node ----------------------------------------------------------------------------------------------------
 
     /// A node has started, and finds what the last one has left.
-    pub(super) fn supervise(&mut self, at: NodeIx) {
+    pub(crate) fn supervise(&mut self, at: NodeIx) {
         self.begin_supervision(at);
         let host = &mut self.hosts[at];
         let (Some(node), now) = (&mut host.node, host.clock.local(self.now)) else { return };
@@ -198,7 +198,7 @@ impl Simulation {
         self.launch_supervisor(at);
     }
 
-    pub(super) fn send_to_supervisor(&mut self, at: NodeIx, message: Message) {
+    pub(crate) fn send_to_supervisor(&mut self, at: NodeIx, message: Message) {
         let host = &mut self.hosts[at];
         host.processes.node_state.apply(message.clone());
         match message {
@@ -217,7 +217,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn node_runs_agent(&mut self, at: NodeIx, call: &Call) {
+    pub(crate) fn node_runs_agent(&mut self, at: NodeIx, call: &Call) {
         let processes = &mut self.hosts[at].processes;
         if changes_resource(call) {
             let process = processes.next_pid();
@@ -226,14 +226,14 @@ impl Simulation {
         }
     }
 
-    pub(super) fn agent_of_node_ended(&mut self, at: NodeIx, run: RunId) {
+    pub(crate) fn agent_of_node_ended(&mut self, at: NodeIx, run: RunId) {
         if self.hosts[at].processes.agents.remove(&run).is_some() {
             self.send_to_supervisor(at, Message::AgentEnded(run));
         }
     }
 
     /// The node is about to end with this exit code.
-    pub(super) fn node_exits(&mut self, at: NodeIx, code: u8) {
+    pub(crate) fn node_exits(&mut self, at: NodeIx, code: u8) {
         let host = &mut self.hosts[at];
         if let (Some(watchdog), Some(node)) = (&mut host.processes.watchdog, &mut host.node)
             && node.parts().1.may_disarm_watchdog(code)
@@ -243,7 +243,7 @@ impl Simulation {
     }
 
     /// The node's process has ended. Its agents continue.
-    pub(super) fn node_ended(&mut self, at: NodeIx) {
+    pub(crate) fn node_ended(&mut self, at: NodeIx) {
         self.use_watchdog(at, Action::Abandon);
         self.hosts[at].processes.adopted.clear();
         for (run, process) in std::mem::take(&mut self.hosts[at].processes.agents) {
@@ -343,7 +343,7 @@ impl Simulation {
     // --- agents that belong to no node -------------------------------------------------------------------------------
 
     /// The executor of a remote host has ended. Its agents continue.
-    pub(super) fn orphan_remote_agents(&mut self, at: RemoteIx) {
+    pub(crate) fn orphan_remote_agents(&mut self, at: RemoteIx) {
         let name = self.remotes[at].name.clone();
         let own = self.world.runs_on(&name).filter(|call| changes_resource(call) && call.run < run_of(0));
         for run in own.map(|call| call.run).collect::<Vec<_>>() {
@@ -355,7 +355,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn remote_orphan_ends(&mut self, at: RemoteIx, process: Pid) {
+    pub(crate) fn remote_orphan_ends(&mut self, at: RemoteIx, process: Pid) {
         if self.world.finish(self.now, &self.remotes[at].name, run_of(process)).is_some() {
             self.watch_resources();
             self.check.pending_actions.run_ends(self.now, &self.remotes[at].name, run_of(process));
@@ -365,7 +365,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn adopt_remote_agents(&mut self, at: RemoteIx) {
+    pub(crate) fn adopt_remote_agents(&mut self, at: RemoteIx) {
         let host = &mut self.remotes[at];
         let Some(executor) = &mut host.executor else { return };
         host.processes.adopt(&self.world, &host.name, |orphan| executor.adopt(self.now, orphan));
@@ -381,7 +381,7 @@ impl Simulation {
     }
 
     /// Returns whether the node has adopted this run.
-    pub(super) fn kill_adopted(&mut self, at: NodeIx, run: RunId, scope: KillScope) -> bool {
+    pub(crate) fn kill_adopted(&mut self, at: NodeIx, run: RunId, scope: KillScope) -> bool {
         let found = self.hosts[at].processes.adopted.iter().find(|(_, it)| **it == run).map(|(process, _)| *process);
         found
             .inspect(|process| self.schedule_process_event(self.now, at, ProcessEvent::Kill(*process, scope)))

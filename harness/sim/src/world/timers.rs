@@ -1,6 +1,6 @@
 //! Finds the node with the earliest timer without a linear scan, since every step needs it.
 
-use super::NodeIx;
+use crate::NodeIx;
 use std::time::Duration;
 
 /// Later than every alarm.
@@ -9,14 +9,14 @@ const NEVER: (Duration, NodeIx) = (Duration::MAX, NodeIx::MAX);
 /// A tournament tree: the second half holds the alarm of each node, and slot `n` the earlier of slots `2n` and
 /// `2n + 1`.
 #[derive(Debug)]
-pub(super) struct Alarms(Vec<(Duration, NodeIx)>);
+pub(crate) struct Alarms(Vec<(Duration, NodeIx)>);
 
 impl Alarms {
-    pub(super) fn new(nodes: usize) -> Self {
+    pub(crate) fn new(nodes: usize) -> Self {
         Alarms(vec![NEVER; 2 * nodes.max(1)])
     }
 
-    pub(super) fn set(&mut self, node: NodeIx, at: Option<Duration>) {
+    pub(crate) fn set(&mut self, node: NodeIx, at: Option<Duration>) {
         let (mut place, mut alarm) = (self.0.len() / 2 + node, at.map_or(NEVER, |at| (at, node)));
         while std::mem::replace(&mut self.0[place], alarm) != alarm && place > 1 {
             alarm = alarm.min(self.0[place ^ 1]);
@@ -25,7 +25,7 @@ impl Alarms {
     }
 
     /// The earliest alarm; of several at one time, that of the first node.
-    pub(super) fn first(&self) -> Option<(Duration, NodeIx)> {
+    pub(crate) fn first(&self) -> Option<(Duration, NodeIx)> {
         Some(self.0[1]).filter(|first| *first != NEVER)
     }
 }

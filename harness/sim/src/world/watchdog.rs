@@ -2,13 +2,13 @@
 //!
 //! It counts virtual time, whatever the machine's clock does, and also while the machine is suspended.
 
-use super::supervision::ProcessEvent;
-use super::{Kind, NodeIx, Simulation};
+use crate::world::supervision::ProcessEvent;
+use crate::{Kind, NodeIx, Simulation};
 use harness_node::feeder::{Action, Feeder};
 use std::time::Duration;
 
 #[derive(Debug)]
-pub(super) struct Watchdog {
+pub(crate) struct Watchdog {
     timeout: Duration,
     /// When it resets the machine, if its timer runs.
     deadline: Option<Duration>,
@@ -17,23 +17,23 @@ pub(super) struct Watchdog {
 }
 
 impl Watchdog {
-    pub(super) fn new(timeout: Duration) -> Watchdog {
+    pub(crate) fn new(timeout: Duration) -> Watchdog {
         Watchdog { timeout, deadline: None, open: false, feeder: Feeder::new(timeout) }
     }
 
     /// When the node looks at it next, by the machine's clock.
-    pub(super) fn due(&self) -> Duration {
+    pub(crate) fn due(&self) -> Duration {
         self.feeder.poll_timeout()
     }
 
-    pub(super) fn disarm(&mut self) {
+    pub(crate) fn disarm(&mut self) {
         (self.deadline, self.open) = (None, false);
     }
 }
 
 impl Simulation {
     /// A node starts. It opens the device unless the timer runs already.
-    pub(super) fn open_watchdog(&mut self, at: NodeIx) {
+    pub(crate) fn open_watchdog(&mut self, at: NodeIx) {
         let Some(watchdog) = &mut self.hosts[at].processes.watchdog else { return };
         watchdog.feeder = Feeder::new(watchdog.timeout);
         if watchdog.deadline.is_none() {
@@ -41,7 +41,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn feed_watchdog(&mut self, at: NodeIx) {
+    pub(crate) fn feed_watchdog(&mut self, at: NodeIx) {
         let host = &mut self.hosts[at];
         let (Some(watchdog), Some(node)) = (&mut host.processes.watchdog, &host.node) else { return };
         let now = host.clock.local(self.now);
@@ -53,7 +53,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn use_watchdog(&mut self, at: NodeIx, action: Action) {
+    pub(crate) fn use_watchdog(&mut self, at: NodeIx, action: Action) {
         let Some(watchdog) = &mut self.hosts[at].processes.watchdog else { return };
         let was_open = std::mem::replace(&mut watchdog.open, action == Action::Feed);
         if was_open || watchdog.open {
@@ -62,7 +62,7 @@ impl Simulation {
         }
     }
 
-    pub(super) fn watchdog_due(&mut self, at: NodeIx) {
+    pub(crate) fn watchdog_due(&mut self, at: NodeIx) {
         let deadline = self.hosts[at].processes.watchdog.as_ref().and_then(|watchdog| watchdog.deadline);
         if deadline.is_some_and(|deadline| deadline <= self.now) {
             self.note(Some(at), Kind::Fencing, "resets itself: its watchdog was not fed");

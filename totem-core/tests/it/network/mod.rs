@@ -1,6 +1,6 @@
 //! A network in virtual time for rings: loss, reorder, duplicates, one-way cuts, pauses, crashes, all from one seed.
 
-#[path = "../../../../harness/sim/src/evs.rs"]
+#[path = "../../../../harness/sim/src/checkers/evs.rs"]
 #[allow(dead_code, unreachable_pub, clippy::duplicate_mod)]
 pub(crate) mod evs;
 

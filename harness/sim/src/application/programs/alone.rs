@@ -1,8 +1,8 @@
 //! Tests that have nothing but programs. Their machines run no cluster software, and get only the faults that can
 //! affect a program.
 
-use crate::host::Power;
 use crate::scenario::{At, Event};
+use crate::world::host::Power;
 use crate::{Faults, Kind, NodeIx, Simulation};
 use harness_fleet::{Difference, View};
 use std::time::Duration;

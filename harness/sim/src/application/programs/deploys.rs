@@ -1,8 +1,8 @@
 //! Restarts of the test's programs: in rolling deploys, and after injected faults.
 
 use super::Running;
-use crate::host::Power;
 use crate::scenario::Event;
+use crate::world::host::Power;
 use crate::{Builder, NodeIx, SimEvent, Simulation};
 use std::time::Duration;
 

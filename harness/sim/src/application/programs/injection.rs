@@ -1,8 +1,8 @@
 //! The faults that a search injects into programs. All are faults of processes and of the network, so whatever a call
 //! returns after them can happen on real machines too.
 
-use crate::host::Power;
 use crate::scenario::Event;
+use crate::world::host::Power;
 use crate::{Kind, NodeIx, Simulation};
 use std::fmt;
 use std::time::Duration;

@@ -4,17 +4,17 @@
 mod alone;
 mod deploys;
 mod directory;
-pub(super) mod injection;
+pub(crate) mod injection;
 mod process;
 mod tasks;
-pub(super) mod tracer;
+pub(crate) mod tracer;
 
-pub(super) use alone::concerns_programs;
+pub(crate) use alone::concerns_programs;
 
-use super::build::EPOCH;
-use super::host::Power;
-use super::own::Place;
-use super::{BuildError, Builder, Kind, NodeIx, SimEvent, Simulation};
+use crate::application::native_agents::Place;
+use crate::builder::EPOCH;
+use crate::world::host::Power;
+use crate::{BuildError, Builder, Kind, NodeIx, SimEvent, Simulation};
 use bytes::Bytes;
 use directory::Directory;
 use harness_fleet::{Config, Effect, Fleet, Start, Stepped};
@@ -40,7 +40,7 @@ type Begin = dyn Fn(Fleet, &Place<'_>) -> Task + Send + Sync;
 
 /// A program.
 #[derive(Clone)]
-pub(super) struct Program(pub(super) Arc<Begin>);
+pub(crate) struct Program(pub(crate) Arc<Begin>);
 
 impl fmt::Debug for Program {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -56,7 +56,7 @@ impl RefUnwindSafe for Process {}
 
 /// A scheduled event of a process.
 #[derive(Debug)]
-pub(super) enum Running {
+pub(crate) enum Running {
     /// A datagram arrives.
     Datagram(NodeIx, Bytes),
     /// It is asked to end.
@@ -67,16 +67,16 @@ pub(super) enum Running {
 
 /// The programs of a test, as it describes them.
 #[derive(Clone, Debug)]
-pub(super) struct Described {
-    pub(super) all: Vec<Program>,
+pub(crate) struct Described {
+    pub(crate) all: Vec<Program>,
     state_dir: Option<PathBuf>,
-    pub(super) deploys: deploys::Deploys,
+    pub(crate) deploys: deploys::Deploys,
     /// The limit of runs of the search.
-    pub(super) search: Option<usize>,
+    pub(crate) search: Option<usize>,
 }
 
 impl Described {
-    pub(super) fn has_state_dir(&self) -> bool {
+    pub(crate) fn has_state_dir(&self) -> bool {
         self.state_dir.is_some()
     }
 }
@@ -118,14 +118,14 @@ impl Builder {
 
 /// The programs of a simulation, and their processes.
 #[derive(Default)]
-pub(super) struct Programs {
+pub(crate) struct Programs {
     described: Described,
     /// The machines run nothing else.
-    pub(super) alone: bool,
+    pub(crate) alone: bool,
     nodes: Vec<OfNode>,
     /// Processes that were killed. They are dropped with the simulation, because a process that dies cleans up nothing.
     dead_processes: Vec<Process>,
-    pub(super) tracer: Option<Tracer>,
+    pub(crate) tracer: Option<Tracer>,
 }
 
 #[derive(Default)]
@@ -148,23 +148,23 @@ struct OfNode {
 ///
 /// # Errors
 /// Their names are not those of members.
-pub(super) fn check(nodes: &[String]) -> Result<(), BuildError> {
+pub(crate) fn check(nodes: &[String]) -> Result<(), BuildError> {
     let Some(first) = nodes.first() else { return Ok(()) };
     let members = nodes.iter().enumerate().map(|(i, name)| (name.clone(), address(i)));
     Config::new(first).members(members).check().map_err(|error| BuildError::Nodes(error.to_string()))
 }
 
 impl Programs {
-    pub(super) fn new(described: Described, alone: bool) -> Self {
+    pub(crate) fn new(described: Described, alone: bool) -> Self {
         Programs { described, alone, ..Programs::default() }
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.described.all.is_empty()
     }
 
     /// A node's disk is erased.
-    pub(super) fn erase(&mut self, at: NodeIx) {
+    pub(crate) fn erase(&mut self, at: NodeIx) {
         if let Some(node) = self.nodes.get_mut(at) {
             node.directory.remove();
         }
@@ -175,7 +175,7 @@ impl Programs {
     }
 
     /// The services of a node's process, while it runs and its program has not left the fleet.
-    pub(super) fn services(&self, at: NodeIx) -> Option<&Services> {
+    pub(crate) fn services(&self, at: NodeIx) -> Option<&Services> {
         self.nodes.get(at)?.process.as_ref()?.member.services()
     }
 }
@@ -192,7 +192,7 @@ fn place(address: SocketAddr) -> Option<NodeIx> {
 
 impl Simulation {
     /// A node's process starts.
-    pub(super) fn programs_start(&mut self, at: NodeIx) {
+    pub(crate) fn programs_start(&mut self, at: NodeIx) {
         if self.programs.is_empty() {
             return;
         }
@@ -247,7 +247,7 @@ impl Simulation {
     }
 
     /// The process has ended.
-    pub(super) fn programs_end(&mut self, at: NodeIx) {
+    pub(crate) fn programs_end(&mut self, at: NodeIx) {
         if let Some(node) = self.programs.nodes.get_mut(at) {
             node.wakes = None;
             node.directory.interrupt(&self.hosts[at].disk, &mut self.rng);
@@ -257,14 +257,14 @@ impl Simulation {
     }
 
     /// The clock of a node has jumped, so any timer may be due.
-    pub(super) fn reschedule_programs(&mut self, at: NodeIx) {
+    pub(crate) fn reschedule_programs(&mut self, at: NodeIx) {
         if let Some(node) = self.programs.nodes.get_mut(at).filter(|node| node.wakes.is_some()) {
             (node.works, node.wakes) = (self.now, Some(self.now));
         }
     }
 
     /// Handles an event for the process of this boot.
-    pub(super) fn handle_program_event(&mut self, at: NodeIx, boot: u32, what: Running) {
+    pub(crate) fn handle_program_event(&mut self, at: NodeIx, boot: u32, what: Running) {
         let host = &self.hosts[at];
         if host.boot != boot || host.power != Power::On {
             return;
@@ -293,7 +293,7 @@ impl Simulation {
     }
 
     /// The first process whose timers come due, and when.
-    pub(super) fn programs_wake_at(&self) -> Option<(Duration, NodeIx)> {
+    pub(crate) fn programs_wake_at(&self) -> Option<(Duration, NodeIx)> {
         let (mut first, mut at) = (None, 0);
         // Users' tests run this unoptimised before each step, and iterators would be a tenth of their time.
         while at < self.programs.nodes.len() {
@@ -309,7 +309,7 @@ impl Simulation {
 
     /// Timers of a process may be due. If only those of its programs may, time passes until one is, or until anything
     /// else happens, and up to `end` at most.
-    pub(super) fn programs_wake(&mut self, at: NodeIx, end: Duration) {
+    pub(crate) fn programs_wake(&mut self, at: NodeIx, end: Duration) {
         let node = &mut self.programs.nodes[at];
         node.wakes = None;
         if self.programs.alone && self.now < node.works {
@@ -513,7 +513,7 @@ mod tests {
             .at(SECONDS(40), alone("n3"))
             .finally(|world| world.shared::<Ledger>().is_in_order());
         let text = test.until(SECONDS(50)).run().unwrap_err().to_string();
-        assert!(text.contains("programs.rs:") && text.contains("it does not hold"), "{text}");
+        assert!(text.contains(concat!(file!(), ":")) && text.contains("it does not hold"), "{text}");
     }
 
     /// The map keeps what was answered, and a restarted member has it again.

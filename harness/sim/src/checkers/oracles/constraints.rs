@@ -4,7 +4,7 @@
 //! Bundles and relations between sets are not judged.
 
 use crate::Simulation;
-use crate::observe::base_name;
+use crate::world::observer::base_name;
 use agents::model::Role;
 use agents::standard::Call;
 use cib_core::rules::is_true;

@@ -4,8 +4,8 @@ mod constraints;
 mod fencing;
 mod quorum;
 
-use super::Simulation;
-use super::observe::base_name;
+use crate::Simulation;
+use crate::world::observer::base_name;
 use agents::model::Role;
 use agents::standard::{Call, Exit, RunId};
 use harness_node::supervisor::changes_resource;
@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 #[derive(Debug, Default)]
-pub(super) struct Oracles {
+pub(crate) struct Oracles {
     /// The non-recurring agents that executors wait for, by host.
     running: BTreeMap<(String, RunId), Call>,
     /// The roles that agents have reported, by instance and host. A crash changes nothing here, because the cluster may
@@ -34,11 +34,11 @@ pub(super) struct Oracles {
 }
 
 impl Oracles {
-    pub(super) fn running(&self) -> impl Iterator<Item = (&str, &Call)> {
+    pub(crate) fn running(&self) -> impl Iterator<Item = (&str, &Call)> {
         self.running.iter().map(|((host, _), call)| (host.as_str(), call))
     }
 
-    pub(super) fn run_ends(&mut self, host: &str, run: RunId, exit: &Exit) -> Option<Call> {
+    pub(crate) fn run_ends(&mut self, host: &str, run: RunId, exit: &Exit) -> Option<Call> {
         let call = self.running.remove(&(host.to_owned(), run))?;
         let place = (call.resource.clone(), host.to_owned());
         match (&*call.action, exit) {
@@ -58,11 +58,11 @@ impl Oracles {
         self.reported.iter().any(|((instance, _), reported)| base_name(instance) == primitive && *reported >= role)
     }
 
-    pub(super) fn executor_ends(&mut self, host: &str) {
+    pub(crate) fn executor_ends(&mut self, host: &str) {
         self.running.retain(|(other, _), _| other != host);
     }
 
-    pub(super) fn machine_stops(&mut self, host: &str) {
+    pub(crate) fn machine_stops(&mut self, host: &str) {
         self.executor_ends(host);
         self.in_service.remove(host);
         self.isolated.remove(host);
@@ -71,7 +71,7 @@ impl Oracles {
 
 impl Simulation {
     /// An executor has started an agent.
-    pub(super) fn judge_run(&mut self, host: &str, call: &Call) {
+    pub(crate) fn judge_run(&mut self, host: &str, call: &Call) {
         if call.interval_ms > 0 || call.action.starts_with("meta") || self.oracles.is_none() {
             return;
         }

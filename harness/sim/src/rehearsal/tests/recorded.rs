@@ -71,7 +71,7 @@ fn a_fail_count_counts_until_it_expires() {
     let text = SOUND.replace("stickiness=1000", "stickiness=1000 failure-timeout=24h") + "location last db -inf: n2\n";
     let cib = settled(&text, "at 0s agent db start fails with 1 on n1").write();
     for (hours, is_ok) in [(1, false), (25, true)] {
-        let report = Rehearsal::new(&cib).date(crate::build::EPOCH.cast_signed() + hours * 3600).run().unwrap();
+        let report = Rehearsal::new(&cib).date(crate::builder::EPOCH.cast_signed() + hours * 3600).run().unwrap();
         assert_eq!(report.is_ok(), is_ok, "{report}");
     }
 }

@@ -1,7 +1,7 @@
 //! What a search has tried.
 
-use crate::programs::injection::Fault;
-use crate::programs::tracer::{Point, Returned};
+use crate::application::programs::injection::Fault;
+use crate::application::programs::tracer::{Point, Returned};
 use harness_fleet::CallSite;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -1,9 +1,10 @@
 //! Describes a run of the search that has failed.
 
 use super::Run;
-use crate::programs::tracer::Point;
-use crate::trial::{Broken, Failure};
-use crate::{BuildError, Builder, Simulation, determinism};
+use crate::application::programs::tracer::Point;
+use crate::runner::determinism;
+use crate::runner::{Broken, Failure};
+use crate::{BuildError, Builder, Simulation};
 
 impl Builder {
     /// Repeats a run, and returns its failure. It is one too if the repetitions differ. `number`: of the run in a search,

@@ -9,9 +9,9 @@ mod tests;
 pub use coverage::Coverage;
 
 use super::in_parallel;
-use crate::programs::injection::{Fault, Injection};
-use crate::programs::tracer::{Moment, Point, Tracer};
-use crate::trial::{Broken, FLEET_SETTLE_TIME, SEED};
+use crate::application::programs::injection::{Fault, Injection};
+use crate::application::programs::tracer::{Moment, Point, Tracer};
+use crate::runner::{Broken, FLEET_SETTLE_TIME, SEED};
 use crate::{BuildError, Builder, NodeIx, Simulation, TestError};
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;

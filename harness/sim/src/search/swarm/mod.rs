@@ -11,7 +11,7 @@ mod resources;
 mod ring;
 mod slow;
 
-use super::scenario::Script;
+use crate::scenario::Script;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -20,7 +20,7 @@ use std::time::Duration;
 
 /// When the last fault or action of an operator begins.
 const LAST_FAULT: Duration = Duration::from_secs(120);
-/// When everything is repaired. [`Faults::plan`](super::Faults::plan) does that a minute after the last fault.
+/// When everything is repaired. [`Faults::plan`](crate::Faults::plan) does that a minute after the last fault.
 const REPAIR: Duration = Duration::from_secs(180);
 
 impl Script {

@@ -1,0 +1,6 @@
+//! What an administrator does to a simulated cluster.
+
+mod cibadmin;
+mod replacements;
+pub mod tools;
+pub(crate) mod upgrades;
