@@ -291,6 +291,7 @@ impl Turn<'_> {
                 done = work => Some(done),
             }
         })
+        .enclosing()
     }
 
     /// Releases the lease immediately, and waits until the other members know. Stop working first.

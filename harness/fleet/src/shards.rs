@@ -86,7 +86,7 @@ impl Shards {
         work: impl Fn(Shard) -> F + Send + Sync + 'static,
     ) -> impl Future<Output = ()> {
         let work = Arc::new(work);
-        trace::plain("run", async move { while self.take_part(work.clone()).await.is_some() {} })
+        trace::plain("run", async move { while self.take_part(work.clone()).await.is_some() {} }).enclosing()
     }
 
     /// Runs until this member's session ends. Returns `None` if the member has left.

@@ -19,6 +19,10 @@ pub struct CallSite {
     pub name: &'static str,
     /// The results that it can have while its member runs.
     pub results: &'static [&'static str],
+    /// Whether the call is a write, whose outcome a fault can leave unknown.
+    pub is_write: bool,
+    /// Whether the call only runs other code of the program.
+    pub is_enclosing: bool,
 }
 
 impl CallSite {
@@ -96,6 +100,13 @@ pin_project_lite::pin_project! {
     }
 }
 
+impl<F, T> Traced<F, T> {
+    pub(crate) fn enclosing(mut self) -> Self {
+        self.site.is_enclosing = true;
+        self
+    }
+}
+
 impl<F: Future<Output = T>, T> Future for Traced<F, T> {
     type Output = T;
 
@@ -120,7 +131,8 @@ pub(super) fn call<F: Future<Output = T>, T>(
     result: fn(&T) -> &'static str,
     future: F,
 ) -> Traced<F, T> {
-    Traced { future, site: CallSite { location: Location::caller(), name, results }, result, has_begun: false }
+    let site = CallSite { location: Location::caller(), name, results, is_write: false, is_enclosing: false };
+    Traced { future, site, result, has_begun: false }
 }
 
 /// The result of a call after its member has left.
@@ -145,7 +157,9 @@ pub(super) fn query<F: Future<Output = Result<T, E>>, T, E>(name: &'static str, 
 
 #[track_caller]
 pub(super) fn write<F: Future<Output = T>, T: WriteResult>(name: &'static str, future: F) -> Traced<F, T> {
-    call(name, &["done", "refused", "unknown"], T::name, future)
+    let mut traced = call(name, &["done", "refused", "unknown"], T::name, future);
+    traced.site.is_write = true;
+    traced
 }
 
 pub(super) trait WriteResult {

@@ -121,10 +121,10 @@
 //!
 //! # Scenarios
 //!
-//! [`Builder::faults`] draws random faults from the seed, and [`Builder::ordinary`] draws gray failures. [`scenario`]
-//! parses scenario files, [`run`] runs and checks them, [`shrink`] reduces the events of a failure, and [`story`] turns
-//! a run back into a scenario. This feature needs no tokio. [`Script::swarm`](scenario::Script::swarm) draws the whole
-//! cluster from the seed, and [`Script::minimize`](scenario::Script::minimize) shrinks it.
+//! [`Builder::faults`] draws random faults from the seed, and [`Builder::ordinary`] draws gray failures. A
+//! [`Script`] is a [`scenario`] file: [`Script::run`] runs and checks it, [`Script::story`] turns a run back into a
+//! scenario, and [`Script::minimize`] shrinks one that fails. [`Script::swarm`] draws the whole cluster from the seed.
+//! This feature needs no tokio.
 //!
 //! Every run checks the safety invariants, from the public status of nodes only: the order of all messages ([`evs`]),
 //! equal copies of the CIB that keep acknowledged writes, no resource running twice, one coordinator, a stable cluster
@@ -141,6 +141,7 @@ pub mod behaviour;
 mod application;
 mod builder;
 mod checkers;
+mod compat;
 mod faults;
 mod operator;
 #[cfg(test)]
@@ -155,18 +156,20 @@ mod world;
 pub use application::native_agents::Place;
 pub use application::replicated::Command;
 pub use builder::{BuildError, Builder};
+pub use checkers::Violation;
 pub use checkers::evs;
-pub use checkers::{Mutation, Violation};
+#[allow(deprecated, reason = "released paths")]
+pub use compat::{Mutation, NodeMutation, run, run_with, shrink, story};
 pub use faults::bugs::Bug;
 pub use faults::gray_failures::Ordinary;
 pub use faults::random::Faults;
-pub use harness_node::Mutation as NodeMutation;
 pub use harness_node::timeline::{Kind, Line};
 pub use operator::tools;
+#[doc(hidden)]
+pub use runner::parallel::in_order;
 pub use runner::rules::{Verdict, World};
 pub use runner::{Failure, TestError};
-pub use scenario::run::{Broken, Outcome, RunOptions, run, run_with, story};
-pub use search::shrinking::shrink;
+pub use scenario::run::{Broken, Outcome, RunOptions};
 pub use world::clock::Clock;
 pub use world::disk::Disk;
 pub use world::network::{Network, NodeIx};
@@ -175,7 +178,7 @@ use agents::standard::RunId;
 use bytes::Bytes;
 use harness_node::{ConnectionId, RemoteEvent};
 use rand::rngs::ChaCha8Rng;
-use scenario::{Event, Step};
+use scenario::{Action, Script};
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BinaryHeap};
 use std::time::Duration;
@@ -193,9 +196,7 @@ enum SimEvent {
     /// An event of the arbiter or its network.
     Arbiter(world::arbiter::ArbiterEvent),
     /// An event of the scenario.
-    Script(Box<Event>),
-    /// A node gets another release, or the upgrade is confirmed.
-    Release(Step),
+    Action(Box<Action>),
     /// A paused process resumes.
     Resume { node: NodeIx, boot: u32, noted: bool },
     /// A guest that was suspended resumes, with its clock.
@@ -209,7 +210,7 @@ enum SimEvent {
     /// An event on a connection to a remote host reaches a node.
     FromRemote { node: NodeIx, boot: u32, remote: String, connection: Option<ConnectionId>, event: RemoteEvent },
     /// An event of the test's own agents.
-    Own { node: NodeIx, boot: u32, what: application::native_agents::Own },
+    NativeEvent { node: NodeIx, boot: u32, what: application::native_agents::NativeEvent },
     /// An event of a node's copies of replicated states.
     Replicated { node: NodeIx, boot: u32, what: application::replicated::Replicated },
     /// An event of the process of the test's own programs.
@@ -302,6 +303,7 @@ pub struct Simulation {
     lines: Vec<Line>,
     details: bool,
     check: checkers::Checker,
+    /// An injected bug, unless the hosts inject it.
     bug: Option<Bug>,
     observer: world::observer::Observer,
     /// `refusals fail`
@@ -322,7 +324,7 @@ pub struct Simulation {
     programs: application::programs::Programs,
     states: Vec<application::replicated::StateMaker>,
     commands: Vec<Command>,
-    known: builder::names::Known,
+    known: builder::names::Names,
     replay_log: faults::snapshots::ReplayLog,
     always: std::sync::Arc<[runner::rules::Rule]>,
     broken_rule: Option<&'static std::panic::Location<'static>>,
@@ -335,7 +337,7 @@ pub struct Simulation {
 impl Simulation {
     /// Begins to describe a simulation with this seed.
     pub fn builder(seed: u64) -> Builder {
-        Builder::new(seed)
+        Builder::new(seed, Script::default())
     }
 
     /// Virtual time now.
@@ -391,28 +393,6 @@ impl Simulation {
     /// Names of all nodes.
     pub fn names(&self) -> impl Iterator<Item = &str> {
         self.hosts.iter().map(|h| h.name.as_str())
-    }
-
-    /// Executes a scenario event now.
-    ///
-    /// # Panics
-    /// It refers to a node or a resource that does not exist.
-    #[track_caller]
-    pub fn order_event(&mut self, event: Event) {
-        let what = scenario::describe(&event);
-        self.try_event(event).unwrap_or_else(|error| panic!("{what}: {error}"));
-    }
-
-    /// Like [`order_event`](Self::order_event), for an event from user input.
-    ///
-    /// # Errors
-    /// It refers to a node or a resource that does not exist.
-    pub fn try_event(&mut self, event: Event) -> Result<(), BuildError> {
-        self.known.learn_from(&event);
-        self.known.event(&event)?;
-        self.replay_log.note(self.steps, self.now, faults::snapshots::Injected::Event(event.clone()));
-        self.dispatch(SimEvent::Script(Box::new(event)));
-        Ok(())
     }
 
     /// Lets time pass until `end`, or until an invariant is broken.
@@ -478,6 +458,10 @@ impl Simulation {
     fn schedule(&mut self, at: Duration, what: SimEvent) {
         self.order += 1;
         self.queue.push(Reverse(Scheduled { at, order: self.order, what: Box::new(what) }));
+    }
+
+    fn schedule_action(&mut self, at: Duration, action: Action) {
+        self.schedule(at, SimEvent::Action(Box::new(action)));
     }
 
     fn index(&self, name: &str) -> Option<NodeIx> {

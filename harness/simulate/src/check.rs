@@ -132,11 +132,10 @@ fn of_condition(condition: &Condition) -> Option<&str> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use harness_sim::scenario::parse;
 
     #[test]
     fn errors_have_line_and_column() {
-        let wrong = |text: &str| check(text, &parse(text).unwrap().into()).unwrap_err().to_string();
+        let wrong = |text: &str| check(text, &Script::read(text).unwrap()).unwrap_err().to_string();
         let head = "nodes a b\nconfigure {\n primitive ip ocf:heartbeat:IPaddr2\n}\n";
         assert_eq!(wrong(&format!("{head}by 5s web started\n")), "5:7: expected a resource (ip), found 'web'");
         assert!(wrong("nodes a\nconfigure {\n\n primitiv ip Dummy\n}\n").starts_with("4:2: "));
@@ -146,6 +145,6 @@ mod tests {
         let stray = wrong("nodes a\nconfigure {\n primitive ip Dummy\n colocation x inf: ip nothere\n}\n");
         assert!(stray.starts_with("4:23: "), "{stray}");
         let text = format!("{head}at 5s kill ip on a\nalways at most one ip\n");
-        assert_eq!(check(&text, &parse(&text).unwrap().into()), Ok(()));
+        assert_eq!(check(&text, &Script::read(&text).unwrap()), Ok(()));
     }
 }

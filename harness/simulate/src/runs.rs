@@ -3,18 +3,9 @@
 use super::{FaultMix, read_scenario};
 use harness_sim::scenario::Script;
 use harness_sim::tools::Launcher;
-use harness_sim::{Bug, BuildError, Mutation, Outcome, RunOptions};
+use harness_sim::{Bug, BuildError, Outcome, RunOptions};
 use std::process::ExitCode;
 use std::time::Duration;
-
-/// The values of `--mutation`.
-pub(super) fn mutations() -> Vec<&'static str> {
-    Mutation::ALL
-        .iter()
-        .map(|(name, _)| *name)
-        .chain(Bug::ALL.iter().chain(Bug::OF_STATUS).map(|bug| bug.name()))
-        .collect()
-}
 
 pub(super) struct Runs<'a> {
     /// The path of the scenario, or the option that draws one.
@@ -40,7 +31,6 @@ impl<'a> Runs<'a> {
             stable_at_end: mix.faults().is_some(),
             faults: mix.faults(),
             until: (mix == FaultMix::Brief).then_some(Duration::from_secs(150)),
-            mutation: mutation.and_then(Mutation::of_name),
             ..RunOptions::default()
         };
         Ok(Runs { source: path.unwrap_or("--swarm"), script, options, mix, mutation })
@@ -48,7 +38,9 @@ impl<'a> Runs<'a> {
 
     pub(super) fn run(&self, seed: u64) -> Result<(Script, Outcome), BuildError> {
         let mut script = self.mix.script(self.script.clone().unwrap_or_else(|| Script::swarm(seed)), seed)?;
-        script.bug = self.mutation.and_then(Bug::of_name).or(script.bug);
+        if let Some(bug) = self.mutation.and_then(Bug::of_name) {
+            script.inject(bug);
+        }
         let outcome = script.run(seed, &self.options)?;
         Ok((script, outcome))
     }

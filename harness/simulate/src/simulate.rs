@@ -1,11 +1,11 @@
 //! `metronome simulate SCENARIO`: runs a scenario once and prints a timeline.
 
-use super::runs::{Runs, mutations};
+use super::runs::Runs;
 use super::{FaultMix, USAGE_ERROR, place, print_last_lines, record};
 use clap::Parser;
 use harness_sim::scenario::{Scenario, Script};
 use harness_sim::tools::Launcher;
-use harness_sim::{Outcome, RunOptions};
+use harness_sim::{Bug, Outcome, RunOptions};
 use std::process::ExitCode;
 
 /// Runs a scenario in the deterministic simulator: prints what happens, the final status, and whether the expectations
@@ -28,7 +28,7 @@ pub struct Args {
     #[arg(long, value_enum, default_value = "none")]
     faults: FaultMix,
     /// Break a rule on purpose, to see that a checker finds it
-    #[arg(long, value_parser = mutations(), value_name = "RULE")]
+    #[arg(long, value_parser = Bug::names(), value_name = "RULE")]
     mutation: Option<String>,
     /// Write the run with all its events as a new scenario, which can be edited and replayed
     #[arg(long, value_name = "FILE.scenario")]

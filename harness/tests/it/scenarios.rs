@@ -3,7 +3,7 @@
 //! These are samples: `.ci/run` sweeps more seeds of the same.
 
 use harness::sim::scenario::Script;
-use harness::sim::{Broken, Bug, Faults, Mutation, Ordinary, RunOptions};
+use harness::sim::{Broken, Bug, Faults, Ordinary, RunOptions};
 use std::path::PathBuf;
 
 fn folder() -> PathBuf {
@@ -93,29 +93,35 @@ fn regression_scenarios_hold() {
     assert!(count >= 3);
 }
 
+/// The scenario that shows a bug without random faults, if there is one.
+fn scenario_for(bug: Bug) -> Option<&'static str> {
+    match bug {
+        Bug::IgnoreOffers => Some("pacemaker-three.scenario"),
+        Bug::IgnoreUnfinished => Some("slow-start.scenario"),
+        Bug::ExceedLimits | Bug::DropAction | Bug::InventFailures | Bug::IgnoreTimers => Some("limits.scenario"),
+        _ => None,
+    }
+}
+
 /// Every checker works: each rule that is broken on purpose is found by the checker of its invariant.
 #[test]
 fn broken_rules_are_found() {
-    let scenario = read("web-faults.scenario");
-    for (name, mutation) in Mutation::ALL {
-        let options = RunOptions {
-            faults: Some(Faults::standard()),
-            mutation: Some(mutation),
-            stable_at_end: true,
-            ..RunOptions::default()
-        };
+    for &bug in Bug::ALL.iter().filter(|&&bug| scenario_for(bug).is_none()) {
+        let mut scenario = read("web-faults.scenario");
+        scenario.inject(bug);
+        let options = RunOptions { faults: Some(Faults::standard()), stable_at_end: true, ..RunOptions::default() };
         // The search begins at a seed that is known to show it, and continues if that one does not.
-        let known = match name {
-            "acknowledge-early" => 8,
-            "recover-unfenced" => 6,
-            "start-anywhere" => 36,
+        let known = match bug {
+            Bug::AcknowledgeEarly => 8,
+            Bug::RecoverUnfenced => 6,
+            Bug::StartAnywhere => 36,
             _ => 0,
         };
         let found = (known..400).chain(0..known).find(|&seed| {
             let outcome = scenario.run(seed, &options).expect("a valid scenario");
-            outcome.broken.is_some_and(|b| b.invariant == Some(mutation.breaks()))
+            outcome.broken.is_some_and(|b| b.invariant == Some(bug.breaks()))
         });
-        assert!(found.is_some(), "400 seeds without a finding: {name}");
+        assert!(found.is_some(), "400 seeds without a finding: {bug:?}");
     }
 }
 
@@ -123,18 +129,13 @@ fn broken_rules_are_found() {
 #[test]
 fn every_rule_has_a_bug_that_it_finds() {
     for &bug in Bug::ALL {
-        let mut script = read(match bug {
-            Bug::IgnoreOffers => "pacemaker-three.scenario",
-            Bug::IgnoreUnfinished => "slow-start.scenario",
-            _ => "limits.scenario",
-        });
+        let Some(mut script) = scenario_for(bug).map(read) else { continue };
         script.bug = Some(bug);
         let script = Script::read(&script.write()).expect("it was written");
         let broken = script.run(1, &RunOptions::default()).expect("a valid scenario").broken;
         assert_eq!(broken.as_ref().and_then(|b| b.invariant), Some(bug.breaks()), "{bug:?}: {broken:?}");
     }
-    let mut rules = Mutation::ALL.map(|(_, mutation)| mutation.breaks()).to_vec();
-    rules.extend(Bug::ALL.iter().map(|bug| bug.breaks()));
+    let rules = Vec::from_iter(Bug::ALL.iter().map(|bug| bug.breaks()));
     assert!((1..=13).all(|rule| rules.contains(&rule)), "{rules:?}");
 }
 

@@ -104,7 +104,7 @@ impl RefUnwindSafe for Maker {}
 
 /// A scheduled event of such an agent.
 #[derive(Debug)]
-pub(crate) enum Own {
+pub(crate) enum NativeEvent {
     /// The agent is called.
     Begins(RunId),
     /// The run ends without the agent having been called.
@@ -122,7 +122,7 @@ struct Run {
 
 /// The agents of one node's process.
 #[derive(Default)]
-pub(crate) struct OwnAgents {
+pub(crate) struct NativeAgents {
     /// Behind a lock, because simulations are `Sync` and agents need not be.
     registry: Mutex<Registry>,
     runs: BTreeMap<RunId, Run>,
@@ -130,10 +130,10 @@ pub(crate) struct OwnAgents {
     active: BTreeMap<String, Call>,
 }
 
-impl OwnAgents {
+impl NativeAgents {
     /// The agents of a process that starts.
     pub(crate) fn new(node: &str, makers: &[Maker], shared: &Shared) -> Self {
-        let mut own = OwnAgents::default();
+        let mut own = NativeAgents::default();
         for Maker { provider, type_name, make } in makers {
             let (make, node, shared) = (make.clone(), node.to_owned(), shared.clone());
             own.registry().register(provider, type_name, move |resource| {
@@ -160,7 +160,7 @@ impl Simulation {
     /// A node's process starts.
     pub(crate) fn own_start(&mut self, at: NodeIx) {
         if !self.own.is_empty() {
-            self.hosts[at].own = OwnAgents::new(&self.hosts[at].name, &self.own, &self.shared);
+            self.hosts[at].own = NativeAgents::new(&self.hosts[at].name, &self.own, &self.shared);
         }
     }
 
@@ -184,13 +184,13 @@ impl Simulation {
         if let Some(dead) = self.hosts[at].own.registry().lose(resource) {
             self.dead.push(Mutex::new(dead));
             self.hosts[at].own.active.remove(resource);
-            self.own_schedule(at, Duration::ZERO, Own::Wakes);
+            self.own_schedule(at, Duration::ZERO, NativeEvent::Wakes);
         }
     }
 
-    fn own_schedule(&mut self, at: NodeIx, after: Duration, what: Own) {
+    fn own_schedule(&mut self, at: NodeIx, after: Duration, what: NativeEvent) {
         let boot = self.hosts[at].boot;
-        self.schedule(self.now + after, SimEvent::Own { node: at, boot, what });
+        self.schedule(self.now + after, SimEvent::NativeEvent { node: at, boot, what });
     }
 
     /// Starts a run of an agent, unless a fault replaces it.
@@ -201,18 +201,18 @@ impl Simulation {
         let (run, mut lie) = (call.run, None);
         let what = match fault {
             Some(Fault::Hang | Fault::Stuck) => None,
-            Some(Fault::Exit { code, reason: None }) => Some((soon, Own::Ends(run, Exit::code(code)))),
+            Some(Fault::Exit { code, reason: None }) => Some((soon, NativeEvent::Ends(run, Exit::code(code)))),
             Some(Fault::Exit { code, reason: Some(reason) }) => {
-                Some((soon, Own::Ends(run, Exit::reason(code, &reason))))
+                Some((soon, NativeEvent::Ends(run, Exit::reason(code, &reason))))
             }
-            Some(Fault::Crash { .. }) => Some((soon, Own::Ends(run, Exit::killed()))),
-            Some(Fault::Missing) => Some((soon, Own::Ends(run, Exit::missing(call.agent.type_name.clone())))),
-            Some(Fault::Slow(more)) => Some((soon + more, Own::Begins(run))),
+            Some(Fault::Crash { .. }) => Some((soon, NativeEvent::Ends(run, Exit::killed()))),
+            Some(Fault::Missing) => Some((soon, NativeEvent::Ends(run, Exit::missing(call.agent.type_name.clone())))),
+            Some(Fault::Slow(more)) => Some((soon + more, NativeEvent::Begins(run))),
             Some(Fault::Lie { code }) => {
                 lie = Some(code);
-                Some((soon, Own::Begins(run)))
+                Some((soon, NativeEvent::Begins(run)))
             }
-            Some(Fault::Flood { .. }) | None => Some((soon, Own::Begins(run))),
+            Some(Fault::Flood { .. }) | None => Some((soon, NativeEvent::Begins(run))),
         };
         let ends = what.as_ref().map(|(after, _)| self.now + *after);
         self.check.pending_actions.run_begins(self.now, &name, run, &call.resource, ends);
@@ -230,23 +230,23 @@ impl Simulation {
         let local = self.hosts[at].clock.local(self.now);
         self.hosts[at].own.registry().kill(local, run);
         // A run that never reached its agent would not end otherwise.
-        self.own_schedule(at, Duration::ZERO, Own::Wakes);
-        self.own_schedule(at, Duration::ZERO, Own::Ends(run, Exit::killed()));
+        self.own_schedule(at, Duration::ZERO, NativeEvent::Wakes);
+        self.own_schedule(at, Duration::ZERO, NativeEvent::Ends(run, Exit::killed()));
         true
     }
 
     /// Handles an event of these agents.
-    pub(crate) fn handle_agent_event(&mut self, at: NodeIx, what: Own) {
+    pub(crate) fn handle_agent_event(&mut self, at: NodeIx, what: NativeEvent) {
         let local = self.hosts[at].clock.local(self.now);
         match what {
-            Own::Begins(run) => {
+            NativeEvent::Begins(run) => {
                 let own = &mut self.hosts[at].own;
                 if let Some(call) = own.runs.get(&run).map(|run| run.call.clone()) {
                     own.registry().begin(local, &call);
                 }
             }
-            Own::Ends(run, exit) => self.own_ended(at, run, exit),
-            Own::Wakes => {}
+            NativeEvent::Ends(run, exit) => self.own_ended(at, run, exit),
+            NativeEvent::Wakes => {}
         }
         while let Some((run, exit)) = self.hosts[at].own.registry().poll(local) {
             self.own_ended(at, run, exit);
@@ -255,7 +255,7 @@ impl Simulation {
         let next = host.own.inspect().poll_timeout();
         if let Some(next) = next {
             let next = host.clock.virtual_time(next).saturating_sub(self.now).max(Duration::from_micros(1));
-            self.own_schedule(at, next, Own::Wakes);
+            self.own_schedule(at, next, NativeEvent::Wakes);
         }
     }
 

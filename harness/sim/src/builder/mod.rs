@@ -1,43 +1,26 @@
 //! Describing a simulation.
 
+mod assemble;
 pub(crate) mod names;
 
-use crate::application::native_agents::{Maker, OwnAgents, Place, Shared, SharedMaker};
+use crate::application::native_agents::{Maker, Place, SharedMaker};
 #[cfg(feature = "programs")]
-use crate::application::programs::{self, Program, Programs};
-use crate::application::replicated::{Command, Copies, StateMaker};
-use crate::builder::names::Known;
-use crate::checkers;
-use crate::faults::gray_failures::Ordinary;
-use crate::faults::tampering::Tampering;
-use crate::operator::upgrades;
+use crate::application::programs::{self, Program};
+use crate::application::replicated::{Command, StateMaker};
 use crate::runner::rules::{Rule, Verdict, World};
-use crate::scenario::{At, Event, NetworkSetting, Step};
-use crate::world::corosync_conf::Corosync;
-use crate::world::driver::Waiting;
-use crate::world::host::{Host, Power};
-use crate::world::network::MAX_LINKS;
-use crate::world::observer;
+use crate::scenario::{At, Event, NetworkSetting, Remote, Script, Step};
 use crate::world::pacemaker;
-use crate::world::remote::RemoteHost;
-use crate::{Clock, Disk, Faults, Network, NodeIx, SimEvent, Simulation};
+use crate::{Bug, Faults, Ordinary};
 use agents::native::Agent;
 use bytes::Bytes;
 use cib_core::cib::Cib;
 use cib_core::xml::{Document, Limits};
 #[cfg(feature = "programs")]
 use harness_fleet::Fleet;
-use harness_node::NodeConfig;
-use rand::rngs::ChaCha8Rng;
-use rand::{RngExt, SeedableRng};
 use std::any::Any;
-use std::collections::{BTreeMap, BinaryHeap};
-use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::panic::Location;
 use std::sync::Arc;
 use std::time::Duration;
-use totem_core::config::Config;
-use totem_core::link::Settings;
 use totem_core::services::State;
 
 /// Seconds since the epoch at the beginning of every simulation: 2026-01-01 00:00:00 UTC.
@@ -99,37 +82,15 @@ fn hint(nearest: Option<&str>) -> String {
 #[derive(Clone, Debug)]
 pub struct Builder {
     pub(crate) seed: u64,
-    pub(crate) nodes: Vec<String>,
-    remotes: Vec<(String, Option<String>)>,
-    totem: Vec<(String, String)>,
-    quorum: Vec<(String, String)>,
-    votes: Vec<(String, u32)>,
-    nat: Vec<String>,
-    first_sequence: u32,
-    pub(crate) configuration: String,
-    network: Vec<(NetworkSetting, Option<u8>)>,
-    pub(crate) events: Vec<At<Event>>,
+    /// Everything that a scenario file could say too.
+    pub(crate) script: Script,
     pub(crate) faults: Option<Faults>,
     pub(crate) gray_failures: Option<Ordinary>,
-    spared: Option<(Duration, Vec<String>)>,
-    pub(crate) links: u8,
-    interfaces: Vec<(u8, String, String)>,
     drift_ppm: i64,
     details: bool,
-    mutation: Option<checkers::Mutation>,
-    pub(crate) bug: Option<crate::Bug>,
-    pub(crate) launcher: Option<crate::tools::Launcher>,
     marks_until: Option<Duration>,
     stored: Vec<(String, String)>,
     feature_sets: Vec<(String, String)>,
-    formats: Vec<(String, u32)>,
-    pub(crate) steps: Vec<At<Step>>,
-    pub(crate) supervision: crate::scenario::Supervision,
-    pub(crate) ideal_agents: bool,
-    pub(crate) detailed: bool,
-    pub(crate) refusals_fail: bool,
-    pub(crate) without_record: bool,
-    pub(crate) durations: BTreeMap<(String, String), Duration>,
     own: Vec<Maker>,
     shared: Vec<SharedMaker>,
     #[cfg(feature = "programs")]
@@ -144,44 +105,20 @@ pub struct Builder {
     pub(crate) allowed_outage: Duration,
     pub(crate) seeds: u64,
     pub(crate) threads: usize,
-    pub(crate) until: Option<Duration>,
 }
 
 impl Builder {
-    pub(crate) fn new(seed: u64) -> Self {
+    pub(crate) fn new(seed: u64, script: Script) -> Self {
         Builder {
             seed,
-            nodes: Vec::new(),
-            remotes: Vec::new(),
-            totem: Vec::new(),
-            quorum: Vec::new(),
-            votes: Vec::new(),
-            nat: Vec::new(),
-            first_sequence: 0,
-            configuration: String::new(),
-            network: Vec::new(),
-            events: Vec::new(),
+            script,
             faults: None,
             gray_failures: None,
-            spared: None,
-            links: 0,
-            interfaces: Vec::new(),
             drift_ppm: 100,
             details: false,
-            mutation: None,
-            bug: None,
-            launcher: None,
             marks_until: None,
             stored: Vec::new(),
             feature_sets: Vec::new(),
-            formats: Vec::new(),
-            steps: Vec::new(),
-            supervision: Default::default(),
-            ideal_agents: false,
-            detailed: false,
-            refusals_fail: false,
-            without_record: false,
-            durations: BTreeMap::new(),
             own: Vec::new(),
             shared: Vec::new(),
             #[cfg(feature = "programs")]
@@ -195,7 +132,6 @@ impl Builder {
             allowed_outage: Duration::ZERO,
             seeds: 1,
             threads: 1,
-            until: None,
         }
     }
 
@@ -299,28 +235,28 @@ impl Builder {
     /// faults waits for its return.
     #[must_use]
     pub fn until(mut self, end: Duration) -> Self {
-        self.until = Some(end);
+        self.script.scenario.until = Some(end);
         self
     }
 
     /// Names of the nodes; ids count from 1.
     #[must_use]
     pub fn nodes<S: AsRef<str>>(mut self, names: &[S]) -> Self {
-        self.nodes = names.iter().map(|n| n.as_ref().to_owned()).collect();
+        self.script.scenario.nodes = names.iter().map(|n| n.as_ref().to_owned()).collect();
         self
     }
 
     /// Adds a remote host, which runs agents and is not a member of the ring.
     #[must_use]
     pub fn remote(mut self, name: &str) -> Self {
-        self.remotes.push((name.to_owned(), None));
+        self.script.scenario.remotes.push(Remote { name: name.to_owned(), container: None });
         self
     }
 
     /// Adds a guest: a remote host that boots when the resource that contains it starts, and ends when it stops.
     #[must_use]
     pub fn guest(mut self, name: &str, container: &str) -> Self {
-        self.remotes.push((name.to_owned(), Some(container.to_owned())));
+        self.script.scenario.remotes.push(Remote { name: name.to_owned(), container: Some(container.to_owned()) });
         self
     }
 
@@ -328,56 +264,56 @@ impl Builder {
     /// network of plain datagrams.
     #[must_use]
     pub fn links(mut self, links: u8) -> Self {
-        self.links = links;
+        self.script.scenario.links = links;
         self
     }
 
     /// Sets a key in the `interface` section of a link.
     #[must_use]
     pub fn link(mut self, link: u8, key: &str, value: &str) -> Self {
-        self.interfaces.push((link, key.to_owned(), value.to_owned()));
+        self.script.scenario.interfaces.push((link, key.to_owned(), value.to_owned()));
         self
     }
 
     /// Sets a key in the `totem` section of `corosync.conf`.
     #[must_use]
     pub fn totem(mut self, key: &str, value: &str) -> Self {
-        self.totem.push((key.to_owned(), value.to_owned()));
+        self.script.scenario.totem.push((key.to_owned(), value.to_owned()));
         self
     }
 
     /// Sets a key in the `quorum` section of `corosync.conf`.
     #[must_use]
     pub fn quorum(mut self, key: &str, value: &str) -> Self {
-        self.quorum.push((key.to_owned(), value.to_owned()));
+        self.script.scenario.quorum.push((key.to_owned(), value.to_owned()));
         self
     }
 
     /// How many votes a node has. The default is one.
     #[must_use]
     pub fn votes(mut self, node: &str, votes: u32) -> Self {
-        self.votes.push((node.to_owned(), votes));
+        self.script.votes.push((node.to_owned(), votes));
         self
     }
 
     /// Lets a node reach the others at translated addresses, so that its node list differs from theirs.
     #[must_use]
     pub fn nat(mut self, node: &str) -> Self {
-        self.nat.push(node.to_owned());
+        self.script.nat.push(node.to_owned());
         self
     }
 
     /// Makes each ring count its messages and tokens from this number instead of 0, to reach the wrap-around.
     #[must_use]
     pub fn sequence(mut self, first: u32) -> Self {
-        self.first_sequence = first;
+        self.script.sequence = first;
         self
     }
 
     /// Adds configuration text in the crm language, or a whole CIB as XML. Every node has it on disk when it starts.
     #[must_use]
     pub fn configure(mut self, text: &str) -> Self {
-        self.configuration.push_str(text);
+        self.script.scenario.configuration.push_str(text);
         self
     }
 
@@ -398,7 +334,7 @@ impl Builder {
     /// Sets the newest message format that one node speaks at first; 1 is that of Metronome 0.1.0.
     #[must_use]
     pub fn format(mut self, node: &str, newest: u32) -> Self {
-        self.formats.push((node.to_owned(), newest));
+        self.script.formats.push((node.to_owned(), newest));
         self
     }
 
@@ -412,28 +348,28 @@ impl Builder {
     /// At this time, installs another release on a node, or confirms the upgrade.
     #[must_use]
     pub fn step(mut self, time: Duration, step: Step) -> Self {
-        self.steps.push(At { time, what: step, line: 0 });
+        self.script.steps.push(At { time, what: step, line: 0 });
         self
     }
 
     /// Sets a property of the network from the start, on one link or on all.
     #[must_use]
     pub fn network(mut self, setting: NetworkSetting, link: Option<u8>) -> Self {
-        self.network.push((setting, link));
+        self.script.scenario.network.push((setting, link));
         self
     }
 
     /// Adds an event at a time.
     #[must_use]
     pub fn at(mut self, time: Duration, event: Event) -> Self {
-        self.events.push(At { time, what: event, line: 0 });
+        self.script.scenario.events.push(At { time, what: event, line: 0 });
         self
     }
 
     /// Adds many events.
     #[must_use]
     pub fn events(mut self, events: impl IntoIterator<Item = At<Event>>) -> Self {
-        self.events.extend(events);
+        self.script.scenario.events.extend(events);
         self
     }
 
@@ -455,7 +391,7 @@ impl Builder {
     /// Declares these nodes fault-free from this time on: they must keep their ring and their services.
     #[must_use]
     pub fn spared(mut self, from: Duration, nodes: &[String]) -> Self {
-        self.spared = Some((from, nodes.to_vec()));
+        self.script.spared = Some(At { time: from, what: nodes.to_vec(), line: 0 });
         self
     }
 
@@ -473,10 +409,10 @@ impl Builder {
         self
     }
 
-    /// Breaks a rule on purpose, to see that the checkers find it.
+    /// Injects a bug, to see that the checkers find it.
     #[must_use]
-    pub fn mutation(mut self, mutation: checkers::Mutation) -> Self {
-        self.mutation = Some(mutation);
+    pub fn bug(mut self, bug: Bug) -> Self {
+        self.script.inject(bug);
         self
     }
 
@@ -527,17 +463,18 @@ impl Builder {
     pub(crate) fn has_only_programs(&self) -> bool {
         #[cfg(feature = "programs")]
         if !self.programs.all.is_empty() {
-            let of_ring =
-                self.totem.len() + self.quorum.len() + self.votes.len() + self.formats.len() + self.steps.len();
+            let Script { scenario, votes, formats, steps, spared, .. } = &self.script;
+            let crate::scenario::Scenario { totem, quorum, configuration, remotes, events, .. } = scenario;
+            let of_ring = totem.len() + quorum.len() + votes.len() + formats.len() + steps.len();
             let of_services =
-                self.configuration.len() + self.stored.len() + self.own.len() + self.remotes.len() + self.states.len();
+                configuration.len() + self.stored.len() + self.own.len() + remotes.len() + self.states.len();
             let of_checkers = self.gray_failures.is_some()
-                || self.spared.is_some()
-                || self.mutation.is_some()
+                || spared.is_some()
+                || self.script.bugs().next().is_some()
                 || self.marks_until.is_some();
             return of_ring + of_services == 0
                 && !of_checkers
-                && self.events.iter().all(|event| programs::concerns_programs(&event.what));
+                && events.iter().all(|event| programs::concerns_programs(&event.what));
         }
         false
     }
@@ -547,263 +484,13 @@ impl Builder {
         match &self.faults {
             None => Vec::new(),
             #[cfg(feature = "programs")]
-            Some(faults) if self.has_only_programs() => faults.plan_for_programs(seed, &self.nodes),
-            Some(faults) => {
-                faults.plan(seed, &self.nodes, self.links, &checkers::primitives(cib), &checkers::switches(cib))
-            }
+            Some(faults) if self.has_only_programs() => faults.plan_for_programs(seed, &self.script.scenario.nodes),
+            Some(faults) => self.script.draw(faults, seed, cib),
         }
     }
 
     /// The same with another seed, and with these events instead of random faults.
     pub(crate) fn of_seed(&self, seed: u64, drawn: &[At<Event>]) -> Self {
         Builder { seed, faults: None, single_losses: false, ..self.clone() }.events(drawn.iter().cloned())
-    }
-
-    /// The names of nodes, resources and states.
-    ///
-    /// # Errors
-    /// Something refers to a node or resource that does not exist.
-    fn known(&self, doc: &Document) -> Result<Known, BuildError> {
-        let later: Vec<&Event> = self.events.iter().map(|event| &event.what).collect();
-        let nodes = self.nodes.iter().chain(self.remotes.iter().map(|(name, _)| name));
-        let mut known = Known::new(nodes, doc, &later, self.states.iter().map(|state| state.name.clone()).collect());
-        self.steps.iter().for_each(|step| known.learn_from_step(&step.what));
-        for stored in self.stored.iter().filter_map(|(_, xml)| Document::parse(xml).ok()) {
-            known.learn(&stored);
-        }
-        let named = self.votes.iter().map(|(node, _)| node).chain(self.stored.iter().map(|(node, _)| node));
-        let releases = self.feature_sets.iter().map(|(node, _)| node).chain(self.formats.iter().map(|(node, _)| node));
-        let users = self.commands.iter().map(|command| &command.node);
-        let users = users.chain(self.spared.iter().flat_map(|(_, nodes)| nodes));
-        let named = named.chain(&self.nat);
-        named.chain(releases).chain(users).chain(self.supervision.nodes()).try_for_each(|node| known.node(node))?;
-        self.commands.iter().try_for_each(|command| known.state(&command.state))?;
-        self.remotes.iter().filter_map(|(_, container)| container.as_ref()).try_for_each(|id| known.resource(id))?;
-        self.events.iter().try_for_each(|event| known.event(&event.what).map_err(|e| e.on(event.line)))?;
-        self.steps.iter().try_for_each(|step| known.step(&step.what).map_err(|e| e.on(step.line)))?;
-        let served = self.own.iter().map(|own| format!("ocf:{}:{}", own.provider, own.type_name)).collect();
-        self.own.iter().try_for_each(|own| known.agent(&own.provider, &own.type_name, &served))?;
-        Ok(known)
-    }
-
-    /// Makes the simulation; all nodes start within its first second.
-    ///
-    /// # Errors
-    /// Nodes or configuration are wrong.
-    pub fn build(mut self) -> Result<Simulation, BuildError> {
-        self.events.extend(self.losses(self.seed).concat());
-        if self.nodes.is_empty() {
-            return Err(BuildError::Nodes("at least one is needed".to_owned()));
-        }
-        if usize::from(self.links) > MAX_LINKS {
-            return Err(BuildError::Links(self.links));
-        }
-        let mixed = self.formats.iter().any(|&(_, newest)| newest == pacemaker::FORMAT);
-        let doc = if mixed { Self::pacemakers_form } else { Self::stored_form }(&self.configuration)?;
-        policy_core::prepare(doc.clone()).map_err(|e| BuildError::Configuration(e.to_string()))?;
-        let known = self.known(&doc)?;
-        #[cfg(feature = "programs")]
-        if !self.programs.all.is_empty() {
-            programs::check(&self.nodes)?;
-        }
-        #[cfg(feature = "programs")]
-        let alone = self.has_only_programs();
-        #[cfg(feature = "programs")]
-        if !alone && (self.programs.search.is_some() || !self.programs.deploys.is_empty()) {
-            return Err(BuildError::NeedsPrograms);
-        }
-        let drawn = self.drawn_for(self.seed, &doc);
-        let corosync = self.corosync();
-        let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
-        let mut hosts = Vec::new();
-        for (i, name) in self.nodes.iter().enumerate() {
-            let epoch = Duration::from_secs(EPOCH);
-            let conf = corosync.listing(i, &self.nodes);
-            let addresses: Vec<IpAddr> =
-                (0..usize::from(self.links.max(1))).map(|link| address_of(i, link).ip()).collect();
-            let mut config =
-                NodeConfig::new(name, &addresses, &conf, epoch).map_err(|e| BuildError::Corosync(e.to_string()))?;
-            corosync.check(&config.totem)?;
-            config.seed = rng.random();
-            config.links = (self.links > 0).then(|| knet(&config.totem));
-            let own = |all: &[(String, String)]| all.iter().find(|(n, _)| n == name).map(|(_, value)| value.clone());
-            if let Some(version) = own(&self.feature_sets) {
-                config.feature_set = version.parse().expect("infallible");
-            }
-            if let Some((_, newest)) = self.formats.iter().find(|(n, _)| n == name) {
-                upgrades::install(&mut config, *newest);
-            }
-            let is_pacemaker = pacemaker::is_installed(&config);
-            config.initial_cib = own(&self.stored).or_else(|| (is_pacemaker || !mixed).then(|| doc.write()));
-            config.observed = true;
-            config.watchdog = self.supervision.timeout(name);
-            let lies = self.mutation == Some(checkers::Mutation::AcknowledgeEarly);
-            hosts.push(Host {
-                name: name.clone(),
-                config,
-                node: None,
-                readings: hosts.first().map(|first: &Host| first.readings.clone()).unwrap_or_default(),
-                disk: Disk::new(lies),
-                is_pacemaker,
-                other_files: Disk::default(),
-                waiting: Waiting::default(),
-                tampering: match self.mutation {
-                    Some(checkers::Mutation::Node(rule)) => Some(Tampering::new(rule, i as u32 + 1, &self.nodes)),
-                    _ => None,
-                },
-                clock: Clock::drifting(if self.drift_ppm > 0 {
-                    rng.random_range(-self.drift_ppm..=self.drift_ppm)
-                } else {
-                    0
-                }),
-                calendar_off: 0,
-                processes: self.supervision.processes(name),
-                power: Power::Booting,
-                boot: 0,
-                incarnation: None,
-                installing: false,
-                had_no_record: false,
-                reverted: false,
-                own: OwnAgents::default(),
-                copies: Copies::default(),
-                observed: None,
-                paused: None,
-            });
-        }
-        let mut network = Network::new(self.links.max(1).into());
-        for &(setting, link) in &self.network {
-            network.set(setting, link);
-        }
-        let mut check = checkers::Checker::new(&doc, &self.nodes);
-        check.mixed = mixed;
-        check.order.first_sequence = self.first_sequence;
-        if let Some((from, spared)) = &self.spared {
-            check.spare(*from, &self.nodes, spared);
-        }
-        let mut simulation = Simulation {
-            replay_log: crate::faults::snapshots::ReplayLog::of(self.clone()),
-            now: Duration::ZERO,
-            rng,
-            alarms: crate::world::timers::Alarms::new(hosts.len()),
-            hosts,
-            remotes: self.remotes.iter().map(|(n, c)| RemoteHost::new(n, c.as_deref())).collect(),
-            remote_index: crate::world::remote::RemoteIndex::of(self.remotes.iter().map(|(name, _)| name)),
-            links: BTreeMap::new(),
-            next_connection: 0,
-            alerts: Vec::new(),
-            saved_cib: None,
-            tools: crate::tools::Tools::new(self.launcher),
-            network,
-            arbiter: Default::default(),
-            world: agents::model::World::new("metronome"),
-            corosync,
-            shared: Shared::of(&self.shared),
-            own: self.own,
-            dead_processes: Vec::new(),
-            dead: Vec::new(),
-            #[cfg(feature = "programs")]
-            programs: Programs::new(self.programs, alone),
-            states: self.states,
-            commands: self.commands,
-            known,
-            always: self.always.into(),
-            broken_rule: None,
-            queue: BinaryHeap::new(),
-            order: 0,
-            lines: Vec::new(),
-            details: self.details,
-            observer: observer::Observer::default(),
-            refusals_fail: self.refusals_fail,
-            without_record: self.without_record || self.bug == Some(crate::Bug::FalsifyStatusWithoutRecord),
-            oracles: self.detailed.then(Default::default),
-            stalled: BTreeMap::new(),
-            world_changes: 0,
-            check,
-            bug: self.bug,
-            steps: 0,
-        };
-        if self.ideal_agents {
-            simulation.world.use_ideal_agents();
-        }
-        for ((resource, action), &duration) in &self.durations {
-            simulation.known.resource(resource)?;
-            simulation.world.set_duration(resource, action, duration);
-        }
-        for node in 0..simulation.hosts.len() {
-            let at = Duration::from_millis(simulation.rng.random_range(0..1000));
-            simulation.schedule(at, SimEvent::Booted { node });
-        }
-        for remote in 0..simulation.remotes.len() {
-            if simulation.remotes[remote].container.is_none() {
-                simulation.remote_boot(remote);
-            }
-        }
-        let (mut events, mut steps) = (self.events, self.steps);
-        if let Some(kinds) = &self.gray_failures {
-            let gray_schedule =
-                kinds.within(&self.totem).gray_schedule(self.seed, &self.nodes, &checkers::primitives(&doc));
-            events.extend(gray_schedule.events);
-            steps.extend(gray_schedule.steps);
-            if !gray_schedule.spared.is_empty() {
-                simulation.check.spare(kinds.from, &self.nodes, &gray_schedule.spared);
-            }
-        }
-        events.extend(drawn);
-        let marks = self.marks_until.map_or(0, |until| until.as_secs() / 10);
-        for number in 3..marks {
-            simulation.schedule(Duration::from_secs(number * 10), SimEvent::Mark { number });
-        }
-        for event in events {
-            simulation.schedule(event.time, SimEvent::Script(Box::new(event.what)));
-        }
-        for (number, command) in simulation.commands.iter().map(|command| command.time).enumerate().collect::<Vec<_>>()
-        {
-            simulation.schedule(command, SimEvent::Command(number));
-        }
-        for step in steps {
-            simulation.schedule(step.time, SimEvent::Release(step.what));
-        }
-        #[cfg(feature = "programs")]
-        simulation.schedule_deploys();
-        Ok(simulation)
-    }
-}
-
-/// The address of a node on a link.
-pub(crate) fn address_of(node: NodeIx, link: usize) -> SocketAddr {
-    SocketAddr::new(IpAddr::V4(Ipv4Addr::new(10, 95 - link as u8, 0, node as u8 + 1)), 5405 + link as u16)
-}
-
-/// The node and link of an address.
-pub(crate) fn place_of(address: SocketAddr) -> Option<(NodeIx, usize)> {
-    let IpAddr::V4(ip) = address.ip() else { return None };
-    let [10, net, 0 | 1, host] = ip.octets() else { return None };
-    Some((usize::from(host.checked_sub(1)?), usize::from(95u8.checked_sub(net)?)))
-}
-
-/// The MTU of an interface, as on Ethernet.
-const INTERFACE_MTU: u32 = 1500;
-
-/// The redundant links of a node. Each start has another seed for them.
-fn knet(config: &Config) -> Settings {
-    let interface_mtu = config.links.iter().map(|link| (link.number, INTERFACE_MTU)).collect();
-    let protection = crate::world::corosync_conf::protection(config);
-    Settings { config: config.clone(), protection, interface_mtu, seed: [0; 32] }
-}
-
-impl Builder {
-    fn corosync(&self) -> Corosync {
-        Corosync {
-            nodes: self.nodes.clone(),
-            ids: (1..).take(self.nodes.len()).collect(),
-            removed: Default::default(),
-            links: self.links,
-            totem: self.totem.clone(),
-            interfaces: self.interfaces.clone(),
-            quorum: self.quorum.clone(),
-            votes: self.votes.clone(),
-            nat: self.nat.clone(),
-            first_sequence: self.first_sequence,
-        }
     }
 }

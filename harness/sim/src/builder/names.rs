@@ -1,13 +1,13 @@
 //! The names in a simulation. A test that uses another name has a typing mistake, and would test nothing.
 
-use crate::BuildError;
 use crate::scenario::{Between, Condition, Event, Step};
+use crate::{BuildError, Builder};
 use cib_core::xml::Document;
 use std::collections::BTreeSet;
 
 /// Names of nodes, resources and replicated states.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Known {
+pub(crate) struct Names {
     nodes: BTreeSet<String>,
     resources: BTreeSet<String>,
     /// Bundles. The names of their parts begin with the bundle's.
@@ -17,20 +17,41 @@ pub(crate) struct Known {
     states: BTreeSet<String>,
 }
 
-impl Known {
-    /// The names in a configuration, and in events that configure more.
-    pub(crate) fn new<'a>(
-        nodes: impl IntoIterator<Item = &'a String>,
-        cib: &Document,
-        later: &[&Event],
-        states: BTreeSet<String>,
-    ) -> Self {
-        let mut known = Known { nodes: nodes.into_iter().cloned().collect(), states, ..Known::default() };
-        known.learn(cib);
-        later.iter().for_each(|event| known.learn_from(event));
-        known
+impl Builder {
+    /// The names of nodes, resources and states.
+    ///
+    /// # Errors
+    /// Something refers to a node or resource that does not exist.
+    pub(super) fn known(&self, doc: &Document) -> Result<Names, BuildError> {
+        let (script, scenario) = (&self.script, &self.script.scenario);
+        let nodes = scenario.nodes.iter().chain(scenario.remotes.iter().map(|remote| &remote.name));
+        let states = self.states.iter().map(|state| state.name.clone()).collect();
+        let mut known = Names { nodes: nodes.cloned().collect(), states, ..Names::default() };
+        known.learn(doc);
+        scenario.events.iter().for_each(|event| known.learn_from(&event.what));
+        script.steps.iter().for_each(|step| known.learn_from_step(&step.what));
+        for stored in self.stored.iter().filter_map(|(_, xml)| Document::parse(xml).ok()) {
+            known.learn(&stored);
+        }
+        let named = script.votes.iter().map(|(node, _)| node).chain(self.stored.iter().map(|(node, _)| node));
+        let releases =
+            self.feature_sets.iter().map(|(node, _)| node).chain(script.formats.iter().map(|(node, _)| node));
+        let users = self.commands.iter().map(|command| &command.node);
+        let users = users.chain(script.spared.iter().flat_map(|spared| &spared.what));
+        let named = named.chain(&script.nat);
+        named.chain(releases).chain(users).chain(script.supervision.nodes()).try_for_each(|node| known.node(node))?;
+        self.commands.iter().try_for_each(|command| known.state(&command.state))?;
+        scenario.remotes.iter().filter_map(|it| it.container.as_ref()).try_for_each(|id| known.resource(id))?;
+        scenario.events.iter().try_for_each(|event| known.event(&event.what).map_err(|e| e.on(event.line)))?;
+        script.steps.iter().try_for_each(|step| known.step(&step.what).map_err(|e| e.on(step.line)))?;
+        let served = self.own.iter().map(|own| format!("ocf:{}:{}", own.provider, own.type_name)).collect();
+        self.own.iter().try_for_each(|own| known.agent(&own.provider, &own.type_name, &served))?;
+        script.durations.keys().try_for_each(|(resource, _)| known.resource(resource))?;
+        Ok(known)
     }
+}
 
+impl Names {
     /// Learns names that are configured while the simulation runs.
     pub(crate) fn learn_from(&mut self, event: &Event) {
         if let Event::Configure(text, _) | Event::Crm(text) = event {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 /// Nodes to which nothing happens, and what they had.
 #[derive(Debug, Default)]
-pub(crate) struct Steady {
+pub(crate) struct HealthyMajority {
     /// From when on.
     from: Duration,
     nodes: BTreeMap<String, NodeIx>,
@@ -15,9 +15,9 @@ pub(crate) struct Steady {
     had: BTreeMap<(String, String), Role>,
 }
 
-impl Steady {
+impl HealthyMajority {
     pub(crate) fn new(from: Duration, nodes: BTreeMap<String, NodeIx>) -> Self {
-        Steady { from, nodes, had: BTreeMap::new() }
+        HealthyMajority { from, nodes, had: BTreeMap::new() }
     }
 
     /// A node has entered a ring with these members. Returns the violation, if any.
@@ -51,8 +51,8 @@ mod tests {
     #[test]
     fn losses_of_healthy_nodes_are_detected() {
         let nodes = [("a", 0), ("b", 1)].map(|(name, at)| (name.to_owned(), at));
-        let mut steady = Steady::new(Duration::from_secs(60), nodes.into());
-        let ring = |steady: &Steady, at, members: &[&str]| {
+        let mut steady = HealthyMajority::new(Duration::from_secs(60), nodes.into());
+        let ring = |steady: &HealthyMajority, at, members: &[&str]| {
             let members: Vec<String> = members.iter().map(|m| (*m).to_owned()).collect();
             steady.ring(Duration::from_secs(60), at, &members)
         };

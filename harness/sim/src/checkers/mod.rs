@@ -1,21 +1,21 @@
 //! The safety invariants, read from public status only. `ARCHITECTURE.md` lists them.
 
 pub(crate) mod durability;
-pub(crate) mod equal_copies;
+mod equal_copies;
 pub mod evs;
-pub(crate) mod healthy_majority;
-pub(crate) mod histories;
+mod healthy_majority;
+mod histories;
 pub(crate) mod instances;
-pub(crate) mod joins;
+mod joins;
 pub(crate) mod oracles;
-pub(crate) mod overlaps;
-pub(crate) mod pending_actions;
-pub(crate) mod plans;
+mod overlaps;
+mod pending_actions;
+mod plans;
 mod refusals;
 mod settled;
-pub(crate) mod starts;
+mod starts;
 pub(crate) mod tickets;
-pub(crate) mod total_order;
+mod total_order;
 
 use crate::NodeIx;
 use crate::world::host::Host;
@@ -24,7 +24,7 @@ use cib_core::xml::{Document, XmlNode};
 use durability::{Epoch, Marks};
 use equal_copies::EqualCopies;
 use harness_node::{Node, Order};
-use healthy_majority::Steady;
+use healthy_majority::HealthyMajority;
 use instances::{Active, Instances, activates};
 use joins::Joins;
 use overlaps::{Overlaps, changed};
@@ -50,55 +50,6 @@ pub struct Violation {
     pub invariant: u8,
     /// What was seen.
     pub text: String,
-}
-
-/// A rule that is broken on purpose.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Mutation {
-    /// Disks report changes of the CIB as durable too early, so they are acknowledged too early.
-    AcknowledgeEarly,
-    /// A node breaks a rule.
-    Node(harness_node::Mutation),
-}
-
-impl Mutation {
-    /// All, with the name that scenarios and the command line give each.
-    pub const ALL: [(&str, Mutation); 9] = [
-        ("acknowledge-early", Mutation::AcknowledgeEarly),
-        ("out-of-order", Mutation::Node(harness_node::Mutation::OutOfOrder)),
-        ("diverge-copy", Mutation::Node(harness_node::Mutation::DivergeCopy)),
-        ("recover-unfenced", Mutation::Node(harness_node::Mutation::RecoverUnfenced)),
-        ("deaf", Mutation::Node(harness_node::Mutation::Deaf)),
-        ("forget-failures", Mutation::Node(harness_node::Mutation::ForgetFailures)),
-        ("start-anywhere", Mutation::Node(harness_node::Mutation::StartAnywhere)),
-        ("lose-results", Mutation::Node(harness_node::Mutation::LoseResults)),
-        ("half-joined", Mutation::Node(harness_node::Mutation::HalfJoined)),
-    ];
-
-    /// Its name.
-    pub fn name(self) -> &'static str {
-        Self::ALL.iter().find(|(_, m)| *m == self).map_or("", |(name, _)| name)
-    }
-
-    /// The mutation with this name.
-    pub fn of_name(name: &str) -> Option<Mutation> {
-        Self::ALL.iter().find(|(n, _)| *n == name).map(|(_, m)| *m)
-    }
-
-    /// The safety invariant whose checker must find it.
-    pub fn breaks(self) -> u8 {
-        use harness_node::Mutation as Rule;
-        match self {
-            Mutation::Node(Rule::OutOfOrder) => 1,
-            Mutation::AcknowledgeEarly | Mutation::Node(Rule::DivergeCopy) => 2,
-            Mutation::Node(Rule::RecoverUnfenced) => 3,
-            Mutation::Node(Rule::Deaf) => 4,
-            Mutation::Node(Rule::ForgetFailures) => 5,
-            Mutation::Node(Rule::StartAnywhere) => 6,
-            Mutation::Node(Rule::LoseResults) => 7,
-            Mutation::Node(Rule::HalfJoined) => 8,
-        }
-    }
 }
 
 /// How long a new ring may take until only one node coordinates.
@@ -128,7 +79,7 @@ pub(crate) struct Checker {
     starts: Starts,
     joins: Joins,
     plans: Plans,
-    steady: Steady,
+    healthy_majority: HealthyMajority,
     pub(crate) protocol_checker: ProtocolChecker,
     /// Whether the cluster began with Pacemaker nodes.
     pub(crate) mixed: bool,
@@ -160,7 +111,7 @@ impl Checker {
             starts: Starts::new(nodes.len()),
             joins: Joins::new(nodes.len()),
             plans: Plans::new(nodes.len()),
-            steady: Steady::default(),
+            healthy_majority: HealthyMajority::default(),
             protocol_checker: ProtocolChecker::default(),
             mixed: false,
             has_wrong_plans: false,
@@ -240,38 +191,38 @@ impl Checker {
     }
 
     /// Checks the step invariants on a node's status, after every input to it.
-    pub(crate) fn check_status(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
-        if let Some(text) = check.starts.inspect(hosts, at) {
-            check.broken(now, 6, text);
+    pub(crate) fn check_status(&mut self, now: Duration, hosts: &[Host], at: NodeIx) {
+        if let Some(text) = self.starts.inspect(hosts, at) {
+            self.broken(now, 6, text);
         }
-        if let Some(text) = check.pending_actions.overdue(now, at, &hosts[at].name) {
-            check.broken(now, 7, text);
+        if let Some(text) = self.pending_actions.overdue(now, at, &hosts[at].name) {
+            self.broken(now, 7, text);
         }
-        let since = &check.ring_since;
-        if let Some(text) = check.joins.inspect(hosts, at, |i| now >= since[i] + SETTLING) {
-            check.broken(now, 8, text);
+        let since = &self.ring_since;
+        if let Some(text) = self.joins.inspect(hosts, at, |i| now >= since[i] + SETTLING) {
+            self.broken(now, 8, text);
         }
-        if let Some(text) = check.plans.inspect(now, &hosts[at], at) {
-            check.broken(now, 9, text);
+        if let Some(text) = self.plans.inspect(now, &hosts[at], at) {
+            self.broken(now, 9, text);
         }
     }
 
     /// Declares these nodes fault-free from this time on.
     pub(crate) fn spare(&mut self, from: Duration, nodes: &[String], spared: &[String]) {
         let spared = nodes.iter().enumerate().filter(|(_, name)| spared.contains(name));
-        self.steady = Steady::new(from, spared.map(|(at, name)| (name.clone(), at)).collect());
+        self.healthy_majority = HealthyMajority::new(from, spared.map(|(at, name)| (name.clone(), at)).collect());
     }
 
     /// Invariant 10: a node has entered a ring.
     pub(crate) fn entered(&mut self, now: Duration, at: NodeIx, members: &[String]) {
-        if let Some(text) = self.steady.ring(now, at, members) {
+        if let Some(text) = self.healthy_majority.ring(now, at, members) {
             self.broken(now, 10, text);
         }
     }
 
     /// Invariant 10: a healthy node keeps its services. Invariant 3: no resource exceeds its limits.
     pub(crate) fn instances(&mut self, now: Duration, before: &Active, seen: &Active) {
-        if let Some(text) = self.steady.instances(now, seen) {
+        if let Some(text) = self.healthy_majority.instances(now, seen) {
             self.broken(now, 10, text);
         }
         if let Some(text) = self.instances.check(before, seen) {
@@ -319,14 +270,14 @@ impl Checker {
     }
 
     /// Invariant 4: a stable ring has one coordinator.
-    pub(crate) fn coordinators(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
+    pub(crate) fn coordinators(&mut self, now: Duration, hosts: &[Host], at: NodeIx) {
         let works = |h: &Host| {
             h.paused.is_none()
                 && h.node().is_some_and(|n| {
                     n.is_dc() && matches!(n.state(), State::Idle | State::PolicyEngine | State::TransitionEngine)
                 })
         };
-        if !works(&hosts[at]) || now < check.ring_since[at] + SETTLING {
+        if !works(&hosts[at]) || now < self.ring_since[at] + SETTLING {
             return;
         }
         // Both nodes are in this membership and have the same CIB, so messages pass between them.
@@ -334,11 +285,11 @@ impl Checker {
             host.node().filter(|n| n.cib_is_synchronized()).map(|n| (n.ring(), n.group()))
         }
         let mut others = hosts.iter().enumerate().filter(|(i, h)| {
-            *i != at && works(h) && now >= check.ring_since[*i] + SETTLING && place(h) == place(&hosts[at])
+            *i != at && works(h) && now >= self.ring_since[*i] + SETTLING && place(h) == place(&hosts[at])
         });
         if let (Some(here), Some((_, other))) = (place(&hosts[at]), others.next()) {
             let text = format!("{} and {} both coordinate ring {}", hosts[at].name, other.name, here.0);
-            check.broken(now, 4, text);
+            self.broken(now, 4, text);
         }
     }
 
@@ -350,16 +301,16 @@ impl Checker {
     }
 
     /// Invariant 2: a copy is never replaced by an earlier one, and two copies of the same version are equal.
-    pub(crate) fn copies(check: &mut Checker, now: Duration, hosts: &[Host], at: NodeIx) {
+    pub(crate) fn copies(&mut self, now: Duration, hosts: &[Host], at: NodeIx) {
         let Some(node) = hosts[at].node() else { return };
-        check.marks.inspect(hosts[at].config.id, node);
+        self.marks.inspect(hosts[at].config.id, node);
         if hosts[at].disk.full {
-            check.marks.not_stored(hosts[at].config.id);
+            self.marks.not_stored(hosts[at].config.id);
         }
-        if check.keeps_copies(node)
-            && let Some(text) = check.copies.inspect(hosts, at)
+        if self.keeps_copies(node)
+            && let Some(text) = self.copies.inspect(hosts, at)
         {
-            check.broken(now, 2, text);
+            self.broken(now, 2, text);
         }
     }
 }

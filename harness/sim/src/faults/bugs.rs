@@ -1,4 +1,4 @@
-//! Deliberate bugs for the rules that [`Mutation`](crate::Mutation), which cannot grow, does not break.
+//! Deliberate bugs, to test the checkers.
 
 use agents::standard::Exit;
 use harness_node::{Done, Work};
@@ -16,20 +16,47 @@ pub enum Bug {
     InventFailures,
     /// The timers of a node's services are not served.
     IgnoreTimers,
-    /// Nodes do not hear when a Pacemaker offers them to join.
+    /// Nodes miss the join offers of Pacemaker nodes.
     IgnoreOffers,
     /// Plans ignore the unfinished actions of earlier transitions.
     IgnoreUnfinished,
     /// Plans are made from a randomly falsified status. The ownership record has to keep rule 3, and the cluster has to
     /// recover; the rules about plans are not checked.
     FalsifyStatus,
-    /// The same with the ownership record switched off.
+    /// Plans are made from a falsified status, with the ownership record switched off.
     FalsifyStatusWithoutRecord,
+    /// Disks report changes of the CIB as durable too early, so they are acknowledged too early.
+    AcknowledgeEarly,
+    /// On node 2, two ordered messages are sometimes swapped.
+    OutOfOrder,
+    /// Changes of the CIB are sometimes altered on their way to node 2.
+    DivergeCopy,
+    /// Fence devices report success without cutting the power.
+    RecoverUnfenced,
+    /// The controller of the node with the highest id is cut off from the others, so each side elects a coordinator.
+    Deaf,
+    /// Monitors that fail are reported as successful.
+    ForgetFailures,
+    /// The scheduler sees standby reversed, and no requests to shut down.
+    StartAnywhere,
+    /// The results of operations are sometimes lost.
+    LoseResults,
+    /// In every second join round, the node with the highest id counts as joined without having confirmed it.
+    HalfJoined,
 }
 
 impl Bug {
-    /// Those that break a rule in any case.
+    /// The bugs that a checker must find.
     pub const ALL: &[Bug] = &[
+        Bug::AcknowledgeEarly,
+        Bug::OutOfOrder,
+        Bug::DivergeCopy,
+        Bug::RecoverUnfenced,
+        Bug::Deaf,
+        Bug::ForgetFailures,
+        Bug::StartAnywhere,
+        Bug::LoseResults,
+        Bug::HalfJoined,
         Bug::ExceedLimits,
         Bug::DropAction,
         Bug::InventFailures,
@@ -38,21 +65,40 @@ impl Bug {
         Bug::IgnoreUnfinished,
     ];
 
-    /// The others.
-    pub const OF_STATUS: &[Bug] = &[Bug::FalsifyStatus, Bug::FalsifyStatusWithoutRecord];
+    /// The bugs that test the ownership record.
+    pub(crate) const OF_STATUS: &[Bug] = &[Bug::FalsifyStatus, Bug::FalsifyStatusWithoutRecord];
 
-    /// Its name after `mutation` in a scenario, and after `--mutation`.
-    pub fn name(self) -> &'static str {
+    fn name_and_rule(self) -> (&'static str, u8) {
         match self {
-            Bug::ExceedLimits => "exceed-limits",
-            Bug::DropAction => "drop-action",
-            Bug::InventFailures => "invent-failures",
-            Bug::IgnoreTimers => "ignore-timers",
-            Bug::IgnoreOffers => "ignore-offers",
-            Bug::IgnoreUnfinished => "ignore-unfinished",
-            Bug::FalsifyStatus => "falsify-status",
-            Bug::FalsifyStatusWithoutRecord => "falsify-status-without-record",
+            Bug::AcknowledgeEarly => ("acknowledge-early", 2),
+            Bug::OutOfOrder => ("out-of-order", 1),
+            Bug::DivergeCopy => ("diverge-copy", 2),
+            Bug::RecoverUnfenced => ("recover-unfenced", 3),
+            Bug::Deaf => ("deaf", 4),
+            Bug::ForgetFailures => ("forget-failures", 5),
+            Bug::StartAnywhere => ("start-anywhere", 6),
+            Bug::LoseResults => ("lose-results", 7),
+            Bug::HalfJoined => ("half-joined", 8),
+            Bug::ExceedLimits => ("exceed-limits", 3),
+            Bug::DropAction => ("drop-action", 9),
+            Bug::InventFailures => ("invent-failures", 10),
+            Bug::IgnoreTimers => ("ignore-timers", 11),
+            Bug::IgnoreOffers => ("ignore-offers", 12),
+            Bug::IgnoreUnfinished => ("ignore-unfinished", 13),
+            Bug::FalsifyStatus => ("falsify-status", 3),
+            Bug::FalsifyStatusWithoutRecord => ("falsify-status-without-record", 3),
         }
+    }
+
+    /// The name that follows `mutation` in a scenario, and `--mutation`.
+    pub fn name(self) -> &'static str {
+        self.name_and_rule().0
+    }
+
+    /// The names of all bugs.
+    #[doc(hidden)]
+    pub fn names() -> Vec<&'static str> {
+        Self::ALL.iter().chain(Self::OF_STATUS).map(|bug| bug.name()).collect()
     }
 
     /// The bug with this name.
@@ -60,16 +106,25 @@ impl Bug {
         Self::ALL.iter().chain(Self::OF_STATUS).copied().find(|bug| bug.name() == name)
     }
 
-    /// The safety invariant whose checker must find it.
+    /// The safety invariant whose checker must find this bug.
     pub fn breaks(self) -> u8 {
-        match self {
-            Bug::ExceedLimits | Bug::FalsifyStatus | Bug::FalsifyStatusWithoutRecord => 3,
-            Bug::DropAction => 9,
-            Bug::InventFailures => 10,
-            Bug::IgnoreTimers => 11,
-            Bug::IgnoreOffers => 12,
-            Bug::IgnoreUnfinished => 13,
-        }
+        self.name_and_rule().1
+    }
+
+    /// Whether each host injects it, through its disk or its [`Tampering`](super::tampering::Tampering).
+    pub(crate) fn is_per_host(self) -> bool {
+        matches!(
+            self,
+            Bug::AcknowledgeEarly
+                | Bug::OutOfOrder
+                | Bug::DivergeCopy
+                | Bug::RecoverUnfenced
+                | Bug::Deaf
+                | Bug::ForgetFailures
+                | Bug::StartAnywhere
+                | Bug::LoseResults
+                | Bug::HalfJoined
+        )
     }
 
     /// Runs a computation of a node.

@@ -1,15 +1,13 @@
 //! Gray failures, drawn from a seed: false reports that a live member is unreachable, a stale node list, a full disk,
 //! an agent that fails in `notify`, VM pauses and snapshot rollbacks.
 
-use crate::checkers;
-use crate::scenario::{AgentFault, At, Between, DiskFault, Event, Script, Step, Stretch};
-use crate::{BuildError, Builder, NodeIx, SimEvent, Simulation};
-use harness_node::NodeConfig;
+use crate::scenario::{AgentFault, At, DiskFault, Event, Script, Step, Stretch};
+use crate::{BuildError, Builder, NodeIx, SimEvent, Simulation, checkers};
+use cib_core::xml::Document;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use std::collections::VecDeque;
-use std::net::IpAddr;
 use std::time::Duration;
 use totem_core::member::LinkIx;
 use totem_core::wire::NodeId;
@@ -162,89 +160,79 @@ impl Plan<'_> {
     }
 
     fn draw(&mut self, kinds: &Ordinary, at: Duration, node: String) {
-        let weights = [
-            kinds.unreachable,
-            kinds.old_list,
-            kinds.full_disk,
-            kinds.notify,
-            kinds.snapshot,
-            kinds.firewall,
-            kinds.standstill,
+        let choices = [
+            (kinds.unreachable, Self::unreachable as fn(&mut Self, Duration, String)),
+            (kinds.old_list, Self::old_list),
+            (kinds.full_disk, Self::full_disk),
+            (kinds.notify, Self::notify),
+            (kinds.snapshot, Self::snapshot),
+            (kinds.firewall, Self::firewall),
+            (kinds.standstill, Self::standstill),
         ];
-        let mut pick = self.rng.random_range(0..weights.iter().sum::<u32>().max(1));
-        let kind = weights.iter().position(|&weight| {
-            let hit = pick < weight;
-            pick = pick.saturating_sub(weight);
-            hit
-        });
-        match kind {
-            Some(0) => {
-                // As often as something is sent there, for a while.
-                let mut time = at;
-                for _ in 0..self.rng.random_range(1..=40) {
-                    self.step(time, Step::Unreachable(node.clone()));
-                    time += Duration::from_millis(self.rng.random_range(1..500)) / self.pace;
-                }
-            }
-            Some(1) => {
-                let old = self.old_list(&node);
-                let gone = at + self.seconds(1, 30);
-                let back = gone + self.seconds(20, 60);
-                self.step(at, Step::List(node.clone(), old));
-                let down = if self.rng.random_bool(0.5) { Event::Stop } else { Event::Crash };
-                self.event(gone, down(node.clone()));
-                self.event(back, Event::Boot(node));
-            }
-            Some(2) => {
-                let healthy = at + self.seconds(5, 90);
-                self.event(at, Event::Disk(node.clone(), DiskFault::Full));
-                self.event(healthy, Event::Disk(node, DiskFault::Well));
-            }
-            Some(3) => {
-                let Some(resource) = self.resources.choose(&mut self.rng).cloned() else { return };
-                let times = self.rng.random_range(1..=30);
-                let fault = if self.rng.random_bool(0.8) { AgentFault::Fails(3) } else { AgentFault::Hangs };
-                let action = Some("notify".to_owned());
-                self.event(
-                    at,
-                    Event::Agent {
-                        resource: resource.clone(),
-                        action,
-                        fault,
-                        node: Some(node.clone()),
-                        times: Some(times),
-                    },
-                );
-                let killed = at + self.seconds(1, 20);
-                self.event(killed, Event::Kill(resource, node));
-            }
-            Some(4) => {
-                let age = Duration::from_millis(self.rng.random_range(1_000..20_000));
-                self.step(at, Step::Revert(node, age));
-            }
-            Some(5) => self.firewall(at, &node),
-            _ => {
-                // One guest, or all on a host that is paused.
-                let all = self.rng.random_bool(0.5);
-                let guests = if all { self.nodes.to_vec() } else { vec![node] };
-                let span = Duration::from_millis(self.rng.random_range(50..60_000)) / self.pace;
-                self.step(at, Step::Suspend(guests, span));
-            }
+        super::weighted(&choices, &mut self.rng).copied().unwrap_or(Self::standstill)(self, at, node);
+    }
+
+    fn unreachable(&mut self, at: Duration, node: String) {
+        // As often as something is sent there, for a while.
+        let mut time = at;
+        for _ in 0..self.rng.random_range(1..=40) {
+            self.step(time, Step::Unreachable(node.clone()));
+            time += Duration::from_millis(self.rng.random_range(1..500)) / self.pace;
         }
     }
 
-    fn firewall(&mut self, at: Duration, node: &String) {
+    fn old_list(&mut self, at: Duration, node: String) {
+        let old = self.earlier_members(&node);
+        let gone = at + self.seconds(1, 30);
+        let back = gone + self.seconds(20, 60);
+        self.step(at, Step::List(node.clone(), old));
+        let down = if self.rng.random_bool(0.5) { Event::Stop } else { Event::Crash };
+        self.event(gone, down(node.clone()));
+        self.event(back, Event::Boot(node));
+    }
+
+    fn full_disk(&mut self, at: Duration, node: String) {
+        let healthy = at + self.seconds(5, 90);
+        self.event(at, Event::Disk(node.clone(), DiskFault::Full));
+        self.event(healthy, Event::Disk(node, DiskFault::Well));
+    }
+
+    fn notify(&mut self, at: Duration, node: String) {
+        let Some(resource) = self.resources.choose(&mut self.rng).cloned() else { return };
+        let times = self.rng.random_range(1..=30);
+        let fault = if self.rng.random_bool(0.8) { AgentFault::Fails(3) } else { AgentFault::Hangs };
+        let action = Some("notify".to_owned());
+        let (on, times) = (Some(node.clone()), Some(times));
+        self.event(at, Event::Agent { resource: resource.clone(), action, fault, node: on, times });
+        let killed = at + self.seconds(1, 20);
+        self.event(killed, Event::Kill(resource, node));
+    }
+
+    fn snapshot(&mut self, at: Duration, node: String) {
+        let age = Duration::from_millis(self.rng.random_range(1_000..20_000));
+        self.step(at, Step::Revert(node, age));
+    }
+
+    fn standstill(&mut self, at: Duration, node: String) {
+        // One guest, or all on a host that is paused.
+        let all = self.rng.random_bool(0.5);
+        let guests = if all { self.nodes.to_vec() } else { vec![node] };
+        let span = Duration::from_millis(self.rng.random_range(50..60_000)) / self.pace;
+        self.step(at, Step::Suspend(guests, span));
+    }
+
+    fn firewall(&mut self, at: Duration, node: String) {
         let (inwards, open) = (self.rng.random_bool(0.5), at + self.seconds(1, 90));
-        for other in self.nodes.iter().filter(|other| *other != node) {
-            let (from, to) = if inwards { (other, node) } else { (node, other) };
-            let stretch = Stretch { between: Between::Pair(from.clone(), to.clone(), false), link: None };
+        for other in self.nodes.iter().filter(|other| **other != node) {
+            let (from, to) = if inwards { (other, &node) } else { (&node, other) };
+            let stretch = Stretch::pair(from, to, false);
             self.event(at, Event::Cut(stretch.clone()));
             self.event(open, Event::Mend(stretch));
         }
     }
 
     /// The members before some of the others had joined.
-    fn old_list(&mut self, node: &str) -> Vec<String> {
+    fn earlier_members(&mut self, node: &str) -> Vec<String> {
         let others: Vec<&String> = self.nodes.iter().filter(|name| *name != node).collect();
         let missing = others.choose(&mut self.rng).map_or("", |name| name.as_str());
         self.nodes.iter().filter(|name| *name != missing).cloned().collect()
@@ -277,16 +265,20 @@ impl Script {
     /// The configuration is wrong.
     #[doc(alias = "with_gray_failures")]
     pub fn with_day(&self, seed: u64, kinds: &Ordinary) -> Result<Script, BuildError> {
-        let resources = checkers::primitives(&Builder::cib(&self.scenario.configuration)?);
-        let gray_schedule = kinds.within(&self.scenario.totem).gray_schedule(seed, &self.scenario.nodes, &resources);
         let mut script = self.clone();
-        script.scenario.events.extend(gray_schedule.events);
+        script.add_gray_failures(seed, kinds, &Builder::cib(&self.scenario.configuration)?);
         script.scenario.settles = true;
-        script.steps.extend(gray_schedule.steps);
-        if !gray_schedule.spared.is_empty() {
-            script.spared = Some(At { time: kinds.from, what: gray_schedule.spared, line: 0 });
-        }
         Ok(script)
+    }
+
+    pub(crate) fn add_gray_failures(&mut self, seed: u64, kinds: &Ordinary, cib: &Document) {
+        let scenario = &mut self.scenario;
+        let drawn = kinds.within(&scenario.totem).gray_schedule(seed, &scenario.nodes, &checkers::primitives(cib));
+        scenario.events.extend(drawn.events);
+        self.steps.extend(drawn.steps);
+        if !drawn.spared.is_empty() {
+            self.spared = Some(At { time: kinds.from, what: drawn.spared, line: 0 });
+        }
     }
 }
 
@@ -307,11 +299,8 @@ impl Simulation {
 
     /// From its next start on, a node knows only these members.
     pub(crate) fn list(&mut self, at: NodeIx, listed: &[String]) {
-        let links = self.network.links();
-        let addresses: Vec<IpAddr> = (0..links).map(|link| crate::builder::address_of(at, link).ip()).collect();
         let host = &mut self.hosts[at];
-        let text = self.corosync.listing(at, listed);
-        match NodeConfig::new(&host.name, &addresses, &text, host.config.epoch) {
+        match self.corosync.config(at, listed) {
             Ok(read) => {
                 if let Some(links) = &mut host.config.links {
                     links.config = read.totem.clone();

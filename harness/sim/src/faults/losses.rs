@@ -37,12 +37,12 @@ impl Builder {
         let (mut losses, mut back) = (Vec::new(), Duration::ZERO);
         // One round for each kind of loss, so that each kind hits a service wherever it has moved.
         for loses_power in [true, false] {
-            let mut nodes = self.nodes.clone();
+            let mut nodes = self.script.scenario.nodes.clone();
             nodes.shuffle(&mut rng);
             for node in nodes {
                 let gone = back + pause + Duration::from_millis(rng.random_range(0..SPREAD_MS));
                 back = gone + pause;
-                let others = self.nodes.iter().filter(|other| **other != node).cloned().collect();
+                let others = self.script.scenario.nodes.iter().filter(|other| **other != node).cloned().collect();
                 let crash = loses_power.then(|| (gone, Event::Crash(node.clone())));
                 let away = [
                     (gone, Event::Partition(vec![vec![node.clone()], others])),

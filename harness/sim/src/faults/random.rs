@@ -147,6 +147,9 @@ impl Faults {
     }
 }
 
+/// Adds one kind of fault to a plan.
+type Draw<'a, P> = dyn Fn(&mut P, Duration) + 'a;
+
 struct Plan<'a, R: Rng> {
     rng: &'a mut R,
     nodes: &'a [String],
@@ -174,64 +177,46 @@ impl<R: Rng> Plan<'_, R> {
     }
 
     fn draw(&mut self, faults: &Faults, at: Duration) {
-        let weights = [
-            faults.crash,
-            faults.pause,
-            faults.partition,
-            faults.cut,
-            faults.network,
-            faults.agent,
-            faults.kill,
-            faults.restart,
-            faults.operator,
-            faults.blackout,
-            faults.die,
-            faults.flap,
-            faults.clock,
-            faults.disk,
-            faults.switch,
+        let kinds: [(u32, &Draw<'_, Self>); 16] = [
+            (faults.crash, &|plan, at| plan.down_and_up(at, Event::Crash, (5, 60))),
+            (faults.pause, &Self::pause),
+            (faults.partition, &Self::partition),
+            (faults.cut, &Self::cut),
+            (faults.network, &|plan, at| plan.degrade_network(faults, at)),
+            (faults.agent, &Self::agent),
+            (faults.kill, &Self::kill),
+            (faults.restart, &|plan, at| plan.down_and_up(at, Event::Stop, (10, 60))),
+            (faults.operator, &Self::operator),
+            (faults.blackout, &Self::blackout),
+            (faults.die, &|plan, at| plan.down_and_up(at, Event::Die, (1, 20))),
+            (faults.flap, &Self::flap),
+            (faults.clock, &Self::clock),
+            (faults.disk, &Self::disk),
+            (faults.switch, &Self::switch),
             // With a single link, the draw must be the same as without this kind of fault.
-            if self.links > 1 { faults.link } else { 0 },
+            (if self.links > 1 { faults.link } else { 0 }, &|plan, at| plan.link(faults, at)),
         ];
-        let total: u32 = weights.iter().sum();
-        let mut pick = self.rng.random_range(0..total.max(1));
-        let kind = weights.iter().position(|&w| {
-            let hit = pick < w;
-            pick = pick.saturating_sub(w);
-            hit
-        });
-        match kind.unwrap_or(0) {
-            0 => self.down_and_up(at, Event::Crash, (5, 60)),
-            1 => {
-                let node = self.node();
-                let span = Duration::from_millis(self.rng.random_range(200..15_000));
-                self.push(at, Event::Pause(node, span));
-            }
-            2 => self.partition(at),
-            3 => self.cut(at),
-            4 => self.degrade_network(faults, at),
-            5 => self.agent(at),
-            6 => {
-                let node = self.node();
-                if let Some(resource) = self.resources.choose(self.rng).cloned() {
-                    self.push(at, Event::Kill(resource, node));
-                }
-            }
-            7 => self.down_and_up(at, Event::Stop, (10, 60)),
-            8 => self.operator(at),
-            9 => {
-                for node in self.nodes {
-                    self.push(at, Event::Crash(node.clone()));
-                    let back = self.later(at, 5, 30);
-                    self.push(back, Event::Boot(node.clone()));
-                }
-            }
-            10 => self.down_and_up(at, Event::Die, (1, 20)),
-            11 => self.flap(at),
-            12 => self.clock(at),
-            13 => self.disk(at),
-            14 => self.switch(at),
-            _ => self.link(faults, at),
+        super::weighted(&kinds, self.rng).unwrap_or(&kinds[0].1)(self, at);
+    }
+
+    fn pause(&mut self, at: Duration) {
+        let node = self.node();
+        let span = Duration::from_millis(self.rng.random_range(200..15_000));
+        self.push(at, Event::Pause(node, span));
+    }
+
+    fn kill(&mut self, at: Duration) {
+        let node = self.node();
+        if let Some(resource) = self.resources.choose(self.rng).cloned() {
+            self.push(at, Event::Kill(resource, node));
+        }
+    }
+
+    fn blackout(&mut self, at: Duration) {
+        for node in self.nodes {
+            self.push(at, Event::Crash(node.clone()));
+            let back = self.later(at, 5, 30);
+            self.push(back, Event::Boot(node.clone()));
         }
     }
 

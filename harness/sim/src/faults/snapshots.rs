@@ -3,32 +3,21 @@
 //! Nobody takes the snapshot. The same seed gives the same run, so the simulation is run once more up to that moment,
 //! and the machine is taken from there.
 
-use crate::scenario::{Event, Step};
+use crate::scenario::Action;
 use crate::{Builder, Kind, NodeIx, Simulation};
 use std::time::Duration;
-
-/// An event that a test injected while the simulation ran.
-#[derive(Clone, Debug)]
-pub(crate) enum Injected {
-    Event(Event),
-    Step(Step),
-}
 
 /// Everything needed to replay a simulation.
 #[derive(Debug)]
 pub(crate) struct ReplayLog {
     begin: Builder,
     /// Each with the number of steps before it, and its time.
-    ordered: Vec<(u64, Duration, Injected)>,
+    ordered: Vec<(u64, Duration, Action)>,
 }
 
 impl ReplayLog {
     pub(crate) fn of(begin: Builder) -> Self {
         ReplayLog { begin, ordered: Vec::new() }
-    }
-
-    pub(crate) fn note(&mut self, steps: u64, now: Duration, what: Injected) {
-        self.ordered.push((steps, now, what));
     }
 
     /// The simulation as it was at a time.
@@ -38,8 +27,8 @@ impl ReplayLog {
             while again.steps < *steps && again.step(*at) {}
             again.now = *at;
             match what.clone() {
-                Injected::Event(event) => again.order_event(event),
-                Injected::Step(step) => again.order_step(step),
+                Action::Event(event) => again.order_event(event),
+                Action::Step(step) => again.order_step(step),
             }
         }
         again.run_until(time);
@@ -48,6 +37,12 @@ impl ReplayLog {
 }
 
 impl Simulation {
+    /// Executes an action that a test injects while the simulation runs, and records it for replays.
+    pub(crate) fn order_action(&mut self, action: Action) {
+        self.replay_log.ordered.push((self.steps, self.now, action.clone()));
+        self.execute(action);
+    }
+
     /// Rolls a guest back to its state `age` ago.
     pub(crate) fn revert(&mut self, at: NodeIx, age: Duration) {
         let runs = |host: &crate::Host| host.node().is_some() && host.paused.is_none();

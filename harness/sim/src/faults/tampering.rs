@@ -3,13 +3,14 @@
 //! The code of the nodes is not changed. Only messages are changed, held back or invented here: between ring member and
 //! services, between services and scheduler, and between services and agents.
 
+use crate::Bug;
 use agents::model::{Cue, Fault};
 use agents::standard::{Call, Exit, RunId, Standard};
 use bytes::Bytes;
 use cib_core::rules::is_true;
 use cib_core::xml::Document;
 use harness_node::wire::{Envelope, Message};
-use harness_node::{Mutation, Services, Work};
+use harness_node::{Services, Work};
 use policy_core::coordinator::controller::{self, Receiver, View};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -18,10 +19,10 @@ use totem_core::member;
 /// How many messages pass between two that are changed.
 const EVERY: u64 = 40;
 
-/// The mutation of a node, with its state.
+/// The injected bug of a node, with its state.
 #[derive(Debug)]
 pub(crate) struct Tampering {
-    rule: Mutation,
+    bug: Bug,
     id: u32,
     names: BTreeMap<u32, String>,
     /// Number of messages that could have been changed.
@@ -35,9 +36,9 @@ pub(crate) struct Tampering {
 }
 
 impl Tampering {
-    pub(crate) fn new(rule: Mutation, id: u32, nodes: &[String]) -> Self {
+    pub(crate) fn new(bug: Bug, id: u32, nodes: &[String]) -> Self {
         let names = (1..).zip(nodes.iter().cloned()).collect();
-        Tampering { rule, id, names, seen: 0, ring: (0, Vec::new()), late: None, runs: BTreeSet::new() }
+        Tampering { bug, id, names, seen: 0, ring: (0, Vec::new()), late: None, runs: BTreeSet::new() }
     }
 
     /// The node starts. Messages held back before are gone.
@@ -53,7 +54,7 @@ impl Tampering {
 
     /// Changes what the scheduler is to work on.
     pub(crate) fn plan(&self, work: &mut Work) {
-        if self.rule == Mutation::StartAnywhere
+        if self.bug == Bug::StartAnywhere
             && let Some((stored, leaving)) = work.scheduled()
         {
             invert_standby_and_shutdown(stored);
@@ -69,7 +70,7 @@ impl Tampering {
                 self.ring = (change.ring.seq, change.members.iter().map(|node| node.0).collect());
             }
             services.handle_ring(now, output);
-            if self.rule == Mutation::Deaf {
+            if self.bug == Bug::Deaf {
                 self.hide_others(services, now, is_view);
             }
             return;
@@ -78,8 +79,8 @@ impl Tampering {
         let (Some(stamp), Ok(Message::First(envelope))) = Message::decode(payload, u32::MAX) else {
             return services.handle_ring(now, output);
         };
-        match (self.rule, envelope) {
-            (Mutation::OutOfOrder, _) if self.id == 2 => {
+        match (self.bug, envelope) {
+            (Bug::OutOfOrder, _) if self.id == 2 => {
                 let late = self.late.take();
                 if late.is_none() && self.is_time(EVERY) {
                     self.late = Some(output);
@@ -88,16 +89,16 @@ impl Tampering {
                 services.handle_ring(now, output);
                 late.into_iter().for_each(|late| services.handle_ring(now, late));
             }
-            (Mutation::DivergeCopy, Envelope::Cib(bytes)) if self.id == 2 && self.is_time(EVERY) => {
+            (Bug::DivergeCopy, Envelope::Cib(bytes)) if self.id == 2 && self.is_time(EVERY) => {
                 let text = String::from_utf8_lossy(&bytes).replacen("exec-time=\"", "exec-time=\"1", 1);
                 let changed = Message::First(Envelope::Cib(text.into_bytes()));
                 services.handle_ring(now, instead(output, changed.encode(stamp, 1)));
             }
-            (Mutation::Deaf, Envelope::Controller(..)) if !self.receives_from(from) => {
+            (Bug::Deaf, Envelope::Controller(..)) if !self.receives_from(from) => {
                 services.handle_ring(now, instead(output, withheld().encode(stamp, 1)));
             }
             (
-                Mutation::HalfJoined,
+                Bug::HalfJoined,
                 Envelope::Controller(Receiver::Node(to), controller::Message::JoinResult { join, accepted: true, .. }),
             ) if self.is_highest(to) && from != to && join.is_multiple_of(2) => {
                 services.handle_ring(now, instead(output, withheld().encode(stamp, 1)));
@@ -137,9 +138,9 @@ impl Tampering {
     /// The node runs an agent. Returns a result if the agent is to end at once without doing anything.
     pub(crate) fn run_begins(&mut self, call: &Call) -> Option<Cue> {
         let is_switch = call.agent.standard == Standard::Stonith;
-        let is_hit = match self.rule {
-            Mutation::ForgetFailures => call.interval_ms > 0,
-            Mutation::LoseResults => call.interval_ms == 0 && !is_switch && self.is_time(EVERY / 8),
+        let is_hit = match self.bug {
+            Bug::ForgetFailures => call.interval_ms > 0,
+            Bug::LoseResults => call.interval_ms == 0 && !is_switch && self.is_time(EVERY / 8),
             _ => false,
         };
         if is_hit {
@@ -148,13 +149,13 @@ impl Tampering {
         let cuts = is_switch && matches!(call.action.as_str(), "off" | "reboot");
         let lies =
             Cue::new(Fault::Exit { code: 0, reason: None }).resource(&call.resource).action(&call.action).times(1);
-        (self.rule == Mutation::RecoverUnfenced && cuts).then_some(lies)
+        (self.bug == Bug::RecoverUnfenced && cuts).then_some(lies)
     }
 
     /// An agent's run has ended. Returns the result to tell the node, if any.
     pub(crate) fn run_ends(&mut self, run: RunId, exit: Exit) -> Option<Exit> {
-        match (self.runs.remove(&run), self.rule) {
-            (true, Mutation::LoseResults) => None,
+        match (self.runs.remove(&run), self.bug) {
+            (true, Bug::LoseResults) => None,
             // Exit code 8 means a promoted resource that works.
             (true, _) if exit != Exit::code(8) => Some(Exit::code(0)),
             _ => Some(exit),

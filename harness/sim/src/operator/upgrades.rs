@@ -1,11 +1,10 @@
 //! Upgrades of nodes in a simulation.
 
-use crate::faults::snapshots::Injected;
-use crate::scenario::{Event, Step};
+use crate::scenario::{Action, Event};
 use crate::world::driver::Input;
 use crate::world::host::Power;
 use crate::world::pacemaker;
-use crate::{Kind, NodeIx, SimEvent, Simulation};
+use crate::{Kind, NodeIx, Simulation};
 use harness_node::NodeConfig;
 use std::time::Duration;
 
@@ -23,67 +22,31 @@ pub(crate) fn install(config: &mut NodeConfig, newest: u32) {
 }
 
 impl Simulation {
-    /// Executes a step now, such as an upgrade or a gray failure.
-    ///
-    /// # Panics
-    /// It refers to a node that does not exist.
-    #[track_caller]
-    pub fn order_step(&mut self, step: Step) {
-        self.known.step(&step).unwrap_or_else(|error| panic!("{step}: {error}"));
-        self.replay_log.note(self.steps, self.now, Injected::Step(step.clone()));
-        self.dispatch(SimEvent::Release(step));
-    }
-
     /// Whether every node that is up knows that the cluster was confirmed for a message format.
     pub fn is_confirmed(&self, format: u32) -> bool {
         let mut up = self.hosts.iter().filter_map(|h| h.node()).peekable();
         up.peek().is_some() && up.all(|node| node.upgrade().confirmed == format)
     }
 
-    pub(crate) fn release(&mut self, step: Step) {
-        let text = step.to_string();
-        match step {
-            Step::Upgrade(name) => self.on_node(&name, &text, |s, at| s.reinstall(at, u32::MAX)),
-            Step::Downgrade(name) => self.on_node(&name, &text, |s, at| s.reinstall(at, 1)),
-            Step::Pacemaker(name) => self.on_node(&name, &text, |s, at| s.reinstall(at, pacemaker::FORMAT)),
-            Step::Confirm(without) => {
-                // Metronome 0.1.0 does not know how to confirm.
-                let knows = |at: &NodeIx| *self.hosts[*at].config.formats.end() > 1;
-                let up = (0..self.hosts.len())
-                    .filter(|&at| self.hosts[at].paused.is_none() && self.hosts[at].node.is_some());
-                let Some(at) = self.anyone().into_iter().chain(up).find(knows) else {
-                    return self.note(None, Kind::Fault, text + ": no node is up that could");
-                };
-                let mut answer = String::new();
-                self.with_services(at, |node, now| {
-                    answer = match node.confirm_upgrade(now, &without) {
-                        Ok(format) => format!("yes, format {format}"),
-                        Err(why) => format!("no: {why}"),
-                    }
-                });
-                self.note(Some(at), Kind::Fault, format!("{text}: {answer}"));
+    pub(crate) fn confirm_upgrade(&mut self, without: &[String], text: &str) {
+        // Metronome 0.1.0 does not know how to confirm.
+        let knows = |at: &NodeIx| *self.hosts[*at].config.formats.end() > 1;
+        let up = (0..self.hosts.len()).filter(|&at| self.hosts[at].paused.is_none() && self.hosts[at].node.is_some());
+        let Some(at) = self.anyone().into_iter().chain(up).find(knows) else {
+            return self.note(None, Kind::Fault, format!("{text}: no running node supports it"));
+        };
+        let mut answer = String::new();
+        self.with_services(at, |node, now| {
+            answer = match node.confirm_upgrade(now, without) {
+                Ok(format) => format!("yes, format {format}"),
+                Err(why) => format!("no: {why}"),
             }
-            Step::Unreachable(name) => self.on_node(&name, &text, Self::unreachable),
-            Step::Arbiter(fault) => self.arbiter_fault(&fault),
-            Step::Process(name, fault) => self.on_node(&name, &text, |s, at| s.process_fault(at, fault)),
-            Step::Command(node, line) => {
-                let at = node.and_then(|name| self.index(&name)).or_else(|| self.anyone()).unwrap_or(0);
-                self.note(Some(at), Kind::Fault, &line);
-                self.launch(at, &line);
-            }
-            Step::Cib(edit) => self.edit_cib(&edit),
-            Step::Remove(name) => self.on_node(&name, &text, Self::remove_machine),
-            Step::Add(name) => self.on_node(&name, &text, Self::add_machine),
-            Step::List(name, listed) => self.on_node(&name, &text, |s, at| s.list(at, &listed)),
-            Step::Revert(name, age) => self.on_node(&name, &text, |s, at| s.revert(at, age)),
-            Step::Suspend(guests, span) => {
-                guests.iter().for_each(|name| self.on_node(name, &text, |s, at| s.suspend(at, span)));
-            }
-        }
+        });
+        self.note(Some(at), Kind::Fault, format!("{text}: {answer}"));
     }
 
     /// Stops a node if it runs. It starts again when the other release is installed.
-    fn reinstall(&mut self, at: NodeIx, newest: u32) {
+    pub(crate) fn reinstall(&mut self, at: NodeIx, newest: u32) {
         self.hosts[at].had_no_record |= *self.hosts[at].config.formats.end() <= 1;
         install(&mut self.hosts[at].config, newest);
         if self.hosts[at].node.is_some() {
@@ -96,7 +59,7 @@ impl Simulation {
     pub(crate) fn installed(&mut self, at: NodeIx) {
         if std::mem::take(&mut self.hosts[at].installing) && self.hosts[at].power == Power::Ended {
             let again = Event::Boot(self.hosts[at].name.clone());
-            self.schedule(self.now + INSTALL, SimEvent::Script(Box::new(again)));
+            self.schedule_action(self.now + INSTALL, Action::Event(again));
         }
     }
 }

@@ -6,9 +6,9 @@ use super::failures::{Failure, Fault, Injection};
 use super::view::View;
 use super::watch::Watch;
 use super::{Problem, Run};
-use crate::scenario::At;
+use crate::scenario::{Action, At};
 use crate::world::host::Power;
-use crate::{BuildError, SimEvent, Simulation};
+use crate::{BuildError, Simulation};
 use policy_core::coordinator::controller::State;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -82,12 +82,12 @@ impl Runner<'_> {
         let is_single = injection.events.iter().all(|(delay, _)| delay.is_zero());
         let parts = cluster.instances + cluster.members().len() + injection.events.len();
         for (what, offset) in injection.steps.into_iter().zip(&mut times) {
-            simulation.schedule(begin + offset, SimEvent::Release(what.clone()));
+            simulation.schedule_action(begin + offset, Action::Step(what.clone()));
             run.steps.push(At { time: begin + offset, what, line: 0 });
         }
         for ((delay, what), offset) in injection.events.into_iter().zip(times) {
             last = begin + delay + offset;
-            simulation.schedule(last, SimEvent::Script(Box::new(what.clone())));
+            simulation.schedule_action(last, Action::Event(what.clone()));
             run.events.push(At { time: last, what, line: 0 });
         }
         let noticed = last + injection.detection + 2 * TICK;

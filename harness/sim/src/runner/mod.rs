@@ -2,18 +2,16 @@
 
 mod availability;
 pub(crate) mod determinism;
+pub(crate) mod parallel;
 pub(crate) mod rules;
 pub(crate) mod sometimes;
 
-use crate::checkers;
 use crate::scenario::{At, Event, at};
-use crate::search::shrinking::shorten;
-use crate::{BuildError, Builder, Line, Ordinary, Simulation};
-use std::ops::RangeInclusive;
-use std::panic::{self, AssertUnwindSafe, Location};
-use std::sync::{Mutex, PoisonError};
+use crate::search::shrink::shorten;
+use crate::{BuildError, Builder, Line, Ordinary, Simulation, checkers};
+use std::panic::Location;
 use std::time::Duration;
-use std::{fmt, iter, thread};
+use std::{fmt, thread};
 
 /// The environment variable that selects a single seed.
 pub(crate) const SEED: &str = "METRONOME_SEED";
@@ -166,29 +164,6 @@ impl Broken {
     }
 }
 
-/// Searches the seeds in parallel, and returns the finding with the lowest seed.
-fn first<T: Send>(mut seeds: RangeInclusive<u64>, threads: usize, find: impl Fn(u64) -> Option<T> + Sync) -> Option<T> {
-    if threads <= 1 {
-        return seeds.find_map(find);
-    }
-    // They are handed out in order, so all below one that has failed are in progress or done.
-    let left = Mutex::new(Some(seeds));
-    let left = || left.lock().unwrap_or_else(PoisonError::into_inner);
-    let work = || {
-        let next = || left().as_mut()?.next();
-        let found =
-            panic::catch_unwind(AssertUnwindSafe(|| iter::from_fn(next).find_map(|seed| Some((seed, find(seed)?)))));
-        *left() = None;
-        found
-    };
-    let ends: Vec<_> = thread::scope(|scope| {
-        let others: Vec<_> = (1..threads).map(|_| scope.spawn(work)).collect();
-        iter::once(work()).chain(others.into_iter().map(|other| other.join().unwrap_or_else(Err))).collect()
-    });
-    let found = ends.into_iter().filter_map(|end| end.unwrap_or_else(|panic| panic::resume_unwind(panic)));
-    found.min_by_key(|(seed, _)| *seed).map(|(_, found)| found)
-}
-
 impl Builder {
     /// Runs the test with its seeds until one fails. Then the events that led there are shortened, and [`TestError`]
     /// has them together with the command that repeats the failure. `Ok` means that all rules and the engine's own
@@ -222,7 +197,7 @@ impl Builder {
         let seeds = first_seed..=first_seed.saturating_add(count.saturating_sub(1));
         if !self.only_searches()
             && let Some((seed, drawn, end, broken)) =
-                first(seeds, self.threads, |seed| tried(seed).transpose()).transpose()?
+                parallel::first(seeds, self.threads, |seed| tried(seed).transpose()).transpose()?
         {
             return Err(TestError::Failure(Box::new(self.failure(seed, drawn, end, broken)?)));
         }
@@ -261,7 +236,7 @@ impl Builder {
     /// The faults of a seed.
     fn drawn(&self, seed: u64) -> Result<Vec<At<Event>>, BuildError> {
         let mut drawn = self.losses(seed).concat();
-        drawn.extend(self.drawn_for(seed, &Self::cib(&self.configuration)?));
+        drawn.extend(self.drawn_for(seed, &Self::cib(&self.script.scenario.configuration)?));
         drawn.sort_by_key(|event| event.time);
         Ok(drawn)
     }
@@ -273,21 +248,21 @@ impl Builder {
 
     /// The times of the test's own events.
     pub(crate) fn own_events(&self) -> impl Iterator<Item = Duration> {
-        let times = self.events.iter().map(|event| event.time);
+        let times = self.script.scenario.events.iter().map(|event| event.time);
         #[cfg(feature = "programs")]
-        let times = times.chain(self.programs.deploys.end(self.nodes.len()));
+        let times = times.chain(self.programs.deploys.end(self.script.scenario.nodes.len()));
         times
     }
 
     fn end(&self, drawn: &[At<Event>]) -> Duration {
         if let Some(repair) = self.repair(drawn) {
             let own = self.own_events().map(|time| time + SETTLE_TIME);
-            return self.until.unwrap_or(own.fold(repair + FLEET_SETTLE_TIME, Duration::max));
+            return self.script.scenario.until.unwrap_or(own.fold(repair + FLEET_SETTLE_TIME, Duration::max));
         }
         let events = self.own_events().chain(drawn.iter().map(|event| event.time));
-        let last = events.chain(self.steps.iter().map(|step| step.time)).max().unwrap_or_default();
+        let last = events.chain(self.script.steps.iter().map(|step| step.time)).max().unwrap_or_default();
         let last = self.gray_failures.iter().map(Ordinary::end).fold(last, Duration::max);
-        self.until.unwrap_or(last + SETTLE_TIME)
+        self.script.scenario.until.unwrap_or(last + SETTLE_TIME)
     }
 
     /// With `traced`, the calls of programs are recorded.
@@ -316,7 +291,7 @@ impl Builder {
         }
         let now = simulation.now();
         if let Some(v) = simulation.violations().first() {
-            let engine = format!("safety invariant {} is broken: {}", v.invariant, v.text);
+            let engine = crate::Broken::safety_rule(now, v.invariant, &v.text).what;
             let what = if v.invariant == checkers::OWN_RULE { v.text.clone() } else { engine };
             return Some(Broken { time: now, what, rule: (v.invariant, simulation.broken_rule), at_end: false });
         }
@@ -361,16 +336,6 @@ mod tests {
     use bytes::Bytes;
     use std::sync::atomic::{AtomicUsize, Ordering};
     use totem_core::services::{self, Outcome, Snapshot, State};
-
-    #[test]
-    fn threads_find_the_lowest_seed_also_when_a_higher_one_is_quicker() {
-        let higher = std::sync::Barrier::new(2);
-        let find = |seed| [5, 8].contains(&seed).then(|| higher.wait()).map(|_| seed);
-        assert_eq!(first(1..=u64::MAX, 3, find), Some(5));
-        let tried = AtomicUsize::new(0);
-        assert_eq!(first(1..=50, 3, |_| (tried.fetch_add(1, Ordering::Relaxed) == 50).then_some(())), None);
-        assert_eq!(tried.into_inner(), 50);
-    }
 
     /// Counts starts in the whole cluster.
     #[derive(Default)]

@@ -1,6 +1,6 @@
 //! Steps in which an operator saves the CIB, pushes it later, or changes parts of it.
 
-use super::parse::place;
+use super::parse::{fail_count, place};
 use super::words::Words;
 use super::{Scenario, ScenarioError};
 use std::fmt;
@@ -44,13 +44,7 @@ impl CibEdit {
                 let (error, xml) = (words.expected("an XML element"), words.rest());
                 cib_core::Document::parse(xml).map(|_| CibEdit::Modify(xml.to_owned())).map_err(|_| error)
             }
-            "failcount" => {
-                let resource = words.next("a resource")?.to_owned();
-                words.expect("on")?;
-                let node = place(scenario, words)?;
-                words.expect("is")?;
-                Ok(CibEdit::FailCount(resource, node, words.next("a number or INFINITY")?.to_owned()))
-            }
+            "failcount" => fail_count(scenario, words, CibEdit::FailCount),
             _ if words.accept("all") => Ok(CibEdit::DeleteAll(words.next("an XPath")?.to_owned())),
             _ if words.accept("status") => Ok(CibEdit::DeleteStatus),
             _ if words.accept("state") => place(scenario, words).map(CibEdit::DeleteState),

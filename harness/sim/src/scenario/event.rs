@@ -1,42 +1,20 @@
 //! Parses events: the words after `at T`.
 
 use super::parse::{Lines, block, network, node, on_link, place};
+use super::step::{command, is_command, step};
 use super::words::Words;
-use super::{AgentFault, Between, DiskFault, Event, Scenario, ScenarioError, Stretch};
+use super::{Action, AgentFault, Between, DiskFault, Event, Scenario, ScenarioError, Stretch};
 
-const VERBS: [&str; 21] = [
-    "crash",
-    "boot",
-    "stop",
-    "die",
-    "pause",
-    "partition",
-    "cut",
-    "mend",
-    "heal",
-    "network",
-    "clock",
-    "calendar",
-    "disk",
-    "erase",
-    "standby",
-    "online",
-    "configure",
-    "crm",
-    "kill",
-    "agent",
-    "agents",
-];
+pub(super) const VERBS: &str = "an event: crash, boot, stop, die, pause, partition, cut, mend, heal, network, clock, \
+    calendar, disk, erase, standby, online, configure, crm, kill, agent, agents, save, push, delete, modify, \
+    failcount, upgrade, downgrade, pacemaker, confirm, unreachable, list, suspend, revert, remove, add, arbiter, \
+    sigkill, starts, reset, on";
 
-pub(super) fn event<'l>(s: &Scenario, words: &mut Words<'_>, lines: &mut Lines<'l>) -> Result<Event, ScenarioError> {
-    let line = words.line();
-    let verb = words.peek().unwrap_or("");
-    if !VERBS.contains(&verb) {
-        let verbs = VERBS.join(", ");
-        return Err(words.expected(&format!("an event: {verbs}, {}", super::script::VERBS.join(", "))));
+pub(super) fn action(s: &Scenario, words: &mut Words<'_>, lines: &mut Lines<'_>) -> Result<Action, ScenarioError> {
+    if is_command(words) {
+        return command(s, words).map(Action::Step);
     }
-    words.next("")?;
-    Ok(match verb {
+    Ok(Action::Event(match words.next(VERBS)? {
         "crash" => Event::Crash(place(s, words)?),
         "boot" => Event::Boot(place(s, words)?),
         "stop" => Event::Stop(place(s, words)?),
@@ -47,47 +25,22 @@ pub(super) fn event<'l>(s: &Scenario, words: &mut Words<'_>, lines: &mut Lines<'
             let (setting, link) = network(s, words)?;
             Event::Network(setting, link)
         }
-        "pause" => {
-            let name = place(s, words)?;
-            words.expect("for")?;
-            Event::Pause(name, words.duration()?)
-        }
+        "pause" => Event::Pause(place(s, words)?, words.after("for")?.duration()?),
         "partition" => partition(s, words)?,
         "cut" => Event::Cut(stretch(s, words)?),
         "mend" => Event::Mend(stretch(s, words)?),
         "die" => Event::Die(node(s, words)?),
         "erase" => Event::Erase(node(s, words)?),
-        "clock" => {
-            let name = node(s, words)?;
-            words.expect("jumps")?;
-            Event::Jump(name, words.duration()?)
-        }
-        "calendar" => {
-            let name = node(s, words)?;
-            words.expect("off")?;
-            words.expect("by")?;
-            Event::Calendar(name, words.signed_seconds()?)
-        }
-        "disk" => {
-            let name = node(s, words)?;
-            Event::Disk(name, disk(words)?)
-        }
-        "configure" => {
-            words.expect("{")?;
-            Event::Configure(block(line, lines)?, line + 1)
-        }
+        "clock" => Event::Jump(node(s, words)?, words.after("jumps")?.duration()?),
+        "calendar" => Event::Calendar(node(s, words)?, words.after("off")?.after("by")?.signed_seconds()?),
+        "disk" => Event::Disk(node(s, words)?, disk(words)?),
+        "configure" => Event::Configure(block(words, lines)?, words.line() + 1),
         "crm" => Event::Crm(words.rest().to_owned()),
-        "kill" => {
-            let resource = words.next("a resource")?.to_owned();
-            words.expect("on")?;
-            Event::Kill(resource, place(s, words)?)
-        }
-        "agents" => {
-            words.expect("well")?;
-            Event::AgentsWell
-        }
-        _ => agent(s, words)?,
-    })
+        "kill" => Event::Kill(words.next("a resource")?.to_owned(), place(s, words.after("on")?)?),
+        "agent" => agent(s, words)?,
+        "agents" => words.expect("well").map(|()| Event::AgentsWell)?,
+        verb => return step(verb, s, words).map(Action::Step),
+    }))
 }
 
 fn partition(s: &Scenario, words: &mut Words<'_>) -> Result<Event, ScenarioError> {
@@ -114,14 +67,11 @@ fn agent(s: &Scenario, words: &mut Words<'_>) -> Result<Event, ScenarioError> {
         _ => None,
     };
     let fault = match words.next("'fails with RC', 'hangs', 'lies' or 'takes D'")? {
-        "fails" => {
-            words.expect("with")?;
-            AgentFault::Fails(words.number("an exit code from 0 to 255")?)
-        }
+        "fails" => AgentFault::Fails(words.after("with")?.number("an exit code from 0 to 255")?),
         "hangs" => AgentFault::Hangs,
         "lies" => AgentFault::Lies,
         "takes" => AgentFault::Slow(words.duration()?),
-        _ => return Err(words.expected("'fails with RC', 'hangs', 'lies' or 'takes D' before this")),
+        _ => return Err(words.reject("'fails with RC', 'hangs', 'lies' or 'takes D'")),
     };
     let at = if words.accept("on") { Some(place(s, words)?) } else { None };
     let times = if words.is_done() {

@@ -55,25 +55,76 @@
 
 mod cib_edit;
 mod event;
+mod execute;
 mod parse;
 pub(crate) mod run;
-mod script;
+mod step;
 mod supervision;
 mod words;
 mod write;
 
+#[allow(deprecated, reason = "released paths")]
+pub use crate::compat::{parse, write};
 pub use crate::world::arbiter::ArbiterFault;
 pub use cib_edit::CibEdit;
-pub use parse::parse;
-pub use script::{Script, Step};
+pub use step::Step;
 pub use supervision::{ProcessFault, Supervision};
-pub use write::at;
-pub use write::{describe, write};
+pub use write::{at, describe};
 
+use crate::Bug;
+use crate::tools::Launcher;
+use std::collections::BTreeMap;
 use std::fmt;
 use std::time::Duration;
 
-/// A scenario as read from a file.
+/// A scenario file: the cluster, what happens to it, and what is expected.
+#[derive(Clone, Debug, PartialEq, Default)]
+#[non_exhaustive]
+pub struct Script {
+    /// Nodes, configuration, events and expectations.
+    pub scenario: Scenario,
+    /// Nodes that begin with an older release, each with the newest message format of that release; 0 for Pacemaker.
+    pub formats: Vec<(String, u32)>,
+    /// An injected bug; see [`inject`](Self::inject).
+    pub bug: Option<Bug>,
+    /// Upgrades, gray failures and other steps.
+    pub steps: Vec<At<Step>>,
+    /// Nodes to which nothing happens from this time on: they must keep their ring and their services.
+    pub spared: Option<At<Vec<String>>>,
+    /// Message formats that the cluster must have been confirmed for at a time.
+    pub confirmed: Vec<At<u32>>,
+    /// The votes of nodes; the default is one.
+    pub votes: Vec<(String, u32)>,
+    /// Nodes that reach the others at translated addresses.
+    pub nat: Vec<String>,
+    /// Where each ring begins to count its messages and tokens.
+    pub sequence: u32,
+    /// Supervisors and watchdogs.
+    pub supervision: Supervision,
+    /// Whether agents [work whatever their parameters are](agents::model::World::use_ideal_agents).
+    pub ideal_agents: bool,
+    /// How long actions take, by resource and action.
+    pub durations: BTreeMap<(String, String), Duration>,
+    /// `model detailed`
+    pub(crate) detailed: bool,
+    /// `refusals fail`: an order that would break rule 3 fails the run, although the ownership record refuses it.
+    pub refusals_fail: bool,
+    /// `ownership off`
+    pub(crate) without_record: bool,
+    /// `marks off`
+    pub(crate) without_marks: bool,
+    /// Runs each [`Step::Command`]. It is not part of the file.
+    pub launcher: Option<Launcher>,
+}
+
+impl From<Scenario> for Script {
+    fn from(scenario: Scenario) -> Self {
+        Script { scenario, ..Script::default() }
+    }
+}
+
+/// The basic statements of a [`Script`]: nodes, configuration, events and expectations.
+#[allow(deprecated, reason = "a released field")]
 #[derive(Clone, Debug, PartialEq, Default)]
 pub struct Scenario {
     /// Shown above the timeline.
@@ -100,7 +151,7 @@ pub struct Scenario {
     pub configuration_line: usize,
     /// Whether everything must be settled at the end.
     pub settles: bool,
-    /// A rule that is broken on purpose.
+    /// An injected bug; see [`Script::inject`].
     pub mutation: Option<crate::Mutation>,
     /// End of the run.
     pub until: Option<Duration>,
@@ -234,7 +285,14 @@ pub enum DiskFault {
     Slow(Duration),
 }
 
-/// What happens at a time.
+/// Anything that can follow `at T`.
+#[derive(Clone, Debug)]
+pub(crate) enum Action {
+    Event(Event),
+    Step(Step),
+}
+
+/// A basic fault, its repair, or a change of the configuration. [`Step`] has the other kinds.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
     /// `crash NODE`: power off without warning.

@@ -1,170 +1,162 @@
 //! Reading scenario files.
 
-use super::event::event;
+use super::event::action;
 use super::words::Words;
-use super::{At, Condition, Invariant, NetworkSetting, Recovery, Remote, Scenario, ScenarioError, Script};
+use super::{Action, At, Condition, Invariant, NetworkSetting, Recovery, Remote, Scenario, ScenarioError, Script};
+use crate::Bug;
 use crate::world::network::MAX_LINKS;
-use crate::{Bug, Mutation};
+use crate::world::pacemaker;
 
 const STATEMENTS: &str = "'title', 'seed', 'nodes', 'remote', 'guest', 'links', 'link', 'totem', 'quorum', 'votes', \
     'nat', 'sequence', 'network', 'format', 'pacemaker', 'guardian', 'watchdog', 'configure', 'settles', 'mutation', \
     'agents', 'duration', 'until', 'at', 'by', 'during', 'always' or 'never'";
 
-/// Reads a scenario.
-///
-/// # Errors
-/// The first error, with line, column and what was expected there. A file with statements about releases can only be
-/// read with [`Script::read`].
-pub fn parse(text: &str) -> Result<Scenario, ScenarioError> {
-    let script = Script::read(text)?;
-    match script.first_later() {
-        None => Ok(script.scenario),
-        Some(line) => {
-            let what = "releases of nodes are known to Script::read only".to_owned();
-            Err(ScenarioError { line, column: 1, what })
-        }
-    }
-}
-
 pub(super) type Lines<'l> = dyn Iterator<Item = (usize, &'l str)> + 'l;
 
-pub(super) fn statement<'l>(
+impl Script {
+    /// Reads a scenario file.
+    ///
+    /// # Errors
+    /// The first error, with line, column and what was expected there.
+    pub fn read(text: &str) -> Result<Script, ScenarioError> {
+        let mut script = Script::default();
+        let mut lines = text.lines().enumerate().map(|(i, l)| (i + 1, l));
+        while let Some((number, line)) = lines.next() {
+            let mut words = Words::new(number, line);
+            if words.is_done() {
+                continue;
+            }
+            script.statement(&mut words, &mut lines)?;
+            words.end()?;
+        }
+        if script.scenario.nodes.is_empty() {
+            let line = text.lines().count().max(1);
+            return Err(ScenarioError { line, column: 1, what: "expected a statement 'nodes NAME...'".to_owned() });
+        }
+        Ok(script)
+    }
+
+    fn statement(&mut self, words: &mut Words<'_>, lines: &mut Lines<'_>) -> Result<(), ScenarioError> {
+        let (s, line) = (&mut self.scenario, words.line());
+        match words.next(STATEMENTS)? {
+            "title" => s.title = words.rest().to_owned(),
+            "seed" => s.seed = Some(words.number("a number")?),
+            "until" => s.until = Some(words.duration()?),
+            "configure" => {
+                s.configuration_line = line + 1;
+                s.configuration.push_str(&block(words, lines)?);
+            }
+            "at" => match (words.duration()?, action(s, words, lines)?) {
+                (time, Action::Event(what)) => s.events.push(At { time, what, line }),
+                (time, Action::Step(what)) => self.steps.push(At { time, what, line }),
+            },
+            "mutation" => self.inject(words.parsed(&format!("one of {}", Bug::names().join(", ")), Bug::of_name)?),
+            "agents" => self.ideal_agents = words.expect("ideal").map(|()| true)?,
+            "model" => self.detailed = words.expect("detailed").map(|()| true)?,
+            "refusals" => self.refusals_fail = words.expect("fail").map(|()| true)?,
+            "ownership" => self.without_record = words.expect("off").map(|()| true)?,
+            "marks" => self.without_marks = words.expect("off").map(|()| true)?,
+            "duration" => {
+                let key = (words.next("a resource")?.to_owned(), words.next("an action")?.to_owned());
+                self.durations.insert(key, words.duration()?);
+            }
+            keyword @ ("settles" | "spared" | "by" | "during" | "always" | "never") => {
+                self.expectation(keyword, words)?
+            }
+            keyword => self.cluster_statement(keyword, words)?,
+        }
+        Ok(())
+    }
+
+    /// Reads the rest of a statement about machines, their software or the network.
+    fn cluster_statement(&mut self, keyword: &str, words: &mut Words<'_>) -> Result<(), ScenarioError> {
+        let s = &mut self.scenario;
+        match keyword {
+            "nodes" => declare(s, words, "the name of a node", |s, name| s.nodes.push(name))?,
+            "remote" => declare(s, words, "the name of a remote host", |s, name| {
+                s.remotes.push(Remote { name, container: None });
+            })?,
+            "guest" => {
+                let name = unused(s, words, "the name of a guest")?;
+                let container = Some(words.after("in")?.next("the resource that contains it")?.to_owned());
+                s.remotes.push(Remote { name, container });
+            }
+            "links" => s.links = words.number_up_to(MAX_LINKS as u8, "a number of links from 1 to 8")?,
+            "link" => {
+                let link = link(s, words)?;
+                let (key, value) = key_value(words)?;
+                s.interfaces.push((link, key, value));
+            }
+            "totem" => s.totem.push(key_value(words)?),
+            "quorum" => s.quorum.push(key_value(words)?),
+            "network" => s.network.push(network(s, words)?),
+            "votes" => self.votes.push((node(s, words)?, words.number("a number of votes")?)),
+            "nat" => self.nat.extend(nodes(s, words)?),
+            "sequence" => self.sequence = words.number("a number up to 4294967295")?,
+            "format" => {
+                let format = words.number_up_to(u8::MAX, "a message format, such as 1")?;
+                self.formats.extend(nodes(s, words)?.into_iter().map(|name| (name, format.into())));
+            }
+            "pacemaker" => self.formats.extend(nodes(s, words)?.into_iter().map(|name| (name, pacemaker::FORMAT))),
+            "guardian" => self.supervision.supervisors.extend(nodes(s, words)?),
+            "watchdog" => {
+                let timeout = words.duration()?;
+                self.supervision.watchdogs.extend(nodes(s, words)?.into_iter().map(|name| (name, timeout)));
+            }
+            _ => return Err(words.reject(STATEMENTS)),
+        }
+        Ok(())
+    }
+
+    /// Reads the rest of a statement about what must hold.
+    fn expectation(&mut self, keyword: &str, words: &mut Words<'_>) -> Result<(), ScenarioError> {
+        let (s, line) = (&mut self.scenario, words.line());
+        match (keyword, words.peek_at(1)) {
+            ("settles", _) => s.settles = true,
+            ("spared", _) => {
+                self.spared = Some(At { what: nodes_before("from", s, words)?, time: words.duration()?, line })
+            }
+            ("by", Some("format")) => {
+                let time = words.duration()?;
+                let what = words.after("format")?.number_up_to(u8::MAX, "a message format, such as 2")?.into();
+                words.expect("confirmed")?;
+                self.confirmed.push(At { time, what, line });
+            }
+            ("by", _) => s.expectations.push(At { time: words.duration()?, what: condition(s, words)?, line }),
+            ("always", Some("back")) => {
+                let resource = words.next("a resource")?.to_owned();
+                s.recoveries.push(Recovery {
+                    resource,
+                    within: words.after("back")?.after("within")?.duration()?,
+                    line,
+                });
+            }
+            ("during", _) => {
+                let (during, never) = (Some(words.range()?), words.accept("never"));
+                if !never && !words.accept("always") {
+                    return Err(words.expected("'always' or 'never'"));
+                }
+                s.invariants.push(Invariant { condition: condition(s, words)?, never, during, line });
+            }
+            _ => {
+                let never = keyword == "never";
+                s.invariants.push(Invariant { condition: condition(s, words)?, never, during: None, line });
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Reads one or more new names.
+fn declare(
     s: &mut Scenario,
     words: &mut Words<'_>,
-    lines: &mut Lines<'l>,
+    what: &str,
+    add: fn(&mut Scenario, String),
 ) -> Result<(), ScenarioError> {
-    let line = words.line();
-    match words.peek().unwrap_or("") {
-        "title" => {
-            words.next("")?;
-            s.title = words.rest().to_owned();
-        }
-        "seed" => {
-            words.next("")?;
-            s.seed = Some(words.number("a number")?);
-        }
-        "nodes" => {
-            words.next("")?;
-            nodes(s, words)?;
-        }
-        "remote" => {
-            words.next("")?;
-            loop {
-                let name = unused(s, words, "the name of a remote host")?;
-                s.remotes.push(Remote { name, container: None });
-                if words.is_done() {
-                    break;
-                }
-            }
-        }
-        "guest" => {
-            words.next("")?;
-            let name = unused(s, words, "the name of a guest")?;
-            words.expect("in")?;
-            s.remotes.push(Remote { name, container: Some(words.next("the resource that it lives in")?.to_owned()) });
-        }
-        "links" => {
-            words.next("")?;
-            s.links = words.number_up_to(MAX_LINKS as u8, "how many links, from 1 to 8")?;
-        }
-        "link" => {
-            words.next("")?;
-            let link = link(s, words)?;
-            let (key, value) = key_value(words)?;
-            s.interfaces.push((link, key, value));
-        }
-        "totem" => {
-            words.next("")?;
-            s.totem.push(key_value(words)?);
-        }
-        "quorum" => {
-            words.next("")?;
-            s.quorum.push(key_value(words)?);
-        }
-        "network" => {
-            words.next("")?;
-            s.network.push(network(s, words)?);
-        }
-        "configure" => {
-            words.next("")?;
-            words.expect("{")?;
-            s.configuration_line = line + 1;
-            s.configuration.push_str(&block(line, lines)?);
-        }
-        "settles" => {
-            words.next("")?;
-            s.settles = true;
-        }
-        "mutation" => {
-            words.next("")?;
-            let names: Vec<&str> = Mutation::ALL
-                .iter()
-                .map(|(name, _)| *name)
-                .chain(Bug::ALL.iter().chain(Bug::OF_STATUS).map(|bug| bug.name()))
-                .collect();
-            let mutation = words.peek().and_then(Mutation::of_name);
-            s.mutation = Some(mutation.ok_or_else(|| words.expected(&format!("one of {}", names.join(", "))))?);
-            words.next("")?;
-        }
-        "until" => {
-            words.next("")?;
-            s.until = Some(words.duration()?);
-        }
-        "at" => {
-            words.next("")?;
-            let time = words.duration()?;
-            let what = event(s, words, lines)?;
-            s.events.push(At { time, what, line });
-        }
-        "by" => {
-            words.next("")?;
-            let time = words.duration()?;
-            let what = condition(s, words)?;
-            s.expectations.push(At { time, what, line });
-        }
-        "during" => {
-            words.next("")?;
-            let during = Some(words.range()?);
-            if !matches!(words.peek(), Some("always" | "never")) {
-                return Err(words.expected("'always' or 'never'"));
-            }
-            let invariant = invariant(s, words)?;
-            s.invariants.push(Invariant { during, ..invariant });
-        }
-        "always" | "never" => match recovery(words)? {
-            Some(recovery) => s.recoveries.push(recovery),
-            None => {
-                let invariant = invariant(s, words)?;
-                s.invariants.push(invariant);
-            }
-        },
-        _ => return Err(words.expected(STATEMENTS)),
-    }
-    Ok(())
-}
-
-/// `always CONDITION` or `never CONDITION`.
-fn invariant(s: &Scenario, words: &mut Words<'_>) -> Result<Invariant, ScenarioError> {
-    let never = words.next("'always' or 'never'")? == "never";
-    Ok(Invariant { condition: condition(s, words)?, never, during: None, line: words.line() })
-}
-
-/// `always RESOURCE back within D`, if the words say so.
-fn recovery(words: &mut Words<'_>) -> Result<Option<Recovery>, ScenarioError> {
-    if words.peek() != Some("always") || words.peek_at(2) != Some("back") {
-        return Ok(None);
-    }
-    words.expect("always")?;
-    let resource = words.next("a resource")?.to_owned();
-    words.expect("back")?;
-    words.expect("within")?;
-    Ok(Some(Recovery { resource, within: words.duration()?, line: words.line() }))
-}
-
-fn nodes(s: &mut Scenario, words: &mut Words<'_>) -> Result<(), ScenarioError> {
     loop {
-        let name = unused(s, words, "the name of a node")?;
-        s.nodes.push(name);
+        let name = unused(s, words, what)?;
+        add(s, name);
         if words.is_done() {
             return Ok(());
         }
@@ -231,8 +223,9 @@ pub(super) fn on_link(s: &Scenario, words: &mut Words<'_>) -> Result<Option<u8>,
     link(s, words).map(Some)
 }
 
-/// The lines up to one that is only `}`.
-pub(super) fn block<'l>(line: usize, lines: &mut Lines<'l>) -> Result<String, ScenarioError> {
+/// Reads `{`, and the lines up to one that is only `}`.
+pub(super) fn block(words: &mut Words<'_>, lines: &mut Lines<'_>) -> Result<String, ScenarioError> {
+    let line = words.after("{")?.line();
     let mut text = String::new();
     for (_, l) in lines {
         if l.trim() == "}" {
@@ -249,6 +242,34 @@ pub(super) fn node(s: &Scenario, words: &mut Words<'_>) -> Result<String, Scenar
         Some(name) if s.nodes.iter().any(|n| n == name) => words.next("").map(str::to_owned),
         _ => Err(words.expected(&format!("a node ({})", s.nodes.join(", ")))),
     }
+}
+
+/// Reads one or more nodes.
+pub(super) fn nodes(s: &Scenario, words: &mut Words<'_>) -> Result<Vec<String>, ScenarioError> {
+    let mut names = vec![node(s, words)?];
+    while !words.is_done() {
+        names.push(node(s, words)?);
+    }
+    Ok(names)
+}
+
+/// Reads one or more nodes, and the word that ends them.
+pub(super) fn nodes_before(end: &str, s: &Scenario, words: &mut Words<'_>) -> Result<Vec<String>, ScenarioError> {
+    let mut names = vec![node(s, words)?];
+    while !words.accept(end) {
+        names.push(node(s, words)?);
+    }
+    Ok(names)
+}
+
+/// Reads `RESOURCE on NODE is N`.
+pub(super) fn fail_count<T>(
+    s: &Scenario,
+    words: &mut Words<'_>,
+    make: fn(String, String, String) -> T,
+) -> Result<T, ScenarioError> {
+    let (resource, node) = (words.next("a resource")?.to_owned(), place(s, words.after("on")?)?);
+    Ok(make(resource, node, words.after("is")?.next("a number or INFINITY")?.to_owned()))
 }
 
 fn condition(s: &Scenario, words: &mut Words<'_>) -> Result<Condition, ScenarioError> {
@@ -274,17 +295,13 @@ fn condition(s: &Scenario, words: &mut Words<'_>) -> Result<Condition, ScenarioE
         return Ok(if promoted { Condition::AtMostOnePromoted(resource) } else { Condition::AtMostOne(resource) });
     }
     if words.accept("failcount") {
-        let resource = words.next("a resource")?.to_owned();
-        words.expect("on")?;
-        let at = place(s, words)?;
-        words.expect("is")?;
-        return Ok(Condition::FailCount(resource, at, words.next("a number or INFINITY")?.to_owned()));
+        return fail_count(s, words, Condition::FailCount);
     }
     let subject = words.next("a condition")?.to_owned();
-    if s.nodes.contains(&subject) {
+    // A remote node has the same name as the resource that connects to it. Other conditions refer to that resource.
+    let is_about_host = matches!(words.peek(), Some("online" | "offline" | "fenced"));
+    if s.nodes.contains(&subject) || (is_about_host && s.remotes.iter().any(|r| r.name == subject)) {
         node_condition(s, subject, words)
-    } else if s.remotes.iter().any(|r| r.name == subject) {
-        remote_condition(s, subject, words)
     } else {
         resource_condition(s, subject, words)
     }
@@ -293,64 +310,33 @@ fn condition(s: &Scenario, words: &mut Words<'_>) -> Result<Condition, ScenarioE
 fn node_condition(s: &Scenario, name: String, words: &mut Words<'_>) -> Result<Condition, ScenarioError> {
     const WORDS: &str =
         "'is dc', 'online', 'offline', 'quorate', 'inquorate', 'fenced', 'reaches NODE' or 'sends to NODE'";
-    if words.accept("reaches") {
-        let other = node(s, words)?;
-        return Ok(Condition::Reaches(name, other, on_link(s, words)?));
-    }
-    if words.accept("sends") {
-        words.expect("to")?;
-        let other = node(s, words)?;
-        let link = on_link(s, words)?.ok_or_else(|| words.expected("'on link L'"))?;
-        return Ok(Condition::SendsOn(name, other, link));
-    }
-    if words.accept("is") {
-        words.expect("dc")?;
-        return Ok(Condition::Dc(name));
-    }
-    for (word, make) in [
-        ("online", Condition::NodeOnline as fn(String) -> Condition),
-        ("offline", Condition::NodeOffline),
-        ("quorate", Condition::Quorate),
-        ("inquorate", Condition::Inquorate),
-        ("fenced", Condition::Fenced),
-    ] {
-        if words.accept(word) {
-            return Ok(make(name));
+    Ok(match words.next(WORDS)? {
+        "reaches" => Condition::Reaches(name, node(s, words)?, on_link(s, words)?),
+        "sends" => {
+            let other = node(s, words.after("to")?)?;
+            Condition::SendsOn(name, other, on_link(s, words)?.ok_or_else(|| words.expected("'on link L'"))?)
         }
-    }
-    Err(words.expected(WORDS))
-}
-
-/// A remote node has the same name as the resource that connects to it. Conditions that do not exist for nodes refer to
-/// that resource.
-fn remote_condition(s: &Scenario, name: String, words: &mut Words<'_>) -> Result<Condition, ScenarioError> {
-    for (word, make) in [
-        ("online", Condition::NodeOnline as fn(String) -> Condition),
-        ("offline", Condition::NodeOffline),
-        ("fenced", Condition::Fenced),
-    ] {
-        if words.accept(word) {
-            return Ok(make(name));
-        }
-    }
-    resource_condition(s, name, words)
+        "is" => words.expect("dc").map(|()| Condition::Dc(name))?,
+        "online" => Condition::NodeOnline(name),
+        "offline" => Condition::NodeOffline(name),
+        "quorate" => Condition::Quorate(name),
+        "inquorate" => Condition::Inquorate(name),
+        "fenced" => Condition::Fenced(name),
+        _ => return Err(words.reject(WORDS)),
+    })
 }
 
 fn resource_condition(s: &Scenario, name: String, words: &mut Words<'_>) -> Result<Condition, ScenarioError> {
-    if words.accept("on") {
-        let count = words.number("how many nodes")?;
-        words.expect("nodes")?;
-        return Ok(Condition::Instances(name, count));
-    }
-    for (word, make) in [
-        ("started", Condition::Started as fn(String, Option<String>) -> Condition),
-        ("promoted", Condition::Promoted),
-        ("stopped", Condition::Stopped),
-    ] {
-        if words.accept(word) {
-            let at = if words.accept("on") { Some(place(s, words)?) } else { None };
-            return Ok(make(name, at));
+    const WORDS: &str = "'started', 'promoted', 'stopped' or 'on N nodes'";
+    let make = match words.next(WORDS)? {
+        "on" => {
+            let count = words.number("a number of nodes")?;
+            return words.expect("nodes").map(|()| Condition::Instances(name, count));
         }
-    }
-    Err(words.expected("'started', 'promoted', 'stopped' or 'on N nodes'"))
+        "started" => Condition::Started,
+        "promoted" => Condition::Promoted,
+        "stopped" => Condition::Stopped,
+        _ => return Err(words.reject(WORDS)),
+    };
+    Ok(make(name, if words.accept("on") { Some(place(s, words)?) } else { None }))
 }

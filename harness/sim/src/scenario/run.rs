@@ -1,7 +1,9 @@
 //! Runs a scenario to its end and checks the result.
 
+use crate::checkers::{primitives, switches};
 use crate::scenario::{At, Condition, Event, Invariant, Recovery, Scenario, Script};
-use crate::{BuildError, Builder, Faults, Line, Mutation, Simulation};
+use crate::{BuildError, Builder, Faults, Line, Simulation};
+use cib_core::xml::Document;
 use std::time::Duration;
 
 /// What broke a run.
@@ -18,6 +20,20 @@ pub struct Broken {
 }
 
 impl Broken {
+    pub(crate) fn safety_rule(time: Duration, invariant: u8, text: &str) -> Self {
+        let what = format!("safety invariant {invariant} is broken: {text}");
+        Broken { time, line: 0, invariant: Some(invariant), what }
+    }
+
+    /// What was seen, without the words that have a digit. Failures that differ only in times, counts and numbered
+    /// names have the same signature.
+    pub fn signature(&self) -> String {
+        let words = self.what.lines().next().unwrap_or_default().split_whitespace();
+        let mut words: Vec<&str> = words.filter(|word| !word.contains(|c: char| c.is_ascii_digit())).collect();
+        words.dedup();
+        words.join(" ")
+    }
+
     /// Whether two runs have broken the same rule.
     pub fn is_like(&self, other: &Broken) -> bool {
         (self.line, self.invariant) == (other.line, other.invariant)
@@ -49,13 +65,8 @@ impl Outcome {
     }
 }
 
-/// The trace of a run, as a scenario with the same seed and all faults as explicit events.
-#[doc(alias = "trace")]
-pub fn story(scenario: &Scenario, outcome: &Outcome, options: &RunOptions, extra: &[At<Event>]) -> Scenario {
-    Script::from(scenario.clone()).story(outcome, options, extra).scenario
-}
-
 /// How to run a scenario.
+#[allow(deprecated, reason = "a released field")]
 #[derive(Clone, Debug, Default)]
 pub struct RunOptions {
     /// Keep every line of every node's log.
@@ -64,28 +75,12 @@ pub struct RunOptions {
     pub faults: Option<Faults>,
     /// Exactly these events in addition to the scenario's, instead of random ones.
     pub extra: Option<Vec<At<Event>>>,
-    /// A rule to break.
-    pub mutation: Option<Mutation>,
+    /// A bug to inject. [`Script::inject`] takes more kinds.
+    pub mutation: Option<crate::Mutation>,
     /// Whether the cluster must be settled at the end.
     pub stable_at_end: bool,
     /// The end of the run, instead of one that depends on the events.
     pub until: Option<Duration>,
-}
-
-/// Runs a scenario with a seed.
-///
-/// # Errors
-/// Its configuration or its nodes are wrong.
-pub fn run(scenario: &Scenario, seed: u64) -> Result<Outcome, BuildError> {
-    run_with(scenario, seed, &RunOptions::default())
-}
-
-/// Runs a scenario with a seed and options.
-///
-/// # Errors
-/// Its configuration or its nodes are wrong.
-pub fn run_with(scenario: &Scenario, seed: u64, options: &RunOptions) -> Result<Outcome, BuildError> {
-    Script::from(scenario.clone()).run(seed, options)
 }
 
 impl Script {
@@ -97,19 +92,11 @@ impl Script {
         let scenario = &self.scenario;
         let extra = match (&options.extra, &options.faults) {
             (Some(events), _) => events.clone(),
-            (None, Some(faults)) => {
-                let doc = Builder::cib(&scenario.configuration)?;
-                let (resources, switches) = (crate::checkers::primitives(&doc), crate::checkers::switches(&doc));
-                faults.plan(seed, &scenario.nodes, scenario.links, &resources, &switches)
-            }
+            (None, Some(faults)) => self.draw(faults, seed, &Builder::cib(&scenario.configuration)?),
             (None, None) => Vec::new(),
         };
         let settles = options.stable_at_end || scenario.settles;
-        let mut builder = builder(self, seed, options, &extra);
-        if settles && !self.without_marks {
-            builder = builder.marks(last_event(self, &extra));
-        }
-        let mut simulation = builder.build()?;
+        let mut simulation = build(self, seed, options, &extra)?;
         self.check_names(&simulation)?;
         let end = options.until.unwrap_or_else(|| end_of(self, &extra));
         let broken = play(self, &mut simulation, end, settles);
@@ -122,11 +109,7 @@ impl Script {
     /// # Errors
     /// The configuration or the nodes are wrong.
     pub fn begin(&self, seed: u64) -> Result<(Simulation, Duration), BuildError> {
-        let mut builder = builder(self, seed, &RunOptions::default(), &[]);
-        if self.scenario.settles && !self.without_marks {
-            builder = builder.marks(last_event(self, &[]));
-        }
-        Ok((builder.build()?, end_of(self, &[])))
+        Ok((build(self, seed, &RunOptions::default(), &[])?, end_of(self, &[])))
     }
 
     /// Checks names, since a rule about a resource that does not exist would never fail, or always.
@@ -143,71 +126,41 @@ impl Script {
     #[must_use]
     #[doc(alias = "trace")]
     pub fn story(&self, outcome: &Outcome, options: &RunOptions, extra: &[At<Event>]) -> Script {
-        let mut trace = self.clone();
-        let scenario = &mut trace.scenario;
-        scenario.seed = Some(outcome.seed);
-        scenario.events.extend(extra.iter().cloned());
-        scenario.settles |= options.stable_at_end;
-        scenario.mutation = options.mutation.or(scenario.mutation);
-        scenario.until = Some(options.until.unwrap_or_else(|| end_of(self, &outcome.extra)));
+        let mut trace = self.with_options(options, extra);
+        trace.scenario.seed = Some(outcome.seed);
+        trace.scenario.until = Some(options.until.unwrap_or_else(|| end_of(self, &outcome.extra)));
         trace
+    }
+
+    fn with_options(&self, options: &RunOptions, extra: &[At<Event>]) -> Script {
+        let mut script = self.clone();
+        script.scenario.events.extend_from_slice(extra);
+        script.scenario.settles |= options.stable_at_end;
+        script.scenario.mutation = options.mutation.or(script.scenario.mutation);
+        script
+    }
+
+    /// Draws random faults for this cluster.
+    pub(crate) fn draw(&self, faults: &Faults, seed: u64, cib: &Document) -> Vec<At<Event>> {
+        faults.plan(seed, &self.scenario.nodes, self.scenario.links, &primitives(cib), &switches(cib))
     }
 }
 
 /// Why a cluster that should be settled is not.
 fn settle_failure(simulation: &Simulation) -> Option<Broken> {
     let (invariant, what) = simulation.unsettled()?;
-    let what = format!("safety invariant {invariant} is broken: {what}");
-    Some(Broken { time: simulation.now(), line: 0, invariant: Some(invariant), what })
+    Some(Broken::safety_rule(simulation.now(), invariant, &what))
 }
 
 /// How long a settled cluster must stay settled.
 const STAYS: Duration = Duration::from_secs(30);
 
-fn builder(script: &Script, seed: u64, options: &RunOptions, extra: &[At<Event>]) -> Builder {
-    let scenario = &script.scenario;
-    let mut builder =
-        Simulation::builder(seed).nodes(&scenario.nodes).configure(&scenario.configuration).details(options.details);
-    for remote in &scenario.remotes {
-        builder = match &remote.container {
-            Some(container) => builder.guest(&remote.name, container),
-            None => builder.remote(&remote.name),
-        };
+fn build(script: &Script, seed: u64, options: &RunOptions, extra: &[At<Event>]) -> Result<Simulation, BuildError> {
+    let mut builder = Builder::new(seed, script.with_options(options, extra)).details(options.details);
+    if builder.script.scenario.settles && !script.without_marks {
+        builder = builder.marks(last_event(script, extra));
     }
-    builder = builder.links(scenario.links).supervision(script.supervision.clone());
-    for (link, key, value) in &scenario.interfaces {
-        builder = builder.link(*link, key, value);
-    }
-    for (key, value) in &scenario.totem {
-        builder = builder.totem(key, value);
-    }
-    for (key, value) in &scenario.quorum {
-        builder = builder.quorum(key, value);
-    }
-    for (node, votes) in &script.votes {
-        builder = builder.votes(node, *votes);
-    }
-    builder = script.nat.iter().fold(builder.sequence(script.sequence), |builder, node| builder.nat(node));
-    for &(setting, link) in &scenario.network {
-        builder = builder.network(setting, link);
-    }
-    (builder.bug, builder.launcher) = (script.bug, script.launcher);
-    (builder.ideal_agents, builder.durations) = (script.ideal_agents, script.durations.clone());
-    (builder.detailed, builder.refusals_fail) = (script.detailed, script.refusals_fail);
-    builder.without_record = script.without_record;
-    if let Some(mutation) = options.mutation.or(scenario.mutation) {
-        builder = builder.mutation(mutation);
-    }
-    for (node, newest) in &script.formats {
-        builder = builder.format(node, *newest);
-    }
-    if let Some(spared) = &script.spared {
-        builder = builder.spared(spared.time, &spared.what);
-    }
-    for step in &script.steps {
-        builder = builder.step(step.time, step.what.clone());
-    }
-    builder.events(scenario.events.iter().cloned()).events(extra.iter().cloned())
+    builder.build()
 }
 
 pub(crate) fn last_event(script: &Script, extra: &[At<Event>]) -> Duration {
@@ -283,8 +236,7 @@ pub(crate) fn play(script: &Script, simulation: &mut Simulation, end: Duration, 
 /// Checks the conditions for the whole run. `before` is the time of the previous step.
 fn violated(scenario: &Scenario, simulation: &Simulation, world_changed: bool, before: Duration) -> Option<Broken> {
     if let Some(v) = simulation.violations().first() {
-        let what = format!("safety invariant {} is broken: {}", v.invariant, v.text);
-        return Some(Broken { time: v.time, line: 0, invariant: Some(v.invariant), what });
+        return Some(Broken::safety_rule(v.time, v.invariant, &v.text));
     }
     let now = simulation.now();
     let due = |i: &&Invariant| match i.during {

@@ -61,18 +61,6 @@ impl ProcessFault {
 }
 
 impl Supervision {
-    /// Reads a statement `guardian` or `watchdog`.
-    pub(super) fn read(&mut self, scenario: &Scenario, words: &mut Words<'_>) -> Result<(), ScenarioError> {
-        let timeout = if words.next("")? == "watchdog" { Some(words.duration()?) } else { None };
-        for name in super::script::nodes(scenario, words)? {
-            match timeout {
-                Some(timeout) => self.watchdogs.push((name, timeout)),
-                None => self.supervisors.push(name),
-            }
-        }
-        Ok(())
-    }
-
     /// All nodes that it names.
     pub(crate) fn nodes(&self) -> impl Iterator<Item = &String> {
         self.supervisors.iter().chain(self.watchdogs.iter().map(|(node, _)| node))

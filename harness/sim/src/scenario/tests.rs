@@ -1,5 +1,13 @@
 use super::*;
 
+fn parse(text: &str) -> Result<Scenario, ScenarioError> {
+    Script::read(text).map(|script| script.scenario)
+}
+
+fn wrong(text: &str) -> String {
+    Script::read(text).unwrap_err().to_string()
+}
+
 #[test]
 fn a_scenario_reads_as_written() {
     let text = "\
@@ -31,7 +39,6 @@ always at most one ip
 
 #[test]
 fn errors_have_line_and_column() {
-    let wrong = |text: &str| parse(text).unwrap_err().to_string();
     assert_eq!(wrong("nodes a\nat 5s crash b\n"), "2:13: expected a node (a), found 'b'");
     assert_eq!(wrong("nodes a\nat soon crash a\n"), "2:4: expected a time such as 500ms, 30s or 2min, found 'soon'");
     assert!(wrong("nodes a a\n").starts_with("1:9: expected a name that is not used yet"));
@@ -64,8 +71,7 @@ by 1min failcount web on g1 is 1
     assert_eq!(s.events[0].what, Event::Crash("g1".into()));
     assert_eq!(s.expectations[1].what, Condition::Started("r1".into(), Some("n2".into())));
     assert_eq!(s.expectations[2].what, Condition::NodeOnline("r1".into()));
-    assert_eq!(parse(&write(&s)).unwrap().remotes, s.remotes);
-    let wrong = |text: &str| parse(text).unwrap_err().to_string();
+    assert_eq!(parse(&Script::from(s.clone()).write()).unwrap().remotes, s.remotes);
     assert_eq!(wrong("nodes a\nremote a\n"), "2:8: expected a name that is not used yet, found 'a'");
     assert_eq!(wrong("nodes a\nremote r\nat 5s die r\n"), "3:11: expected a node (a), found 'r'");
     assert_eq!(parse("nodes a\nremote r\nat 5s partition a | r\n").unwrap().events.len(), 1);
@@ -108,7 +114,7 @@ during 40s..50s always n1 online
     let during = Some((Duration::from_secs(40), Duration::from_secs(50)));
     let never = Invariant { condition: Condition::NewRing, never: true, during, line: 15 };
     assert_eq!(s.invariants[0], never);
-    let again = parse(&write(&s)).unwrap();
+    let again = parse(&Script::from(s.clone()).write()).unwrap();
     let plain = |s: &Scenario| {
         let events: Vec<Event> = s.events.iter().map(|e| e.what.clone()).collect();
         let conditions: Vec<Condition> = s.expectations.iter().map(|e| e.what.clone()).collect();
@@ -120,12 +126,48 @@ during 40s..50s always n1 online
 
 #[test]
 fn a_link_that_does_not_exist_is_a_mistake() {
-    let wrong = |text: &str| parse(text).unwrap_err().to_string();
     let link = "expected a link from 0 to 1 (after a statement 'links N')";
     assert_eq!(wrong("nodes a b\nlinks 2\nat 5s cut a -> b on link 2\n"), format!("3:26: {link}, found '2'"));
     assert!(wrong("nodes a b\nat 5s cut a on link 1\n").contains("a link from 0 to 0"));
-    assert_eq!(wrong("nodes a b\nlinks 9\n"), "2:7: expected how many links, from 1 to 8, found '9'");
+    assert_eq!(wrong("nodes a b\nlinks 9\n"), "2:7: expected a number of links from 1 to 8, found '9'");
     assert_eq!(wrong("nodes a b\nat 5s cut a b\n"), "2:13: expected '->', '<->' or 'on link L', found 'b'");
     assert!(wrong("nodes a b\nby 5s a sends to b\n").contains("'on link L'"));
     assert!(wrong("nodes a\nduring 5s..6s a online\n").contains("'always' or 'never'"));
+}
+
+#[test]
+fn gray_failures_are_read_and_written() {
+    let text = "nodes a b c\nat 5s unreachable a\n\
+        at 6s list a a b\nat 7s suspend a b for 20s\n\
+        at 9s revert a by 3s\nspared b c from 1min\n";
+    let script = Script::read(text).unwrap();
+    assert_eq!(script.steps[1].what, Step::List("a".into(), vec!["a".into(), "b".into()]));
+    assert_eq!(script.steps[2].what, Step::Suspend(vec!["a".into(), "b".into()], Duration::from_secs(20)));
+    assert_eq!(script.spared.as_ref().map(|s| (s.time.as_secs(), s.what.len())), Some((60, 2)));
+    assert_eq!(Script::read(&script.write()).unwrap().write(), script.write());
+}
+
+#[test]
+fn statements_about_the_ring_are_read_and_written() {
+    let text = "votes a 2\nnat a b\nsequence 4294967290\nat 5s arbiter down\nat 6s arbiter cut b\n";
+    assert!(Script::read(&format!("nodes a b\n{text}")).unwrap().write().ends_with(text));
+}
+
+#[test]
+fn pacemakers_are_read_and_written() {
+    let script = Script::read("nodes a b c\npacemaker a b\nat 5s pacemaker c\n").unwrap();
+    assert_eq!(script.formats, [("a".to_owned(), 0), ("b".to_owned(), 0)]);
+    assert!(script.write().ends_with("pacemaker a\npacemaker b\nat 5s pacemaker c\n"));
+}
+
+#[test]
+fn releases_are_read_and_written() {
+    let text =
+        "nodes a b c\nformat 1 a b\nat 5s upgrade a\nat 6s confirm upgrade without b c\nby 7s format 2 confirmed\n";
+    let script = Script::read(text).unwrap();
+    assert_eq!(script.formats, [("a".to_owned(), 1), ("b".to_owned(), 1)]);
+    assert_eq!(script.steps[1].what, Step::Confirm(vec!["b".into(), "c".into()]));
+    assert_eq!(Script::read(&script.write()).unwrap().write(), script.write());
+    assert_eq!(wrong("nodes a\nat 5s upgrade x\n"), "2:15: expected a node (a), found 'x'");
+    assert!(wrong("nodes a\nat 5s confirm\n").starts_with("2:14: expected 'upgrade'"));
 }

@@ -57,6 +57,12 @@ impl<'a> Words<'a> {
         ScenarioError { line: self.line, column: self.column(), what: format!("expected {what}, found {found}") }
     }
 
+    /// An error at the word that was just read.
+    pub(super) fn reject(&mut self, expected: &str) -> ScenarioError {
+        self.at -= 1;
+        self.expected(expected)
+    }
+
     pub(super) fn next(&mut self, what: &str) -> Result<&'a str, ScenarioError> {
         let word = self.peek().ok_or_else(|| self.expected(what))?;
         self.at += 1;
@@ -73,6 +79,11 @@ impl<'a> Words<'a> {
         if self.accept(word) { Ok(()) } else { Err(self.expected(&format!("'{word}'"))) }
     }
 
+    /// Expects a word, and continues after it.
+    pub(super) fn after(&mut self, word: &str) -> Result<&mut Self, ScenarioError> {
+        self.expect(word).map(|()| self)
+    }
+
     pub(super) fn end(&self) -> Result<(), ScenarioError> {
         if self.is_done() { Ok(()) } else { Err(self.expected("the end of the line")) }
     }
@@ -84,7 +95,7 @@ impl<'a> Words<'a> {
         &self.text[from..]
     }
 
-    fn parsed<T>(&mut self, what: &str, read: impl Fn(&str) -> Option<T>) -> Result<T, ScenarioError> {
+    pub(super) fn parsed<T>(&mut self, what: &str, read: impl Fn(&str) -> Option<T>) -> Result<T, ScenarioError> {
         let value = self.peek().and_then(read).ok_or_else(|| self.expected(what))?;
         self.at += 1;
         Ok(value)

@@ -1,70 +1,70 @@
 //! Writes scenarios, so that the events of a run can be edited and replayed.
 
-use super::{AgentFault, At, Between, DiskFault, Event, NetworkSetting, Scenario, Stretch, on_link};
-use std::fmt::Write as _;
+use super::{AgentFault, At, Between, DiskFault, Event, NetworkSetting, Scenario, Script, Stretch, on_link};
+use crate::world::pacemaker;
 use std::time::Duration;
 
-/// A scenario as the text of a file. Reading it gives the same scenario, except for line numbers.
-pub fn write(s: &Scenario) -> String {
-    let mut out = String::new();
-    // Writing to a string cannot fail.
-    let mut line = |text: String| {
-        let _ = writeln!(out, "{text}");
-    };
-    if !s.title.is_empty() {
-        line(format!("title  {}", s.title));
+impl Script {
+    /// The script as the text of a file. Reading it gives the same script, except for line numbers.
+    pub fn write(&self) -> String {
+        let mut lines = [cluster(&self.scenario), timeline(&self.scenario), self.settings()].concat();
+        lines.extend(self.steps.iter().map(|step| format!("at {} {}", span(step.time), step.what)));
+        lines.extend(self.spared.iter().map(|it| format!("spared {} from {}", it.what.join(" "), span(it.time))));
+        lines.extend(self.bug.map(|bug| format!("mutation {}", bug.name())));
+        lines.extend(self.confirmed.iter().map(|it| format!("by {} format {} confirmed", span(it.time), it.what)));
+        lines.join("\n") + "\n"
     }
-    if let Some(seed) = s.seed {
-        line(format!("seed   {seed}"));
+
+    fn settings(&self) -> Vec<String> {
+        let mut lines = Vec::from_iter(self.formats.iter().map(|(name, format)| match *format {
+            pacemaker::FORMAT => format!("pacemaker {name}"),
+            format => format!("format {format} {name}"),
+        }));
+        lines.extend(self.votes.iter().map(|(name, votes)| format!("votes {name} {votes}")));
+        lines.extend((!self.nat.is_empty()).then(|| format!("nat {}", self.nat.join(" "))));
+        lines.extend((self.sequence != 0).then(|| format!("sequence {}", self.sequence)));
+        lines.extend(self.ideal_agents.then(|| "agents ideal".to_owned()));
+        lines.extend(self.detailed.then(|| "model detailed".to_owned()));
+        lines.extend(self.refusals_fail.then(|| "refusals fail".to_owned()));
+        lines.extend(self.without_record.then(|| "ownership off".to_owned()));
+        lines.extend(self.without_marks.then(|| "marks off".to_owned()));
+        for ((resource, action), &duration) in &self.durations {
+            lines.push(format!("duration {resource} {action} {}", span(duration)));
+        }
+        lines.extend(self.supervision.to_string().lines().map(str::to_owned));
+        lines
     }
-    line(format!("nodes  {}", s.nodes.join(" ")));
-    for remote in &s.remotes {
-        line(match &remote.container {
-            Some(container) => format!("guest  {} in {container}", remote.name),
-            None => format!("remote {}", remote.name),
-        });
-    }
-    if s.links > 0 {
-        line(format!("links  {}", s.links));
-    }
-    for (link, key, value) in &s.interfaces {
-        line(format!("link   {link} {key} {value}"));
-    }
-    for (key, value) in &s.totem {
-        line(format!("totem  {key} {value}"));
-    }
-    for (key, value) in &s.quorum {
-        line(format!("quorum {key} {value}"));
-    }
-    for &(setting, link) in &s.network {
-        line(describe(&Event::Network(setting, link)));
-    }
-    if !s.configuration.is_empty() {
-        line(format!("\nconfigure {{\n{}}}\n", s.configuration));
-    }
-    if s.settles {
-        line("settles".to_owned());
-    }
-    if let Some(mutation) = s.mutation {
-        line(format!("mutation {}", mutation.name()));
-    }
-    if let Some(until) = s.until {
-        line(format!("until {}", span(until)));
-    }
-    for event in &s.events {
-        line(at(event));
-    }
-    for expectation in &s.expectations {
-        line(format!("by {} {}", span(expectation.time), expectation.what));
-    }
+}
+
+fn cluster(s: &Scenario) -> Vec<String> {
+    let mut lines = Vec::from_iter((!s.title.is_empty()).then(|| format!("title  {}", s.title)));
+    lines.extend(s.seed.map(|seed| format!("seed   {seed}")));
+    lines.push(format!("nodes  {}", s.nodes.join(" ")));
+    lines.extend(s.remotes.iter().map(|remote| match &remote.container {
+        Some(container) => format!("guest  {} in {container}", remote.name),
+        None => format!("remote {}", remote.name),
+    }));
+    lines.extend((s.links > 0).then(|| format!("links  {}", s.links)));
+    lines.extend(s.interfaces.iter().map(|(link, key, value)| format!("link   {link} {key} {value}")));
+    lines.extend(s.totem.iter().map(|(key, value)| format!("totem  {key} {value}")));
+    lines.extend(s.quorum.iter().map(|(key, value)| format!("quorum {key} {value}")));
+    lines.extend(s.network.iter().map(|&(setting, link)| describe(&Event::Network(setting, link))));
+    lines.extend((!s.configuration.is_empty()).then(|| format!("\nconfigure {{\n{}}}\n", s.configuration)));
+    lines
+}
+
+fn timeline(s: &Scenario) -> Vec<String> {
+    let mut lines = Vec::from_iter(s.settles.then(|| "settles".to_owned()));
+    lines.extend(s.mutation.map(|mutation| format!("mutation {}", mutation.name())));
+    lines.extend(s.until.map(|until| format!("until {}", span(until))));
+    lines.extend(s.events.iter().map(at));
+    lines.extend(s.expectations.iter().map(|it| format!("by {} {}", span(it.time), it.what)));
     for invariant in &s.invariants {
         let during = invariant.during.map_or(String::new(), |(a, b)| format!("during {}..{} ", span(a), span(b)));
-        line(format!("{during}{} {}", if invariant.never { "never" } else { "always" }, invariant.condition));
+        lines.push(format!("{during}{} {}", if invariant.never { "never" } else { "always" }, invariant.condition));
     }
-    for recovery in &s.recoveries {
-        line(format!("always {} back within {}", recovery.resource, span(recovery.within)));
-    }
-    out
+    lines.extend(s.recoveries.iter().map(|it| format!("always {} back within {}", it.resource, span(it.within))));
+    lines
 }
 
 /// An event with its time.

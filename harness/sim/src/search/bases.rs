@@ -134,12 +134,15 @@ const FOR_FAR: &str = "primitive far-switch stonith:fence_dummy params pcmk_host
 /// Name, and parts of the configuration.
 const FENCING: [(&str, &[&str]); 5] = [
     ("power switch", &[SWITCH]),
-    ("watchdogs", &["property stonith-watchdog-timeout=10s"]),
+    WATCHDOGS,
     ("slow power switch", &[SWITCH, " delay=12"]),
     ("slow power switch and freeze", &[SWITCH, " delay=12\nproperty no-quorum-policy=freeze"]),
-    ("storage fencing", &["primitive disk stonith:fence_scsi params pcmk_host_list=MEMBERS meta provides=unfencing"]),
+    STORAGE,
 ];
 
+const WATCHDOGS: (&str, &[&str]) = ("watchdogs", &["property stonith-watchdog-timeout=10s"]);
+const STORAGE: (&str, &[&str]) =
+    ("storage fencing", &["primitive disk stonith:fence_scsi params pcmk_host_list=MEMBERS meta provides=unfencing"]);
 const POWER_OFF: (&str, &[&str]) = ("power off", &[SWITCH, "\nproperty stonith-action=off"]);
 
 /// The four lengths are coprime, so consecutive seeds differ in every part, and this many have every combination.
@@ -155,12 +158,12 @@ pub(super) fn script(seed: u64) -> Script {
     let resources = resources.join("\n");
     let (fencing, devices) = match pick(&FENCING, seed) {
         // Remote nodes could not be unfenced.
-        ("storage fencing", _) if resources.contains("far") || resources.contains("bundle") => POWER_OFF,
+        STORAGE if resources.contains("far") || resources.contains("bundle") => POWER_OFF,
         other => other,
     };
     let devices = devices.concat();
     let members: Vec<String> = (1..=count).map(|id| format!("n{id}")).collect();
-    let (names, has_watchdogs) = (members.join(" "), fencing == "watchdogs");
+    let (names, has_watchdogs) = (members.join(" "), fencing == WATCHDOGS.0);
     let mut lines = vec![
         format!("title {operation}, {history}, {count} members, n{coordinator} coordinates, {fencing}"),
         format!("nodes {names}\nguardian {names}\nconfigure {{\nop_defaults timeout=40s\n{resources}"),

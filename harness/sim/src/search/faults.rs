@@ -1,8 +1,7 @@
 //! The faults and operator commands that a search injects.
 
-use crate::checkers;
 use crate::scenario::Script;
-use crate::{BuildError, Builder};
+use crate::{BuildError, Builder, checkers};
 
 /// Whom a kind of fault hits: each of them in turn, or all members at once.
 #[derive(Clone, Copy)]

@@ -26,17 +26,17 @@
 
 mod bases;
 mod faults;
-mod minimize;
 mod points;
 #[cfg(feature = "programs")]
 mod programs;
 mod run;
-pub(crate) mod shrinking;
+pub(crate) mod shrink;
 mod swarm;
 
 #[cfg(feature = "programs")]
 pub use programs::Coverage;
 
+use crate::runner::parallel::in_parallel;
 use crate::scenario::Script;
 use crate::{Broken, BuildError};
 use faults::Fault;
@@ -46,7 +46,6 @@ use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom;
 use run::{Base, Injection};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 /// How many second faults follow one first fault.
@@ -179,24 +178,6 @@ impl Search {
         self.tried.extend(ranked.iter().map(|(count, key, _)| (key.clone(), *count)));
         ranked.into_iter().map(|(.., injection)| injection).collect()
     }
-}
-
-/// Maps items on `jobs` threads, including this one.
-fn in_parallel<T: Sync, R: Send>(items: &[T], jobs: usize, map: impl Fn(&T) -> R + Sync) -> Vec<R> {
-    let taken = AtomicUsize::new(0);
-    let work = || -> Vec<(usize, R)> {
-        let indexes = std::iter::repeat_with(|| taken.fetch_add(1, Ordering::Relaxed));
-        indexes.map_while(|at| Some((at, map(items.get(at)?)))).collect()
-    };
-    let mut results = std::thread::scope(|scope| {
-        let others: Vec<_> = (1..jobs.min(items.len())).map(|_| scope.spawn(work)).collect();
-        let own = work();
-        let joined =
-            others.into_iter().flat_map(|it| it.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
-        joined.chain(own).collect::<Vec<_>>()
-    });
-    results.sort_by_key(|(at, _)| *at);
-    results.into_iter().map(|(_, result)| result).collect()
 }
 
 #[cfg(test)]

@@ -1,13 +1,14 @@
 //! The `corosync.conf` of a simulated cluster.
 
-use std::collections::BTreeSet;
-
-use crate::builder::address_of;
+use crate::scenario::Script;
 use crate::world::arbiter::QuorumDevice;
 use crate::{BuildError, NodeIx};
-use std::net::{IpAddr, SocketAddr};
+use harness_node::NodeConfig;
+use std::collections::BTreeSet;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::time::Duration;
 use totem_core::config::{Config, CryptoModel, DeviceSettings, Transport};
-use totem_core::link::{Guard, Protection, Secret};
+use totem_core::link::{Guard, Protection, Secret, Settings};
 
 /// The content of the key file.
 const KEY: &[u8] = &[1; 128];
@@ -34,6 +35,29 @@ pub(crate) struct Corosync {
 }
 
 impl Corosync {
+    pub(crate) fn of(script: &Script) -> Self {
+        let scenario = &script.scenario;
+        Corosync {
+            nodes: scenario.nodes.clone(),
+            ids: (1..).take(scenario.nodes.len()).collect(),
+            removed: BTreeSet::new(),
+            links: scenario.links,
+            totem: scenario.totem.clone(),
+            interfaces: scenario.interfaces.clone(),
+            quorum: scenario.quorum.clone(),
+            votes: script.votes.clone(),
+            nat: script.nat.clone(),
+            first_sequence: script.sequence,
+        }
+    }
+
+    /// The configuration that a node reads from a file with these nodes in its list.
+    pub(crate) fn config(&self, at: NodeIx, listed: &[String]) -> Result<NodeConfig, harness_node::NodeError> {
+        let addresses = Vec::from_iter((0..usize::from(self.links.max(1))).map(|link| address_of(at, link).ip()));
+        let epoch = Duration::from_secs(crate::builder::EPOCH);
+        NodeConfig::new(&self.nodes[at], &addresses, &self.listing(at, listed), epoch)
+    }
+
     /// The address that `node` has for `viewer`.
     pub(crate) fn address(&self, viewer: NodeIx, node: NodeIx, link: usize) -> SocketAddr {
         let mut address = address_of(node, link);
@@ -48,7 +72,7 @@ impl Corosync {
     }
 
     /// The file of `viewer` with these nodes in its list.
-    pub(crate) fn listing(&self, viewer: NodeIx, listed: &[String]) -> String {
+    fn listing(&self, viewer: NodeIx, listed: &[String]) -> String {
         let mut text = "totem {\n  version: 2\n  cluster_name: metronome\n".to_owned();
         if !self.totem.iter().any(|(key, _)| key == "transport") {
             text.push_str(&entry("transport", if self.links > 0 { "knet" } else { "udpu" }));
@@ -109,4 +133,26 @@ pub(crate) fn protection(config: &Config) -> Option<Guard> {
         CryptoModel::Metronome => Secret::new("metronome", KEY).expect("long enough").into(),
         CryptoModel::Stock => Protection::new(config.totem.crypto, KEY.into()).expect("long enough").into(),
     })
+}
+
+/// The address of a node on a link.
+pub(crate) fn address_of(node: NodeIx, link: usize) -> SocketAddr {
+    SocketAddr::new(IpAddr::V4(Ipv4Addr::new(10, 95 - link as u8, 0, node as u8 + 1)), 5405 + link as u16)
+}
+
+/// The node and link of an address.
+pub(crate) fn place_of(address: SocketAddr) -> Option<(NodeIx, usize)> {
+    let IpAddr::V4(ip) = address.ip() else { return None };
+    let [10, net, 0 | 1, host] = ip.octets() else { return None };
+    Some((usize::from(host.checked_sub(1)?), usize::from(95u8.checked_sub(net)?)))
+}
+
+/// The MTU of an interface, as on Ethernet.
+const INTERFACE_MTU: u32 = 1500;
+
+/// The redundant links of a node. Each start has another seed for them.
+pub(crate) fn knet(config: &Config) -> Settings {
+    let interface_mtu = config.links.iter().map(|link| (link.number, INTERFACE_MTU)).collect();
+    let protection = protection(config);
+    Settings { config: config.clone(), protection, interface_mtu, seed: [0; 32] }
 }

@@ -1,7 +1,7 @@
 //! `model detailed`: what the default model simplifies. It is a statement of its own, so that the times and seeds of
 //! other scenarios keep their meaning.
 
-use crate::scenario::{ProcessFault, Step};
+use crate::scenario::{Action, ProcessFault, Step};
 use crate::world::remote::RemoteIx;
 use crate::{Kind, NodeIx, SimEvent, Simulation};
 use agents::model::Instance;
@@ -48,8 +48,8 @@ impl Simulation {
             if !self.world.may_write(&name, SHARED_DISK) && self.oracles.as_mut().is_some_and(|it| it.isolate(&name)) {
                 self.note(Some(at), Kind::Fencing, "loses the shared disk");
                 self.check.fenced(at);
-                let reset = SimEvent::Release(Step::Process(name, ProcessFault::Reset));
-                self.schedule(self.now + Duration::from_secs(5), reset);
+                let reset = Action::Step(Step::Process(name, ProcessFault::Reset));
+                self.schedule_action(self.now + Duration::from_secs(5), reset);
             }
         }
         // Also after unfencing, which gives the disk back to whatever still runs.

@@ -1,18 +1,16 @@
 //! Dispatches queued events (datagrams, agent exits, scenario events), and executes the outputs of nodes.
 
-use crate::scenario::describe;
-use crate::scenario::{AgentFault, Between, Event, Stretch};
+use crate::world::corosync_conf::{address_of, place_of};
 use crate::world::driver::{Input, Waiting};
 use crate::world::host::Power;
-use crate::{Kind, Network, NodeIx, SimEvent, Simulation, Told};
-use agents::model::{Cue, Effect, Fault};
-use agents::standard::{Exit, RunId, Standard};
+use crate::{Kind, NodeIx, SimEvent, Simulation, Told};
+use agents::model::Effect;
+use agents::standard::{Call, Exit, RunId, Standard};
 use bytes::Bytes;
 use cib_core::cib::pairs;
 use harness_node::{Output, Request};
 use policy_core::coordinator::controller::CibWrite;
 use rand::seq::IndexedRandom;
-use std::collections::VecDeque;
 use std::net::SocketAddr;
 use totem_core::member::{self, LinkIx};
 
@@ -38,12 +36,7 @@ impl Simulation {
                 }
             }
             SimEvent::Arbiter(what) => self.at_arbiter(what),
-            SimEvent::Script(event) => {
-                #[cfg(feature = "programs")]
-                self.cancel_restart(&event);
-                self.event(*event);
-            }
-            SimEvent::Release(step) => self.release(step),
+            SimEvent::Action(action) => self.execute(*action),
             SimEvent::Resume { node, boot, noted } => {
                 if self.hosts[node].boot == boot {
                     self.note_resumption(node, false);
@@ -57,15 +50,15 @@ impl Simulation {
                     self.resume(node, true);
                 }
             }
-            SimEvent::Own { node, boot, .. } | SimEvent::Replicated { node, boot, .. }
+            SimEvent::NativeEvent { node, boot, .. } | SimEvent::Replicated { node, boot, .. }
                 if self.hosts[node].boot != boot => {}
             SimEvent::Replicated { node, .. } if self.hosts[node].paused.is_some() => self.postpone(node, what),
-            SimEvent::Own { node, .. } if self.hosts[node].paused.is_some() => {
+            SimEvent::NativeEvent { node, .. } if self.hosts[node].paused.is_some() => {
                 if let Some(waiting) = &mut self.hosts[node].paused {
                     waiting.push_back(what);
                 }
             }
-            SimEvent::Own { node, what, .. } => self.handle_agent_event(node, what),
+            SimEvent::NativeEvent { node, what, .. } => self.handle_agent_event(node, what),
             SimEvent::Replicated { node, what, .. } => self.handle_replica_event(node, what),
             #[cfg(feature = "programs")]
             SimEvent::Program { node, boot, what } => self.handle_program_event(node, boot, what),
@@ -107,28 +100,7 @@ impl Simulation {
             // The ring member sends datagrams, and writes come as `ServicesOutput::Write`.
             Output::Transmit { .. } | Output::Persist(_) => {}
             Output::Remote { remote, output } => self.remote_output(at, &remote, output),
-            Output::Run(call) => {
-                let name = self.hosts[at].name.clone();
-                if call.agent.standard == Standard::Alert {
-                    let environment = (*call.parameters).clone();
-                    self.alerts.push(Told { time: self.now, node: name, path: call.agent.type_name, environment });
-                    return self.hosts[at].waiting.ends(self.now, call.run, Exit::code(0));
-                }
-                if self.hosts[at].own.has(&call) {
-                    return self.own_run(at, call);
-                }
-                self.node_runs_agent(at, &call);
-                let lie = self.hosts[at].tampering.as_mut().and_then(|t| t.run_begins(&call));
-                let at_once = lie.as_ref().map(|_| self.now);
-                lie.into_iter().for_each(|inject_agent_fault| self.world.cue(inject_agent_fault));
-                let mut plan = self.world.start(self.now, &name, &call, &mut self.rng);
-                plan.ends = at_once.or(plan.ends);
-                self.run_begins(&name, &call, plan.ends);
-                if let Some(ends) = plan.ends {
-                    let boot = self.hosts[at].boot;
-                    self.schedule(ends, SimEvent::AgentEnds { node: at, boot, run: call.run });
-                }
-            }
+            Output::Run(call) => self.run_agent(at, call),
             Output::Kill { run, .. } if self.own_kill(at, run) => {}
             Output::Kill { run, scope } if self.kill_adopted(at, run, scope) => {}
             Output::Kill { run, scope } => {
@@ -174,13 +146,36 @@ impl Simulation {
     pub(crate) fn transmit(&mut self, from: NodeIx, link: usize, to: SocketAddr, datagram: &Bytes) {
         if to.ip().is_multicast() || to.ip() == std::net::Ipv4Addr::BROADCAST {
             let others = (0..self.hosts.len()).filter(|node| *node != from);
-            return others.for_each(|node| self.transmit(from, link, crate::builder::address_of(node, link), datagram));
+            return others.for_each(|node| self.transmit(from, link, address_of(node, link), datagram));
         }
-        let Some((node, _)) = crate::builder::place_of(to).filter(|(node, _)| *node < self.hosts.len()) else { return };
+        let Some((node, _)) = place_of(to).filter(|(node, _)| *node < self.hosts.len()) else { return };
         let boot = self.hosts[node].boot;
         for delay in self.network.route(from, node, link, &mut self.rng).into_iter().flatten() {
             let at = self.now + delay;
             self.schedule(at, SimEvent::Datagram { to: node, boot, link, from, datagram: datagram.clone() });
+        }
+    }
+
+    fn run_agent(&mut self, at: NodeIx, call: Call) {
+        let name = self.hosts[at].name.clone();
+        if call.agent.standard == Standard::Alert {
+            let environment = (*call.parameters).clone();
+            self.alerts.push(Told { time: self.now, node: name, path: call.agent.type_name, environment });
+            return self.hosts[at].waiting.ends(self.now, call.run, Exit::code(0));
+        }
+        if self.hosts[at].own.has(&call) {
+            return self.own_run(at, call);
+        }
+        self.node_runs_agent(at, &call);
+        let lie = self.hosts[at].tampering.as_mut().and_then(|t| t.run_begins(&call));
+        let at_once = lie.as_ref().map(|_| self.now);
+        lie.into_iter().for_each(|cue| self.world.cue(cue));
+        let mut plan = self.world.start(self.now, &name, &call, &mut self.rng);
+        plan.ends = at_once.or(plan.ends);
+        self.run_begins(&name, &call, plan.ends);
+        if let Some(ends) = plan.ends {
+            let boot = self.hosts[at].boot;
+            self.schedule(ends, SimEvent::AgentEnds { node: at, boot, run: call.run });
         }
     }
 
@@ -364,208 +359,4 @@ impl Simulation {
             Err(error) => self.note(Some(at), Kind::Fault, format!("cannot start: {error}")),
         }
     }
-
-    // --- the script --------------------------------------------------------------------------------------------------
-
-    /// A node that is up and can take an order: the coordinator if there is one.
-    pub(crate) fn anyone(&self) -> Option<NodeIx> {
-        let dc =
-            self.hosts.iter().position(|h| h.paused.is_none() && h.node().is_some_and(|n| n.status().controller.is_dc));
-        dc.or_else(|| self.hosts.iter().position(|h| h.paused.is_none() && h.node.is_some()))
-    }
-
-    fn order(&mut self, request: Request) {
-        if let Some(at) = self.anyone() {
-            self.ask(at, request);
-        }
-    }
-
-    pub(crate) fn event(&mut self, event: Event) {
-        let text = describe(&event);
-        if self.remote_event(&event, &text) {
-            return;
-        }
-        match event {
-            Event::Crash(name) => self.on_node(&name, &text, |s, at| {
-                if s.hosts[at].power != Power::Off {
-                    s.power_off(at);
-                }
-            }),
-            Event::Boot(name) => self.on_node(&name, &text, |s, at| s.boot(at)),
-            #[cfg(feature = "programs")]
-            Event::Stop(name) if self.programs.alone => self.on_node(&name, &text, |s, at| {
-                s.handle_program_event(at, s.hosts[at].boot, crate::application::programs::Running::Stops);
-            }),
-            Event::Stop(name) => self.on_node(&name, &text, |s, at| s.reach(at, Input::Shutdown)),
-            Event::Pause(name, span) => self.on_node(&name, &text, |s, at| {
-                if s.hosts[at].power == Power::On && s.hosts[at].paused.is_none() {
-                    s.hosts[at].paused = Some(VecDeque::new());
-                    s.set_alarm(at);
-                    s.check.pending_actions.set_paused(s.now, &s.hosts[at].name, true);
-                    let boot = s.hosts[at].boot;
-                    s.schedule(s.now + span, SimEvent::Resume { node: at, boot, noted: true });
-                }
-            }),
-            Event::Partition(sides) => {
-                let sides: Vec<Vec<NodeIx>> =
-                    sides.iter().map(|side| side.iter().filter_map(|n| self.endpoint(n)).collect()).collect();
-                self.network.partition(&sides);
-                self.links_changed();
-                self.note(None, Kind::Fault, text);
-            }
-            Event::Cut(stretch) => self.stretch(&stretch, &text, Network::cut),
-            Event::Mend(stretch) => self.stretch(&stretch, &text, Network::mend_pair),
-            Event::Die(name) => self.on_node(&name, &text, |s, at| {
-                s.hosts[at].processes.kill_supervisors();
-                s.end_software(at);
-            }),
-            Event::Erase(name) => self.on_node(&name, &text, |s, at| {
-                s.check.marks.erased(s.hosts[at].config.id, s.hosts.len());
-                s.check.copies.forget_rings_of(s.hosts[at].config.id);
-                s.check.tickets.erased();
-                s.hosts[at].disk.erase();
-                s.hosts[at].other_files.erase();
-                #[cfg(feature = "programs")]
-                s.programs.erase(at);
-                s.hosts[at].config.initial_cib = None;
-                s.hosts[at].incarnation = None;
-                // A node that runs still knows its sequence, until it ends.
-                if s.hosts[at].node.is_none() {
-                    s.check.order.gone(at, true);
-                }
-            }),
-            Event::Jump(name, span) => self.on_node(&name, &text, |s, at| {
-                s.hosts[at].clock.jump(span);
-                #[cfg(feature = "programs")]
-                s.reschedule_programs(at);
-                s.check.pending_actions.disturb(s.now, &s.hosts[at].name);
-                s.set_alarm(at);
-            }),
-            Event::Calendar(name, seconds) => self.on_node(&name, &text, |s, at| {
-                let host = &mut s.hosts[at];
-                host.calendar_off = seconds;
-                // A process that hangs finds out when it continues.
-                if host.paused.is_none() {
-                    let epoch = host.epoch();
-                    s.with_services(at, |services, now| services.handle_calendar(now, epoch + now, 0));
-                }
-            }),
-            Event::Disk(name, fault) => self.on_node(&name, &text, |s, at| s.hosts[at].disk.set(fault)),
-            Event::Heal => {
-                self.network.heal();
-                self.links_changed();
-                self.note(None, Kind::Fault, text);
-            }
-            Event::Network(setting, link) => {
-                self.network.set(setting, link);
-                self.note(None, Kind::Fault, text);
-            }
-            Event::Standby(name) => self.give(&text, Request::Standby { node: name, standby: true }),
-            Event::Online(name) => self.give(&text, Request::Standby { node: name, standby: false }),
-            Event::Configure(crm, _) => self.give("configure", Request::Configure(crm)),
-            Event::Crm(line) => self.give(&text, Request::Crm(line)),
-            Event::Kill(resource, node) => {
-                let killed = self.world.fail_instance(self.now, &node, &resource);
-                self.own_dies(&node, &resource);
-                self.on_node(
-                    &node,
-                    &format!("{resource} {}", if killed { "dies" } else { "is not active, so it cannot crash" }),
-                    |_, _| {},
-                );
-                self.watch_resources();
-            }
-            Event::Agent { resource, action, fault, node, times } => {
-                self.world.cue(inject_agent_fault(&resource, action.as_deref(), fault, node.as_deref(), times));
-                self.note(None, Kind::Fault, text);
-            }
-            Event::AgentsWell => self.world.clear_cues(),
-        }
-    }
-
-    /// Cuts or restores part of the network.
-    fn stretch(&mut self, stretch: &Stretch, text: &str, change: fn(&mut Network, NodeIx, NodeIx, Option<u8>)) {
-        let (mut node, all) = (None, self.endpoints());
-        let pairs: Vec<(NodeIx, NodeIx)> = match &stretch.between {
-            Between::Pair(a, b, both) => match (self.endpoint(a), self.endpoint(b)) {
-                (Some(a), Some(b)) if *both => vec![(a, b), (b, a)],
-                (Some(a), Some(b)) => vec![(a, b)],
-                _ => Vec::new(),
-            },
-            Between::Node(name) => {
-                node = self.index(name);
-                self.endpoint(name).into_iter().flat_map(|a| (0..all).flat_map(move |b| [(a, b), (b, a)])).collect()
-            }
-            Between::All => (0..all).flat_map(|a| (0..all).map(move |b| (a, b))).collect(),
-        };
-        for (from, to) in pairs.into_iter().filter(|(from, to)| from != to) {
-            change(&mut self.network, from, to, stretch.link);
-        }
-        self.links_changed();
-        self.note(node, Kind::Fault, text);
-    }
-
-    /// Handles events at remote hosts; `false` if the event is at a node.
-    fn remote_event(&mut self, event: &Event, text: &str) -> bool {
-        let (Event::Crash(name) | Event::Boot(name) | Event::Stop(name) | Event::Pause(name, _)) = event else {
-            return false;
-        };
-        let Some(at) = self.remote_index(name) else { return false };
-        self.note(None, Kind::Fault, text);
-        match event {
-            Event::Crash(_) => self.remote_off(at),
-            Event::Boot(_) => self.remote_boot(at),
-            Event::Pause(_, span) => self.remote_freeze(at, *span),
-            _ => self.remote_ends(at),
-        }
-        true
-    }
-
-    pub(crate) fn on_node(&mut self, name: &str, text: &str, act: impl FnOnce(&mut Self, NodeIx)) {
-        if let Some(at) = self.index(name) {
-            self.note(Some(at), Kind::Fault, text);
-            act(self, at);
-        }
-    }
-
-    fn give(&mut self, text: &str, request: Request) {
-        self.note(None, Kind::Fault, text);
-        self.order(request);
-    }
-
-    fn links_changed(&mut self) {
-        self.resume_connections();
-        for a in 0..self.hosts.len() {
-            for b in a + 1..self.hosts.len() {
-                let connected = self.network.connects(a, b) && self.network.connects(b, a);
-                let (x, y) = (self.hosts[a].name.clone(), self.hosts[b].name.clone());
-                self.world.set_link(self.now, &x, &y, connected);
-            }
-        }
-    }
-}
-
-fn inject_agent_fault(
-    resource: &str,
-    action: Option<&str>,
-    fault: AgentFault,
-    node: Option<&str>,
-    times: Option<u32>,
-) -> Cue {
-    let fault = match fault {
-        AgentFault::Fails(code) => Fault::Exit { code, reason: None },
-        AgentFault::Hangs => Fault::Hang,
-        AgentFault::Slow(span) => Fault::Slow(span),
-        AgentFault::Lies => Fault::Exit { code: 0, reason: None },
-    };
-    let mut inject_agent_fault = Cue::new(fault).resource(resource);
-    if let Some(action) = action {
-        inject_agent_fault = inject_agent_fault.action(action);
-    }
-    if let Some(node) = node {
-        inject_agent_fault = inject_agent_fault.node(node);
-    }
-    if let Some(times) = times {
-        inject_agent_fault = inject_agent_fault.times(times);
-    }
-    inject_agent_fault
 }

@@ -1,6 +1,6 @@
 //! One machine: power, disk, clock, and the node that runs on it.
 
-use crate::application::native_agents::OwnAgents;
+use crate::application::native_agents::NativeAgents;
 use crate::application::replicated::Copies;
 use crate::faults::tampering::Tampering;
 use crate::world::driver::Waiting;
@@ -56,7 +56,7 @@ pub(crate) struct Host {
     /// Whether its node runs with the memory of a snapshot. Its own state is not checked, only its effect on others.
     pub(crate) reverted: bool,
     /// The test's own agents in its process.
-    pub(crate) own: OwnAgents,
+    pub(crate) own: NativeAgents,
     /// Its copies of replicated states.
     pub(crate) copies: Copies,
     /// The boot and iteration at which it was last checked, if it was not the coordinator.

@@ -1,6 +1,5 @@
 //! Observes nodes from outside: writes the timeline, and checks conditions.
 
-use crate::checkers::Checker;
 use crate::checkers::durability::{self, Mark};
 use crate::scenario::Condition;
 use crate::world::host::Power;
@@ -144,9 +143,9 @@ impl Simulation {
         self.judge_refusals(at);
         self.judge_quorum(at);
         let now = self.now;
-        Checker::coordinators(&mut self.check, now, &self.hosts, at);
-        Checker::copies(&mut self.check, now, &self.hosts, at);
-        Checker::check_status(&mut self.check, now, &self.hosts, at);
+        self.check.coordinators(now, &self.hosts, at);
+        self.check.copies(now, &self.hosts, at);
+        self.check.check_status(now, &self.hosts, at);
         if self.hosts[at].node.as_ref().is_some_and(|node| node.plan().is_some()) {
             self.observer.planners.insert(at);
         }

@@ -83,7 +83,7 @@ impl Builder {
     /// Gives nodes supervisors and watchdogs. By default they have neither.
     #[must_use]
     pub fn supervision(mut self, supervision: Supervision) -> Self {
-        self.supervision = supervision;
+        self.script.supervision = supervision;
         self
     }
 }

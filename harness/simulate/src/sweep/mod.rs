@@ -2,19 +2,18 @@
 
 mod search;
 
-use super::runs::{Runs, mutations};
+use super::runs::Runs;
 use super::{FaultMix, USAGE_ERROR, place, print_last_lines, record};
 use clap::Parser;
 use harness_sim::scenario::Script;
 use harness_sim::tools::Launcher;
-use harness_sim::{Broken, RunOptions};
+use harness_sim::{Broken, Bug, RunOptions};
 use indicatif::{ProgressBar, ProgressStyle};
 use std::collections::BTreeMap;
 use std::num::NonZero;
 use std::panic::catch_unwind;
 use std::process::ExitCode;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -52,7 +51,7 @@ pub struct Args {
     #[arg(long, value_name = "I/N", value_parser = shard)]
     shard: Option<(u64, u64)>,
     /// Break a rule on purpose, to see that the sweep finds it
-    #[arg(long, value_parser = mutations(), value_name = "RULE")]
+    #[arg(long, value_parser = Bug::names(), value_name = "RULE")]
     mutation: Option<String>,
     /// Stop at the first failure
     #[arg(long)]
@@ -166,12 +165,10 @@ fn all(args: &Args, runs: &Runs<'_>, seeds: &[u64]) -> Tally {
         ProgressStyle::with_template("{bar:40} {pos}/{len} seeds, {per_sec}, {eta} left").expect("a valid template"),
     );
     let tally = Mutex::new(Tally::default());
-    let lock = || tally.lock().expect("no thread panics while it holds the lock");
-    let should_continue = || !args.first || lock().failures.is_empty();
-    in_order(seeds, args.jobs(), should_continue, |seed| {
+    harness_sim::in_order(seeds.iter().copied(), args.jobs(), |seed| {
         let run = catch_unwind(|| runs.run(seed));
         let unfinished = |what| Some(Broken { time: Duration::ZERO, line: 0, invariant: None, what });
-        let mut tally = lock();
+        let mut tally = tally.lock().expect("no thread panics while it holds the lock");
         let broken = match &run {
             Ok(Ok((_, outcome))) => {
                 tally.steps += outcome.simulation.steps;
@@ -187,23 +184,10 @@ fn all(args: &Args, runs: &Runs<'_>, seeds: &[u64]) -> Tally {
         tally.runs += 1;
         tally.failures.extend(broken.map(|broken| (seed, broken)));
         bar.inc(1);
+        !args.first || tally.failures.is_empty()
     });
     bar.finish_and_clear();
     tally.into_inner().expect("no thread panicked")
-}
-
-/// Hands the seeds to `jobs` threads in their order, while `should_continue` holds. So all below one that ends the
-/// sweep are run, too.
-fn in_order(seeds: &[u64], jobs: usize, should_continue: impl Fn() -> bool + Sync, run: impl Fn(u64) + Sync) {
-    let taken = AtomicUsize::new(0);
-    let work = || {
-        while should_continue()
-            && let Some(&seed) = seeds.get(taken.fetch_add(1, Ordering::Relaxed))
-        {
-            run(seed);
-        }
-    };
-    thread::scope(|scope| (0..jobs.min(seeds.len())).for_each(|_| drop(scope.spawn(work))));
 }
 
 fn summary(tally: &Tally, real: Duration) {
@@ -260,22 +244,4 @@ fn shrink_script(whole: &Script, seed: u64, tries: usize) -> Option<Script> {
     print!("{}", small.write());
     print_last_lines(&small.run(seed, &RunOptions::default()).ok()?, 15);
     Some(small)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn no_seed_is_left_out_below_one_that_ends_the_sweep() {
-        let seeds: Vec<u64> = (0..1000).collect();
-        for jobs in [1, 2, 7] {
-            let done = Mutex::new(Vec::new());
-            let should_continue = || done.lock().unwrap().iter().all(|&seed| seed < 500);
-            in_order(&seeds, jobs, should_continue, |seed| done.lock().unwrap().push(seed));
-            let mut done = done.into_inner().unwrap();
-            done.sort_unstable();
-            assert!(seeds.starts_with(&done) && (501..=500 + jobs).contains(&done.len()), "{jobs}: {done:?}");
-        }
-    }
 }

@@ -256,9 +256,9 @@ impl Probe<'_> {
         }
         let progress = self.progress();
         // `run` is not what the program waits for, but only encloses it.
-        let enclosing = begun.extract_if(.., |site| site.name == "run").last().map(|site| (site, "running"));
+        let enclosing = begun.extract_if(.., |site| site.is_enclosing).last().map(|site| (site, "running"));
         (progress.last, progress.ticks) = (last.or(progress.last).or(enclosing), (0, time));
-        let writes = begun.iter().filter(|site| site.results.contains(&"unknown"));
+        let writes = begun.iter().filter(|site| site.is_write);
         progress.writes.extend(writes.map(|&site| (site, Vec::new())));
         if last.is_some() || enclosing.is_some() || !begun.is_empty() {
             progress.awaits.0.clear();

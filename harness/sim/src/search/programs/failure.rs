@@ -32,7 +32,7 @@ impl Builder {
     fn injected(&self, run: &Run, simulation: &Simulation) -> Result<Vec<String>, BuildError> {
         let mut lines = Vec::new();
         for (time, injection) in simulation.programs.tracer.iter().flat_map(|tracer| &tracer.injected) {
-            let (node, does) = (&self.nodes[injection.node], injection.fault.words().1);
+            let (node, does) = (&self.script.scenario.nodes[injection.node], injection.fault.words().1);
             let place = self.place(run, lines.len())?.map_or(String::new(), |point| format!(" {point}"));
             lines.push(format!("at {:.3}s {node} {does} for {:?}{place}", time.as_secs_f64(), injection.length()));
         }

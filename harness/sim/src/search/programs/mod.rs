@@ -241,7 +241,7 @@ impl Builder {
         let mut simulation = self.of_seed(run.seed, &[]).build()?;
         simulation.trace_programs(&run.injections, with_digests);
         let last_event = self.own_events().max().unwrap_or_default();
-        let mut end = self.until.unwrap_or(last_event + FLEET_SETTLE_TIME);
+        let mut end = self.script.scenario.until.unwrap_or(last_event + FLEET_SETTLE_TIME);
         let settle_time = FLEET_SETTLE_TIME.max(end.saturating_sub(last_event));
         while simulation.now() < end && simulation.violations().is_empty() {
             simulation.run_until(end);
@@ -249,7 +249,7 @@ impl Builder {
             end = injected.map(|(time, injection)| *time + injection.length() + settle_time).fold(end, Duration::max);
         }
         // The test's own events need not repair what they break.
-        let broken = self.judge(&mut simulation, self.events.is_empty());
+        let broken = self.judge(&mut simulation, self.script.scenario.events.is_empty());
         Ok((simulation, broken))
     }
 }

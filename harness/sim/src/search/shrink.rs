@@ -1,21 +1,65 @@
-//! Shrinks a failing scenario as a whole, by delta debugging on its text: events, steps, resources, options and nodes.
+//! Shrinks a failure by delta debugging: its random events alone, or the whole text of its scenario.
 
-use crate::scenario::run::{Broken, Outcome, RunOptions};
-use crate::scenario::{ArbiterFault, DiskFault, Event, NetworkSetting, Script, Step};
+use crate::scenario::run::{Broken, Outcome, RunOptions, end_of};
+use crate::scenario::{ArbiterFault, At, DiskFault, Event, NetworkSetting, Script, Step};
 use std::collections::BTreeSet;
+use std::time::Duration;
 
-impl Broken {
-    /// What was seen, without the words that have a digit. Failures that differ only in times, counts and numbered
-    /// names have the same signature.
-    pub fn signature(&self) -> String {
-        let words = self.what.lines().next().unwrap_or_default().split_whitespace();
-        let mut words: Vec<&str> = words.filter(|word| !word.contains(|c: char| c.is_ascii_digit())).collect();
-        words.dedup();
-        words.join(" ")
+/// Events within this time of the last one repair everything. Without them no run could settle, and every one would
+/// "fail".
+const REPAIR_WINDOW: Duration = Duration::from_secs(2);
+
+/// Leaves out ever smaller chunks of `items`, as long as the rest `still_fails`.
+fn reduce<T: Clone>(mut items: Vec<T>, mut still_fails: impl FnMut(&[T]) -> bool) -> Vec<T> {
+    let mut chunk = items.len().div_ceil(2);
+    while chunk > 0 {
+        let mut from = 0;
+        while from < items.len() {
+            let fewer = [&items[..from], &items[items.len().min(from + chunk)..]].concat();
+            if still_fails(&fewer) {
+                items = fewer;
+            } else {
+                from += chunk;
+            }
+        }
+        chunk /= 2;
     }
+    items
+}
+
+/// Leaves events out as long as the run `still_fails`. With `keep_repairs`, it fails because the cluster does not
+/// settle, so the repairing events are kept.
+pub(crate) fn shorten(
+    events: &[At<Event>],
+    keep_repairs: bool,
+    tries: usize,
+    mut still_fails: impl FnMut(&[At<Event>]) -> bool,
+) -> Vec<At<Event>> {
+    let last = events.iter().map(|e| e.time).max().unwrap_or_default();
+    let (repairs, faults): (Vec<_>, Vec<_>) =
+        events.iter().cloned().partition(|e| e.time + REPAIR_WINDOW >= last && keep_repairs);
+    let mut tries = 0..tries;
+    let needed = reduce(faults, |fewer| tries.next().is_some() && still_fails(&[fewer, &repairs].concat()));
+    [needed, repairs].concat()
 }
 
 impl Script {
+    /// Looks for the shortest list of events with which the run still breaks the same rule, in at most `tries` runs.
+    pub fn shrink(
+        &self,
+        seed: u64,
+        options: &RunOptions,
+        events: &[At<Event>],
+        broken: &Broken,
+        tries: usize,
+    ) -> Vec<At<Event>> {
+        let until = options.until.or_else(|| Some(end_of(self, events)));
+        shorten(events, broken.invariant == Some(5), tries, |fewer| {
+            let again = RunOptions { extra: Some(fewer.to_vec()), until, ..options.clone() };
+            self.run(seed, &again).is_ok_and(|o| o.broken.is_some_and(|b| b.is_like(broken)))
+        })
+    }
+
     /// The smallest scenario found in `runs` runs that fails as this one does with `seed`. One that holds is returned
     /// as it is. Random faults must be among its events, as in a [recorded trace](Self::story).
     #[must_use]
@@ -24,15 +68,15 @@ impl Script {
         let Ok(outcome @ Outcome { broken: Some(broken), .. }) = &outcome else { return self.clone() };
         // A cluster that is left broken does not settle either, so such a failure counts only after the same repairs.
         let damage = outcome.simulation.violations().is_empty().then(|| damage(self, outcome));
-        let mut search = Search { best: self.clone(), seed, runs, broken: broken.clone(), damage };
+        let mut shrinker = Shrinker { best: self.clone(), seed, runs, broken: broken.clone(), damage };
         loop {
-            let before = search.best.write();
-            search.drop_lines(|line| line.starts_with("at "));
-            search.drop_lines(is_optional);
-            search.drop_nodes();
-            search.drop_options();
-            if search.runs == 0 || search.best.write() == before {
-                return search.best;
+            let before = shrinker.best.write();
+            shrinker.drop_lines(|line| line.starts_with("at "));
+            shrinker.drop_lines(is_optional);
+            shrinker.drop_nodes();
+            shrinker.drop_options();
+            if shrinker.runs == 0 || shrinker.best.write() == before {
+                return shrinker.best;
             }
         }
     }
@@ -44,17 +88,17 @@ fn is_optional(line: &str) -> bool {
     !matches!(word, "at" | "title" | "seed" | "nodes" | "settles" | "until" | "mutation" | "configure" | "}")
 }
 
-struct Search {
+struct Shrinker {
     best: Script,
     seed: u64,
     /// How many are left.
     runs: usize,
     broken: Broken,
     /// What may be left unrepaired; `None`: anything.
-    damage: Option<BTreeSet<String>>,
+    damage: Option<BTreeSet<Damage>>,
 }
 
-impl Search {
+impl Shrinker {
     /// The statements of the best scenario. Each line of the first configuration is one, and so is a later block.
     fn lines(&self) -> Vec<String> {
         let mut lines: Vec<String> = Vec::new();
@@ -75,7 +119,7 @@ impl Search {
         let Ok(outcome) = script.run(self.seed, &RunOptions::default()) else { return false };
         self.runs -= 1;
         let is_same = |b: &Broken| b.invariant == self.broken.invariant && b.signature() == self.broken.signature();
-        let is_repaired = |allowed: &BTreeSet<String>| damage(&script, &outcome).iter().all(|d| allowed.contains(d));
+        let is_repaired = |allowed: &BTreeSet<Damage>| damage(&script, &outcome).iter().all(|d| allowed.contains(d));
         let fails = outcome.broken.as_ref().is_some_and(is_same) && self.damage.as_ref().is_none_or(is_repaired);
         if fails {
             self.best = script;
@@ -85,19 +129,11 @@ impl Search {
 
     /// Leaves out ever smaller runs of lines, from the end, because later lines refer to earlier ones.
     fn drop_lines(&mut self, may_go: fn(&str) -> bool) {
-        let mut lines = self.lines();
-        let mut chunk = lines.iter().filter(|line| may_go(line)).count().div_ceil(2);
-        while chunk > 0 {
-            let candidates: Vec<usize> = (0..lines.len()).filter(|&at| may_go(&lines[at])).collect();
-            for dropped in candidates.rchunks(chunk) {
-                let kept = lines.iter().enumerate().filter(|(at, _)| !dropped.contains(at));
-                let fewer: Vec<String> = kept.map(|(_, line)| line.clone()).collect();
-                if self.accepts(&fewer) {
-                    lines = fewer;
-                }
-            }
-            chunk /= 2;
-        }
+        let lines = self.lines();
+        reduce((0..lines.len()).rev().filter(|&at| may_go(&lines[at])).collect(), |kept| {
+            let fewer = lines.iter().enumerate().filter(|(at, line)| !may_go(line) || kept.contains(at));
+            self.accepts(&Vec::from_iter(fewer.map(|(_, line)| line.clone())))
+        });
     }
 
     /// Takes each node out of all lists, and leaves out the statements that make no sense without it.
@@ -135,8 +171,22 @@ fn without_word(line: &str, word: &str) -> String {
     line.split(' ').filter(|other| *other != word).collect::<Vec<_>>().join(" ")
 }
 
-/// Names for everything that is still broken at the end of a run.
-fn damage(script: &Script, outcome: &Outcome) -> BTreeSet<String> {
+/// A lasting effect of a fault, with its link or node.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Damage {
+    Cuts,
+    Agents,
+    Loss(Option<u8>),
+    Spikes(Option<u8>),
+    Disk(String),
+    NodeList(String),
+    NodeDown(String),
+    ArbiterDown,
+    ArbiterCut(String),
+}
+
+/// Everything that is still broken at the end of a run.
+fn damage(script: &Script, outcome: &Outcome) -> BTreeSet<Damage> {
     let events = script.scenario.events.iter().filter_map(|at| Some((at.time, effect_of_event(&at.what)?)));
     let steps = script.steps.iter().filter_map(|at| Some((at.time, effect_of_step(script, &at.what)?)));
     let mut effects: Vec<_> = events.chain(steps).collect();
@@ -149,30 +199,30 @@ fn damage(script: &Script, outcome: &Outcome) -> BTreeSet<String> {
             damage.remove(&what);
         }
     }
-    let simulation = &outcome.simulation;
-    damage.extend(simulation.names().filter(|name| simulation.node(name).is_none()).map(|name| format!("node {name}")));
+    let down = outcome.simulation.names().filter(|name| outcome.simulation.node(name).is_none());
+    damage.extend(down.map(|name| Damage::NodeDown(name.to_owned())));
     damage
 }
 
 /// What an event changes permanently, and whether it breaks or repairs it.
-fn effect_of_event(event: &Event) -> Option<(String, bool)> {
+fn effect_of_event(event: &Event) -> Option<(Damage, bool)> {
     Some(match event {
-        Event::Cut(_) | Event::Partition(_) | Event::Heal => ("cuts".to_owned(), *event != Event::Heal),
-        Event::Agent { .. } | Event::AgentsWell => ("agents".to_owned(), *event != Event::AgentsWell),
-        Event::Network(NetworkSetting::Loss(share), link) => (format!("loss {link:?}"), *share > 0.0),
-        Event::Network(NetworkSetting::Spikes(share, _), link) => (format!("spikes {link:?}"), *share > 0.0),
-        Event::Disk(node, fault) => (format!("disk {node}"), *fault != DiskFault::Well),
+        Event::Cut(_) | Event::Partition(_) | Event::Heal => (Damage::Cuts, *event != Event::Heal),
+        Event::Agent { .. } | Event::AgentsWell => (Damage::Agents, *event != Event::AgentsWell),
+        Event::Network(NetworkSetting::Loss(share), link) => (Damage::Loss(*link), *share > 0.0),
+        Event::Network(NetworkSetting::Spikes(share, _), link) => (Damage::Spikes(*link), *share > 0.0),
+        Event::Disk(node, fault) => (Damage::Disk(node.clone()), *fault != DiskFault::Well),
         _ => return None,
     })
 }
 
-fn effect_of_step(script: &Script, step: &Step) -> Option<(String, bool)> {
+fn effect_of_step(script: &Script, step: &Step) -> Option<(Damage, bool)> {
     Some(match step {
-        Step::List(node, listed) => (format!("list {node}"), *listed != script.scenario.nodes),
-        Step::Arbiter(ArbiterFault::Down) => ("arbiter".to_owned(), true),
-        Step::Arbiter(ArbiterFault::Up) => ("arbiter".to_owned(), false),
-        Step::Arbiter(ArbiterFault::Cut(node)) => (format!("arbiter {node}"), true),
-        Step::Arbiter(ArbiterFault::Mend(node)) => (format!("arbiter {node}"), false),
+        Step::List(node, listed) => (Damage::NodeList(node.clone()), *listed != script.scenario.nodes),
+        Step::Arbiter(ArbiterFault::Down) => (Damage::ArbiterDown, true),
+        Step::Arbiter(ArbiterFault::Up) => (Damage::ArbiterDown, false),
+        Step::Arbiter(ArbiterFault::Cut(node)) => (Damage::ArbiterCut(node.clone()), true),
+        Step::Arbiter(ArbiterFault::Mend(node)) => (Damage::ArbiterCut(node.clone()), false),
         _ => return None,
     })
 }
@@ -200,7 +250,7 @@ mod tests {
             let script = Script::read(&format!("nodes a b\n{events}")).unwrap();
             damage(&script, &script.run(1, &RunOptions::default()).unwrap()).into_iter().collect::<Vec<_>>()
         };
-        assert_eq!(damage_of("at 3s cut a\nat 2s heal\nat 3s crash b\n"), ["cuts", "node b"]);
+        assert_eq!(damage_of("at 3s cut a\nat 2s heal\nat 3s crash b\n"), [Damage::Cuts, Damage::NodeDown("b".into())]);
         assert!(damage_of("at 2s cut a\nat 3s heal\n").is_empty());
     }
 }
