@@ -265,17 +265,17 @@ impl Ord for Scheduled {
     }
 }
 
-/// An alert agent was called.
+/// A call of an alert agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "AlertCall")]
 pub struct Told {
-    /// When.
+    /// The time of the call.
     pub time: Duration,
-    /// On which node.
+    /// The node that made the call.
     pub node: String,
     /// Path of the agent.
     pub path: String,
-    /// Its environment.
+    /// The agent's environment.
     pub environment: std::collections::BTreeMap<String, String>,
 }
 
@@ -414,7 +414,7 @@ impl Simulation {
         self.forget_plans();
         match next {
             Next::Queued => {
-                let Reverse(scheduled) = self.queue.pop().expect("it is the next");
+                let Reverse(scheduled) = self.queue.pop().expect("the queue is not empty");
                 self.dispatch(*scheduled.what);
             }
             Next::Node(node) => self.wakes(node),

@@ -45,7 +45,7 @@ enum FaultMix {
     /// old list of members, a full disk, agents that fail in `notify`, a guest that is paused or, with
     /// `crypto_model: metronome`, is rolled back to a snapshot. The others must keep their ring and their services
     Ordinary,
-    /// The same within ten seconds, in a run of two and a half minutes
+    /// Gray failures within ten seconds, in a run of two and a half minutes
     Brief,
     /// The standard mix, and gray failures of all members
     All,
@@ -89,7 +89,7 @@ fn place(path: &str, broken: &Broken) -> String {
 }
 
 fn print_last_lines(outcome: &Outcome, lines: usize) {
-    println!("\nThe moments before:");
+    println!("\nEnd of the timeline:");
     for line in outcome.last_moments(lines) {
         println!("{line}");
     }
@@ -116,7 +116,7 @@ fn read_scenario(command: &str, path: &str, launcher: Option<Launcher>) -> Resul
     let mut script = Script::read(&text).map_err(wrong)?;
     check::check(&text, &script).map_err(wrong)?;
     if let Some(step) = script.steps.iter().find(|step| launcher.is_none() && step.what.needs_launcher()) {
-        let what = format!("this program lacks the cluster's tools: use `metronome {command}`");
+        let what = format!("this program does not include the cluster's tools: use `metronome {command}`");
         return Err(wrong(ScenarioError { line: step.line, column: 1, what }));
     }
     script.launcher = launcher;

@@ -27,7 +27,7 @@ pub struct Args {
     /// Random faults in addition to the scenario's events, drawn from the seed
     #[arg(long, value_enum, default_value = "none")]
     faults: FaultMix,
-    /// Break a rule on purpose, to see that a checker finds it
+    /// Inject a bug, to verify that a checker finds it
     #[arg(long, value_parser = Bug::names(), value_name = "RULE")]
     mutation: Option<String>,
     /// Write the run with all its events as a new scenario, which can be edited and replayed
@@ -54,7 +54,7 @@ pub fn simulate(args: &[String]) -> ExitCode {
     simulate_with(args, None)
 }
 
-/// The same, with a launcher for the commands in the scenario.
+/// Runs `simulate` with a launcher for the commands in the scenario.
 pub fn simulate_with(args: &[String], launcher: Option<Launcher>) -> ExitCode {
     let args: Args = match harness_tool::options::read(args) {
         Ok(args) => args,

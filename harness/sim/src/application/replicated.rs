@@ -37,13 +37,13 @@ impl RefUnwindSafe for Copies {}
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Command {
-    /// When it is sent.
+    /// When the command is sent.
     pub time: Duration,
-    /// The node whose process sends it. Nothing is sent while that is down or hangs.
+    /// The node whose process sends the command. Nothing is sent while that is down or hangs.
     pub node: String,
     /// The state.
     pub state: String,
-    /// Its content.
+    /// The encoded command.
     pub command: Bytes,
     /// The answer; `None` as long as there is none. If the process that waited for it has ended, there never is one.
     pub outcome: Option<Outcome>,

@@ -40,7 +40,7 @@ pub enum BuildError {
     #[error("nodes: {0}")]
     Nodes(String),
     /// More links than two nodes can have.
-    #[error("links: {0} is more than 8")]
+    #[error("links: {0} exceeds the maximum of 8")]
     Links(u8),
     /// A node or resource that does not exist.
     #[error("no {what} is called '{name}'{}", hint(.nearest.as_deref()))]
@@ -164,7 +164,8 @@ impl Builder {
     /// The program runs in a tokio runtime without sockets. Its timers follow the node's clock, and can be late by 10
     /// ms or a hundredth of their length. For runs that repeat, `select!` needs `biased`, and nothing may depend on the
     /// order of a `HashMap`, on threads, or on the real time; a failure that does not repeat says so. A program that
-    /// panics fails the test; a task that it has spawned does so only through its `JoinHandle`. [`search`](Self::search) injects faults at its await points.
+    /// panics fails the test; a task that it has spawned does so only through its `JoinHandle`.
+    /// [`search`](Self::search) injects faults at its await points.
     ///
     /// If the test describes no cluster (no configuration, agents or steps), the machines run only the programs, which
     /// is many times faster. The timeline is then the fleet's log. Its members send plain datagrams, unless there are
@@ -345,7 +346,7 @@ impl Builder {
         self.format(node, pacemaker::FORMAT)
     }
 
-    /// At this time, installs another release on a node, or confirms the upgrade.
+    /// Adds a step at a time, such as an upgrade or a gray failure.
     #[must_use]
     pub fn step(mut self, time: Duration, step: Step) -> Self {
         self.script.steps.push(At { time, what: step, line: 0 });
@@ -442,7 +443,7 @@ impl Builder {
         Self::configured(harness_node::empty_cib(), configuration)
     }
 
-    /// The same in a cluster of Pacemaker nodes.
+    /// The configuration as a CIB, for a cluster of Pacemaker nodes.
     fn pacemakers_form(configuration: &str) -> Result<Document, BuildError> {
         let mut doc = Self::configured(Cib::empty_as_peer().into_document(), configuration)?;
         doc.set_attr(doc.root(), "epoch", "1");
@@ -489,7 +490,7 @@ impl Builder {
         }
     }
 
-    /// The same with another seed, and with these events instead of random faults.
+    /// This test with another seed, and with these events instead of random faults.
     pub(crate) fn of_seed(&self, seed: u64, drawn: &[At<Event>]) -> Self {
         Builder { seed, faults: None, single_losses: false, ..self.clone() }.events(drawn.iter().cloned())
     }

@@ -117,7 +117,7 @@ impl EqualCopies {
         })?;
         let same = other.node().filter(|other| other.cib_version() == version);
         let difference = same.map_or_else(String::new, |other| difference(other.cib(), node.cib()));
-        Some(format!("{name} holds another CIB of version {version:?} than {}{difference}", other.name))
+        Some(format!("{name} and {} have different CIBs of version {version:?}{difference}", other.name))
     }
 }
 

@@ -15,7 +15,7 @@ use totem_core::wire::{NodeId, RingId};
 pub struct Token {
     /// The originator.
     pub node: NodeId,
-    /// Its incarnation: the number of its restarts at that time.
+    /// The originator's incarnation: the number of its restarts at that time.
     #[doc(alias = "incarnation")]
     pub life: u32,
     /// 0, 1, 2, … in submission order.
@@ -35,7 +35,7 @@ pub enum Event<'a> {
         from: NodeId,
         /// The ring in which it was ordered.
         ring: RingId,
-        /// Its place there.
+        /// The sequence number in that ring.
         seq: u32,
         /// Whether it may be delivered only when every member has it.
         safe: bool,
@@ -57,7 +57,7 @@ pub const SAFE: u8 = 22;
 /// A broken invariant.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Violation {
-    /// Its number in [TM-15], or [`SAFE`].
+    /// The invariant's number in [TM-15], or [`SAFE`].
     pub invariant: u8,
     /// The node at which it showed.
     pub node: NodeId,
@@ -390,7 +390,7 @@ impl Evs {
             let with = other.node;
             if other.transitional != passage.transitional {
                 let (a, b) = (&passage.transitional, &other.transitional);
-                return fail(6, format!("came along to {}: {a:?} here, {b:?} at {with}", new.0));
+                return fail(6, format!("transitional members of {}: {a:?} here, {b:?} at {with}", new.0));
             }
             let (ours, theirs) = (passage.shared(other), other.shared(&passage));
             if ours != theirs {
@@ -450,7 +450,7 @@ impl Evs {
         Ok(())
     }
 
-    /// Call this when the run has settled. `alive` are the nodes that run.
+    /// Checks the invariants that hold once a run has settled. `alive` are the nodes that run.
     ///
     /// # Errors
     /// A node has a gap in its deliveries, a sender never got its own message, or a member never got a safe message.
@@ -472,7 +472,11 @@ impl Evs {
             for count in 0..watched.submitted {
                 let token = Token { node, life: watched.incarnation, count };
                 if !watched.delivered.contains(&token) {
-                    return Err(Violation { invariant: 15, node, what: format!("{token:?} never came back") });
+                    return Err(Violation {
+                        invariant: 15,
+                        node,
+                        what: format!("{token:?} was not delivered to its sender"),
+                    });
                 }
             }
         }

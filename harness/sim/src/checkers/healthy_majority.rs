@@ -28,7 +28,7 @@ impl HealthyMajority {
         let members: BTreeSet<&String> = members.iter().collect();
         let missed = self.nodes.keys().find(|name| !members.contains(name))?;
         let me = self.nodes.iter().find(|(_, node)| **node == at).map_or("?", |(name, _)| name.as_str());
-        Some(format!("{me} has lost {missed} from its ring, and both are well"))
+        Some(format!("{me} has lost {missed} from its ring, although both are healthy"))
     }
 
     /// Resources have started or stopped. Returns the violation, if any.
@@ -40,7 +40,7 @@ impl HealthyMajority {
             self.had.get(*place).is_none_or(|now| **role == Role::Promoted && *now != Role::Promoted)
         };
         let ((resource, node), _) = had.iter().find(lost).filter(|_| now >= self.from)?;
-        Some(format!("{resource} was taken from {node}, which is well"))
+        Some(format!("{resource} was stopped or demoted on the healthy node {node}"))
     }
 }
 

@@ -44,7 +44,7 @@ pub(crate) const OWN_RULE: u8 = 0;
 /// A broken invariant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Violation {
-    /// When it was seen.
+    /// The virtual time of the violation.
     pub time: Duration,
     /// The number of the safety rule, as in the list "Safety rules" of `ARCHITECTURE.md`. 0: a rule of the test itself.
     pub invariant: u8,
@@ -243,7 +243,7 @@ impl Checker {
         const AT_ONE_INSTANT: u32 = 10_000;
         self.woken = (now, if self.woken.0 == now { self.woken.1 + 1 } else { 0 });
         if self.woken.1 == AT_ONE_INSTANT {
-            self.broken(now, 11, format!("a timer of {name} stays due, however often it is served"));
+            self.broken(now, 11, format!("a timer of {name} keeps firing without time advancing"));
         }
     }
 

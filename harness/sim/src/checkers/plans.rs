@@ -44,7 +44,7 @@ impl Plans {
         {
             let within = WITHIN.as_secs();
             return Some(format!(
-                "{} plans the same {REPEATS} times in {within} s, though nothing has changed: {actions}",
+                "{} makes the same plan {REPEATS} times in {within} s, though nothing has changed: {actions}",
                 host.name
             ));
         }
@@ -52,7 +52,7 @@ impl Plans {
             return None;
         }
         let difference = difference(&plan.input, &plan.graph, plan.utc_offset)?;
-        Some(format!("{} plans transition {} otherwise than crm_simulate: {difference}", host.name, plan.number))
+        Some(format!("{} plans transition {} differently from crm_simulate: {difference}", host.name, plan.number))
     }
 }
 

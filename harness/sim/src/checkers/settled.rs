@@ -89,7 +89,7 @@ impl Simulation {
     fn instability(&self, up: &[Up<'_>]) -> Option<String> {
         let dcs: Vec<_> = up.iter().filter(|up| up.node.is_dc()).collect();
         let [Up { host, node: dc, .. }] = dcs.as_slice() else {
-            return Some(format!("{} nodes coordinate", dcs.len()));
+            return Some(format!("there are {} coordinators", dcs.len()));
         };
         let status = dc.status().controller;
         if status.state != State::Idle {
@@ -129,6 +129,6 @@ impl Simulation {
                 && is_known(i.node)
                 && self.joined(i.node)
         })?;
-        Some(format!("{} is running on {}, and the CIB does not know", unnoticed.resource, unnoticed.node))
+        Some(format!("{} is running on {}, but not according to the CIB", unnoticed.resource, unnoticed.node))
     }
 }

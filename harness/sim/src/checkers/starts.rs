@@ -52,7 +52,7 @@ impl Starts {
                     seen.asked.push((node.clone(), operation_key.clone()));
                 }
                 let leaves = seen.leaving.contains(node);
-                leaves.then(|| format!("{me} asks {node} for {operation_key}, which has asked to leave"))
+                leaves.then(|| format!("{me} initiates {operation_key} on {node}, which is shutting down"))
             }
             _ => None,
         }
@@ -67,7 +67,7 @@ impl Starts {
         }
         let asked = std::mem::take(&mut seen.asked);
         let (name, key) = asked.into_iter().find(|(name, _)| seen.standby.contains(name))?;
-        Some(format!("{} asks {name} for {key}, which is in standby", hosts[at].name))
+        Some(format!("{} initiates {key} on {name}, which is in standby", hosts[at].name))
     }
 }
 

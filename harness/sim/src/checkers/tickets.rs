@@ -91,8 +91,8 @@ pub(crate) fn arguments(line: &str) -> Option<&str> {
 }
 
 impl Step {
-    /// Whether it needs a [`Launcher`](crate::tools::Launcher). All commands do, except `crm site ticket` with `grant`,
-    /// `revoke`, `standby` or `activate`.
+    /// Whether this step needs a [`Launcher`](crate::tools::Launcher). Commands do, except `crm site ticket` with
+    /// `grant`, `revoke`, `standby` or `activate`.
     pub fn needs_launcher(&self) -> bool {
         matches!(self, Step::Command(_, line) if arguments(line).is_none())
     }

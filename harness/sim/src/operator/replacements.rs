@@ -35,9 +35,7 @@ impl Simulation {
             let mut refusal = None;
             self.with_ring(at, |ring, now| refusal = ring.member().reconfigure(now, &config).err());
             match refusal {
-                Some(error) => {
-                    self.note(Some(at), Kind::Fault, format!("cannot read its configuration again: {error}"))
-                }
+                Some(error) => self.note(Some(at), Kind::Fault, format!("cannot reload its configuration: {error}")),
                 None => self.with_services(at, |services, _| services.reconfigure(&config)),
             }
         }

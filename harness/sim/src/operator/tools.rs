@@ -44,7 +44,7 @@ pub trait Tool: Send {
 pub enum Progress {
     /// Resume it after this time.
     Waits(Duration),
-    /// It has ended with this exit status and this output.
+    /// The tool has ended with this exit status and this output.
     Exited(i32, String),
 }
 
@@ -112,9 +112,7 @@ impl Simulation {
         self.check.tickets.untracked |= line.contains("ticket");
         match self.tools.launcher {
             Some(Launcher(launch)) => self.queue_tool(at, launch(line)),
-            None => {
-                self.note(Some(at), Kind::Fault, format!("not run, since only `metronome simulate` has it: {line}"))
-            }
+            None => self.note(Some(at), Kind::Fault, format!("skipped, because it needs `metronome simulate`: {line}")),
         }
     }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 impl Builder {
     /// Adds the rule that a resource comes up, and from then on is never down for longer than `limit`.
     ///
-    /// A group is there when all its members run, a clone when one copy does, and a promotable clone when one is
+    /// A group is up when all its members run, a clone when one copy does, and a promotable clone when one is
     /// promoted. What runs on a node that the network has cut off from more than half of the nodes does not count.
     #[must_use]
     #[track_caller]
@@ -43,7 +43,7 @@ struct Watches(Mutex<BTreeMap<String, Watched>>);
 enum Breach {
     #[error("is {state} on {nodes} at once")]
     Duplicate { state: &'static str, nodes: String },
-    #[error("went away at {:.3}s, and was not {state} again within {limit:?}", .since.as_secs_f64())]
+    #[error("went down at {:.3}s, and was not {state} again within {limit:?}", .since.as_secs_f64())]
     Outage { state: &'static str, since: Duration, limit: Duration },
     #[error(
         "was never {state} (nothing starts without a fence device, unless the configuration has \

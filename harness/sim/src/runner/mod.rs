@@ -17,7 +17,7 @@ use std::{fmt, thread};
 pub(crate) const SEED: &str = "METRONOME_SEED";
 /// How long a cluster has to settle after the last event.
 const SETTLE_TIME: Duration = Duration::from_secs(180);
-/// The same for programs alone: a machine boots, and the members find each other.
+/// The time to settle for programs alone: a machine boots, and the members find each other.
 pub(crate) const FLEET_SETTLE_TIME: Duration = Duration::from_secs(20);
 /// How many shorter lists of events are tried.
 const TRIES: usize = 60;
@@ -27,9 +27,9 @@ const TIMELINE_LINES: usize = 15;
 /// A failed test.
 #[non_exhaustive]
 pub struct Failure {
-    /// The seed with which it fails.
+    /// The failing seed.
     pub seed: u64,
-    /// When it was seen.
+    /// The virtual time of the failure.
     pub time: Duration,
     /// What is wrong.
     pub what: String,
@@ -84,7 +84,11 @@ impl fmt::Display for Failure {
             writeln!(f, "\nWhat led there, shortened from {drawn} to {} events:", story.len())?;
             story.iter().try_for_each(|event| writeln!(f, "  {}", at(event)))?;
             if let Some(time) = repaired {
-                writeln!(f, "At {:.3}s all machines are switched on; nothing fails any more.", time.as_secs_f64())?;
+                writeln!(
+                    f,
+                    "At {:.3}s all machines are switched on, and all faults are repaired.",
+                    time.as_secs_f64()
+                )?;
             }
         }
         if !injected.is_empty() {
@@ -95,7 +99,7 @@ impl fmt::Display for Failure {
             )?;
             injected.iter().try_for_each(|fault| writeln!(f, "  {fault}"))?;
         }
-        writeln!(f, "\nThe moments before:")?;
+        writeln!(f, "\nEnd of the timeline:")?;
         moments.iter().try_for_each(|line| writeln!(f, "{line}"))?;
         match (difference, test) {
             (Some(difference), _) => write!(
@@ -121,7 +125,7 @@ impl std::error::Error for Failure {}
 #[derive(thiserror::Error)]
 #[non_exhaustive]
 pub enum TestError {
-    /// It cannot be run.
+    /// The test is invalid.
     #[error(transparent)]
     Build(#[from] BuildError),
     /// A rule was broken.
@@ -134,9 +138,9 @@ pub enum TestError {
     #[error("no run has reached '{name}' ({place})")]
     #[non_exhaustive]
     Unreached {
-        /// Its name.
+        /// The condition's name.
         name: String,
-        /// Its place in the test's source.
+        /// The condition's location in the test's source.
         place: &'static Location<'static>,
     },
 }

@@ -96,7 +96,11 @@ impl<'a> World<'a> {
         }
         self.0.known.state(name).unwrap_or_else(|error| panic!("{error}"));
         let services = self.0.hosts[at].copies.services()?;
-        Some(services.state(name).unwrap_or_else(|| panic!("the state '{name}' is no {}", std::any::type_name::<S>())))
+        Some(
+            services
+                .state(name)
+                .unwrap_or_else(|| panic!("the state '{name}' is not of type {}", std::any::type_name::<S>())),
+        )
     }
 
     /// The commands to replicated states, with their answers so far.

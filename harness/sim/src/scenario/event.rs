@@ -77,7 +77,7 @@ fn agent(s: &Scenario, words: &mut Words<'_>) -> Result<Event, ScenarioError> {
     let times = if words.is_done() {
         None
     } else {
-        let times = words.number("how often, as in '3 times'")?;
+        let times = words.number("a count, as in '3 times'")?;
         words.expect("times")?;
         Some(times)
     };

@@ -14,7 +14,7 @@ impl Simulation {
     /// Executes a scenario event now.
     ///
     /// # Panics
-    /// It refers to a node or a resource that does not exist.
+    /// The event names a node or a resource that does not exist.
     #[track_caller]
     pub fn order_event(&mut self, event: Event) {
         let what = describe(&event);
@@ -24,7 +24,7 @@ impl Simulation {
     /// Like [`order_event`](Self::order_event), for an event from user input.
     ///
     /// # Errors
-    /// It refers to a node or a resource that does not exist.
+    /// The event names a node or a resource that does not exist.
     pub fn try_event(&mut self, event: Event) -> Result<(), BuildError> {
         self.known.learn_from(&event);
         self.known.event(&event)?;
@@ -35,7 +35,7 @@ impl Simulation {
     /// Executes a step now, such as an upgrade or a gray failure.
     ///
     /// # Panics
-    /// It refers to a node that does not exist.
+    /// The step names a node that does not exist.
     #[track_caller]
     pub fn order_step(&mut self, step: Step) {
         self.known.step(&step).unwrap_or_else(|error| panic!("{step}: {error}"));

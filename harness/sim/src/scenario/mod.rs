@@ -41,7 +41,7 @@
 //! | `duration RESOURCE ACTION D` | how long that action takes |
 //! | `settles` | a mark is written every 10 s until the last event; in the end: stable, true status, no mark lost |
 //! | `marks off` | `settles` writes no marks, which could hide a stall: each causes a new plan |
-//! | `mutation NAME` | a rule that is broken on purpose |
+//! | `mutation NAME` | injects a [`Bug`], to test the checkers |
 //! | `until T` | end of the run; without it, 10 s after the last event or expectation |
 //! | `at T EVENT` | see [`Event`] |
 //! | `at T STEP` | a node gets another release, or has a gray failure; see [`Step`] |
@@ -168,13 +168,13 @@ pub struct Scenario {
 /// A host that runs agents and is not a member of the ring.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Remote {
-    /// Its name.
+    /// The host's name.
     pub name: String,
-    /// The resource it lives in, if it is a guest.
+    /// The resource that contains a guest.
     pub container: Option<String>,
 }
 
-/// Something at a time, with its line in the file.
+/// An event or an expectation at a time, with its line in the file.
 #[derive(Clone, Debug, PartialEq)]
 pub struct At<T> {
     /// Virtual time.
@@ -190,7 +190,7 @@ pub struct At<T> {
 pub struct Invariant {
     /// The condition.
     pub condition: Condition,
-    /// Whether it must never hold, instead of always.
+    /// Whether the condition must never hold, instead of always.
     pub never: bool,
     /// Only between these times, both included.
     pub during: Option<(Duration, Duration)>,
@@ -203,7 +203,7 @@ pub struct Invariant {
 pub struct Recovery {
     /// The resource.
     pub resource: String,
-    /// The longest time.
+    /// The longest allowed outage.
     pub within: Duration,
     /// Line of the file.
     pub line: usize,
@@ -225,7 +225,7 @@ pub enum NetworkSetting {
 /// A part of the network that can be cut.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Stretch {
-    /// Between whom.
+    /// The nodes that are cut off from each other.
     pub between: Between,
     /// On this link only.
     pub link: Option<u8>,
@@ -237,7 +237,7 @@ impl Stretch {
         Between::Pair(from.into(), to.into(), both).into()
     }
 
-    /// Limits it to one link.
+    /// Limits the cut to one link.
     #[must_use]
     pub fn on(self, link: u8) -> Self {
         Stretch { link: Some(link), ..self }
@@ -320,7 +320,7 @@ pub enum Event {
     Disk(String, DiskFault),
     /// `erase NODE`: everything on its disk is gone, including the first configuration.
     Erase(String),
-    /// `heal`: the network is whole again.
+    /// `heal`: ends all cuts and partitions.
     Heal,
     /// `network ... [on link L]` as the statement.
     Network(NetworkSetting, Option<u8>),
@@ -351,7 +351,7 @@ pub enum Event {
     AgentsWell,
 }
 
-/// Something that can be seen from outside.
+/// An observable state of the cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Condition {
     /// `RESOURCE started [on NODE]`

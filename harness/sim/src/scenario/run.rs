@@ -9,7 +9,7 @@ use std::time::Duration;
 /// What broke a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Broken {
-    /// When it was seen.
+    /// The virtual time of the failure.
     pub time: Duration,
     /// The line of the scenario file; 0 if there is none.
     pub line: usize,
@@ -84,10 +84,10 @@ pub struct RunOptions {
 }
 
 impl Script {
-    /// Runs it with a seed and options.
+    /// Runs the scenario with a seed and options.
     ///
     /// # Errors
-    /// Its configuration or its nodes are wrong.
+    /// The configuration or the nodes are invalid.
     pub fn run(&self, seed: u64, options: &RunOptions) -> Result<Outcome, BuildError> {
         let scenario = &self.scenario;
         let extra = match (&options.extra, &options.faults) {

@@ -27,7 +27,7 @@ pub enum ProcessFault {
     KillSupervisor,
     /// `starts NODE fail`: the node cannot be started, as with an error in `corosync.conf`.
     StartsFail,
-    /// `starts NODE work`: it can again.
+    /// `starts NODE work`: the node can be started again.
     StartsWork,
     /// `reset NODE`: the machine is reset without a reason, and boots.
     Reset,
@@ -67,7 +67,7 @@ impl Supervision {
     }
 }
 
-/// Its statements, each on a line.
+/// Writes the statements, each on a line.
 impl fmt::Display for Supervision {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if !self.supervisors.is_empty() {

@@ -55,7 +55,7 @@ const SECOND_FAULTS: usize = 10;
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Finding {
-    /// The scenario that repeats it, with its seed. Its title names the injected faults.
+    /// The scenario that repeats the failure, with its seed. Its title names the injected faults.
     pub script: Script,
     /// What failed.
     pub broken: Broken,
@@ -102,7 +102,7 @@ impl Search {
     /// Searches a scenario from its first event on.
     ///
     /// # Errors
-    /// Its configuration or its nodes are wrong.
+    /// The configuration or the nodes are invalid.
     pub fn scenario(&mut self, script: &Script, seed: u64) -> Result<Vec<Finding>, BuildError> {
         let times = script.scenario.events.iter().map(|it| it.time).chain(script.steps.iter().map(|it| it.time));
         self.explore(script, seed, times.min().unwrap_or_default())

@@ -99,7 +99,7 @@ impl Base {
         let broken = match std::panic::catch_unwind(|| self.judge(&script)) {
             Ok(Ok(broken)) => broken,
             Ok(Err(error)) => unfinished(error.to_string()),
-            Err(_) => unfinished("the run panics".to_owned()),
+            Err(_) => unfinished("the simulation panicked".to_owned()),
         };
         Some(Finding { broken: broken?, script })
     }

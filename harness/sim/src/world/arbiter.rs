@@ -32,7 +32,7 @@ pub enum ArbiterFault {
 }
 
 impl ArbiterFault {
-    /// The node that it names.
+    /// The node that this fault affects.
     pub fn node(&self) -> Option<&str> {
         match self {
             ArbiterFault::Down | ArbiterFault::Up => None,

@@ -129,7 +129,7 @@ impl Simulation {
         self.advance(at);
     }
 
-    /// The same with the services.
+    /// Gives the services of a node an input, and executes their outputs.
     pub(crate) fn with_services(&mut self, at: NodeIx, input: impl FnOnce(&mut Services, Duration)) {
         let local = self.hosts[at].clock.local(self.now);
         let Some(node) = self.hosts[at].node.as_mut() else { return };

@@ -226,14 +226,14 @@ impl Simulation {
     /// Whether a condition holds now.
     ///
     /// # Panics
-    /// It refers to a node or a resource that does not exist.
+    /// The condition names a node or a resource that does not exist.
     #[track_caller]
     pub fn holds(&self, condition: &Condition) -> bool {
         self.known.condition(condition).unwrap_or_else(|error| panic!("{condition}: {error}"));
         self.sees(condition)
     }
 
-    /// The same for a condition whose names were checked.
+    /// Evaluates a condition whose names were checked.
     pub(crate) fn sees(&self, condition: &Condition) -> bool {
         match condition {
             Condition::Not(inner) => !self.sees(inner),

@@ -149,11 +149,11 @@ impl Listener {
 /// Why Pacemaker 2.1.5 would not understand a message.
 #[derive(Debug, PartialEq, thiserror::Error)]
 enum ProtocolError {
-    #[error("a frame is cut")]
+    #[error("a frame is truncated")]
     Truncated,
     #[error("a frame has a wrong length or sender")]
     Header,
-    #[error("a text has a wrong length")]
+    #[error("a payload has the wrong length")]
     TextLength,
     #[error("a newer protocol for attributes")]
     AttributeProtocol,

@@ -19,7 +19,7 @@ use std::time::{Duration, Instant};
 
 /// Runs a scenario with a range of seeds and random faults, and shrinks the first failure to a small scenario.
 ///
-/// Exit code 0: no run broke anything; 1: one did; 2: the command line or the scenario is wrong.
+/// Exit code 0: all runs passed; 1: a run failed; 2: the command line or the scenario is wrong.
 #[derive(Parser)]
 #[command(name = "metronome sweep", bin_name = "metronome sweep")]
 pub struct Args {
@@ -50,7 +50,7 @@ pub struct Args {
     /// Only every N-th seed, beginning with the I-th, to share a sweep between machines
     #[arg(long, value_name = "I/N", value_parser = shard)]
     shard: Option<(u64, u64)>,
-    /// Break a rule on purpose, to see that the sweep finds it
+    /// Inject a bug, to check that the sweep finds it
     #[arg(long, value_parser = Bug::names(), value_name = "RULE")]
     mutation: Option<String>,
     /// Stop at the first failure
@@ -108,7 +108,7 @@ pub fn sweep(args: &[String]) -> ExitCode {
     sweep_with(args, None)
 }
 
-/// The same, with a launcher for the commands in the scenario.
+/// Runs `sweep` with a launcher for the commands in the scenario.
 pub fn sweep_with(args: &[String], launcher: Option<Launcher>) -> ExitCode {
     let args: Args = match harness_tool::options::read(args) {
         Ok(args) => args,
@@ -179,7 +179,7 @@ fn all(args: &Args, runs: &Runs<'_>, seeds: &[u64]) -> Tally {
                 outcome.broken.clone()
             }
             Ok(Err(error)) => unfinished(error.to_string()),
-            Err(_) => unfinished("the run panics".to_owned()),
+            Err(_) => unfinished("the simulation panicked".to_owned()),
         };
         tally.runs += 1;
         tally.failures.extend(broken.map(|broken| (seed, broken)));

@@ -54,8 +54,8 @@ impl Simulation {
         self.programs_start(at);
     }
 
-    /// A member whose network has failed repeatedly is kept out for a while after the repair. Then the run goes on until
-    /// it is back, and for `settle_time` more.
+    /// A member whose network has failed repeatedly is kept out for a while after the repair. Then the run goes on
+    /// until it is back, and for `settle_time` more.
     pub(crate) fn await_readmission(&mut self, settle_time: Duration) {
         let excludes = |view: View| view.differences.iter().any(|it| matches!(it, Difference::Excluded(_)));
         let waits = |simulation: &Simulation| {

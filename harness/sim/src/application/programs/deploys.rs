@@ -44,8 +44,8 @@ impl Deploys {
 }
 
 impl Builder {
-    /// Begins a rolling deploy of the [programs](Self::program) at this time. Every four seconds the next node shuts its
-    /// process down cleanly, and starts it with this version. A deploy of an earlier version is a rollback.
+    /// Begins a rolling deploy of the [programs](Self::program) at this time. Every four seconds the next node shuts
+    /// its process down cleanly, and starts it with this version. A deploy of an earlier version is a rollback.
     ///
     /// A program finds its version in [`Place::version`](crate::Place::version), and its fleet has it as
     /// [`Config::state_version`](harness_fleet::Config::state_version). All nodes begin with version 0, or with that of

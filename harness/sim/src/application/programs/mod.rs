@@ -107,8 +107,8 @@ impl Builder {
         self
     }
 
-    /// For programs whose [`Config`] has no state directory: what they share is lost when more than half of them end at
-    /// once.
+    /// Simulates programs whose [`Config`] has no state directory. Their data is lost when more than half of them end
+    /// at once.
     #[must_use]
     pub fn without_state_dir(mut self) -> Self {
         self.programs.state_dir = None;

@@ -1,7 +1,7 @@
 //! Finds the injection points of programs, and interrupts a process at those that have a fault.
 //!
-//! A process alternates between its member and its tasks, which run until all of them wait. The moments before and after
-//! the tasks run are its *steps*. They are numbered for each node, and equal runs have equal numbers.
+//! A process alternates between its member and its tasks, which run until all of them wait. The moments before and
+//! after the tasks run are its *steps*. They are numbered for each node, and equal runs have equal numbers.
 
 use super::injection::Injection;
 use super::tasks::{TICK, Tasks};
@@ -32,8 +32,8 @@ pub(crate) enum Moment {
     Sends(CallSite, u8),
     /// The call is over, and the program has not seen the result yet.
     Returns(Returned),
-    /// It is at another await: this one of a sequence of so many short waits, or the long one that ends it. These awaits
-    /// have no location, so the length of the sequence tells one path through the code from another.
+    /// It is at another await: this one of a sequence of so many short waits, or the long one that ends it. These
+    /// awaits have no location, so the length of the sequence tells one path through the code from another.
     Awaits { number: u8, short: u8 },
     /// So many timer ticks later. Tokio does not show the awaits of spawned tasks.
     Ticks(u8),
@@ -134,8 +134,8 @@ impl Simulation {
             format!("{} is {point} at {:.3}s", self.hosts[*node].name, time.as_secs_f64())
         });
         Some(match (first == second, one.digest == other.digest) {
-            (true, false) => format!("{first}, with other keys or values in each run"),
-            (true, true) => format!("{first}, and waits for another time in each run"),
+            (true, false) => format!("{first}, with different keys or values in each run"),
+            (true, true) => format!("{first}, and waits for a different time in each run"),
             (false, _) => format!("in one run {first}, in another {second}"),
         })
     }

@@ -6,7 +6,7 @@ use harness_fleet::CallSite;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// What the [search](crate::Builder::search) of a test that has passed has tried.
+/// The coverage of a [search](crate::Builder::search) that found no failure.
 ///
 /// It is displayed with an entry for each call into the fleet: how often each result was seen, which results never
 /// were, and the faults that were tried in that call or at the awaits after it.
@@ -55,7 +55,7 @@ impl fmt::Display for Coverage {
         let points: usize = self.sites.values().map(|site| site.points.len()).sum();
         write!(f, "{} runs have reached {points} injection points. ", self.runs)?;
         match self.sites.values().map(|site| site.untried).sum::<usize>() {
-            0 => writeln!(f, "Each fault was tried at each.")?,
+            0 => writeln!(f, "Every fault was tried at every point.")?,
             untried => writeln!(f, "Not tried: {untried} pairs of a point and a fault; they need more runs.")?,
         }
         for (call, Site { results, points, faults, .. }) in &self.sites {

@@ -7,15 +7,15 @@ use crate::runner::{Broken, Failure};
 use crate::{BuildError, Builder, Simulation};
 
 impl Builder {
-    /// Repeats a run, and returns its failure. It is one too if the repetitions differ. `number`: of the run in a search,
-    /// if it has failed there.
+    /// Repeats a run, and returns its failure. It is one too if the repetitions differ. `number`: of the run in a
+    /// search, if it has failed there.
     pub(super) fn failure_of(&self, run: &Run, number: Option<usize>) -> Result<Option<Failure>, BuildError> {
         let ((simulation, broken), difference) =
             determinism::repeat(number.is_some(), || self.run_of_search(run, true))?;
         let is_outdated =
             simulation.programs.tracer.as_ref().is_some_and(|it| it.injected.len() < run.injections.len());
         let problem = match difference {
-            Some(_) => Some("the search needs runs that repeat"),
+            Some(_) => Some("the search needs deterministic runs"),
             None => {
                 is_outdated.then_some("this run never reaches one of its faults; search again without METRONOME_SEED")
             }

@@ -168,8 +168,8 @@ impl Builder {
     ///
     /// Every `await` and every call into the fleet is an injection point, and rare ones come first. There the process
     /// crashes, restarts at once, shuts down, is paused or cut off for longer than its lease, or blocks its runtime; or
-    /// all processes crash. Calls then end as unknown or refused, reads are stale, and jobs are repeated. Points that are
-    /// reached only after a fault get faults too, up to three in a run. [`Coverage`] says what was tried.
+    /// all processes crash. Calls then end as unknown or refused, reads are stale, and jobs are repeated. Points that
+    /// are reached only after a fault get faults too, up to three in a run. [`Coverage`] says what was tried.
     ///
     /// A run without faults ends at [`until`](Self::until), or 20 seconds after the test's last event. After injected
     /// faults the programs get that much time again. Random faults, if the test has any, run first and apart from the

@@ -127,8 +127,8 @@ impl Cluster {
         self.members.iter().chain(&self.remotes).chain(&self.guests).cloned().collect()
     }
 
-    /// A dead service with `on-fail=block` waits for an operator. With a `failure-timeout` it is checked again and again
-    /// until then, so the cluster could not become idle.
+    /// A dead service with `on-fail=block` waits for an operator. With a `failure-timeout` it is checked again and
+    /// again until then, so the cluster could not become idle.
     fn unblock(&mut self) {
         let texts = self.configuration.iter().chain(self.events.iter().map(|(_, event)| event));
         let lines = texts.flat_map(|text| text.lines());
