@@ -42,10 +42,10 @@ mod watch;
 pub use report::{Finding, Impact, Problem, Report, Run};
 
 use crate::BuildError;
+use crate::runner::parallel::in_parallel;
 use cluster::Cluster;
 use failures::Failure;
 use input::Input;
-use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Runs times hosts times resource instances: more needs a [sample](Rehearsal::sample).
@@ -188,7 +188,8 @@ impl Rehearsal {
         let (failures, possible) = failures::choose(self, &cluster, &start)?;
         let done = AtomicUsize::new(0);
         progress(0, failures.len());
-        let runs = in_parallel(self.threads, &failures, |failure| {
+        let threads = std::num::NonZero::new(self.threads).or_else(|| std::thread::available_parallelism().ok());
+        let runs = in_parallel(&failures, threads.map_or(1, usize::from), |failure| {
             let run = runner::run(&cluster, failure);
             progress(done.fetch_add(1, Ordering::Relaxed) + 1, failures.len());
             run
@@ -208,19 +209,6 @@ impl Rehearsal {
             Err(error) => panic!("{error}"),
         }
     }
-}
-
-fn in_parallel<T: Sync, R: Send + Sync>(threads: usize, items: &[T], work: impl Fn(&T) -> R + Sync) -> Vec<R> {
-    let results: Vec<OnceLock<R>> = items.iter().map(|_| OnceLock::new()).collect();
-    let taken = AtomicUsize::new(0);
-    let worker = || {
-        let next = || Some(taken.fetch_add(1, Ordering::Relaxed)).filter(|&at| at < items.len());
-        std::iter::from_fn(next).for_each(|at| _ = results[at].set(work(&items[at])));
-    };
-    let threads = std::num::NonZero::new(threads).or_else(|| std::thread::available_parallelism().ok());
-    let threads = threads.map_or(1, usize::from).min(items.len());
-    std::thread::scope(|scope| (0..threads).for_each(|_| drop(scope.spawn(worker))));
-    results.into_iter().filter_map(OnceLock::into_inner).collect()
 }
 
 /// `a`, `a and b`, `a, b and c`, or `a, b, c and 2 more`.
