@@ -1,4 +1,4 @@
-//! With `no-quorum-policy=ignore`, both sides of a partition fence. See docs/administration.md, "Ignoring quorum".
+//! With `no-quorum-policy=ignore`, both sides of a partition fence. See docs/failures.md, "Ignoring quorum".
 
 use harness::sim::Simulation;
 use harness::sim::rehearsal::Rehearsal;
