@@ -1,7 +1,7 @@
 //! The numbered rules that this documentation cites: `[PL-13.4]` is section 13.4 of the chapter
 //! [`PL`](crate::behaviour::PL).
 //!
-//! This module exists only in the documentation. Its chapters are the folder `docs/behaviour` of the repository.
+//! This module exists only in the documentation. Its chapters are the directory `docs/behaviour` of the repository.
 
 // The chapters are plain Markdown: their brackets are no links to items, and their examples are no Rust.
 #![allow(non_snake_case, rustdoc::all)]
