@@ -1,6 +1,6 @@
 //! Sends the actions of transitions to their nodes, and records how they end ([CT-5.6], [CT-5.13]).
 
-use super::ahead::QUEUE_TIMEOUT;
+use super::probe_pipeline::QUEUE_TIMEOUT;
 use super::coordinate::Abort;
 use super::{ActionEnd, ActionRef, Clearing, Controller, Deletion, Event, Message, Receiver, Timer};
 use crate::coordinator::transition::{Completion, Transition, TransitionKey};

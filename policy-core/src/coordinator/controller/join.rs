@@ -1,6 +1,6 @@
 //! The join, in which the coordinator gives all active nodes the same CIB ([CT-4]).
 
-use super::confirmed::REFRESH;
+use super::join_history::REFRESH;
 use super::coordinate::Abort;
 use super::fsa::{Act, Input};
 use super::{

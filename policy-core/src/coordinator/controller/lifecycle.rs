@@ -1,6 +1,6 @@
 //! Membership, peers, quorum, messages and shutdown ([CT-1.5], [CT-1.6], [CT-7]).
 
-use super::ahead::is_probe_rejection;
+use super::probe_pipeline::is_probe_rejection;
 use super::coordinate::Abort;
 use super::fsa::{Act, Input};
 use super::record::is_notification;

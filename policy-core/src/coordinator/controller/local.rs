@@ -1,7 +1,7 @@
 //! Runs operations for the coordinator on this node, and records their results ([CT-6]).
 
 use super::agent::agent_of;
-use super::confirmed::entries_of;
+use super::join_history::entries_of;
 use super::record::{Record, ResourceHistory, op_status};
 use super::{Alert, CibWrite, Controller, Event, Message, NodeId, Operation, Output, Receiver, Report, State};
 use crate::coordinator::attributes;

@@ -39,7 +39,7 @@ impl Controller {
         let Some(place) = self.place_with_id(node_id) else { return };
         let operation_key = patch.attr(entry, "operation_key").unwrap_or("").to_owned();
         // A join writes old results again. Counting them would raise the fail count with every join.
-        let counted = patch.attr(entry, "crm-debug-origin") != Some(super::confirmed::REFRESH);
+        let counted = patch.attr(entry, "crm-debug-origin") != Some(super::join_history::REFRESH);
         self.match_result(now, &place, key, &operation_key, &report, counted);
         let changed = patch.attr(entry, "last-rc-change").and_then(|time| time.parse().ok());
         if let Some(time) = changed.filter(|_| number("interval").is_some_and(|interval| interval > 0)) {

@@ -29,16 +29,16 @@
 
 mod actions;
 mod agent;
-mod ahead;
+mod probe_pipeline;
 mod alert;
 mod alert_targets;
-mod answers;
+mod election_answers;
 mod changes;
-mod confirmed;
+mod join_history;
 mod connection;
 mod connections;
 mod coordinate;
-mod counts;
+mod remote_failcounts;
 mod deletion;
 mod discovery;
 mod disk_failure;
@@ -62,13 +62,13 @@ mod output;
 mod pacemaker;
 mod peers;
 mod perform;
-mod probes;
+mod probe_batches;
 mod queue;
 mod record;
 mod rejoin;
 mod remote;
 mod remote_history;
-mod repetition;
+mod backoff;
 mod routing;
 mod status;
 mod throttle;
@@ -78,7 +78,7 @@ mod transitions;
 pub use crate::scheduler::ScheduleRequest;
 pub use agent::{AgentKey, AgentMeta, AgentParameter, Reload};
 pub use alert::{Alert, AlertTarget};
-pub(crate) use answers::Answers;
+pub(crate) use election_answers::Answers;
 pub use changes::{ChangeKind, CibChange};
 pub use connection::{RemoteCommand, RemoteInput};
 pub use election::{Ballot, Candidate, ElectionState, Elector};
@@ -96,7 +96,7 @@ pub use pacemaker::is_present;
 pub use peers::{Expected, JoinPhase, Membership, Peer, Peers};
 pub use record::{Operation, Report, op_digest, op_status, operation_key};
 pub use remote::RemoteNode;
-pub use repetition::Repetition;
+pub use backoff::Repetition;
 pub use status::{CibWrite, Status};
 pub use throttle::Load;
 
@@ -196,7 +196,7 @@ pub struct Controller {
     panic_armed: bool,
     join: join::Round,
     joined_before: bool,
-    since_confirmed: confirmed::SinceConfirmed,
+    since_confirmed: join_history::SinceConfirmed,
     calls: CallId,
     writing: BTreeMap<CallId, WriteEnd>,
     syncing: Option<CallId>,
@@ -210,7 +210,7 @@ pub struct Controller {
     configured: orphans::Configured,
     survivable_fencing: rejoin::SurvivableFencing,
     schedule: coordinate::Scheduling,
-    repetitions: repetition::Repetitions,
+    repetitions: backoff::Repetitions,
     limits: Limits,
     throttle: BTreeMap<NodeId, crate::coordinator::transition::NodeLimit>,
     /// The load that this node announced last.
@@ -219,12 +219,12 @@ pub struct Controller {
     fencing: fencing::FencingRecords,
     /// This node's executor.
     own: lrm::Lrm,
-    probes: probes::Probes,
+    probes: probe_batches::Probes,
     /// Probes that were sent ahead to this node, in order.
-    ahead: VecDeque<ahead::Waiting>,
+    ahead: VecDeque<probe_pipeline::Waiting>,
     /// Whether it sends probes ahead as coordinator.
     sends_ahead: bool,
-    counts: counts::Counts,
+    counts: remote_failcounts::Counts,
     /// Executors of remote nodes that are connected here, by name.
     remote_lrms: BTreeMap<String, lrm::Lrm>,
     connections: connections::Connections,
@@ -289,7 +289,7 @@ impl Controller {
             panic_armed: false,
             join: join::Round::default(),
             joined_before: false,
-            since_confirmed: confirmed::SinceConfirmed::default(),
+            since_confirmed: join_history::SinceConfirmed::default(),
             calls: 0,
             writing: BTreeMap::new(),
             syncing: None,
@@ -300,17 +300,17 @@ impl Controller {
             configured: orphans::Configured::default(),
             survivable_fencing: Default::default(),
             schedule: coordinate::Scheduling::default(),
-            repetitions: repetition::Repetitions::default(),
+            repetitions: backoff::Repetitions::default(),
             limits: Limits { default_max: me.max_jobs, ..Limits::default() },
             throttle: BTreeMap::new(),
             load_mode: None,
             handled_outside: BTreeSet::new(),
             fencing: fencing::FencingRecords::default(),
             own: lrm::Lrm::new(&me.name, &me.id.to_string()),
-            probes: probes::Probes::default(),
+            probes: probe_batches::Probes::default(),
             ahead: VecDeque::new(),
             sends_ahead: false,
-            counts: counts::Counts::default(),
+            counts: remote_failcounts::Counts::default(),
             remote_lrms: BTreeMap::new(),
             connections: connections::Connections::default(),
             remotes: BTreeMap::new(),

@@ -3,7 +3,7 @@
 //! A member reports its own history in every join. That of a remote node is only in the CIB, and the copy that wins may
 //! lack what was done over this node's connections meanwhile.
 
-use super::confirmed::REFRESH;
+use super::join_history::REFRESH;
 use super::lrm::Lrm;
 use super::record::ResourceHistory;
 use super::{CibWrite, Controller, WriteEnd};

@@ -7,7 +7,7 @@ mod attributes;
 pub mod changes;
 mod clones;
 mod differing;
-mod disks;
+mod warnings;
 mod elements;
 mod excluded;
 mod explain;
@@ -26,7 +26,7 @@ mod text;
 mod why;
 
 pub use differing::CONFIGURATION_DIFFERS;
-pub use disks::DISK_FAILURE;
+pub use warnings::DISK_FAILURE;
 pub use elements::Attributes;
 pub use excluded::EXCLUDED;
 pub use explain::explain;

@@ -65,7 +65,7 @@ fn group(m: &mut Model, g: ResourceIx) {
     for task in [Task::Start, Task::Running, Task::Stop, Task::Stopped] {
         pseudo(m, g, task, true, true);
     }
-    if crate::scheduler::placement::look::meta_true(m, g, crate::scheduler::model::sym::PROMOTABLE) {
+    if crate::scheduler::placement::queries::meta_true(m, g, crate::scheduler::model::sym::PROMOTABLE) {
         for task in [Task::Demote, Task::Demoted, Task::Promote, Task::Promoted] {
             pseudo(m, g, task, true, true);
         }

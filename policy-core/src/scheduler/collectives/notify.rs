@@ -6,7 +6,7 @@ use crate::scheduler::actions::{create, first};
 use crate::scheduler::model::{
     ActionIx, Kinds, Level, Model, NodeFlags, NodeIx, NotifyWhen, ResourceIx, Role, Symbol, Task, sym,
 };
-use crate::scheduler::placement::look::launcher_of;
+use crate::scheduler::placement::queries::launcher_of;
 
 /// The pseudo-actions that surround an operation, each with its confirmation.
 #[derive(Clone, Copy)]

@@ -4,7 +4,7 @@ use crate::scheduler::actions::implicit_of;
 use crate::scheduler::model::{Colocation, Kind, Kinds, Model, Replica, ResourceFlags, ResourceIx, Score, Task, sym};
 use crate::scheduler::ordering::order;
 use crate::scheduler::placement::colocations;
-use crate::scheduler::placement::look::instance_number;
+use crate::scheduler::placement::queries::instance_number;
 
 const NONE: Kinds = Kinds::NONE;
 const ORD: Kinds = Kinds::ORDERED;

@@ -1,6 +1,6 @@
 //! Turns actions into synapses, in the order of the graph `[OR-8]`.
 
-use super::keep::{enters, keeps};
+use super::pruning::{enters, keeps};
 use super::{CompactGraph, Graph, Header, Step, attributes, element};
 use crate::scheduler::collectives;
 use crate::scheduler::model::{ActionFlags, ActionIx, Input, Kind, Model, ResourceIx};

@@ -10,7 +10,7 @@ mod build;
 mod compact;
 mod dot;
 mod element;
-pub(crate) mod keep;
+pub(crate) mod pruning;
 mod plan;
 pub(crate) mod sequence;
 mod steps;

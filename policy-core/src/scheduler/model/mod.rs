@@ -21,7 +21,7 @@ mod constraint;
 mod flags;
 mod history;
 mod ids;
-mod look;
+mod queries;
 mod node;
 mod options;
 mod reason;

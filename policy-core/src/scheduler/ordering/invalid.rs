@@ -1,6 +1,6 @@
 //! Disables invalid inputs, after all flags are final `[OR-6.6]`.
 
-use crate::scheduler::graph::keep::{closes_loop, is_just};
+use crate::scheduler::graph::pruning::{closes_loop, is_just};
 use crate::scheduler::model::{ActionIx, Kinds, Model, ResourceIx, Task};
 
 /// Disables orderings between a guest's resources and its launcher, and load orderings that would close a cycle.

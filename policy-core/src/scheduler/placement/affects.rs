@@ -1,7 +1,7 @@
 //! The effect of a colocation on its dependent, once its primary is placed [PL-12], [CL-5.3], [CL-5.5].
 
 use super::compatible::{compatible, compatible_on, host_node};
-use super::look::{add_priority, any_available, any_flag, assigned_entry, attribute_for, meta_true, replicas};
+use super::queries::{add_priority, any_available, any_flag, assigned_entry, attribute_for, meta_true, replicas};
 use super::order::sorted_nodes;
 use super::primitive::unassign_fully;
 use crate::scheduler::model::Level;

@@ -1,6 +1,6 @@
 //! Finds the instance of one collective that belongs to an instance of another [CL-5.4].
 
-use super::look::{any_flag, attribute_for, host_of, replicas};
+use super::queries::{any_flag, attribute_for, host_of, replicas};
 use super::order::sorted_nodes;
 use crate::scheduler::model::{Kind, Model, NodeIx, NodeKind, ResourceFlags, ResourceIx, Role, Symbol};
 

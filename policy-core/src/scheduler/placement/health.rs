@@ -1,7 +1,7 @@
 //! Turns node health into location constraints [PL-8].
 
 use super::locations::store;
-use super::look::meta_true;
+use super::queries::meta_true;
 use crate::scheduler::model::{HealthStrategy, Location, Model, NodeIx, ProbeMode, Score, sym};
 
 /// Stores a location constraint for every node whose health is not neutral and every top-level resource [PL-8].

@@ -8,7 +8,7 @@ use rustc_hash::FxBuildHasher;
 use super::assign_resource;
 use super::colocations::{Side, has_influence, relevant};
 use super::hashing::merge_sort;
-use super::look::{any_flag, available_with_score, instance_number};
+use super::queries::{any_flag, available_with_score, instance_number};
 use super::merge::{Merging, factor_of, merge};
 use super::primitive::unassign;
 use crate::scheduler::model::{Model, NodeEntry, NodeIx, NodeTable, ResourceFlags, ResourceIx, Score};

@@ -1,6 +1,6 @@
 //! Applies location constraints to node tables [PL-6.7].
 
-use super::look::replicas;
+use super::queries::replicas;
 use crate::scheduler::model::{
     Kind, Location, LocationIx, Model, NodeEntry, NodeTable, ProbeMode, ResourceFlags, ResourceIx, Role,
 };

@@ -6,7 +6,7 @@ use rustc_hash::FxBuildHasher;
 use super::chain::merge_chain;
 use super::colocations::{Side, has_influence, relevant};
 use super::locations::apply_to_table;
-use super::look::{attribute_for, available_with_score, may_ask_host};
+use super::queries::{attribute_for, available_with_score, may_ask_host};
 use crate::scheduler::model::{
     ColocationIx, Effort, Kind, Model, NodeIx, NodeTable, ResourceFlags, ResourceIx, Score, Symbol, sym,
 };

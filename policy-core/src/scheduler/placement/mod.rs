@@ -16,7 +16,7 @@ pub mod hashing;
 mod health;
 mod instances;
 mod locations;
-pub mod look;
+pub mod queries;
 mod merge;
 mod order;
 mod primitive;
@@ -25,7 +25,7 @@ mod read_colocation;
 mod read_location;
 mod scores;
 mod utilization;
-mod why;
+mod trace;
 
 pub(crate) use criteria::apply_locations;
 pub use criteria::{criteria, reached_threshold};
@@ -33,7 +33,7 @@ pub use health::health;
 pub use primitive::{assign_to, unassign, unassign_fully};
 pub use read_colocation::unpack_colocation;
 pub use read_location::unpack_location;
-pub(crate) use why::explained;
+pub(crate) use trace::explained;
 
 use crate::scheduler::model::{Effort, Kind, Model, NodeIx, PlacementStrategy, ResourceFlags, ResourceIx};
 

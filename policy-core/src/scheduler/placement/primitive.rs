@@ -3,12 +3,12 @@
 use super::affects::apply;
 use super::assign_resource;
 use super::colocations::{Side, relevant};
-use super::look::{any_available, available_with_score};
+use super::queries::{any_available, available_with_score};
 use super::merge::incorporate;
 use super::order::best_nodes;
 use super::scores::{print_one, print_utilization};
 use super::utilization::{ban_insufficient, charge};
-use super::why;
+use super::trace;
 use crate::scheduler::model::{
     ActionFlags, ActionKey, Assigned, ColocationIx, Kind, Model, NodeFlags, NodeIx, PlacementStrategy, QuorumPolicy,
     ResourceFlags, ResourceIx, Role, Score, Task,
@@ -49,7 +49,7 @@ fn apply_colocations(m: &mut Model, r: ResourceIx) {
     for mandatory in [true, false] {
         for &c in &this_with {
             if m[c].score.is_mandatory() == mandatory {
-                why::explained_by(m, r, |m| (described(m, c), in_words(m, c)), |m| follow(m, r, c));
+                trace::explained_by(m, r, |m| (described(m, c), in_words(m, c)), |m| follow(m, r, c));
             }
         }
         for &c in &with_this {
@@ -58,7 +58,7 @@ fn apply_colocations(m: &mut Model, r: ResourceIx) {
                     let sake = format!("for the sake of {}", m.id(m[c].dependent));
                     (format!("{}, {sake}", m.text(m[c].id)), sake)
                 };
-                why::explained_by(m, r, texts, |m| incorporate(m, c, r));
+                trace::explained_by(m, r, texts, |m| incorporate(m, c, r));
             }
         }
     }
@@ -129,7 +129,7 @@ fn place(m: &mut Model, r: ResourceIx, preferred: Option<NodeIx>, stop_if_fail: 
 fn choose(m: &mut Model, r: ResourceIx, mut preferred: Option<NodeIx>, stop_if_fail: bool) {
     if m.options.placement != PlacementStrategy::Default {
         let label = |_: &Model| "too little capacity".to_owned();
-        let capable = why::explained(m, r, label, |m| ban_insufficient(m, r));
+        let capable = trace::explained(m, r, label, |m| ban_insufficient(m, r));
         preferred = preferred.or(capable);
     }
     if !m[r].is(ResourceFlags::UNASSIGNED) {
@@ -154,7 +154,7 @@ fn choose(m: &mut Model, r: ResourceIx, mut preferred: Option<NodeIx>, stop_if_f
         }
         best
     });
-    why::tie(m, r, &nodes, chosen, home);
+    trace::tie(m, r, &nodes, chosen, home);
     assign_to(m, r, Some(chosen), false, stop_if_fail);
 }
 

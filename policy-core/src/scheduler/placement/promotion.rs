@@ -6,7 +6,7 @@ use rustc_hash::FxBuildHasher;
 use super::affects::apply;
 use super::colocations::{Side, has_influence, relevant};
 use super::instances::sort_for_promotion;
-use super::look::{add_priority, available_with_guest, host_of, launcher_of};
+use super::queries::{add_priority, available_with_guest, host_of, launcher_of};
 use super::merge::{Merging, factor_of, merge};
 use super::scores::print_promotion;
 use crate::scheduler::model::{

@@ -7,7 +7,7 @@ use rustc_hash::FxBuildHasher;
 
 use super::affects::{Affects, affects};
 use super::colocations::{Side, relevant};
-use super::look::{available_with_score, replicas};
+use super::queries::{available_with_score, replicas};
 use super::order::iteration_order;
 use crate::scheduler::model::{ColocationIx, Kind, Model, Node, NodeIx, ResourceFlags, ResourceIx, Score, Symbol};
 

@@ -11,7 +11,7 @@ pub use summary::Summary;
 pub(super) use summary::feature_set;
 
 use super::scope::{Scope, View};
-use super::{Display, attributes, differing, disks, failures, grouped, nodes, resources, text::Report};
+use super::{Display, attributes, differing, warnings, failures, grouped, nodes, resources, text::Report};
 use crate::scheduler::config::constraints;
 use crate::scheduler::model::{Document, Model};
 
@@ -198,7 +198,7 @@ pub fn monitor_of(m: &mut Model, cib: &Document, what: &Monitor, scope: &Scope, 
         }
     }
     if what.nodes {
-        disks::section(m, view, &mut printed, report);
+        warnings::section(m, view, &mut printed, report);
         differing::section(m, view, &mut printed, report);
         super::excluded::section(m, view, &mut printed, report);
     }
