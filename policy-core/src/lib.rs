@@ -39,6 +39,7 @@
 pub mod behaviour;
 
 mod cluster;
+mod compat;
 pub mod coordinator;
 pub mod display;
 mod plan;

@@ -46,6 +46,8 @@ pub(super) enum SourceError {
     Scheduler(#[from] policy_core::Error),
     #[error("no node runs here")]
     NoNode,
+    #[error("cannot start a thread: {0}. Restart the console")]
+    Thread(io::Error),
     #[error("only a ring runs there, no whole node")]
     RingOnly,
     #[error("{path}: it holds no configuration that can be read")]

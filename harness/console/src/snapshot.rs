@@ -10,7 +10,9 @@ use harness_client::history::is_secret;
 use harness_client::{NodeClient, fencing_history};
 use harness_drive::cluster::NodeReport;
 use harness_node::journal::Outcome;
-use policy_core::display::report::{DISK_FAILURE, EXCLUDED, Monitor, Report, execution_status_text, monitor, why};
+use policy_core::display::report::{
+    DISK_FAILURE, EXCLUDED, Explanation, Monitor, Report, execution_status_text, monitor,
+};
 use policy_core::scheduler::model::{Level, Model, Wants};
 use policy_core::{Options, prepare};
 use std::cell::Cell;
@@ -121,7 +123,7 @@ pub(super) struct Resource {
     /// Failures that count, by node.
     pub(super) fail_counts: Vec<(String, String)>,
     /// The explanation of its state, if that is unexpected.
-    pub(super) reason: Option<String>,
+    pub(super) reason: Option<Vec<Explanation>>,
     pub(super) children: Vec<Resource>,
 }
 
@@ -195,8 +197,8 @@ impl Snapshot {
         Ok(Snapshot { view, taken: None, cib, state, decided, answers: Arc::default() })
     }
 
-    /// Why a resource runs where it does and not elsewhere, in the scheduler's words.
-    pub(super) fn why(&self, id: &str) -> String {
+    /// Why a resource runs where it does and not elsewhere.
+    pub(super) fn why(&self, id: &str) -> Vec<Explanation> {
         reasons(&self.decided, id).unwrap_or_default()
     }
 
@@ -228,12 +230,12 @@ impl State {
         Ok(report.elements().map(read).unwrap_or_default())
     }
 
-    /// Adds what the status display does not tell.
+    /// Adds the scheduler's reasons and warnings, the constraints and the options.
     fn completed(mut self, cib: &Document, decided: &Model) -> State {
         let asked = Cell::new(0);
         let why = |id: &str| match asked.replace(asked.get() + 1) {
             ..EXPLAINED => reasons(decided, id),
-            _ => Some(String::new()),
+            _ => Some(Vec::new()),
         };
         for (top, resource) in self.resources.iter_mut().enumerate() {
             explain(resource, false, &why);
@@ -317,9 +319,9 @@ pub(super) fn options(trace: bool) -> Options {
 }
 
 /// The scheduler's reasons for a resource, or for its first instance.
-fn reasons(decided: &Model, id: &str) -> Option<String> {
+fn reasons(decided: &Model, id: &str) -> Option<Vec<Explanation>> {
     let resource = decided.resource(id).or_else(|| decided.resource(format!("{id}:0").as_str()))?;
-    Some(why(decided, resource, None))
+    Some(decided.leaves(resource).into_iter().map(|leaf| Explanation::of(decided, leaf, None)).collect())
 }
 
 /// Reads the XML output of the status display.
@@ -428,7 +430,7 @@ fn resource(doc: &Document, node: XmlNode, counts: &BTreeMap<String, Vec<(String
 }
 
 /// Adds the scheduler's reasons to resources in an unexpected state. Unplaced clone instances may just be surplus.
-fn explain(resource: &mut Resource, spare: bool, why: &dyn Fn(&str) -> Option<String>) {
+fn explain(resource: &mut Resource, spare: bool, why: &dyn Fn(&str) -> Option<Vec<Explanation>>) {
     let spare = spare || matches!(resource.form, Form::Clone | Form::Bundle) && resource.is_active();
     let stopped = resource.form == Form::Primitive && !resource.is_active() && !spare;
     if (stopped && !resource.disabled) || resource.failed || resource.blocked || !resource.managed {

@@ -2,6 +2,7 @@
 
 use super::snapshot::Snapshot;
 use super::source::Source;
+use crate::error::SourceError;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -28,7 +29,7 @@ pub(super) struct View {
     /// How long ago that was.
     pub(super) age: Duration,
     /// Why the last poll failed.
-    pub(super) error: Option<String>,
+    pub(super) error: Option<Arc<SourceError>>,
     /// Whether polling has only just resumed after an unwatched period.
     pub(super) is_resumed: bool,
     /// Since when the cluster has had nothing to do.
@@ -45,7 +46,7 @@ impl View {
 struct Seen {
     snapshot: Option<Arc<Snapshot>>,
     confirmed: Option<(SystemTime, Instant)>,
-    error: Option<String>,
+    error: Option<Arc<SourceError>>,
     rest: Option<Instant>,
     /// The time of the last request.
     asked: Instant,
@@ -90,7 +91,7 @@ impl Watch {
         let shared = Arc::new(Shared { seen: Mutex::new(seen), changed: Condvar::new() });
         let watch = Watch { shared: shared.clone(), source: source.clone() };
         if let Err(error) = harness_drive::threads::spawn("watch", move || run(&shared, &*source, after_poll)) {
-            watch.shared.seen().error = Some(format!("no thread can be started: {error}. Start the console again"));
+            watch.shared.seen().error = Some(Arc::new(SourceError::Thread(error)));
         }
         watch
     }
@@ -155,7 +156,7 @@ fn run(shared: &Shared, source: &dyn Source, after_poll: impl Fn(&Snapshot)) {
                     seen.rest = idle.then(|| seen.rest.unwrap_or(asked.1));
                     (seen.snapshot, seen.confirmed, seen.error) = (Some(Arc::new(snapshot)), Some(asked), None);
                 }
-                Err(error) => seen.error = Some(error.to_string()),
+                Err(error) => seen.error = Some(Arc::new(error)),
             }
         }
         shared.changed.notify_all();
@@ -168,7 +169,6 @@ fn run(shared: &Shared, source: &dyn Source, after_poll: impl Fn(&Snapshot)) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::error::SourceError;
     use cib_core::xml::Document;
     use harness_client::NodeClient;
     use harness_client::history::{History, Period};

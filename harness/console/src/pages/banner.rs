@@ -7,6 +7,8 @@ use crate::snapshot::{Failure, Form, Resource, Snapshot, State};
 use crate::texts::{self, t};
 use harness_node::journal::sentence::Sentence;
 use maud::{Markup, html};
+use policy_core::display::report::{Explanation, Outcome};
+use policy_core::scheduler::model::Cause;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The maximum numbers of unhealthy resources in the banner, and of reasons for each.
@@ -86,7 +88,6 @@ fn issue(visit: &Context<'_>, state: &State, resource: &Resource) -> Markup {
     let last =
         state.failures.iter().filter(|failure| failure.resource == resource.id).max_by_key(|failure| failure.time);
     let clean_up = parts::command(t!("clean-up"), &format!("resource cleanup {}", quoted(id)));
-    let reason = resource.reason.as_deref().unwrap_or_default();
     let (what, advice, button) = match last {
         Some(last) => {
             let advice = if resource.blocked { "advice-blocked" } else { "advice-failed" };
@@ -94,21 +95,19 @@ fn issue(visit: &Context<'_>, state: &State, resource: &Resource) -> Markup {
         }
         None if resource.orphaned => (t!("orphan", resource = id), "advice-orphan", None),
         None => {
-            let moved = state
-                .constraints
-                .iter()
-                .find(|one| one.is_leftover() && reason.contains(&format!("constraint {}", one.id)));
+            let why = resource.reason.iter().flatten().next();
+            let has = |is: &dyn Fn(&Cause) -> bool| why.is_some_and(|why| why.causes().any(is));
+            let moved = state.constraints.iter().find(|c| c.is_leftover() && has(&|it| it.constraint() == Some(&c.id)));
             let clear = |id: &String| parts::command(t!("remove"), &format!("resource clear {}", quoted(id)));
+            let depends = has(&|it| matches!(it, Cause::Colocation { .. } | Cause::ImplicitColocation { .. }));
             let advice = match () {
                 () if moved.is_some() => "advice-moved",
-                () if reason.contains("no fence device") => "advice-device",
-                () if ["belongs to", ", with ", "has to wait"].iter().any(|part| reason.contains(part)) => {
-                    "advice-needs"
-                }
-                () if reason.contains("constraint") => "advice-constraint",
+                () if has(&|it| *it == Cause::NoFenceDevice) => "advice-device",
+                () if depends || why.is_some_and(|why| matches!(why.outcome, Outcome::Waits { .. })) => "advice-needs",
+                () if has(&|it| matches!(it, Cause::Location { .. } | Cause::NotOptedIn)) => "advice-constraint",
                 () => "advice-nodes",
             };
-            (blockers(state, id, reason), advice, moved.and_then(|moved| moved.about.first()).map(clear))
+            (blockers(state, id, why), advice, moved.and_then(|moved| moved.about.first()).map(clear))
         }
     };
     html! {
@@ -120,30 +119,24 @@ fn issue(visit: &Context<'_>, state: &State, resource: &Resource) -> Markup {
 }
 
 /// Why a resource is stopped: the scheduler's first sentence, and its reasons with the nodes for which each holds.
-fn blockers(state: &State, id: &str, reason: &str) -> Markup {
-    let mut reasons: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    let mut general = Vec::new();
-    for line in reason.lines().map(str::trim) {
-        match line.strip_prefix("not on ").and_then(|rest| rest.split_once(": ")) {
-            Some((node, why)) => reasons.entry(why.trim_end_matches('.')).or_default().push(node),
-            None => general.push(line),
-        }
+fn blockers(state: &State, id: &str, why: Option<&Explanation>) -> Markup {
+    let is_stopped = t!("is-stopped", resource = parts::resource(id));
+    let Some(why) = why else { return is_stopped };
+    let mut reasons: BTreeMap<String, (&Cause, Vec<&str>)> = BTreeMap::new();
+    for (node, cause) in &why.rejected {
+        reasons.entry(cause.to_string()).or_insert((cause, Vec::new())).1.push(node);
     }
-    let written = |why: &str| {
-        let named = why.strip_prefix("constraint ").and_then(|rest| rest.split([',', ';', ' ']).next());
+    let written = |cause: &Cause| {
+        let named = cause.parts().first().and_then(|first| first.constraint());
         let constraint = state.constraints.iter().find(|one| Some(one.id.as_str()) == named && one.relation.is_some());
-        constraint.map_or_else(|| texts::reason(why), constraints::sentence)
+        constraint.map_or_else(|| texts::reason(cause), constraints::sentence)
     };
     html! {
-        @if general.first().is_none_or(|first| *first == format!("{id} is stopped.")) {
-            (t!("is-stopped", resource = parts::resource(id)))
-        } @else {
-            (texts::reason(general[0]))
-        }
-        @for line in general.iter().skip(1) { " " (texts::reason(line)) }
-        @for (why, nodes) in reasons.iter().take(REASONS) {
+        @if why.outcome == Outcome::Stopped && why.resource == id { (is_stopped) } @else { (texts::outcome(why)) }
+        @for line in texts::details(why) { " " (line) }
+        @for (cause, nodes) in reasons.values().take(REASONS) {
             @let key = if nodes.len() == state.nodes.len() { "not-anywhere" } else { "not-on" };
-            " " (t!(key, nodes = parts::nodes(nodes), reason = written(why)))
+            " " (t!(key, nodes = parts::nodes(nodes), reason = written(cause)))
         }
     }
 }

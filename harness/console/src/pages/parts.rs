@@ -2,6 +2,7 @@
 
 use super::Context;
 use crate::change::without_status;
+use crate::error::SourceError;
 use crate::snapshot::{Node, Snapshot};
 use crate::texts::{self, t};
 use crate::watch::View;
@@ -13,6 +14,7 @@ use harness_node::journal::{Entry, Kind, Severity};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
 use maud::{Markup, html};
+use policy_core::display::report::Explanation;
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
@@ -170,8 +172,9 @@ pub(super) fn node_state(node: &Node) -> Markup {
 
 /// Which node the data comes from, its age, and whether it is stale [HC-9.3].
 pub(super) fn view_line(view: &View) -> Markup {
-    let error = match &view.error {
-        Some(error) => texts::reason(error),
+    let error = match view.error.as_deref() {
+        Some(SourceError::NoNode) => t!("no-node"),
+        Some(error) => texts::untranslated(error),
         None if view.is_resumed => t!("being-read"),
         None => t!("no-answer"),
     };
@@ -234,10 +237,18 @@ pub(super) fn configuration(snapshot: &Snapshot, id: &str) -> String {
     })
 }
 
-/// What the scheduler says, line by line.
-pub(super) fn reasons(text: &str) -> Markup {
+/// The scheduler's explanations, line by line.
+pub(super) fn reasons(explanations: &[Explanation]) -> Markup {
     html! {
-        div.reason { @for line in text.lines() { p.detail[line.starts_with(' ')] { (texts::reason(line.trim())) } } }
+        div.reason {
+            @for why in explanations {
+                p { (texts::outcome(why)) }
+                @for line in texts::details(why) { p.detail { (line) } }
+                @for (node, cause) in &why.rejected {
+                    p.detail { (t!("why.not-on", node = node, reason = texts::reason(cause))) }
+                }
+            }
+        }
     }
 }
 

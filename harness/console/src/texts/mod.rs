@@ -1,10 +1,10 @@
-//! Localization. The texts are in the files of this folder, by key.
+//! Localization. The texts are in the files of this directory, by key.
 //!
 //! To add a language, translate `de.txt` and add it to [`LANGUAGES`]; the tests here say what is missing.
 
 mod reasons;
 
-pub(super) use reasons::reason;
+pub(super) use reasons::{details, outcome, reason};
 
 use crate::pages::parts;
 use harness_node::journal::sentence::{self, Sentence, Word};
@@ -66,12 +66,17 @@ pub(super) fn filled(key: &str, words: &[(&str, Markup)]) -> Markup {
     }
 }
 
+/// An English text, marked as such on a page in another language.
+pub(super) fn untranslated(text: impl std::fmt::Display) -> Markup {
+    html! { @if CURRENT.get() == 0 { (text) } @else { span lang="en" { (text) } } }
+}
+
 /// A sentence about the cluster, in which names lead to their pages.
 pub(super) fn with_links(sentence: &Sentence) -> Markup {
     written(sentence, true)
 }
 
-/// The same as mere text.
+/// A sentence about the cluster, as plain text.
 pub(super) fn without_links(sentence: &Sentence) -> Markup {
     written(sentence, false)
 }
@@ -134,9 +139,9 @@ mod tests {
         }
     }
 
-    fn sources(folder: &Path) -> String {
+    fn sources(directory: &Path) -> String {
         let read = |path: &Path| if path.is_dir() { sources(path) } else { std::fs::read_to_string(path).unwrap() };
-        std::fs::read_dir(folder).unwrap().map(|entry| read(&entry.unwrap().path())).collect()
+        std::fs::read_dir(directory).unwrap().map(|entry| read(&entry.unwrap().path())).collect()
     }
 
     #[test]

@@ -1,61 +1,60 @@
-//! Translates the scheduler's reasons. It gives them in English, so they are recognised by the texts whose keys begin
-//! with `why.`.
+//! Translates the scheduler's reasons.
 
-use super::{CURRENT, LANGUAGES, filled};
-use harness_node::journal::texts::{Piece, pieces};
+use super::{t, untranslated};
 use maud::{Markup, html};
-use std::cmp::Reverse;
-use std::sync::LazyLock;
+use policy_core::display::report::{Explanation, Outcome};
+use policy_core::scheduler::model::Cause;
 
-/// Keys and English texts, the most definite first.
-static KNOWN: LazyLock<Vec<(&str, &str)>> = LazyLock::new(|| {
-    let mut known: Vec<_> = LANGUAGES[0].1.all().filter(|(key, _)| key.starts_with("why.")).collect();
-    known.sort_by_key(|(_, text)| Reverse(text.len()));
-    known
-});
-
-/// A reason of the scheduler in the language in use. What is not recognised stays as it is.
-pub(crate) fn reason(text: &str) -> Markup {
-    if CURRENT.get() == 0 {
-        return html! { (text) };
-    }
-    let whole = KNOWN.iter().filter(|(_, known)| known.contains("{reason}") || !text.contains("; "));
-    match whole.into_iter().find_map(|(key, known)| Some((key, words(known, text)?))) {
-        Some((key, words)) => {
-            let word = |name, word| {
-                if name == "reason" {
-                    reason(word)
-                } else {
-                    html! { (word) }
-                }
-            };
-            filled(key, &words.into_iter().map(|(name, found)| (name, word(name, found))).collect::<Vec<_>>())
-        }
-        None if text.contains("; ") => {
-            html! { @for (at, part) in text.split("; ").enumerate() { @if at > 0 { "; " } (reason(part)) } }
-        }
-        None => html! { span lang="en" { (text) } },
+/// The first sentence of an explanation.
+pub(crate) fn outcome(Explanation { resource: id, outcome, .. }: &Explanation) -> Markup {
+    match outcome {
+        Outcome::Stays { node, promoted: false } => t!("why.stays", resource = id, node = node),
+        Outcome::Stays { node, promoted: true } => t!("why.stays-promoted", resource = id, node = node),
+        Outcome::Moves { node, target, promoted: false } => t!("why.moves", resource = id, node = node, other = target),
+        Outcome::Stops { node } => t!("why.stops", resource = id, node = node),
+        Outcome::Starts { node, promoted: false } => t!("why.starts", resource = id, node = node),
+        Outcome::Waits { node, cause } => t!("why.waits", resource = id, node = node, reason = reason(cause)),
+        Outcome::Stopped => t!("why.stopped", resource = id),
+        Outcome::RunsUnmanaged { node, cause } => t!("why.alone", resource = id, node = node, reason = reason(cause)),
+        Outcome::StoppedUnmanaged { cause } => t!("why.stopped-alone", resource = id, reason = reason(cause)),
+        _ => untranslated(format_args!("{id} {outcome}.")),
     }
 }
 
-/// The placeholder values with which `known` matches `text`, if it does.
-fn words<'k, 't>(known: &'k str, mut text: &'t str) -> Option<Vec<(&'k str, &'t str)>> {
-    let (mut found, mut open) = (Vec::new(), None);
-    let mut pieces = pieces(known).peekable();
-    while let Some(piece) = pieces.next() {
-        match (piece, open.take()) {
-            (Piece::Word(name), _) => open = Some(name),
-            (Piece::Plain(plain), None) => text = text.strip_prefix(plain)?,
-            (Piece::Plain(plain), Some(name)) => {
-                let is_last = pieces.peek().is_none();
-                let (word, rest) = if is_last { (text.strip_suffix(plain)?, "") } else { text.split_once(plain)? };
-                // Only a reason has several words.
-                found.push((name, Some(word).filter(|word| name == "reason" || !word.contains(' '))?));
-                text = rest;
-            }
-        }
+/// The sentences between the outcome and those about rejected nodes.
+pub(crate) fn details(why: &Explanation) -> impl Iterator<Item = Markup> {
+    let chosen = why.chosen.iter().map(|(node, cause)| t!("why.on", node = node, reason = reason(cause)));
+    why.notes.iter().map(|note| html! { (reason(note)) "." }).chain(chosen)
+}
+
+/// A cause in the language in use, or in English if it has no translation.
+pub(crate) fn reason(cause: &Cause) -> Markup {
+    match cause {
+        Cause::All(all) => html! { @for (at, part) in all.iter().enumerate() { @if at > 0 { "; " } (reason(part)) } },
+        Cause::Scored(cause, score) => html! { (reason(cause)) " (" (score) ")" },
+        Cause::Location { id } => t!("why.constraint", id = id),
+        Cause::Colocation { id, primary, node: Some(node) } => t!("why.with", id = id, other = primary, node = node),
+        Cause::Colocation { id, primary, node: None } => t!("why.with-nowhere", id = id, other = primary),
+        Cause::ImplicitColocation { primary, node: Some(node) } => t!("why.belongs", other = primary, node = node),
+        Cause::ImplicitColocation { primary, node: None } => t!("why.belongs-nowhere", other = primary),
+        Cause::LowerScore { score, node, best } => t!("why.score", score = score, node = node, best = best),
+        Cause::Stickiness => t!("why.already"),
+        Cause::NoObjection => t!("why.nothing"),
+        Cause::LostTie => t!("why.equal"),
+        Cause::Banned => t!("why.forbidden"),
+        Cause::Unassigned => t!("why.not-to-run"),
+        Cause::NodeOffline => t!("why.offline"),
+        Cause::NodeStandby => t!("why.standby"),
+        Cause::NodeMaintenance => t!("why.in-maintenance"),
+        Cause::NodeUnclean => t!("why.lost"),
+        Cause::NodeUnreachable => t!("why.unreachable"),
+        Cause::Unmanaged => t!("why.unmanaged"),
+        Cause::Maintenance => t!("why.maintenance"),
+        Cause::NoFenceDevice => t!("why.no-device"),
+        Cause::TargetRole => t!("why.target-role"),
+        Cause::StoppedWithoutQuorum => t!("why.no-quorum"),
+        _ => untranslated(cause),
     }
-    text.is_empty().then_some(found)
 }
 
 #[cfg(test)]
@@ -64,8 +63,9 @@ mod tests {
 
     #[test]
     fn what_is_known_is_translated() {
+        let cause = Cause::All(vec![Cause::NodeStandby, Cause::Verbatim { text: "<new>".into(), resource: None }]);
         crate::texts::set_language("de");
-        let translated = reason("not on n2: it is in standby; <new>.").into_string();
+        let translated = t!("why.not-on", node = "n2", reason = reason(&cause)).into_string();
         assert_eq!(translated, "nicht auf n2: er ist im Standby; <span lang=\"en\">&lt;new&gt;</span>.");
     }
 }

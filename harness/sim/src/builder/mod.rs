@@ -439,7 +439,7 @@ impl Builder {
     }
 
     /// The configuration as a CIB, in the form in which the crm shell writes it to a running cluster.
-    fn stored_form(configuration: &str) -> Result<Document, BuildError> {
+    pub(crate) fn stored_form(configuration: &str) -> Result<Document, BuildError> {
         Self::configured(harness_node::empty_cib(), configuration)
     }
 

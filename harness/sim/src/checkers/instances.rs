@@ -109,6 +109,11 @@ impl Instances {
 
     /// Checks the instances that have started or were promoted since `before`. Returns the violation, if any.
     pub(crate) fn check(&self, before: &Active, now: &Active) -> Option<String> {
+        self.excess(before, now).map(|(resource, text)| format!("{resource} {text}"))
+    }
+
+    /// The resource that exceeds a limit, and how.
+    pub(crate) fn excess<'a>(&self, before: &Active, now: &'a Active) -> Option<(&'a str, String)> {
         now.iter().find_map(|(place @ (instance, node), &role)| {
             let was = before.get(place).copied();
             if was >= Some(role) {
@@ -124,14 +129,14 @@ impl Instances {
                 if limits.unique
                     && let Some(text) = exceeded(Limit::ONE, &|id, _| id == instance)
                 {
-                    return Some(format!("{instance} runs {text}"));
+                    return Some((instance.as_str(), format!("runs {text}")));
                 }
                 if let Some(text) = exceeded(limits.active, &|id, _| base_name(id) == resource) {
-                    return Some(format!("{resource} runs {text}"));
+                    return Some((resource, format!("runs {text}")));
                 }
             }
             let text = exceeded(limits.promoted, &|id, role| base_name(id) == resource && role == Role::Promoted);
-            text.filter(|_| role == Role::Promoted).map(|text| format!("{resource} is promoted {text}"))
+            text.filter(|_| role == Role::Promoted).map(|text| (resource, format!("is promoted {text}")))
         })
     }
 }

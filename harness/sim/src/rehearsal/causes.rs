@@ -4,12 +4,13 @@ use super::cluster::Cluster;
 use super::fixes::Fix;
 use super::list;
 use cib_core::xml::Document;
-use policy_core::display::report::why;
+use policy_core::display::report::Explanation;
 use policy_core::scheduler::model::{
-    ActionKey, Colocation, Model, NodeIx, QuorumPolicy, ResourceIx, Role, Score, Task, Wants, base_name,
+    ActionKey, Cause as Reason, Colocation, Model, NodeIx, QuorumPolicy, ResourceIx, Role, Score, Task, Wants,
+    base_name,
 };
 use policy_core::{Options, schedule};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 /// The schema upgrade splits a constraint with several rules. Each part has this prefix, the id, and a number.
 const SPLIT_CONSTRAINT: &str = "pcmk__3_10_upgrade-";
@@ -28,6 +29,10 @@ pub(super) struct Cause {
     pub(super) is_derived: bool,
     /// Whether the scheduler has found a better node.
     pub(super) is_move: bool,
+    /// Whether `on-fail=stop` keeps the service down.
+    pub(super) is_stopped_on_failure: bool,
+    /// The resources that the text names, in its order.
+    pub(super) resources: Vec<String>,
 }
 
 impl Cause {
@@ -108,28 +113,48 @@ fn is_intended(m: &Model, r: ResourceIx, locations: &BTreeSet<&str>) -> bool {
         || m[m.top(r)].tickets.iter().any(|it| !m[it.ticket].granted)
 }
 
-/// The answer of `why` in one line, about the nodes that could run something; and its reasons without the nodes.
-fn reasons(m: &Model, r: ResourceIx, only: Option<NodeIx>) -> (String, Option<String>) {
-    let candidates = candidates(m, r);
-    let answer = why(m, r, only);
-    let mut lines = answer.lines().map(|line| line.trim().trim_end_matches('.'));
-    let headline = lines.next().unwrap_or_default();
-    let mut parts: Vec<String> = headline.split_once(": ").map(|(_, reason)| reason.to_owned()).into_iter().collect();
-    let mut nodes = BTreeMap::<&str, Vec<&str>>::new();
-    let has_reason = !parts.is_empty();
-    for line in lines.filter(|_| !has_reason) {
-        match line.strip_prefix("not on ").and_then(|rest| rest.split_once(": ")) {
-            Some((node, reason))
-                if candidates.is_empty() || only.is_some() || m.node(node).is_some_and(|n| candidates.contains(&n)) =>
-            {
-                nodes.entry(reason).or_default().push(node)
-            }
-            Some(_) => {}
-            None => parts.push(line.to_owned()),
-        }
+/// The scheduler's explanation, reduced to the cause of its outcome, or else to the nodes that could run something.
+fn explain(m: &Model, r: ResourceIx, only: Option<NodeIx>) -> Explanation {
+    let (mut why, candidates) = (Explanation::of(m, r, only), candidates(m, r));
+    if why.outcome.cause().is_some() {
+        (why.notes, why.chosen, why.rejected) = Default::default();
+    } else if only.is_none() && !candidates.is_empty() {
+        why.rejected.retain(|(node, _)| candidates.iter().any(|&it| m.node_name(it) == node));
     }
-    parts.extend(nodes.iter().map(|(reason, nodes)| format!("not on {}: {reason}", list(nodes))));
-    (parts.join("; "), (!nodes.is_empty()).then(|| list(nodes.keys())))
+    why.rejected.sort_by_cached_key(|(_, reason)| reason.to_string());
+    why
+}
+
+/// An explanation in one line. Nodes with the same reason are listed together.
+fn one_line(why: &Explanation) -> String {
+    let general = why.outcome.cause().into_iter().chain(&why.notes).map(Reason::to_string);
+    let chosen = why.chosen.iter().map(|(node, reason)| format!("on {node}: {reason}"));
+    let groups = why.rejected.chunk_by(|a, b| a.1 == b.1);
+    let rejected = groups.map(|group| format!("not on {}: {}", list(group.iter().map(|it| &it.0)), group[0].1));
+    general.chain(chosen).chain(rejected).collect::<Vec<_>>().join("; ")
+}
+
+/// The id that a constraint had before the schema upgrade.
+fn original_id(id: &str) -> &str {
+    id.strip_prefix(SPLIT_CONSTRAINT).and_then(|rest| rest.rsplit_once('-')).map_or(id, |(original, _)| original)
+}
+
+/// A location constraint in terms of the input: by its original id, or as the fact of the status that it represents.
+pub(super) fn location(cluster: &Cluster, id: &str) -> Reason {
+    let recorded = cluster.restrictions.get(id).map(|it| it.reason.clone());
+    recorded.unwrap_or_else(|| Reason::Location { id: original_id(id).to_owned() })
+}
+
+/// Applies [`location`] to all parts of a reason.
+fn restate(cluster: &Cluster, reason: &mut Reason) {
+    match reason {
+        Reason::Location { id } => *reason = location(cluster, id),
+        Reason::Scored(part, _) => restate(cluster, part),
+        Reason::All(causes) | Reason::NegativeScore { causes, .. } => {
+            causes.iter_mut().for_each(|part| restate(cluster, part));
+        }
+        _ => {}
+    }
 }
 
 /// Why a resource is not placed on any node, or on one.
@@ -137,37 +162,36 @@ pub(super) fn placement(cluster: &Cluster, m: &Model, r: ResourceIx, only: Optio
     if m.options.maintenance_mode {
         return Cause::new("maintenance is on (maintenance-mode=true)");
     }
-    let (text, reasons) = reasons(m, r, only);
-    let named: BTreeSet<&str> = text.split([' ', ',', ';', '(', ')']).collect();
+    let mut why = explain(m, r, only);
+    let named: BTreeSet<&str> = why.causes().filter_map(Reason::constraint).collect();
     let locations: BTreeSet<&str> =
         m.locations.iter().map(|it| m.text(it.id)).filter(|id| named.contains(id)).collect();
     let colocations: Vec<&Colocation> = m.colocations.iter().filter(|it| named.contains(m.text(it.id))).collect();
-    let cause = by_constraints(cluster, text.clone(), &locations).note_if(is_intended(m, r, &locations));
+    why.chosen.iter_mut().chain(&mut why.rejected).for_each(|(_, reason)| restate(cluster, reason));
+    let cause = Cause {
+        is_expected: is_intended(m, r, &locations),
+        is_stopped_on_failure: why.causes().any(|it| matches!(it, Reason::OnFailStop { .. })),
+        resources: why.causes().filter_map(Reason::resource).map(str::to_owned).collect(),
+        ..by_constraints(one_line(&why), &locations)
+    };
     if !locations.is_empty() {
         return cause;
     }
     let is_waiting = m[r].assigned.is_some() && m[r].active.is_empty();
     let is_derived = is_waiting || colocations.iter().any(|it| it.score.is_infinite());
     let key = colocations.first().map(|it| m.text(it.id).to_owned());
-    Cause { is_derived, key: key.or(reasons), ..cause }
+    let reasons: BTreeSet<String> = why.rejected.iter().map(|(_, reason)| reason.to_string()).collect();
+    Cause { is_derived, key: key.or((!reasons.is_empty()).then(|| list(reasons))), ..cause }
 }
 
-/// A cause whose text names these location constraints, each as `constraint ID`.
-pub(super) fn by_constraints(cluster: &Cluster, mut text: String, ids: &BTreeSet<&str>) -> Cause {
-    for (id, restriction) in ids.iter().filter_map(|id| cluster.restrictions.get_key_value(*id)) {
-        text = text.replace(&format!("constraint {id}"), &restriction.text);
-    }
-    for id in ids {
-        if let Some((original, _)) = id.strip_prefix(SPLIT_CONSTRAINT).and_then(|rest| rest.rsplit_once('-')) {
-            text = text.replace(id, original);
-        }
-    }
+/// A cause that consists of these location constraints.
+pub(super) fn by_constraints(text: String, ids: &BTreeSet<&str>) -> Cause {
     let key = (!ids.is_empty()).then(|| Vec::from_iter(ids.iter().copied()).join(" "));
     Cause { key, is_placement: true, ..Cause::new(text).with(ids.iter().filter_map(|id| Fix::leftover(id))) }
 }
 
 /// The orderings that put a resource after one that the plan changes, or cannot start.
-pub(super) fn orderings(cluster: &Cluster, m: &Model, r: ResourceIx) -> Option<String> {
+pub(super) fn orderings(cluster: &Cluster, m: &Model, r: ResourceIx) -> Option<Cause> {
     let top = m.id(m.top_with_bundle(r));
     let is_changing = |r: ResourceIx| {
         m[r].active.is_empty() || m[r].actions.iter().any(|&a| m[a].task != Task::Monitor && !m[a].optional())
@@ -175,9 +199,11 @@ pub(super) fn orderings(cluster: &Cluster, m: &Model, r: ResourceIx) -> Option<S
     let changes = |id: &&String| m.resource(id.as_str()).is_some_and(|it| m.leaves(it).into_iter().any(is_changing));
     let orders = cluster.constraints.iter().filter(|it| it.is_order).filter_map(|order| {
         let first = order.tops[..order.tops.iter().position(|id| id == top)?].iter().find(changes)?;
-        Some(format!("{first} (constraint {})", order.id))
+        Some((first.clone(), format!("{first} (constraint {})", order.id)))
     });
-    Some(list(orders)).filter(|all| !all.is_empty()).map(|all| format!("{top} is ordered after {all}"))
+    let (mut resources, texts): (Vec<_>, Vec<_>) = orders.unzip();
+    resources.insert(0, top.to_owned());
+    (!texts.is_empty()).then(|| Cause { resources, ..Cause::new(format!("{top} is ordered after {}", list(texts))) })
 }
 
 /// The `on-fail` settings of the resources that have failed.
@@ -187,18 +213,16 @@ pub(super) fn on_fail(m: &Model) -> Option<Cause> {
         Some((failed.resource, ops.find_map(|op| m[op].on_fail)?))
     })?;
     let id = base_name(m.id(r));
-    let is_default = m.text(setting) == "restart";
-    (!is_default).then(|| Cause::note(format!("{id} has on-fail={}", m.text(setting))))
+    let cause = Cause::note(format!("{id} has on-fail={}", m.text(setting)));
+    (m.text(setting) != "restart").then(|| Cause { resources: vec![id.to_owned()], ..cause })
 }
 
 /// Why a plan restarts a resource where it is.
 fn restarted(cluster: &Cluster, m: &Model, r: ResourceIx) -> Cause {
     let top = m.top_with_bundle(r);
-    let cause = Cause::new(
-        orderings(cluster, m, r)
-            .unwrap_or_else(|| format!("{} restarts with what it contains or depends on", m.id(top))),
-    )
-    .about(format!("orderings of {}", m.id(top)));
+    let cause = orderings(cluster, m, r)
+        .unwrap_or_else(|| Cause::new(format!("{} restarts with what it contains or depends on", m.id(top))))
+        .about(format!("orderings of {}", m.id(top)));
     let is_own = |it: Option<ResourceIx>| it.is_some_and(|it| m.top_with_bundle(it) == top);
     let follows_clone = m.orders.iter().any(|it| {
         is_own(it.then.resource)
@@ -255,13 +279,14 @@ pub(super) fn interrupted(cluster: &Cluster, m: &Model, id: &str, node: &str) ->
     let ids: BTreeSet<&str> =
         locations.map(|it| m.text(it.id)).filter(|id| !cluster.restrictions.contains_key(*id)).collect();
     let colocations = cluster.constraints.iter().filter(|it| !it.is_order && it.tops.iter().any(|id| id == m.id(top)));
-    let stronger = if ids.is_empty() { list(colocations.map(|it| &it.id)) } else { list(&ids) };
+    let stronger =
+        if ids.is_empty() { list(colocations.map(|it| &it.id)) } else { list(ids.iter().map(|id| original_id(id))) };
     let follows =
         m.colocations.iter().any(|it| it.explicit && !it.score.is_mandatory() && m.is_ancestor(it.dependent, r));
     let text = match stronger.is_empty() || (ids.is_empty() && !follows && m[r].stickiness <= Score::ZERO) {
         true => format!("the scheduler spreads the resources, and resource-stickiness is only {}", m[r].stickiness),
         false => format!("constraint {stronger} outweighs resource-stickiness={}", m[r].stickiness),
     };
-    let cause = by_constraints(cluster, text, &ids);
+    let cause = by_constraints(text, &ids);
     Some(Cause { is_move: true, is_expected: cause.fixes.is_empty(), ..cause })
 }

@@ -3,6 +3,7 @@
 use super::RehearsalError;
 use super::redact::HIDDEN;
 use crate::{BuildError, Builder};
+use cib_core::schema::{Invalid, Violation};
 use cib_core::xml::{Document, Limits};
 use cib_core::{crmsh, schema};
 
@@ -32,19 +33,22 @@ fn invalid(text: String) -> RehearsalError {
     BuildError::Configuration(text).into()
 }
 
-/// The id of a pair is made from its name, which can be a password after a stray space.
 fn build(text: &str) -> Result<Document, RehearsalError> {
-    let without_pair = |line: &str| match line.split_once("element nvpair") {
-        Some((place, rest)) => {
-            let owner = rest.split_once("_attributes").map_or(String::new(), |it| format!(" in{}_attributes'", it.0));
-            format!("{place}a pair{owner} is invalid; look for a stray space, or a missing = or quote")
-        }
-        None => line.to_owned(),
-    };
-    Builder::cib(text).map_err(|error| match error {
-        BuildError::Configuration(text) => invalid(text.lines().map(without_pair).collect::<Vec<_>>().join("\n")),
-        other => other.into(),
+    Builder::cib(text).map_err(|error| match Builder::stored_form(text).map(|cib| schema::validate(&cib)) {
+        Ok(Err(Invalid::Violations(all))) => invalid(all.iter().map(without_pair).collect::<Vec<_>>().join("\n")),
+        _ => error.into(),
     })
+}
+
+/// Hides the id of a pair. It is made from the name, which can be a password after a stray space.
+fn without_pair(violation: &Violation) -> String {
+    if violation.element != "nvpair" {
+        return violation.to_string();
+    }
+    let place = if violation.line > 0 { format!("line {}: ", violation.line) } else { String::new() };
+    let set = violation.id.as_ref().and_then(|id| id.split_once("_attributes"));
+    let owner = set.map_or(String::new(), |(owner, _)| format!(" in '{owner}_attributes'"));
+    format!("{place}a pair{owner} is invalid; look for a stray space, or a missing = or quote")
 }
 
 fn xml(text: &str) -> Result<Document, RehearsalError> {

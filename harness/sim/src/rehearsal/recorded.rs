@@ -2,7 +2,9 @@
 
 use super::causes::Cause;
 use super::list;
-use policy_core::scheduler::model::{Kind, Model, NodeIx, ResourceFlags, ResourceIx, Role, Score, Task, base_name};
+use policy_core::scheduler::model::{
+    Cause as Reason, Kind, Model, NodeIx, ResourceFlags, ResourceIx, Role, Score, Task, base_name,
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The `op-status` of an operation that has timed out, and of one whose agent is missing.
@@ -18,7 +20,7 @@ pub(super) struct Restriction {
     pub(super) role: Role,
     pub(super) score: Score,
     /// What a report says instead of the constraint's id.
-    pub(super) text: String,
+    pub(super) reason: Reason,
 }
 
 /// The restrictions, by the ids of their constraints. The model must have its own constraints.
@@ -27,6 +29,10 @@ pub(super) fn restrictions(m: &Model) -> BTreeMap<String, Restriction> {
     let clones = (0..m.resources.len()).map(ResourceIx::new).filter(is_promotable);
     let all = hard_errors(m).into_iter().chain(clones.flat_map(|clone| promotion_scores(m, clone)));
     all.enumerate().map(|(at, it)| (format!("recorded-{at}-in-status"), it)).collect()
+}
+
+fn in_status(fact: &str, id: &str, node: &str) -> Reason {
+    Reason::Verbatim { text: format!("the status has {fact} for {id} on {node}"), resource: Some(id.to_owned()) }
 }
 
 /// The results after which a resource is not tried on that node again.
@@ -53,7 +59,7 @@ fn hard_errors(m: &Model) -> Vec<Restriction> {
             node: m.node_name(banned).to_owned(),
             role: Role::Started,
             score: Score::NEG_INFINITY,
-            text: format!("the status has the result '{result}' for {id} on {}", m.node_name(node)),
+            reason: in_status(&format!("the result '{result}'"), id, m.node_name(node)),
         }));
     }
     let mut seen = BTreeSet::new();
@@ -80,7 +86,7 @@ fn promotion_scores(m: &Model, clone: ResourceIx) -> Vec<Restriction> {
             node: m.node_name(node).to_owned(),
             role: Role::Promoted,
             score: if is_banned { Score::NEG_INFINITY } else { Score::clamped(-(rank as i64)) },
-            text: format!("the status has {score} for {} on {}", m.id(top), m.node_name(node)),
+            reason: in_status(&score, m.id(top), m.node_name(node)),
         })
     };
     replicas.iter().filter_map(restrict).collect()

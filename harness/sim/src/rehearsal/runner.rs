@@ -17,7 +17,7 @@ pub(super) const SEED: u64 = 1;
 /// An idle cluster has settled when nothing has happened for this long, which covers the usual delay of attributes.
 const QUIET: Duration = Duration::from_secs(7);
 /// A cluster that is busy for longer than this and all recorded durations does not settle.
-const PATIENCE: Duration = Duration::from_secs(1800);
+const SETTLE_TIMEOUT: Duration = Duration::from_secs(1800);
 /// Nor does one that adds more lines than this to the timeline, for each resource instance, host and event.
 const LINES_EACH: usize = 40;
 /// A node that is fenced this often after one fault is in a loop.
@@ -91,7 +91,7 @@ impl Runner<'_> {
             run.events.push(At { time: last, what, line: 0 });
         }
         let noticed = last + injection.detection + 2 * TICK;
-        let deadline = noticed + PATIENCE + 2 * cluster.script.durations.values().sum::<Duration>();
+        let deadline = noticed + SETTLE_TIMEOUT + 2 * cluster.script.durations.values().sum::<Duration>();
         let most_lines = simulation.lines.len() + LINES_EACH * parts;
         while simulation.now < deadline && simulation.lines.len() < most_lines {
             let next = simulation.now + TICK;

@@ -1,6 +1,6 @@
 //! Explains the state in which a fault has left the cluster.
 
-use super::causes::{Cause, by_constraints, candidates, decide, instances, on_fail, orderings, placement};
+use super::causes::{Cause, by_constraints, candidates, decide, instances, location, on_fail, orderings, placement};
 use super::checks::fencing::too_few_votes;
 use super::checks::placement::idle_node;
 use super::cluster::Cluster;
@@ -11,7 +11,9 @@ use super::known_agents::{self, Fact};
 use super::list;
 use crate::{Kind, Simulation};
 use policy_core::prepare;
-use policy_core::scheduler::model::{Model, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags, ResourceIx, Role};
+use policy_core::scheduler::model::{
+    Model, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags, ResourceIx, Role, base_name,
+};
 use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -252,18 +254,15 @@ impl<'a> View<'a> {
     fn component_down(&self, m: &Model, ids: &[&String]) -> Option<Cause> {
         let causes = ids.iter().filter_map(|id| Some((id, self.service_down(m, id)?)));
         let is_derived = |id: &str, cause: &Cause| {
-            let mut words = cause.text.split([' ', ',', ';', '\'', ':']);
-            cause.is_derived || words.any(|word| word != id && ids.iter().any(|it| *it == word))
+            let mut named = cause.resources.iter().map(|it| base_name(it));
+            cause.is_derived || named.any(|other| other != id && ids.iter().any(|it| *it == other))
         };
         let rank = |id: &str, it: &Cause| (is_derived(id, it), !self.is_hit(id), it.is_expected, it.fixes.is_empty());
         let (id, cause) = causes.min_by_key(|(id, cause)| rank(id, cause))?;
         let component = self.cluster.services[*id].component;
         let disabled = self.cluster.services.iter().filter(|(_, it)| it.component == component && it.role.is_none());
-        let mut words = cause.text.split([' ', ',', ';', '\'']);
-        if let Some((other, _)) = words
-            .find_map(|word| disabled.clone().find(|(id, it)| *id == word || it.top == word))
-            .filter(|_| self.fault.is_none())
-        {
+        let as_disabled = |named: &String| disabled.clone().find(|(id, it)| *id == named || it.top == *named);
+        if let Some((other, _)) = cause.resources.iter().find_map(as_disabled).filter(|_| self.fault.is_none()) {
             return Some(Cause::note(format!("{id} depends on {other}, which is disabled (target-role=Stopped)")));
         }
         let text = if ids.len() > 1 { format!("{id}: {}", cause.text) } else { cause.text.clone() };
@@ -294,11 +293,13 @@ impl<'a> View<'a> {
         let tickets: Vec<&str> = tickets.map(|it| m.text(it.id)).collect();
         let others = self.cluster.constraints.iter().filter(|it| it.tops.contains(&self.cluster.services[id].top));
         let others = others.map(|it| it.id.as_str()).filter(|_| bans.is_empty() && tickets.is_empty());
-        let ids = list(bans.iter().chain(&tickets).copied().chain(others).map(|id| format!("constraint {id}")));
+        let others = tickets.iter().copied().chain(others).map(|id| format!("constraint {id}"));
+        let ids = list(bans.iter().map(|id| location(self.cluster, id).to_string()).chain(others));
         let see = if ids.is_empty() { ids } else { format!(" ({ids})") };
         let is_derived = bans.is_empty() && tickets.is_empty();
-        let cause = by_constraints(self.cluster, format!("no instance may be promoted{see}"), &bans);
-        Cause { is_derived, ..cause.note_if(!tickets.is_empty()) }
+        let cause = by_constraints(format!("no instance may be promoted{see}"), &bans);
+        let resources = bans.iter().filter_map(|id| location(self.cluster, id).resource().map(str::to_owned)).collect();
+        Cause { is_derived, resources, ..cause.note_if(!tickets.is_empty()) }
     }
 
     fn service_down(&self, m: &Model, id: &str) -> Option<Cause> {
@@ -310,11 +311,14 @@ impl<'a> View<'a> {
         let promotes = self.cluster.services[id].role == Some(agents::model::Role::Promoted);
         let Some(node) = m.current_node(r).filter(|_| m[r].is(ResourceFlags::MANAGED)) else {
             let mut cause = placement(self.cluster, m, r, None);
-            let is_held = m[r].is(ResourceFlags::BLOCKED) || cause.text.contains("on-fail=stop");
+            let is_held = m[r].is(ResourceFlags::BLOCKED) || cause.is_stopped_on_failure;
             if let Some(setting) = on_fail(m).filter(|_| is_held) {
                 return Some(setting);
             }
-            cause.text.extend(m[r].assigned.and_then(|_| orderings(self.cluster, m, r)).map(|it| format!("; {it}")));
+            if let Some(orderings) = m[r].assigned.and_then(|_| orderings(self.cluster, m, r)) {
+                cause.text = format!("{}; {}", cause.text, orderings.text);
+                cause.resources.extend(orderings.resources);
+            }
             return Some(cause);
         };
         if promotes && m[r].role != Role::Promoted {

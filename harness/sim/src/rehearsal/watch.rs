@@ -29,7 +29,7 @@ pub(super) struct Watch<'c> {
     planned: BTreeMap<&'c String, Cause>,
     /// The first node on which each of those has ended.
     interrupted: BTreeMap<&'c String, String>,
-    /// What was seen of the services that exceeded their limits.
+    /// For each service with too many instances, where they ran.
     pub(super) twice: BTreeMap<String, String>,
 }
 
@@ -137,11 +137,10 @@ impl<'c> Watch<'c> {
             return;
         }
         let last = std::mem::replace(&mut self.active, simulation.active_instances().clone());
-        if let Some((instance, seen)) =
-            self.cluster.limits.check(&last, &self.active).as_ref().and_then(|it| it.split_once(' '))
+        if let Some((instance, seen)) = self.cluster.limits.excess(&last, &self.active)
             && let Some((id, _)) = self.cluster.service_of(instance).filter(|(_, service)| !service.is_ignored)
         {
-            self.twice.entry(id.clone()).or_insert_with(|| seen.to_owned());
+            self.twice.entry(id.clone()).or_insert(seen);
         }
         if self.before.is_none() {
             return;

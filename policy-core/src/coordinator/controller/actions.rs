@@ -1,7 +1,7 @@
 //! Sends the actions of transitions to their nodes, and records how they end ([CT-5.6], [CT-5.13]).
 
-use super::probe_pipeline::QUEUE_TIMEOUT;
 use super::coordinate::Abort;
+use super::probe_pipeline::QUEUE_TIMEOUT;
 use super::{ActionEnd, ActionRef, Clearing, Controller, Deletion, Event, Message, Receiver, Timer};
 use crate::coordinator::transition::{Completion, Transition, TransitionKey};
 use crate::scheduler::graph::{Action, ElementKind};

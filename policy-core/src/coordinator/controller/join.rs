@@ -1,8 +1,8 @@
 //! The join, in which the coordinator gives all active nodes the same CIB ([CT-4]).
 
-use super::join_history::REFRESH;
 use super::coordinate::Abort;
 use super::fsa::{Act, Input};
+use super::join_history::REFRESH;
 use super::{
     CallId, CibWrite, Controller, Event, Expected, FeatureSet, Generation, JoinPhase, Message, NodeId, Output,
     Receiver, State, WriteEnd, status,

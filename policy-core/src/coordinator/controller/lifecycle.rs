@@ -1,8 +1,8 @@
 //! Membership, peers, quorum, messages and shutdown ([CT-1.5], [CT-1.6], [CT-7]).
 
-use super::probe_pipeline::is_probe_rejection;
 use super::coordinate::Abort;
 use super::fsa::{Act, Input};
+use super::probe_pipeline::is_probe_rejection;
 use super::record::is_notification;
 use super::{
     ActionRef, Alert, CibWrite, Controller, Event, Expected, JoinPhase, Membership, Message, Misfit, NodeId, Output,

@@ -113,10 +113,7 @@ fn constraints(m: &Model, r: ResourceIx, text: &mut String) {
         for &c in &m[of].this_with {
             let c = &m[c];
             let id = m.text(c.id);
-            let said = |&(subject, ref line): &(ResourceIx, String)| {
-                m.is_ancestor(subject, r) && line.strip_prefix(id).is_some_and(|rest| rest.starts_with(','))
-            };
-            if m.trace.iter().any(said) {
+            if m.decisions.colocations.iter().any(|&(subject, traced)| traced == c.id && m.is_ancestor(subject, r)) {
                 continue;
             }
             let role = c.primary_role.map_or(String::new(), |role| format!("{role} "));

@@ -6,10 +6,7 @@
 mod attributes;
 pub mod changes;
 mod clones;
-mod differing;
-mod warnings;
 mod elements;
-mod excluded;
 mod explain;
 mod failures;
 mod grouped;
@@ -23,12 +20,10 @@ mod scope;
 mod scores;
 mod single;
 mod text;
+mod warnings;
 mod why;
 
-pub use differing::CONFIGURATION_DIFFERS;
-pub use warnings::DISK_FAILURE;
 pub use elements::Attributes;
-pub use excluded::EXCLUDED;
 pub use explain::explain;
 pub use failures::counts_line;
 pub use monitor::{Fencing, FencingDisplay, FencingState, Wording, latest_fencing, sort_fencing};
@@ -40,7 +35,8 @@ pub use resources::{agent, displayed_id};
 pub use scope::Scope;
 pub use single::{resource_line, resource_list, resource_status};
 pub use text::{Chunk, Report, printable};
-pub use why::{REFUSED, why};
+pub use warnings::{CONFIGURATION_DIFFERS, DISK_FAILURE, EXCLUDED};
+pub use why::{Explanation, Outcome, REFUSED, why};
 
 use crate::scheduler::model::{Document, Model};
 

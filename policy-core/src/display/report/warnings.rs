@@ -1,26 +1,48 @@
-//! Nodes that cannot store changes, because their disks are full or fail.
+//! Problems that nodes report in their attributes: failed disks, differing configurations and network faults.
 
 use super::scope::View;
 use super::text::Report;
 use crate::scheduler::model::Model;
+use std::collections::BTreeSet;
 
 /// The node attribute with the reason why writes to the node's disk fail, as text for an administrator. It is unset
 /// while the disk works. XML reports list it among the node attributes.
 pub const DISK_FAILURE: &str = "disk-failure";
 
-/// Writes a line for each of these nodes.
-pub(super) fn section(m: &Model, view: View<'_>, printed: &mut bool, report: &mut Report) {
-    let failure = |n| m.attribute(n, DISK_FAILURE).filter(|_| m[n].online()).map(|why| (m.node_name(n), why));
-    let failures: Vec<_> = view.nodes(m).into_iter().filter_map(failure).collect();
-    if failures.is_empty() || report.elements().is_some() {
+/// The node attribute in which a node says what differs between its configuration of the ring and that of others, as
+/// text for an administrator, with "; " between them.
+pub const CONFIGURATION_DIFFERS: &str = "configuration-differs";
+
+/// The prefix of the attribute in which nodes say why they have excluded another one, whose name follows it.
+pub const EXCLUDED: &str = "excluded-";
+
+/// Writes a section for each kind of problem. What several nodes report is listed once.
+pub(super) fn sections(m: &Model, view: View<'_>, printed: &mut bool, report: &mut Report) {
+    let online = || view.nodes(m).into_iter().filter(|&n| m[n].online());
+    let disk = |n| Some(format!("{} cannot store changes: {}", m.node_name(n), m.attribute(n, DISK_FAILURE)?));
+    section("Failed Disks", online().filter_map(disk), printed, report);
+
+    let differences = online().filter_map(|n| m.attribute(n, CONFIGURATION_DIFFERS)).flat_map(|all| all.split("; "));
+    section("Different Configurations (corosync.conf)", BTreeSet::from_iter(differences), printed, report);
+
+    let offline = m.nodes_in_order().filter(|&n| !m[n].online() && !m[n].is_remote_type());
+    let names: Vec<String> = offline.map(|n| format!("{EXCLUDED}{}", m.node_name(n))).collect();
+    let members = online().filter(|&n| !m[n].is_remote_type());
+    let exclusions = members.flat_map(|n| names.iter().filter_map(move |it| m.attribute(n, it.as_str())));
+    section("Network Faults", BTreeSet::from_iter(exclusions), printed, report);
+}
+
+fn section(title: &str, lines: impl IntoIterator<Item: std::fmt::Display>, printed: &mut bool, report: &mut Report) {
+    let mut lines = lines.into_iter().peekable();
+    if lines.peek().is_none() || report.elements().is_some() {
         return;
     }
     if std::mem::replace(printed, true) {
         report.blank();
     }
-    report.open("Failed Disks");
-    for (node, why) in failures {
-        report.item(format_args!("{node} cannot store changes: {why}"));
+    report.open(title);
+    for line in lines {
+        report.item(format_args!("{line}"));
     }
     report.close();
 }

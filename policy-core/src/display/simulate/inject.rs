@@ -109,12 +109,6 @@ pub fn try_inject(
     Ok(())
 }
 
-/// As [`try_inject`], with the error as text.
-#[deprecated(note = "use `try_inject`, which has a typed error")]
-pub fn inject(copy: &mut Copy<'_>, model: &Model, what: &Injections, report: &mut Report) -> Result<(), String> {
-    try_inject(copy, model, what, report).map_err(|error| error.to_string())
-}
-
 fn report_node(action: &str, text: std::fmt::Arguments<'_>, node: &str, report: &mut Report) {
     report.tell("modify_node", text).with("action", action).with("node", node);
 }

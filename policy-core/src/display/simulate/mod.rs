@@ -12,9 +12,10 @@ mod key;
 mod record;
 mod state;
 
+pub use crate::compat::inject;
 pub(crate) use declare::{Condition, recorded_name};
 pub use execute::{Failure, execute, execute_compact};
-pub use inject::{InjectError, Injections, inject, try_inject};
+pub use inject::{InjectError, Injections, try_inject};
 pub use key::{OperationKey, parse_key};
 pub(crate) use state::Target;
 

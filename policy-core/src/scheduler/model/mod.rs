@@ -21,9 +21,9 @@ mod constraint;
 mod flags;
 mod history;
 mod ids;
-mod queries;
 mod node;
 mod options;
+mod queries;
 mod reason;
 mod resource;
 mod score;
@@ -40,7 +40,7 @@ pub use history::{DeferredCheck, Entry, FailedAction, History, TransitionKey};
 pub use ids::{ActionIx, ColocationIx, EntryIx, HistoryIx, LocationIx, NodeIx, OpIx, OrderIx, ResourceIx, TicketIx};
 pub use node::{Node, NodeKind, NodeSet};
 pub use options::{ClusterOptions, HealthStrategy, PlacementStrategy, QuorumPolicy};
-pub use reason::Reason;
+pub use reason::{Cause, Reason};
 pub use resource::{
     Assigned, BundleState, CloneState, Group, Kind, MultipleActive, Notifications, Op, Replica, Resource, Variant,
 };
@@ -284,6 +284,7 @@ pub struct Model {
     pub trace: Vec<(ResourceIx, String)>,
     /// The recorded reasons why nodes are better or worse for resources, in order, if wanted.
     pub reasons: Vec<Reason>,
+    pub(crate) decisions: reason::Decisions,
     /// Meta values of operations by their inputs [AC-3.2].
     pub(crate) op_meta: FxHashMap<OpMetaKey, TextMap>,
     /// Facts about the instance attributes in an element.
@@ -362,6 +363,7 @@ impl Model {
             notes: Vec::new(),
             trace: Vec::new(),
             reasons: Vec::new(),
+            decisions: reason::Decisions::default(),
             op_meta: FxHashMap::default(),
             parameter_sets: FxHashMap::default(),
             parameters: HashMap::default(),

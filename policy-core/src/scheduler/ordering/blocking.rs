@@ -3,7 +3,7 @@
 
 use super::collective::newest;
 use super::propagate::Propagation;
-use crate::scheduler::model::{ActionFlags, ActionIx, Model, ResourceIx, Role, Task};
+use crate::scheduler::model::{ActionFlags, ActionIx, Cause, Model, ResourceIx, Role, Task};
 use crate::scheduler::placement::colocations::{Side, relevant};
 
 /// If the action is an unrunnable start or promotion, blocks the starts or promotions of all resources that must be
@@ -43,7 +43,12 @@ fn block_actions(pass: &mut Propagation<'_>, r: ResourceIx, task: Task, because:
         }
         pass.clear_flag(a, ActionFlags::RUNNABLE);
         if pass.m[a].reason.is_none() {
-            pass.m[a].reason = Some(format!("colocation with {}", pass.m.id(because)).into());
+            let text = format!("colocation with {}", pass.m.id(because));
+            if pass.m.wants.trace {
+                let resource = Some(pass.m.id(because).to_owned());
+                pass.m.decisions.actions.insert(a, Cause::Verbatim { text: text.clone(), resource });
+            }
+            pass.m[a].reason = Some(text.into());
         }
         block(pass, a);
         pass.update(a);

@@ -1,7 +1,7 @@
 //! The effects of each kind of relation on a pair of actions `[OR-7.5]`.
 
 use super::propagate::{Changed, Propagation};
-use crate::scheduler::model::{ActionFlags, ActionIx, Kinds, ResourceFlags, Role, Task};
+use crate::scheduler::model::{ActionFlags, ActionIx, Cause, Kinds, ResourceFlags, Role, Task};
 
 impl Propagation<'_> {
     /// Clears a flag of `a` because of `b`, with a soft reason between different resources `[OR-7.5]` `[AC-1.8]`.
@@ -23,6 +23,14 @@ impl Propagation<'_> {
             Some(r) => format!("{word} {} {task}", self.m.text(self.m[r].id)),
             None => format!("{word} {task}"),
         };
+        if self.m.wants.trace {
+            let resource = self.m[b].resource.map(|r| self.m.id(r).to_owned());
+            let cause = match flag {
+                ActionFlags::RUNNABLE => Cause::Unrunnable { resource, task: task.to_owned() },
+                _ => Cause::Verbatim { text: reason.clone(), resource },
+            };
+            self.m.decisions.actions.insert(a, cause);
+        }
         self.m[a].reason = Some(reason.into());
     }
 

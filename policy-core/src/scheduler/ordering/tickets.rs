@@ -3,7 +3,8 @@
 use crate::scheduler::actions::mark_for_fencing;
 use crate::scheduler::config::reference;
 use crate::scheduler::model::{
-    Element, LossPolicy, Model, ResourceFlags, ResourceIx, Role, Score, Symbol, TextMap, Ticket, TicketIx, TicketUse,
+    Cause, Element, LossPolicy, Model, ResourceFlags, ResourceIx, Role, Score, Symbol, TextMap, Ticket, TicketIx,
+    TicketUse,
 };
 use crate::scheduler::placement::explained;
 
@@ -90,8 +91,7 @@ fn depend(m: &mut Model, element: Element, role_attr: &str, r: ResourceIx, ticke
     }
     let name = m[ticket].id;
     for leaf in m.leaves(r) {
-        let label = |m: &Model| format!("ticket {} is not in force", m.text(name));
-        explained(m, leaf, label, |m| lose(m, leaf, role, loss, granted));
+        explained(m, leaf, |m| Cause::Ticket(m.text(name).to_owned()), |m| lose(m, leaf, role, loss, granted));
     }
 }
 

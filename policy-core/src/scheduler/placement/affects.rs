@@ -1,9 +1,9 @@
 //! The effect of a colocation on its dependent, once its primary is placed [PL-12], [CL-5.3], [CL-5.5].
 
 use super::compatible::{compatible, compatible_on, host_node};
-use super::queries::{add_priority, any_available, any_flag, assigned_entry, attribute_for, meta_true, replicas};
 use super::order::sorted_nodes;
 use super::primitive::unassign_fully;
+use super::queries::{add_priority, any_available, any_flag, assigned_entry, attribute_for, meta_true, replicas};
 use crate::scheduler::model::Level;
 use crate::scheduler::model::{
     ColocationIx, Kind, Model, NodeIx, ResourceFlags, ResourceIx, Role, Score, Variant, sym,

@@ -13,8 +13,8 @@
 use rustc_hash::FxHashMap;
 
 use super::colocations::{Side, has_influence, relevant};
-use super::queries::may_ask_host;
 use super::merge::{Merging, compensates, factor_of, merge};
+use super::queries::may_ask_host;
 use crate::scheduler::model::caches::{Chain, Chains};
 use crate::scheduler::model::{ColocationIx, Model, NodeIx, NodeTable, ResourceFlags, ResourceIx, Score, sym};
 

@@ -1,7 +1,7 @@
 //! Finds the instance of one collective that belongs to an instance of another [CL-5.4].
 
-use super::queries::{any_flag, attribute_for, host_of, replicas};
 use super::order::sorted_nodes;
+use super::queries::{any_flag, attribute_for, host_of, replicas};
 use crate::scheduler::model::{Kind, Model, NodeIx, NodeKind, ResourceFlags, ResourceIx, Role, Symbol};
 
 /// The instances of a clone in list order, or the containers of a bundle.

@@ -3,7 +3,7 @@
 use super::{explained, locations};
 use crate::scheduler::actions::create_op;
 use crate::scheduler::model::{
-    ActionIx, Kind, LocationIx, Model, NodeFlags, NodeIx, ProbeMode, ResourceFlags, ResourceIx, Score, Task, sym,
+    ActionIx, Cause, Kind, LocationIx, Model, NodeFlags, NodeIx, ProbeMode, ResourceFlags, ResourceIx, Score, Task, sym,
 };
 use crate::scheduler::status::{causes, fail_count};
 use cib_core::rules::parse_integer;
@@ -36,7 +36,7 @@ pub(crate) fn apply_locations(m: &mut Model) {
         let location = LocationIx::new(at);
         let resource = m[location].resource;
         for (node, score) in m[location].nodes.clone() {
-            m.reason(resource, Some(node), score, |m| format!("constraint {}", m.text(m[location].id)));
+            m.reason(resource, Some(node), score, |m| Cause::Location { id: m.text(m[location].id).to_owned() });
         }
         m.trace(resource, |m| {
             let of = &m[location];
@@ -86,8 +86,8 @@ fn lock_primitive(m: &mut Model, r: ResourceIx) {
         let limit = i64::from(m.options.shutdown_lock_limit_ms / 1000);
         m.recheck_at(m[r].lock_time.saturating_add(limit).saturating_add(1));
     }
-    let label = |m: &Model| format!("locked to {}", m.node_name(home));
-    explained(m, r, label, |m| {
+    let cause = |m: &Model| Cause::ShutdownLock(m.node_name(home).to_owned());
+    explained(m, r, cause, |m| {
         for node in m.nodes_in_order() {
             if node != home {
                 m.adjust(r, Some(node), Score::NEG_INFINITY);
@@ -105,7 +105,7 @@ fn stick(m: &mut Model, r: ResourceIx) {
         && (m.options.symmetric_cluster || resource.table.contains(node))
     {
         m.trace(r, |m| format!("{} on {}: stickiness", m[r].stickiness, m.node_name(node)));
-        m.reason(r, Some(node), m[r].stickiness, |_| "it runs there already".to_owned());
+        m.reason(r, Some(node), m[r].stickiness, |_| Cause::Stickiness);
         m.adjust(r, Some(node), m[r].stickiness);
     }
 }
@@ -119,24 +119,19 @@ fn ban_failed(m: &mut Model, r: ResourceIx, node: NodeIx) {
             ban_failed(m, child, node);
         }
     } else if let Some(target) = reached_threshold(m, r, node) {
-        if m.wants.trace {
-            let (count, _) = fail_count(m, r, node, true, true, None);
-            let cause = causes::exhausted(m, r, node, count);
-            m.trace(target, |m| format!("banned from {}: {cause}", m.node_name(node)));
-            m.reason(target, Some(node), Score::NEG_INFINITY, |_| cause);
-        }
-        m.adjust(target, Some(node), Score::NEG_INFINITY);
+        m.ban(target, Some(node), |m| causes::exhausted(m, r, node));
     }
 }
 
 /// The resource to ban from a node because a primitive's failures there have reached its threshold [PL-9.4] (a).
 #[must_use]
 pub fn reached_threshold(m: &mut Model, r: ResourceIx, node: NodeIx) -> Option<ResourceIx> {
-    let resource = &m[r];
-    if resource.migration_threshold == Score::ZERO
-        || resource.is(ResourceFlags::IGNORE_FAILURE)
-        || clears_failcount(m, r, node)
-    {
+    if clears_failcount(m, r, node) { None } else { banned_by_failures(m, r, node) }
+}
+
+/// Like [`reached_threshold`], but also counts failures that are about to be cleared.
+pub(crate) fn banned_by_failures(m: &mut Model, r: ResourceIx, node: NodeIx) -> Option<ResourceIx> {
+    if m[r].migration_threshold == Score::ZERO || m[r].is(ResourceFlags::IGNORE_FAILURE) {
         return None;
     }
     let (count, _) = fail_count(m, r, node, true, true, None);
@@ -161,8 +156,8 @@ fn ban_unless_exclusive(m: &mut Model, r: ResourceIx, node: NodeIx) {
         let child = m[r].children[at];
         ban_unless_exclusive(m, child, node);
     }
-    let label = |_: &Model| "probed on other nodes only".to_owned();
-    explained(m, r, label, |m| {
+    let cause = |_: &Model| Cause::ExclusiveDiscovery;
+    explained(m, r, cause, |m| {
         if let Some(entry) = m[r].table.get_mut(node)
             && entry.probe != ProbeMode::Exclusive
         {

@@ -8,9 +8,9 @@ use rustc_hash::FxBuildHasher;
 use super::assign_resource;
 use super::colocations::{Side, has_influence, relevant};
 use super::hashing::merge_sort;
-use super::queries::{any_flag, available_with_score, instance_number};
 use super::merge::{Merging, factor_of, merge};
 use super::primitive::unassign;
+use super::queries::{any_flag, available_with_score, instance_number};
 use crate::scheduler::model::{Model, NodeEntry, NodeIx, NodeTable, ResourceFlags, ResourceIx, Score};
 
 /// Colocation scores of instances on their current nodes; nothing they depend on changes while instances are sorted.

@@ -3,15 +3,15 @@
 use super::affects::apply;
 use super::assign_resource;
 use super::colocations::{Side, relevant};
-use super::queries::{any_available, available_with_score};
 use super::merge::incorporate;
 use super::order::best_nodes;
+use super::queries::{any_available, available_with_score};
 use super::scores::{print_one, print_utilization};
-use super::utilization::{ban_insufficient, charge};
 use super::trace;
+use super::utilization::{ban_insufficient, charge};
 use crate::scheduler::model::{
-    ActionFlags, ActionKey, Assigned, ColocationIx, Kind, Model, NodeFlags, NodeIx, PlacementStrategy, QuorumPolicy,
-    ResourceFlags, ResourceIx, Role, Score, Task,
+    ActionFlags, ActionKey, Assigned, Cause, ColocationIx, Kind, Model, NodeFlags, NodeIx, PlacementStrategy,
+    QuorumPolicy, ResourceFlags, ResourceIx, Role, Score, Task,
 };
 
 /// Assigns a primitive [PL-15]. Returns its node.
@@ -49,36 +49,14 @@ fn apply_colocations(m: &mut Model, r: ResourceIx) {
     for mandatory in [true, false] {
         for &c in &this_with {
             if m[c].score.is_mandatory() == mandatory {
-                trace::explained_by(m, r, |m| (described(m, c), in_words(m, c)), |m| follow(m, r, c));
+                trace::colocation(m, r, c, Side::ThisWith, |m| follow(m, r, c));
             }
         }
         for &c in &with_this {
             if m[c].score.is_mandatory() == mandatory {
-                let texts = |m: &Model| {
-                    let sake = format!("for the sake of {}", m.id(m[c].dependent));
-                    (format!("{}, {sake}", m.text(m[c].id)), sake)
-                };
-                trace::explained_by(m, r, texts, |m| incorporate(m, c, r));
+                trace::colocation(m, r, c, Side::WithThis, |m| incorporate(m, c, r));
             }
         }
-    }
-}
-
-/// A description of a colocation from the view of its dependent.
-fn described(m: &Model, c: ColocationIx) -> String {
-    let colocation = &m[c];
-    let place = m.assigned_location(colocation.primary).map_or("nowhere", |node| m.node_name(node));
-    format!("{}, with {} (on {place})", m.text(colocation.id), m.id(colocation.primary))
-}
-
-/// The same for people: implicit colocations, such as those of a group, are described without their id.
-fn in_words(m: &Model, c: ColocationIx) -> String {
-    let colocation = &m[c];
-    let place = m.assigned_location(colocation.primary).map_or("nowhere", |node| m.node_name(node));
-    let primary = m.id(colocation.primary);
-    match m.text(colocation.id) {
-        id if id.starts_with('#') => format!("it belongs to {primary} (on {place})"),
-        id => format!("constraint {id}, with {primary} (on {place})"),
     }
 }
 
@@ -128,8 +106,7 @@ fn place(m: &mut Model, r: ResourceIx, preferred: Option<NodeIx>, stop_if_fail: 
 /// Chooses the best node [PL-16.1].
 fn choose(m: &mut Model, r: ResourceIx, mut preferred: Option<NodeIx>, stop_if_fail: bool) {
     if m.options.placement != PlacementStrategy::Default {
-        let label = |_: &Model| "too little capacity".to_owned();
-        let capable = trace::explained(m, r, label, |m| ban_insufficient(m, r));
+        let capable = trace::explained(m, r, |_| Cause::Capacity, |m| ban_insufficient(m, r));
         preferred = preferred.or(capable);
     }
     if !m[r].is(ResourceFlags::UNASSIGNED) {

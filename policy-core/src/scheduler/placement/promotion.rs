@@ -6,8 +6,8 @@ use rustc_hash::FxBuildHasher;
 use super::affects::apply;
 use super::colocations::{Side, has_influence, relevant};
 use super::instances::sort_for_promotion;
-use super::queries::{add_priority, available_with_guest, host_of, launcher_of};
 use super::merge::{Merging, factor_of, merge};
+use super::queries::{add_priority, available_with_guest, host_of, launcher_of};
 use super::scores::print_promotion;
 use crate::scheduler::model::{
     ColocationIx, Level, LocationIx, Model, NodeIx, QuorumPolicy, ResourceFlags, ResourceIx, Role, Score, base_name,

@@ -1,31 +1,50 @@
 //! Records how the steps of placement change a resource's scores, for [`crate::Schedule::explain`]. Has no cost unless
 //! a trace is wanted.
 
-use crate::scheduler::model::{Model, NodeIx, NodeTable, ResourceIx, Score};
+use super::colocations::Side;
+use crate::scheduler::model::{Cause, ColocationIx, Model, NodeIx, NodeTable, ResourceIx, Score};
 
 /// The most nodes that one line names.
 const NODES: usize = 6;
 
-/// Carries out a step, and if a trace is wanted, records its effect on the resource's scores under a label.
+/// Carries out a step, and if a trace is wanted, records its effect on the resource's scores.
 pub(crate) fn explained<T>(
     m: &mut Model,
     r: ResourceIx,
-    label: impl FnOnce(&Model) -> String,
+    cause: impl FnOnce(&Model) -> Cause,
     step: impl FnOnce(&mut Model) -> T,
 ) -> T {
-    let both = |m: &Model| {
-        let label = label(m);
-        (label.clone(), label)
+    let describe = |m: &mut Model| {
+        let cause = cause(m);
+        (cause.to_string(), cause)
     };
-    explained_by(m, r, both, step)
+    explained_by(m, r, describe, step)
 }
 
-/// The same with two texts: the label of its line, and the cause in words for
-/// [`Reason`](crate::scheduler::model::Reason).
-pub(super) fn explained_by<T>(
+/// Like [`explained`], for a step that applies one side of a colocation.
+pub(super) fn colocation(m: &mut Model, r: ResourceIx, c: ColocationIx, side: Side, step: impl FnOnce(&mut Model)) {
+    let describe = |m: &mut Model| {
+        m.decisions.colocations.push((r, m[c].id));
+        let (id, primary) = (m.text(m[c].id).to_owned(), m.id(m[c].primary).to_owned());
+        if side == Side::WithThis {
+            let cause = Cause::Dependent(m.id(m[c].dependent).to_owned());
+            return (format!("{id}, {cause}"), cause);
+        }
+        let node = m.assigned_location(m[c].primary).map(|node| m.node_name(node).to_owned());
+        let label = format!("{id}, with {primary} (on {})", node.as_deref().unwrap_or("nowhere"));
+        match id.starts_with('#') {
+            true => (label, Cause::ImplicitColocation { primary, node }),
+            false => (label, Cause::Colocation { id, primary, node }),
+        }
+    };
+    explained_by(m, r, describe, step);
+}
+
+/// If the step changes a score, `describe` gives the label of its line in the trace, and the cause.
+fn explained_by<T>(
     m: &mut Model,
     r: ResourceIx,
-    texts: impl FnOnce(&Model) -> (String, String),
+    describe: impl FnOnce(&mut Model) -> (String, Cause),
     step: impl FnOnce(&mut Model) -> T,
 ) -> T {
     if !m.wants.trace {
@@ -34,7 +53,7 @@ pub(super) fn explained_by<T>(
     let before = m[r].table.clone();
     let result = step(m);
     if let Some(effect) = difference(m, &before, &m[r].table) {
-        let (label, cause) = texts(m);
+        let (label, cause) = describe(m);
         m.trace(r, |_| format!("{label}: {effect}"));
         for node in m.nodes_in_order() {
             let (old, new) = (before.score(node).unwrap_or(Score::ZERO), m[r].table.score(node));
@@ -89,11 +108,12 @@ pub(super) fn tie(m: &mut Model, r: ResourceIx, nodes: &[(NodeIx, Score)], chose
         return;
     }
     let why = if Some(chosen) == home {
-        "it is there already"
+        Cause::TieByCurrentNode
     } else if equal.iter().any(|&node| node != chosen && m[node].assigned == m[chosen].assigned) {
-        "of those with the fewest resources, the first by name"
+        Cause::TieByName
     } else {
-        "it has the fewest resources so far"
+        Cause::TieByLoad
     };
     m.trace(r, |m| format!("{} of {} equal nodes: {why}", m.node_name(chosen), equal.len()));
+    m.decisions.ties.insert(r, why);
 }

@@ -7,8 +7,8 @@ use rustc_hash::FxBuildHasher;
 
 use super::affects::{Affects, affects};
 use super::colocations::{Side, relevant};
-use super::queries::{available_with_score, replicas};
 use super::order::iteration_order;
+use super::queries::{available_with_score, replicas};
 use crate::scheduler::model::{ColocationIx, Kind, Model, Node, NodeIx, ResourceFlags, ResourceIx, Score, Symbol};
 
 /// Names and amounts needed together.

@@ -1,6 +1,8 @@
 //! Where resources are active [ST-13].
 
-use crate::scheduler::model::{Kind, Model, MultipleActive, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Score};
+use crate::scheduler::model::{
+    Cause, Kind, Model, MultipleActive, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Score,
+};
 
 /// Adds a node to the active nodes of a resource [ST-13.1].
 pub(super) fn add(m: &mut Model, r: ResourceIx, node: NodeIx, failed: bool) {
@@ -18,7 +20,7 @@ pub(super) fn add(m: &mut Model, r: ResourceIx, node: NodeIx, failed: bool) {
     }
     if !m[r].is(ResourceFlags::MANAGED) {
         m.trace(r, |m| format!("{} on {}: active there and not managed", Score::INFINITY, m.node_name(node)));
-        m.reason(r, Some(node), Score::INFINITY, |_| "it runs there, and is not managed".to_owned());
+        m.reason(r, Some(node), Score::INFINITY, |_| Cause::ActiveUnmanaged);
         m.adjust(r, Some(node), Score::INFINITY);
         let mut at = m[r].parent;
         while let Some(parent) = at {

@@ -3,8 +3,8 @@
 use super::{active, causes, digest, fail_count, migration, seconds};
 use crate::scheduler::actions::{OnFail, can_be_fenced, clear_failcount, create_op, failure_response};
 use crate::scheduler::model::{
-    DeferredCheck, EntryIx, FailedAction, Level, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Score,
-    Symbol, Task,
+    Cause, DeferredCheck, EntryIx, FailedAction, Level, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role,
+    Score, Symbol, Task,
 };
 
 /// Execution status, as recorded or as remapped [ST-1.2].
@@ -389,8 +389,10 @@ fn failed_otherwise(m: &mut Model, case: &Case, accumulated: &mut Accumulated) {
         status::ERROR_FATAL => {
             let text = format!("Preventing {} from restarting anywhere because of fatal failure", m.id(whole));
             m.tell(Level::Error, text);
-            let cause = causes::failure(m, case.r, case.entry);
-            ban(m, whole, None, &format!("on {} {cause}, which rules out every node", m.node_name(case.node)));
+            m.ban(whole, None, |m| Cause::Fatal {
+                node: m.node_name(case.node).to_owned(),
+                failure: causes::failure(m, case.r, case.entry).into(),
+            });
         }
         _ => {}
     }
@@ -398,15 +400,7 @@ fn failed_otherwise(m: &mut Model, case: &Case, accumulated: &mut Accumulated) {
 
 /// Bans a resource from the node of a failure.
 fn ban_for(m: &mut Model, r: ResourceIx, case: &Case) {
-    let cause = if m.wants.trace { causes::failure(m, case.r, case.entry) } else { String::new() };
-    ban(m, r, Some(case.node), &cause);
-}
-
-/// Bans a resource from one or all nodes.
-pub(super) fn ban(m: &mut Model, r: ResourceIx, node: Option<NodeIx>, why: &str) {
-    m.trace(r, |m| format!("banned from {}: {why}", node.map_or("all nodes", |n| m.node_name(n))));
-    m.reason(r, node, Score::NEG_INFINITY, |_| why.to_owned());
-    m.adjust(r, node, Score::NEG_INFINITY);
+    m.ban(r, Some(case.node), |m| causes::failure(m, case.r, case.entry));
 }
 
 /// The common part of a failure.
@@ -447,12 +441,9 @@ fn failure(m: &mut Model, case: &Case, (response, role_after): (OnFail, Role), a
         let clone = m[top].kind() == crate::scheduler::model::Kind::Clone && m.is_anonymous(top);
         let whole = if m[r].parent.is_some() && clone { top } else { r };
         m.trace(whole, |_| "banned from all nodes: on-fail=stop".to_owned());
-        m.reason(whole, None, Score::NEG_INFINITY, |m| {
-            format!(
-                "on {} {}, and it is to stay stopped (on-fail=stop)",
-                m.node_name(node),
-                causes::failure(m, r, case.entry)
-            )
+        m.reason(whole, None, Score::NEG_INFINITY, |m| Cause::OnFailStop {
+            node: m.node_name(node).to_owned(),
+            failure: causes::failure(m, r, case.entry).into(),
         });
         m.ban_everywhere(whole);
     }

@@ -1,7 +1,7 @@
 //! Fail counts [ST-15].
 
 use super::seconds;
-use crate::scheduler::model::{EntryIx, Kind, Model, NodeIx, OpIx, ResourceFlags, ResourceIx, Score, base_name};
+use crate::scheduler::model::{EntryIx, Model, NodeIx, OpIx, ResourceFlags, ResourceIx, Score, base_name};
 use cib_core::rules::parse_integer;
 use rustc_hash::FxHashMap;
 
@@ -168,23 +168,6 @@ fn is_failure_of(m: &Model, op: OpIx, entry: EntryIx, base: &str) -> bool {
         return true;
     }
     id == format!("{base}_{}_{}", task.text(&m.symbols), entry.interval_ms) && entry.rc.unwrap_or(0) != entry.expected
-}
-
-impl Model {
-    /// The resource to keep away from a node because its migration threshold was reached there [ST-15.4]: itself, or
-    /// its outermost ancestor if it is not unique.
-    pub fn threshold_reached(&mut self, r: ResourceIx, node: NodeIx) -> Option<ResourceIx> {
-        let threshold = self[r].migration_threshold;
-        if threshold.value() == 0 || self[r].is(ResourceFlags::IGNORE_FAILURE) || self[r].kind() != Kind::Primitive {
-            return None;
-        }
-        let (count, _) = fail_count(self, r, node, true, true, None);
-        if count.value() <= 0 || threshold.value() > count.value() {
-            return None;
-        }
-        let whole = if self[r].is(ResourceFlags::UNIQUE) { r } else { self.top(r) };
-        Some(whole)
-    }
 }
 
 #[cfg(test)]

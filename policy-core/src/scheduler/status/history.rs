@@ -3,7 +3,8 @@
 use super::{Status, active, entry, find, order};
 use crate::scheduler::actions::{OnFail, create, create_op, find_exact, mark_for_fencing};
 use crate::scheduler::model::{
-    ActionFlags, ActionKey, EntryIx, HistoryIx, Level, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Task,
+    ActionFlags, ActionKey, Cause, EntryIx, HistoryIx, Level, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx,
+    Role, Task,
 };
 
 /// Reads one `lrm_resource`, and returns its resource.
@@ -214,7 +215,7 @@ fn respond(m: &mut Model, status: &mut Status<'_>, r: ResourceIx, node: NodeIx, 
             m[r].flags.remove(ResourceFlags::MANAGED);
             m[r].flags.insert(ResourceFlags::BLOCKED);
         }
-        OnFail::Ban => entry::ban(m, r, Some(node), "failed there, on-fail=migrate"),
+        OnFail::Ban => m.ban(r, Some(node), |_| Cause::OnFailMigrate),
         OnFail::Stop => m[r].next_role = Role::Stopped,
         OnFail::Restart => {
             if is_active {

@@ -11,7 +11,7 @@ pub use summary::Summary;
 pub(super) use summary::feature_set;
 
 use super::scope::{Scope, View};
-use super::{Display, attributes, differing, warnings, failures, grouped, nodes, resources, text::Report};
+use super::{Display, attributes, failures, grouped, nodes, resources, text::Report, warnings};
 use crate::scheduler::config::constraints;
 use crate::scheduler::model::{Document, Model};
 
@@ -97,12 +97,6 @@ impl Monitor {
             self.select_one(word, on).ok_or_else(|| UnknownSection { name: word.to_owned() })?;
         }
         Ok(())
-    }
-
-    /// As [`Self::select_sections`], with the error as text.
-    #[deprecated(note = "use `select_sections`, which has a typed error")]
-    pub fn select(&mut self, words: &str, on: bool) -> Result<(), String> {
-        self.select_sections(words, on).map_err(|error| error.name)
     }
 
     fn select_one(&mut self, word: &str, on: bool) -> Option<()> {
@@ -198,9 +192,7 @@ pub fn monitor_of(m: &mut Model, cib: &Document, what: &Monitor, scope: &Scope, 
         }
     }
     if what.nodes {
-        warnings::section(m, view, &mut printed, report);
-        differing::section(m, view, &mut printed, report);
-        super::excluded::section(m, view, &mut printed, report);
+        warnings::sections(m, view, &mut printed, report);
     }
     if what.resources && (!view.by_node || view.inactive || report.elements().is_some()) {
         blank(&mut printed, report);
