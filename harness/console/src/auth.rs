@@ -396,8 +396,8 @@ mod tests {
 
     #[test]
     fn a_password_file_is_for_its_owner_alone() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("passwords");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("passwords");
         let read = |text: &str, mode: u32| {
             std::fs::write(&path, text).unwrap();
             std::fs::set_permissions(&path, std::fs::Permissions::from_mode(mode)).unwrap();

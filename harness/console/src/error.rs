@@ -21,13 +21,13 @@ pub(super) enum AccessError {
     NoChecker { program: &'static str },
     #[error("{path}: {error}")]
     Read { path: PathBuf, error: io::Error },
-    #[error("{path}: others may read it; 'chmod 600 {path}' changes that")]
+    #[error("{path}: others may read it; run 'chmod 600 {path}'")]
     NotPrivate { path: PathBuf },
     #[error("{path}, line {number}: write NAME:PASSWORD, the password with at least {SHORTEST} characters")]
     InvalidLine { path: PathBuf, number: usize },
-    #[error("{path}: it has no line NAME:PASSWORD")]
+    #[error("{path}: no NAME:PASSWORD line found")]
     NoPasswords { path: PathBuf },
-    #[error("'{name}' is to read only, but there is no such person or group")]
+    #[error("cannot make '{name}' read-only: no such user or group")]
     UnknownUser { name: String },
 }
 
@@ -48,8 +48,8 @@ pub(super) enum SourceError {
     NoNode,
     #[error("cannot start a thread: {0}. Restart the console")]
     Thread(io::Error),
-    #[error("only a ring runs there, no whole node")]
+    #[error("the socket belongs to a ring member, not to a full node")]
     RingOnly,
-    #[error("{path}: it holds no configuration that can be read")]
+    #[error("{path}: no readable configuration found")]
     NoConfiguration { path: PathBuf },
 }

@@ -76,12 +76,12 @@ pub struct Console {
 
 impl Console {
     /// The console of a running cluster, seen through the control socket of one of its nodes: the first that answers,
-    /// and another when that goes.
+    /// and another if that one fails.
     pub fn of_nodes(sockets: impl IntoIterator<Item = PathBuf>) -> Console {
         Console::of(source::Place::Nodes(sockets.into_iter().collect()))
     }
 
-    /// The console of what `crm_report` has collected: an archive or its folder.
+    /// The console of what `crm_report` has collected: an archive or its directory.
     pub fn of_report(path: impl Into<PathBuf>) -> Console {
         Console::of(source::Place::Report(path.into()))
     }
@@ -99,7 +99,7 @@ impl Console {
         }
     }
 
-    /// Where to listen: by default at a free port of 127.0.0.1.
+    /// Sets the address to listen on. The default is a free port of 127.0.0.1.
     pub fn listen(self, listen: SocketAddr) -> Console {
         Console { listen, ..self }
     }
@@ -109,9 +109,9 @@ impl Console {
         Console { token: Some(token.into()), ..self }
     }
 
-    /// Lets in people from other machines, too, over TLS: files with the certificate chain and its private key, both
-    /// PEM, and with a line `NAME:PASSWORD` for each person. Only with this or [`for_accounts`](Console::for_accounts)
-    /// the console listens at an address that other machines reach.
+    /// Accepts users from other machines over TLS, with passwords from a file of `NAME:PASSWORD` lines. The certificate
+    /// chain and its private key are PEM files. Listening on an address that other machines reach requires this or
+    /// [`for_accounts`](Console::for_accounts).
     pub fn for_others(
         self,
         certificate: impl Into<PathBuf>,
@@ -121,7 +121,7 @@ impl Console {
         Console { tls: Some((certificate.into(), key.into())), passwords: Some(passwords.into()), ..self }
     }
 
-    /// Lets in the members of this machine's group `haclient`, over TLS, with the passwords of their accounts: files
+    /// Accepts the members of this machine's group `haclient`, over TLS, with the passwords of their accounts: files
     /// with the certificate chain and its private key, both PEM. Their changes are made in their names, so the
     /// cluster's access rules hold. Only root can start such a console.
     pub fn for_accounts(self, certificate: impl Into<PathBuf>, key: impl Into<PathBuf>) -> Console {
@@ -171,7 +171,7 @@ impl Console {
         let tls = self.tls.map(|(chain, key)| Certificate::read(&chain, &key)).transpose().map_err(io::Error::other)?;
         let token = self.token.map_or_else(auth::random, Ok)?;
         if token.len() < 16 || !token.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
-            return invalid("a token has at least 16 characters, letters and digits");
+            return invalid("the token must consist of at least 16 letters and digits");
         }
         let playground = self.place.playground();
         let source = self.place.open().map_err(io::Error::other)?;
@@ -203,13 +203,13 @@ pub struct Running {
 }
 
 impl Running {
-    /// Where it listens.
+    /// Where the console listens.
     #[must_use]
     pub fn address(&self) -> SocketAddr {
         self.address
     }
 
-    /// Its URL, including the access token.
+    /// The console's URL, including the access token.
     #[must_use]
     pub fn url(&self) -> String {
         let scheme = if self.encrypted { "https" } else { "http" };

@@ -116,7 +116,7 @@ async fn answer(
             *locked(&idle) = None;
             let answered = harness_drive::threads::blocking("page", move || site.answer(&asked)).await;
             answered
-                .unwrap_or_else(|_| Reply::text(500, "This page could not be made. The console's terminal says why.\n"))
+                .unwrap_or_else(|_| Reply::text(500, "This page could not be rendered. See the console's log.\n"))
         }
         Err(refused) => refused,
     };
@@ -145,8 +145,8 @@ async fn read(request: Request<Incoming>) -> Result<HttpRequest, Reply> {
     };
     if changes {
         let body = tokio::time::timeout(REQUEST_TIMEOUT, Limited::new(body, LONGEST).collect()).await;
-        let body = body.map_err(|_| Reply::text(408, "The form did not come in time.\n"))?;
-        let body = body.map_err(|_| Reply::text(413, "The form is too long, or did not come to its end.\n"))?;
+        let body = body.map_err(|_| Reply::text(408, "Timed out while receiving the form.\n"))?;
+        let body = body.map_err(|_| Reply::text(413, "The form is too long or incomplete.\n"))?;
         asked.words = pairs(&body.to_bytes());
     }
     Ok(asked)

@@ -20,7 +20,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(5);
 pub(super) enum Place {
     /// The control sockets of nodes of one cluster; the usual one, if there are none.
     Nodes(Vec<PathBuf>),
-    /// What `crm_report` has collected: an archive or its folder.
+    /// What `crm_report` has collected: an archive or its directory.
     Report(PathBuf),
 }
 

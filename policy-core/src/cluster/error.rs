@@ -28,7 +28,7 @@ pub enum ClusterError {
     Unsuitable {
         /// What the call was given.
         given: String,
-        /// What it needs, such as "a promotable clone".
+        /// What the call needs, such as "a promotable clone".
         needed: String,
     },
     /// A name or value has a character that a CIB cannot hold.

@@ -18,7 +18,7 @@ pub(super) fn add_nodes(cib: &mut Document, facts: &[Fact]) -> Result<(), Cluste
             && names.node(name).is_err()
         {
             let is_word = !name.is_empty() && !name.contains(|c: char| c.is_whitespace() || c.is_control());
-            require(is_word, name, "a possible name of a node")?;
+            require(is_word, name, "a valid node name")?;
             names.add_node(cib, name);
         }
     }

@@ -12,46 +12,46 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum Change {
-    /// It does not run, and is started.
+    /// The service does not run, and is started.
     Start {
         /// The service.
         service: String,
         /// The node.
         on: String,
     },
-    /// It is stopped, and not started again.
+    /// The service is stopped, and not started again.
     Stop {
         /// The service.
         service: String,
         /// The node.
         on: String,
     },
-    /// It goes to another node, also after a failure.
+    /// The service goes to another node, also after a failure.
     Move {
         /// The service.
         service: String,
-        /// Where it runs.
+        /// Where the service runs.
         from: String,
-        /// Where it will run.
+        /// Where the service will run.
         to: String,
-        /// Whether it migrates without being stopped (`allow-migrate`).
+        /// Whether the service migrates without being stopped (`allow-migrate`).
         live: bool,
     },
-    /// It is stopped and started where it is, because its parameters have changed or something that it needs restarts.
+    /// The service is restarted in place, because its parameters have changed or something that it needs restarts.
     Restart {
         /// The service.
         service: String,
         /// The node.
         on: String,
     },
-    /// It has failed, and is restarted where it is.
+    /// The service has failed, and is restarted where it is.
     Recover {
         /// The service.
         service: String,
         /// The node.
         on: String,
     },
-    /// It takes new parameters while it runs.
+    /// The service takes new parameters while it runs.
     Reload {
         /// The service.
         service: String,

@@ -65,9 +65,9 @@ impl Places {
 pub struct Shift {
     /// The service.
     pub service: String,
-    /// Its places in the earlier plan.
+    /// The service's places in the earlier plan.
     pub before: Vec<Place>,
-    /// Its places in the later one.
+    /// The service's places in the later plan.
     pub after: Vec<Place>,
 }
 

@@ -27,7 +27,7 @@ pub enum Problem {
     Blocked {
         /// The change.
         change: Change,
-        /// Why it is needed or what it waits for, if that is known.
+        /// Why the change is needed or what it waits for, if that is known.
         reason: Option<String>,
     },
     /// An error or a warning about the configuration, as `crm_verify` gives it.

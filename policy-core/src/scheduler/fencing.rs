@@ -13,11 +13,11 @@ use std::collections::BTreeMap;
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Device {
-    /// Its id in the topology and the history.
+    /// The device's id in the topology and the history.
     pub id: String,
     /// The fence agent.
     pub agent: String,
-    /// Its parameters on this node, with `provides` if the resource has that meta-attribute.
+    /// The device's parameters on this node, with `provides` if the resource has that meta-attribute.
     pub parameters: BTreeMap<String, String>,
 }
 

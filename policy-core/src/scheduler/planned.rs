@@ -14,7 +14,7 @@ pub struct Change {
     pub details: Vec<(&'static str, String)>,
     /// The reason.
     pub reason: Option<String>,
-    /// Whether it is blocked.
+    /// Whether the change is blocked.
     pub blocked: bool,
 }
 

@@ -12,10 +12,10 @@ use cib_core::schema::{self, Invalid, UpgradeError};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum PrepareError {
-    /// It cannot be upgraded to the newest schema.
+    /// The document cannot be upgraded to the newest schema.
     #[error(transparent)]
     Upgrade(#[from] UpgradeError),
-    /// It does not follow the schema that it claims.
+    /// The document does not follow the schema that it claims.
     #[error("The configuration does not follow its schema: {0}")]
     Invalid(Invalid),
 }

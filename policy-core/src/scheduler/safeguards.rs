@@ -54,7 +54,7 @@ fn with_failed_probes(m: &Model) -> BTreeSet<ResourceIx> {
 }
 
 impl Model {
-    /// The same as [`Model::decide_compact`], with the safeguards that the execution of the graph needs.
+    /// Like [`Model::decide_compact`], with the safeguards that the execution of the graph needs.
     pub fn decide_for_execution(&mut self) -> (CompactGraph, Safeguards) {
         let graph = self.decide_compact();
         let is_unprobed = |&n: &NodeIx| self[n].histories.is_empty() && self[n].is(NodeFlags::PROBES_ALLOWED);

@@ -34,7 +34,7 @@ pub enum Error {
     /// The root element is not `cib`.
     #[error("root element is <{0}>, not <cib>")]
     NotACib(String),
-    /// It has a newer feature set than this scheduler.
+    /// The document has a newer feature set than this scheduler.
     #[error("the configuration has feature set {0}, which is newer than that of this release")]
     Newer(String),
 }
@@ -82,7 +82,7 @@ impl Model {
         self.decide_compact().into()
     }
 
-    /// The same as [`Model::decide`], but if thousands of actions wait for each other, this graph needs much less
+    /// Like [`Model::decide`], but if thousands of actions wait for each other, this graph needs much less
     /// memory.
     pub fn decide_compact(&mut self) -> CompactGraph {
         if self.unreadable {

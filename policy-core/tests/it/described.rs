@@ -166,7 +166,7 @@ fn mistakes_are_named() {
         (db().copies("db", 2), "'db' is not a clone"),
         (db().option("no-quorum-polcy", "stop"), "is not a cluster option"),
         (db().option("no-quorum-policy", "halt"), "stop, freeze"),
-        (db().online(""), "name of a node"),
+        (db().online(""), "valid node name"),
     ] {
         let error = cluster.plan(NOW).expect_err(message).to_string();
         assert!(error.contains(message), "{error}");

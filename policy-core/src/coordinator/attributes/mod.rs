@@ -48,7 +48,7 @@ pub enum Output {
     },
     /// Answer a client of [`Attributes::request_and_wait`].
     Answered {
-        /// Its number.
+        /// The request's number.
         ticket: u64,
         /// `false`: the request was not applied in time; a tool then exits with 124.
         in_time: bool,

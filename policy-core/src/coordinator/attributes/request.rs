@@ -48,7 +48,7 @@ impl Update {
         }
     }
 
-    /// The same, dampened by this many milliseconds.
+    /// This update, dampened by this many milliseconds.
     #[must_use]
     pub fn dampened(mut self, delay_ms: u64) -> Self {
         self.delay_ms = Some(delay_ms);
@@ -77,16 +77,16 @@ pub enum Request {
     },
     /// Unset failure attributes ([CT-8.9]).
     ClearFailure {
-        /// Of this resource, or of all.
+        /// The resource, or `None` for all.
         resource: Option<String>,
-        /// Of this operation and interval in milliseconds, or of all.
+        /// The operation and its interval in milliseconds, or `None` for all.
         operation: Option<(String, u64)>,
         /// On this node, or on all.
         node: Option<String>,
     },
     /// Forget a node's values.
     PeerRemove {
-        /// Its name.
+        /// The node's name.
         node: String,
         /// Forget the node, too.
         reap: bool,
@@ -119,9 +119,9 @@ impl Request {
 /// When a request that waits is answered ([CT-8.10]).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum SyncPoint {
-    /// It has been applied on this node.
+    /// The request has been applied on this node.
     Local,
-    /// It has been applied on every node.
+    /// The request has been applied on every node.
     Cluster,
 }
 
@@ -143,7 +143,7 @@ pub enum Message {
     Confirm {
         /// The requesting node.
         to: NodeId,
-        /// Its number for the request.
+        /// The requesting node's number for the request.
         ticket: u64,
     },
     /// A vote, or the answer to one.

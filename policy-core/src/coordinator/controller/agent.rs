@@ -14,7 +14,7 @@ pub type AgentKey = (String, String, String);
 pub struct AgentMeta {
     /// How a change of parameters is applied without a restart.
     pub reload: Reload,
-    /// Its parameters, in the order of the meta-data.
+    /// The agent's parameters, in the order of the meta-data.
     pub parameters: Vec<AgentParameter>,
 }
 
@@ -33,7 +33,7 @@ pub enum Reload {
 /// One parameter of an agent.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct AgentParameter {
-    /// Its name.
+    /// The parameter's name.
     pub name: String,
     /// Marked `unique`.
     pub unique: bool,
@@ -47,7 +47,7 @@ pub struct AgentParameter {
 const SECRET: [&str; 3] = ["password", "passwd", "user"];
 
 impl AgentMeta {
-    /// For an agent with this OCF version, and these actions and parameters. `reload-agent` counts from version 1.1 on,
+    /// Describes an agent by its OCF version, actions and parameters. `reload-agent` counts from version 1.1 on,
     /// `reload` before it.
     pub fn new<'a>(
         ocf_version: Option<&str>,

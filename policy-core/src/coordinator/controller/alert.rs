@@ -8,18 +8,18 @@ use std::time::Duration;
 pub enum Alert {
     /// A node appeared or was lost.
     Node {
-        /// Its name.
+        /// The node's name.
         node: String,
-        /// Its id, unless it is a remote node.
+        /// The node's id, unless it is a remote node.
         id: Option<NodeId>,
-        /// Whether it is a member now.
+        /// Whether the node is a member now.
         member: bool,
     },
     /// A fencing operation ended.
     Fencing(FencingOutcome),
     /// An operation of a resource ended.
     Resource {
-        /// Where it ran.
+        /// Where the operation ran.
         node: String,
         /// The resource.
         resource: String,
@@ -35,14 +35,14 @@ pub enum Alert {
         op_status: i32,
         /// How long it ran, milliseconds.
         exec_ms: u64,
-        /// Its timeout, milliseconds.
+        /// The operation's timeout, milliseconds.
         timeout_ms: u64,
     },
     /// A node attribute was written.
     Attribute {
         /// Whose.
         node: String,
-        /// Its id, unless it is a remote node or unknown.
+        /// The node's id, unless it is a remote node or unknown.
         id: Option<NodeId>,
         /// Name of the attribute.
         name: String,

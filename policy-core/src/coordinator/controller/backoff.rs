@@ -33,7 +33,7 @@ pub struct Repetition {
     /// The action that fails each time, as in `db_start_0 on n1` or `fencing (reboot) of n3`; if none fails, the first
     /// of the plan.
     pub action: String,
-    /// Whether it fails.
+    /// Whether the action fails.
     pub fails: bool,
     /// How many times it was tried without a pause.
     pub times: u32,
@@ -47,7 +47,7 @@ impl fmt::Display for Repetition {
             false => write!(f, "{action} was done {times} times in a row, and each time it had to be done again. ")?,
         }
         f.write_str(
-            "The cluster waits longer and longer before it tries that once more, up to a minute, or until the \
+            "The cluster retries with increasing delays of up to a minute, and at once when the \
             configuration or the membership changes",
         )
     }

@@ -25,7 +25,7 @@ pub enum RemoteCommand {
     Connect {
         /// Host name or address.
         address: String,
-        /// Its port.
+        /// The host's port.
         port: u16,
         /// Another node hands the connection over, and its recurring operations continue.
         take_over: bool,
@@ -45,7 +45,7 @@ pub enum RemoteInput {
         uptime: Duration,
         /// The number that its next operation gets.
         next_call: u32,
-        /// Whether it should start in standby or online, if its host configures that; written as its permanent
+        /// Whether the node should start in standby or online, if its host configures that; written as its permanent
         /// attribute ([CT-7.8]).
         standby: Option<bool>,
     },
@@ -65,7 +65,7 @@ pub enum RemoteInput {
     Report {
         /// The operation.
         operation: Box<Operation>,
-        /// Its result.
+        /// The operation's result.
         report: Report,
     },
 }

@@ -143,7 +143,7 @@ impl Controller {
         self.handle_compact_graph(now, reference, graph.into(), source);
     }
 
-    /// The same with a graph that contains each action only once.
+    /// Like [`Self::handle_graph`], with a graph that contains each action only once.
     pub fn handle_compact_graph(&mut self, now: Duration, reference: u64, graph: CompactGraph, source: &str) {
         if self.schedule.expected == Some(reference) {
             self.timers.remove(&Timer::SchedulerReply);

@@ -22,10 +22,10 @@ const WINDOW: Duration = Duration::from_secs(2);
 /// The state of an elector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Default)]
 pub enum ElectionState {
-    /// It has to vote.
+    /// This node has to vote.
     #[default]
     Start,
-    /// It has voted and counts answers.
+    /// This node has voted and counts answers.
     InProgress,
     /// A better candidate has answered.
     Lost,
@@ -38,7 +38,7 @@ pub enum ElectionState {
 pub struct Ballot {
     /// The node whose vote this is, or is answered.
     pub owner: NodeId,
-    /// Its round.
+    /// The ballot's round.
     pub round: u32,
     /// Age of the voter's process; `None` in an answer.
     pub age: Option<Duration>,
@@ -49,9 +49,9 @@ pub struct Ballot {
 /// The facts about a node that are compared.
 #[derive(Clone, Copy, Debug)]
 pub struct Candidate<'a> {
-    /// Its id.
+    /// The candidate's id.
     pub id: NodeId,
-    /// Its name.
+    /// The candidate's name.
     pub name: &'a str,
     /// Member of the ring with its process in the group.
     pub active: bool,

@@ -9,7 +9,7 @@ use std::time::Duration;
 /// How an action in flight has ended; there are no other ways ([CT-12.1] I5).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ActionEnd {
-    /// Its result arrived.
+    /// The action's result arrived.
     Confirmed,
     /// Nobody answered in time ([CT-5.8]).
     Lost,

@@ -32,12 +32,12 @@ impl Default for Formats {
 }
 
 impl Formats {
-    /// For a node that supports these, in a cluster that was never confirmed for a newer one.
+    /// The formats of a node that supports this range, in a cluster that was never confirmed for a newer one.
     pub fn new(oldest: u32, newest: u32) -> Self {
         Formats { oldest, newest, confirmed: 1 }
     }
 
-    /// The same in a cluster that was confirmed for this format.
+    /// Sets the format for which the cluster was confirmed.
     #[must_use]
     pub fn confirmed(self, format: u32) -> Self {
         Formats { confirmed: format.max(1), ..self }
@@ -64,9 +64,9 @@ impl Formats {
 pub enum Misfit {
     /// The other node does not support the confirmed format.
     TooOld {
-        /// Its newest format.
+        /// The joining node's newest format.
         theirs: u32,
-        /// That of the cluster.
+        /// The cluster's confirmed format.
         confirmed: u32,
     },
     /// This node no longer supports the formats of the other one.

@@ -37,7 +37,7 @@ pub struct Clearing {
 /// Which history to delete ([CT-6.7], [CT-6.9]).
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct Deletion {
-    /// Of this resource; `None`: of all.
+    /// The resource, or `None` for all.
     pub resource: Option<String>,
     /// On this node; `None`: on the receiver.
     pub place: Option<Place>,
@@ -69,7 +69,7 @@ pub enum Message {
         join: u32,
         /// The coordinator is about to leave.
         dc_leaving: bool,
-        /// Its feature set.
+        /// The sender's feature set.
         feature_set: FeatureSet,
     },
     /// A node wants to join, with its version of the CIB.
@@ -89,7 +89,7 @@ pub enum Message {
         accepted: bool,
         /// The coordinator is about to leave.
         dc_leaving: bool,
-        /// Its feature set.
+        /// The sender's feature set.
         feature_set: FeatureSet,
         /// Remote nodes that have been connected.
         remotes: Vec<RemoteNode>,
@@ -109,7 +109,7 @@ pub enum Message {
     Invoke {
         /// The action of the graph.
         action: Box<Action>,
-        /// Its transition key.
+        /// The action's transition key.
         key: String,
         /// Feature set of the graph, recorded in the history.
         feature_set: String,
@@ -144,7 +144,7 @@ pub enum Message {
         resource: String,
         /// On this remote node, or on the receiver itself.
         remote: Option<String>,
-        /// Its agent, for a node that does not know the resource.
+        /// The resource's agent, for a node that does not know the resource.
         agent: Option<Primitive>,
     },
     /// Delete the history of one or all resources ([CT-6.7], [CT-6.9]).

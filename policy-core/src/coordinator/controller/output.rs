@@ -47,18 +47,18 @@ pub enum Output {
         remote: Option<String>,
         /// Number of the operation.
         call: u32,
-        /// Its resource.
+        /// The operation's resource.
         resource: String,
-        /// Its task.
+        /// The operation's task.
         task: String,
-        /// Its interval, milliseconds.
+        /// The operation's interval, milliseconds.
         interval_ms: u64,
     },
     /// Forget a resource in the executor.
     Unregister {
         /// The remote node whose executor knows it; `None`: this node's own.
         remote: Option<String>,
-        /// Its name.
+        /// The resource's name.
         resource: String,
     },
     /// Read the meta-data of an agent; answer with [`Controller::handle_agent`], also if there is none.

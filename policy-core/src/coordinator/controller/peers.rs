@@ -7,9 +7,9 @@ use super::message::NodeId;
 /// Whether a node is a member in the messaging layer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Membership {
-    /// It is in the current view.
+    /// The node is in the current view.
     Member,
-    /// It was a member, but is not any more.
+    /// The node was a member, but is not any more.
     Lost,
 }
 
@@ -53,13 +53,13 @@ pub enum JoinPhase {
 /// One node.
 #[derive(Clone, Debug)]
 pub struct Peer {
-    /// Its id.
+    /// The node's id.
     pub id: NodeId,
-    /// Its name.
+    /// The node's name.
     pub name: String,
     /// Membership; `None` until it was ever seen.
     pub state: Option<Membership>,
-    /// Its controller is in the group.
+    /// The node's controller is in the group.
     pub online: bool,
     /// Epoch second when it became a member; 0 if it is not one; 1 for a member whose controller has left.
     pub when_member: u64,

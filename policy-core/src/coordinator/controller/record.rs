@@ -16,11 +16,11 @@ pub mod op_status {
     pub const DONE: i32 = 0;
     /// Cancelled before its end.
     pub const CANCELLED: i32 = 1;
-    /// It took too long.
+    /// The operation took too long.
     pub const TIMEOUT: i32 = 2;
     /// The agent cannot do this.
     pub const NOT_SUPPORTED: i32 = 3;
-    /// It failed.
+    /// The operation failed.
     pub const ERROR: i32 = 4;
     /// No agent of that name.
     pub const NOT_INSTALLED: i32 = 7;

@@ -14,9 +14,9 @@ const GRACE: Duration = Duration::from_secs(20);
 /// The data about a remote node that all controllers have.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub struct RemoteNode {
-    /// Its name, which is also its id in the CIB.
+    /// The node's name, which is also its id in the CIB.
     pub name: String,
-    /// Its executor is connected.
+    /// The node's executor is connected.
     pub member: bool,
     /// The cluster node that holds, or held, the connection.
     pub host: Option<NodeId>,

@@ -26,7 +26,7 @@ impl Action {
         }
     }
 
-    /// The same for a node with this name and XML id.
+    /// Assigns the action to the node with this name and XML id.
     #[must_use]
     pub fn on(mut self, name: &str, uuid: &str) -> Self {
         self.element.node = Some(Place { name: name.to_owned(), uuid: uuid.to_owned() });
@@ -69,12 +69,12 @@ impl Action {
         self.meta_number("interval").unwrap_or(0).max(0) as u64
     }
 
-    /// Whether its result is not awaited.
+    /// Whether the action's result is not awaited.
     pub fn no_wait(&self) -> bool {
         self.meta("op_no_wait") == Some("true")
     }
 
-    /// Whether it moves a resource from one node to another.
+    /// Whether the action moves a resource from one node to another.
     pub fn is_migration(&self) -> bool {
         matches!(self.element.operation.as_str(), "migrate_to" | "migrate_from")
     }

@@ -20,7 +20,7 @@ pub enum LoadMode {
 /// The limit that one node has announced.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NodeLimit {
-    /// Its load.
+    /// The node's load.
     pub mode: LoadMode,
     /// The jobs that it accepts without load.
     pub max: usize,

@@ -72,7 +72,7 @@ pub enum Progress {
     Pending,
     /// Nothing to start and nothing awaited.
     Complete,
-    /// As complete, but some actions could never start, although nothing was aborted.
+    /// The transition has ended, but some actions could never start, although nothing was aborted.
     Terminated,
 }
 
@@ -185,7 +185,7 @@ impl Transition {
         Transition::of(graph.into())
     }
 
-    /// The same from a graph that contains each action only once.
+    /// Creates a transition from a graph that contains each action only once.
     pub fn of(graph: CompactGraph) -> Self {
         let by_action: BTreeMap<u32, usize> = (0..graph.count()).map(|i| (graph.step(i).0.element.id, i)).collect();
         let mut followers = vec![Vec::new(); graph.count()];
@@ -298,7 +298,7 @@ impl Transition {
         self.tally
     }
 
-    /// Why it was aborted, if it was.
+    /// Why the transition was aborted, if it was.
     pub fn reason(&self) -> Option<&str> {
         self.reason.as_deref()
     }

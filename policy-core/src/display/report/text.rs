@@ -31,9 +31,9 @@ pub fn printable(text: &str) -> Cow<'_, str> {
 /// A piece of output.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Chunk {
-    /// For standard output.
+    /// Text for standard output.
     Out(String),
-    /// For standard error.
+    /// Text for standard error.
     Err(String),
 }
 

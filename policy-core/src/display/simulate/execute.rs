@@ -32,7 +32,7 @@ pub fn execute(copy: &mut Copy<'_>, model: &Model, graph: &Graph, failures: &[Fa
     run(copy, model, graph, failures, report)
 }
 
-/// The same with a graph that contains each action only once.
+/// Like [`execute`], with a graph that contains each action only once.
 pub fn execute_compact(
     copy: &mut Copy<'_>,
     model: &Model,

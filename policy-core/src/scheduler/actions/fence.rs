@@ -13,7 +13,7 @@ use crate::scheduler::model::{
 pub struct Fencing<'a> {
     /// `on`, `off` or `reboot`; the option `fencing-action` if none.
     pub operation: Option<Symbol>,
-    /// Whether it is required.
+    /// Whether the action is required.
     pub required: bool,
     /// The reason, unless the action already has one.
     pub reason: Option<&'a str>,

@@ -11,7 +11,7 @@ pub fn build(m: &mut Model) -> Graph {
     build_compact(m).into()
 }
 
-/// The same with each action written once.
+/// Builds the transition graph, with each action written once.
 pub fn build_compact(m: &mut Model) -> CompactGraph {
     let mut builder = Builder { graph: CompactGraph { header: header(m), ..CompactGraph::default() } };
     for at in 0..m.top.len() {

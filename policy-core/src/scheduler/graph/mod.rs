@@ -119,7 +119,7 @@ pub struct Element {
     pub key: String,
     /// The scheduler's own key, where it differs from `key`.
     pub internal_key: Option<String>,
-    /// Where it is executed.
+    /// Where the action is executed.
     pub node: Option<Place>,
     /// Cluster node that holds the connection to a remote or guest node `[AC-14.4]`.
     pub router: Option<String>,

@@ -56,7 +56,7 @@ pub struct PlannedChange {
     pub details: BTreeMap<String, String>,
     /// The reason.
     pub reason: Option<String>,
-    /// Whether it is blocked.
+    /// Whether the change is blocked.
     pub blocked: bool,
 }
 
@@ -70,7 +70,7 @@ pub struct NodeScore {
     pub node: Option<String>,
     /// The score; ±1,000,000 is infinity.
     pub score: i64,
-    /// Whether it decides which instance is promoted, not where the resource runs.
+    /// Whether the score decides which instance is promoted, not where the resource runs.
     pub promotion: bool,
 }
 

@@ -11,30 +11,30 @@ pub enum Needs {
     Nothing,
     /// Quorum.
     Quorum,
-    /// That all nodes that need fencing were fenced (and quorum).
+    /// Quorum, and the fencing of all nodes that need it.
     Fencing,
 }
 
 /// An action that may have to be executed [AC-1.3].
 #[derive(Clone, Debug)]
 pub struct Action {
-    /// Its key.
+    /// The action's key.
     pub key: ActionKey,
-    /// Its task; differs from the key's task for `cancel`.
+    /// The action's task; differs from the key's task for `cancel`.
     pub task: Task,
-    /// Its resource.
+    /// The action's resource.
     pub resource: Option<ResourceIx>,
-    /// Its node.
+    /// The action's node.
     pub node: Option<NodeIx>,
-    /// Its configuration.
+    /// The action's configuration.
     pub op: Option<OpIx>,
-    /// Its meta-attributes, printed as `CRM_meta_*`.
+    /// The action's meta-attributes, printed as `CRM_meta_*`.
     pub meta: TextMap,
     /// Instance attributes of its configuration, evaluated for the node.
     pub extra: Option<Arc<TextMap>>,
-    /// Its requirement.
+    /// The action's requirement.
     pub needs: Needs,
-    /// Why it is executed, or not.
+    /// Why the action is executed, or not.
     pub reason: Option<Box<str>>,
     /// For `cancel`: the cancelled operation.
     pub cancelled: Option<Task>,
@@ -76,21 +76,21 @@ impl Action {
         }
     }
 
-    /// Whether it need not be executed.
+    /// Whether the action need not be executed.
     #[must_use]
     #[inline]
     pub fn optional(&self) -> bool {
         self.flags.has(ActionFlags::OPTIONAL)
     }
 
-    /// Whether it has to be executed.
+    /// Whether the action has to be executed.
     #[must_use]
     #[inline]
     pub fn required(&self) -> bool {
         !self.optional()
     }
 
-    /// Whether it can be executed.
+    /// Whether the action can be executed.
     #[must_use]
     #[inline]
     pub fn runnable(&self) -> bool {
@@ -121,6 +121,6 @@ pub struct Input {
 pub struct Relation {
     /// The later action.
     pub then: ActionIx,
-    /// Its original kinds.
+    /// The relation's original kinds.
     pub kinds: Kinds,
 }

@@ -40,11 +40,11 @@ impl Match {
 /// Calculated digests of one operation on one node.
 #[derive(Clone, Debug)]
 pub struct Record {
-    /// Over all parameters.
+    /// The digest of all parameters.
     pub all: String,
-    /// Over the parameters that need a restart, if the first entry listed them.
+    /// The digest of the parameters that need a restart, if the first entry listed them.
     pub restart: Option<String>,
-    /// Over the parameters that are not private, if asked for.
+    /// The digest of the parameters that are not private, if asked for.
     pub secure: Option<String>,
     /// The last result.
     pub result: Match,

@@ -5,7 +5,7 @@ use super::{ActionIx, ActionKey, Kinds, NodeIx, ProbeMode, ResourceIx, Role, Sco
 /// A location constraint as it applies to one resource [PL-6].
 #[derive(Clone, Debug)]
 pub struct Location {
-    /// Its id.
+    /// The constraint's id.
     pub id: Symbol,
     /// The resource.
     pub resource: ResourceIx,
@@ -20,7 +20,7 @@ pub struct Location {
 /// A colocation [PL-10.1].
 #[derive(Clone, Debug)]
 pub struct Colocation {
-    /// Its id.
+    /// The constraint's id.
     pub id: Symbol,
     /// The resource that follows.
     pub dependent: ResourceIx,
@@ -97,7 +97,7 @@ pub struct Order {
 /// A ticket [ST-5.6].
 #[derive(Clone, Debug)]
 pub struct Ticket {
-    /// Its id.
+    /// The ticket's id.
     pub id: Symbol,
     /// Resources that depend on it may run.
     pub granted: bool,

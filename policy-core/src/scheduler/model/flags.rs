@@ -147,7 +147,7 @@ flag_set! {
         ASSIGNING,
         /// Guard against merging node tables in a cycle.
         MERGING,
-        /// Its preferences are part of a chain that is summed up.
+        /// The resource's preferences are part of a chain that is summed up.
         CHAINED,
         /// Visited while looking for a cycle among resources.
         DETECT_LOOP,

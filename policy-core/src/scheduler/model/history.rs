@@ -22,12 +22,12 @@ pub struct History {
     pub lock: i64,
     /// The element in the document that was read.
     pub element: Element,
-    /// Its entries in document order, in [`super::Model::entries`].
+    /// The history's entries in document order, in [`super::Model::entries`].
     pub entries: Range<u32>,
 }
 
 impl History {
-    /// Its entries in document order.
+    /// The history's entries in document order.
     pub fn entries(&self) -> impl DoubleEndedIterator<Item = EntryIx> + use<> {
         self.entries.clone().map(|at| EntryIx::new(at as usize))
     }
@@ -47,7 +47,7 @@ pub struct TransitionKey {
 /// One recorded operation: an `lrm_rsc_op` [ST-10].
 #[derive(Clone, Debug)]
 pub struct Entry {
-    /// Its history.
+    /// The history that contains this entry.
     pub history: HistoryIx,
     /// The element in the document that was read.
     pub element: Element,

@@ -101,7 +101,7 @@ pub enum ScoreLine {
     Promotion {
         /// The instance.
         instance: ResourceIx,
-        /// Its assigned node.
+        /// The instance's assigned node.
         node: Option<NodeIx>,
         /// The score.
         score: Score,

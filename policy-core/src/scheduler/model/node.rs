@@ -19,13 +19,13 @@ pub enum NodeKind {
 /// A node, whose record is shared by all tables [ST-2.1].
 #[derive(Clone, Debug)]
 pub struct Node {
-    /// Its id, the ring's number or a remote node's name.
+    /// The node's id, the ring's number or a remote node's name.
     pub id: Symbol,
-    /// Its name.
+    /// The node's name.
     pub name: Symbol,
-    /// Its kind.
+    /// The node's kind.
     pub kind: NodeKind,
-    /// Its state.
+    /// The node's state.
     pub flags: NodeFlags,
     /// Base score and probe mode, with which new rows of node tables start [PL-5.1].
     pub base: NodeEntry,
@@ -72,14 +72,14 @@ impl Node {
         self.flags.has(flags)
     }
 
-    /// Whether it may run actions.
+    /// Whether the node may run actions.
     #[must_use]
     #[inline]
     pub fn online(&self) -> bool {
         self.flags.has(NodeFlags::ONLINE)
     }
 
-    /// Whether it must be fenced before its resources are recovered.
+    /// Whether the node must be fenced before its resources are recovered.
     #[must_use]
     #[inline]
     pub fn unclean(&self) -> bool {

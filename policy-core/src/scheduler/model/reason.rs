@@ -110,7 +110,7 @@ pub enum Cause {
     NodeMaintenance,
 
     // Why a resource is unmanaged.
-    #[error("it is blocked after a failure; mend it, then clean it up")]
+    #[error("it is blocked after a failure; fix it, then clean it up")]
     Blocked,
     #[error("maintenance is on")]
     Maintenance,
@@ -132,7 +132,7 @@ pub enum Cause {
     AwaitsQuorum,
     #[error("'{}{task}' cannot be done", resource.as_ref().map_or(String::new(), |id| format!("{id} ")))]
     Unrunnable { resource: Option<String>, task: String },
-    #[error("something that it needs cannot be had")]
+    #[error("something that it needs is unavailable")]
     UnknownPrerequisite,
 
     /// A text to show as it is, such as Pacemaker's reason for an action, and the resource that it names.

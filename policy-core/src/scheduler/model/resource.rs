@@ -157,11 +157,11 @@ pub struct Assigned {
 /// A resource: primitive or collective [ST-2.2].
 #[derive(Clone, Debug)]
 pub struct Resource {
-    /// Its id; instances have their number after a colon.
+    /// The resource's id; instances have their number after a colon.
     pub id: Symbol,
     /// The id of the configured element.
     pub xml_id: Symbol,
-    /// Its name in the history, if that differs.
+    /// The resource's name in the history, if that differs.
     pub history_id: Option<Symbol>,
     /// The configured element in [`super::Model::config`].
     pub element: Element,
@@ -189,7 +189,7 @@ pub struct Resource {
     pub meta: TextMap,
     /// The capacity that it needs from its node.
     pub utilization: Vec<(Symbol, String)>,
-    /// Its operations, in [`super::Model::ops`].
+    /// The resource's operations, in [`super::Model::ops`].
     pub ops: Range<u32>,
     /// `priority`; overwritten for promotable instances [CL-7].
     pub priority: i32,
@@ -207,13 +207,13 @@ pub struct Resource {
     pub multiple_active: MultipleActive,
     /// `target-role`, if it has an effect.
     pub target_role: Option<Role>,
-    /// Its current role according to the history (primitives).
+    /// The resource's current role according to the history (primitives).
     pub role: Role,
-    /// Its next role (primitives).
+    /// The resource's next role (primitives).
     pub next_role: Role,
-    /// Where it may run.
+    /// Where the resource may run.
     pub table: NodeTable,
-    /// Where it is active, in order of discovery.
+    /// Where the resource is active, in order of discovery.
     pub active: SmallVec<[NodeIx; 2]>,
     /// The nodes on which its state is known from the history.
     pub known: NodeSet,
@@ -237,9 +237,9 @@ pub struct Resource {
     pub remote_node: Option<NodeIx>,
     /// The node chosen in this run.
     pub assigned: Option<Assigned>,
-    /// Its actions; the last is the newest.
+    /// The resource's actions; the last is the newest.
     pub actions: Vec<ActionIx>,
-    /// Its location constraints; the last is the newest and is applied first [PL-6.6].
+    /// The resource's location constraints; the last is the newest and is applied first [PL-6.6].
     pub locations: Vec<LocationIx>,
     /// Colocations in which it is the dependent, sorted [PL-10.5].
     pub this_with: Vec<ColocationIx>,
@@ -309,7 +309,7 @@ impl Resource {
         self.flags.has(flags)
     }
 
-    /// Its kind.
+    /// The resource's kind.
     #[must_use]
     #[inline]
     pub fn kind(&self) -> Kind {
@@ -321,7 +321,7 @@ impl Resource {
         }
     }
 
-    /// Whether it is a primitive.
+    /// Whether the resource is a primitive.
     #[must_use]
     #[inline]
     pub fn is_primitive(&self) -> bool {
@@ -381,7 +381,7 @@ impl Resource {
         self.assigned.map(|a| a.node)
     }
 
-    /// Its operations in document order.
+    /// The resource's operations in document order.
     pub fn ops(&self) -> impl Iterator<Item = OpIx> + use<> {
         self.ops.clone().map(|at| OpIx::new(at as usize))
     }
@@ -406,6 +406,6 @@ pub struct Op {
     pub timeout: Option<Symbol>,
     /// `on-fail` as written.
     pub on_fail: Option<Symbol>,
-    /// Whether it has name/value sets, so that its meta-attributes and parameters must be evaluated.
+    /// Whether the operation has name/value sets, so that its meta-attributes and parameters must be evaluated.
     pub has_sets: bool,
 }

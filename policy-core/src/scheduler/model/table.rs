@@ -19,7 +19,7 @@ pub enum ProbeMode {
 pub struct NodeEntry {
     /// The score of the resource for this node.
     pub score: Score,
-    /// Whether it is probed here.
+    /// Whether the resource is probed here.
     pub probe: ProbeMode,
     /// How many instances were assigned here (tables of collectives, [CL-4.4]).
     pub count: u32,

@@ -175,11 +175,11 @@ impl Digested {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Digests {
-    /// Over all parameters.
+    /// The digest of all parameters.
     pub all: Digested,
-    /// Over those that are not private.
+    /// The digest of the parameters that are not private.
     pub nonprivate: Digested,
-    /// Over those whose change needs a restart, if the history lists them.
+    /// The digest of the parameters whose change needs a restart, if the history lists them.
     pub nonreloadable: Option<Digested>,
 }
 

@@ -7,11 +7,11 @@ use std::cmp::Reverse;
 /// The state of a fencing action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FencingState {
-    /// It is running.
+    /// The fencing operation is running.
     Pending,
-    /// It succeeded.
+    /// The fencing operation succeeded.
     Successful,
-    /// It failed.
+    /// The fencing operation failed.
     Failed,
 }
 
@@ -28,7 +28,7 @@ pub struct Fencing {
     pub delegate: Option<String>,
     /// The client that requested it.
     pub client: String,
-    /// Its state.
+    /// The fencing operation's state.
     pub state: FencingState,
     /// Seconds since the epoch and nanoseconds at its end.
     pub completed: Option<(i64, u32)>,
@@ -41,7 +41,7 @@ pub struct Fencing {
 pub struct Wording {
     /// Field by field instead of a sentence.
     pub technical: bool,
-    /// It is the last one of its kind, and the others are left out.
+    /// The fencing operation is the last one of its kind, and the others are left out.
     pub last: bool,
     /// Offset of local time, seconds east of Greenwich.
     pub utc_offset: i32,

@@ -167,7 +167,7 @@ pub fn monitor(m: &mut Model, cib: &Document, what: &Monitor, clock: i64, report
     monitor_of(m, cib, what, &Scope::default(), clock, report);
 }
 
-/// The same for only some nodes and resources.
+/// Like [`monitor`], for only some nodes and resources.
 pub fn monitor_of(m: &mut Model, cib: &Document, what: &Monitor, scope: &Scope, clock: i64, report: &mut Report) {
     let view = View::new(what.display, scope);
     let mut printed = summary::section(m, cib, what, scope, clock, report);
