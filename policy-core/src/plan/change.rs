@@ -1,6 +1,6 @@
 //! What a plan does to each service.
 
-use crate::display::simulate::recorded_name;
+use crate::display::report::displayed_id;
 use crate::scheduler::model::{Model, NodeIx, Role};
 use crate::scheduler::planned;
 use core::fmt;
@@ -100,7 +100,7 @@ impl Change {
     pub(super) fn of(m: &Model, row: &planned::Change) -> impl Iterator<Item = Change> + use<> {
         let (r, word) = (row.resource, row.word);
         let name = |node: Option<NodeIx>| node.map(|node| m.node_name(node).to_owned());
-        let service = recorded_name(m, r).to_owned();
+        let service = displayed_id(m, r).to_owned();
         let (from, to) = match word {
             "Stop" => (row.details.iter().find(|(key, _)| *key == "node").map(|(_, node)| node.clone()), None),
             _ => (name(m.current_node(r)), name(m[r].assigned_node())),

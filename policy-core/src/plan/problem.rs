@@ -1,7 +1,7 @@
 //! What keeps a plan from doing all that the configuration asks for.
 
 use super::Change;
-use crate::display::simulate::recorded_name;
+use crate::display::report::displayed_id;
 use crate::scheduler::graph::sequence::Sequence;
 use crate::scheduler::model::{Level, Model, ResourceFlags};
 use cib_core::{Document, XmlNode};
@@ -73,8 +73,7 @@ pub(super) fn configuration_problems(m: &Model) -> impl Iterator<Item = Problem>
 pub(super) fn blocked_services(m: &Model) -> impl Iterator<Item = Problem> {
     let services = m.top.iter().flat_map(|&top| m.leaves(top));
     services.filter(|&r| m[r].is(ResourceFlags::BLOCKED) && m[r].is(ResourceFlags::FAILED)).filter_map(|r| {
-        let change =
-            Change::Recover { service: recorded_name(m, r).into(), on: m.node_name(m.current_node(r)?).into() };
+        let change = Change::Recover { service: displayed_id(m, r).into(), on: m.node_name(m.current_node(r)?).into() };
         Some(Problem::Blocked { change, reason: Some("it is blocked until its failure is cleaned up".into()) })
     })
 }

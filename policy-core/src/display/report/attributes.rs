@@ -21,11 +21,9 @@ pub(super) fn section(m: &mut Model, view: View<'_>, printed: &mut bool, report:
         }
         shown.sort_by(|a, b| m.text(a.0).cmp(m.text(b.0)));
         if !opened {
-            if *printed {
-                report.blank();
-            }
+            report.separate(printed);
             report.open_as("node_attributes", "Node Attributes");
-            (opened, *printed) = (true, true);
+            opened = true;
         }
         report.open_as("node", format_args!("Node: {}", node_label(m, node, *view))).with("name", m.node_name(node));
         for (name, value) in shown {

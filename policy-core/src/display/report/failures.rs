@@ -86,10 +86,7 @@ pub(super) fn counts_section(m: &mut Model, cib: &Document, view: View<'_>, prin
     if nodes.is_empty() {
         return;
     }
-    if *printed {
-        report.blank();
-    }
-    *printed = true;
+    report.separate(printed);
     report.open_as("node_history", "Migration Summary");
     for node in nodes {
         let mut opened = false;
@@ -146,11 +143,9 @@ pub(super) fn section(m: &Model, cib: &Document, view: View<'_>, printed: &mut b
             continue;
         }
         if !opened {
-            if *printed {
-                report.blank();
-            }
+            report.separate(printed);
             report.open_as("failures", "Failed Resource Actions");
-            (opened, *printed) = (true, true);
+            opened = true;
         }
         let text = if view.technical || view.detail {
             technical(m, cib, failed.entry, (key, on), (rc, status))

@@ -181,6 +181,24 @@ impl Report {
         self.line(format_args!("{text}"));
     }
 
+    /// Begins a section, after a blank line if another one was `printed`.
+    pub(super) fn separate(&mut self, printed: &mut bool) {
+        if std::mem::replace(printed, true) {
+            self.blank();
+        }
+    }
+
+    /// Writes a section of plain lines, unless there are none.
+    pub(super) fn section(&mut self, title: &str, lines: impl IntoIterator<Item: AsRef<str>>, printed: &mut bool) {
+        let mut lines = lines.into_iter().peekable();
+        if lines.peek().is_some() {
+            self.separate(printed);
+            self.open(title);
+            lines.for_each(|line| self.item(format_args!("{}", line.as_ref())));
+            self.close();
+        }
+    }
+
     /// Writes a blank line.
     pub fn blank(&mut self) {
         if self.tree.is_none() {

@@ -20,31 +20,16 @@ pub const EXCLUDED: &str = "excluded-";
 pub(super) fn sections(m: &Model, view: View<'_>, printed: &mut bool, report: &mut Report) {
     let online = || view.nodes(m).into_iter().filter(|&n| m[n].online());
     let disk = |n| Some(format!("{} cannot store changes: {}", m.node_name(n), m.attribute(n, DISK_FAILURE)?));
-    section("Failed Disks", online().filter_map(disk), printed, report);
+    report.section("Failed Disks", online().filter_map(disk), printed);
 
     let differences = online().filter_map(|n| m.attribute(n, CONFIGURATION_DIFFERS)).flat_map(|all| all.split("; "));
-    section("Different Configurations (corosync.conf)", BTreeSet::from_iter(differences), printed, report);
+    report.section("Different Configurations (corosync.conf)", BTreeSet::from_iter(differences), printed);
 
     let offline = m.nodes_in_order().filter(|&n| !m[n].online() && !m[n].is_remote_type());
     let names: Vec<String> = offline.map(|n| format!("{EXCLUDED}{}", m.node_name(n))).collect();
     let members = online().filter(|&n| !m[n].is_remote_type());
     let exclusions = members.flat_map(|n| names.iter().filter_map(move |it| m.attribute(n, it.as_str())));
-    section("Network Faults", BTreeSet::from_iter(exclusions), printed, report);
-}
-
-fn section(title: &str, lines: impl IntoIterator<Item: std::fmt::Display>, printed: &mut bool, report: &mut Report) {
-    let mut lines = lines.into_iter().peekable();
-    if lines.peek().is_none() || report.elements().is_some() {
-        return;
-    }
-    if std::mem::replace(printed, true) {
-        report.blank();
-    }
-    report.open(title);
-    for line in lines {
-        report.item(format_args!("{line}"));
-    }
-    report.close();
+    report.section("Network Faults", BTreeSet::from_iter(exclusions), printed);
 }
 
 #[cfg(test)]

@@ -4,8 +4,9 @@ use super::Copy;
 use super::record::Outcome;
 use super::state::{Agent, Target};
 use crate::display::report::Report;
+use crate::display::report::displayed_id;
 use crate::scheduler::graph::Action;
-use crate::scheduler::model::{Element, Model, NodeIx, ResourceFlags, ResourceIx, Symbol, Task, TextMap};
+use crate::scheduler::model::{Element, Model, NodeIx, ResourceIx, Symbol, Task, TextMap};
 use crate::scheduler::status::digest::digests;
 use cib_core::rules::parse_boolean;
 
@@ -49,7 +50,7 @@ impl Copy<'_> {
 
     pub(crate) fn declare(&mut self, m: &mut Model, r: ResourceIx, node: NodeIx, condition: Condition) {
         let Some(state) = self.state_of(m, node) else { return };
-        let name = recorded_name(m, r).to_owned();
+        let name = displayed_id(m, r).to_owned();
         let score = format!("master-{name}");
         match condition {
             Condition::Running => self.happened(m, r, node, (Task::Start, 0), SUCCESS),
@@ -86,7 +87,7 @@ impl Copy<'_> {
             (_, NOT_RECURRING) => ("asyncmon", false),
             _ => ("monitor", false),
         };
-        let (resource, report) = (recorded_name(m, r), &mut Report::new());
+        let (resource, report) = (displayed_id(m, r), &mut Report::new());
         let text = |symbol: Option<Symbol>| symbol.map(|symbol| m.text(symbol));
         let agent = Agent { class: text(m[r].class), provider: text(m[r].provider), kind: text(m[r].agent) };
         let Some(state) = self.state_of(m, node) else { return };
@@ -153,11 +154,6 @@ impl Copy<'_> {
         });
         traces.collect::<Vec<_>>().into_iter().rev().for_each(|trace| self.cib.remove(trace));
     }
-}
-
-/// The name of a service in histories: the copies of a clone share one, unless they are unique.
-pub(crate) fn recorded_name(m: &Model, r: ResourceIx) -> &str {
-    if m[r].is(ResourceFlags::UNIQUE) { m.id(r) } else { m.text(m[r].xml_id) }
 }
 
 /// Whether the configuration gives a node this attribute.

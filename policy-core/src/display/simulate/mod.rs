@@ -13,7 +13,7 @@ mod record;
 mod state;
 
 pub use crate::compat::inject;
-pub(crate) use declare::{Condition, recorded_name};
+pub(crate) use declare::Condition;
 pub use execute::{Failure, execute, execute_compact};
 pub use inject::{InjectError, Injections, try_inject};
 pub use key::{OperationKey, parse_key};

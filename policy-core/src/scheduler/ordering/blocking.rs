@@ -1,8 +1,8 @@
 //! If a start or promotion is not possible, resources that must be on the same node are blocked, too `[CL-5.7]`
 //! `[OR-6.4]`.
 
-use super::collective::newest;
 use super::propagate::Propagation;
+use crate::scheduler::actions;
 use crate::scheduler::model::{ActionFlags, ActionIx, Cause, Model, ResourceIx, Role, Task};
 use crate::scheduler::placement::colocations::{Side, relevant};
 
@@ -32,7 +32,7 @@ pub(super) fn block(pass: &mut Propagation<'_>, a: ActionIx) {
 
 /// Whether every child has the action, the newest of each being unrunnable.
 fn blocked_everywhere(m: &Model, top: ResourceIx, task: Task) -> bool {
-    m[top].children.iter().all(|&child| newest(m, child, task, None).is_some_and(|a| !m[a].runnable()))
+    m[top].children.iter().all(|&child| actions::first(m, child, task, None).is_some_and(|a| !m[a].runnable()))
 }
 
 fn block_actions(pass: &mut Propagation<'_>, r: ResourceIx, task: Task, because: ResourceIx) {

@@ -4,6 +4,7 @@ use smallvec::SmallVec;
 
 use super::members::Tally;
 use super::propagate::{Changed, Propagation};
+use crate::scheduler::actions;
 use crate::scheduler::model::{
     ActionFlags, ActionIx, ActionKey, Kind, Kinds, Model, NodeIx, NotifyWhen, ResourceFlags, ResourceIx, Task, sym,
 };
@@ -30,12 +31,6 @@ pub(super) fn folded(task: Task) -> Task {
         Task::Demoted => Task::Demote,
         other => other,
     }
-}
-
-/// The newest action of a resource with a task, on a node if one is given `[AC-1.6]`.
-pub(crate) fn newest(m: &Model, r: ResourceIx, task: Task, node: Option<NodeIx>) -> Option<ActionIx> {
-    let matches = |&&a: &&ActionIx| m[a].task == task && (node.is_none() || m[a].node == node);
-    m[r].actions.iter().rev().find(matches).copied()
 }
 
 /// The completion action of an action of a collective `[OR-7.3]`.
@@ -123,7 +118,7 @@ fn recompute_group(m: &mut Model, a: ActionIx, r: ResourceIx, node: Option<NodeI
     let task = task_below(m, a, r);
     let mut tally = Tally::default();
     for &member in &m[r].children {
-        if let Some(found) = newest(m, member, task, node) {
+        if let Some(found) = actions::first(m, member, task, node) {
             tally.add(m[found].flags);
         }
     }
@@ -175,7 +170,7 @@ fn recompute_instances(
     let task = task_below(m, a, r);
     for instance in instances_for(m, a, r) {
         let primitive = m[instance].is_primitive();
-        let Some(found) = newest(m, instance, task, node.filter(|_| primitive)) else { continue };
+        let Some(found) = actions::first(m, instance, task, node.filter(|_| primitive)) else { continue };
         let flags = if primitive { m[found].flags } else { recompute(m, found, instance, node, touched) };
         if !flags.has(ActionFlags::OPTIONAL) {
             result.remove(ActionFlags::OPTIONAL);
@@ -234,7 +229,7 @@ pub(super) fn group_rules(
     let Some(r) = pass.m[t].resource else { return changed };
     for at in pass.holders(r, pass.m[t].task) {
         let child = pass.holder(at);
-        if let Some(below) = newest(pass.m, child, pass.m[t].task, node) {
+        if let Some(below) = actions::first(pass.m, child, pass.m[t].task, node) {
             changed.join(pass.rules(child, f, below, node, ff, kind));
         }
     }
@@ -258,7 +253,7 @@ pub(super) fn instance_rules(
     let Some(r) = pass.m[t].resource.filter(|&r| !pass.m[r].is_primitive()) else { return changed };
     for at in pass.holders(r, pass.m[t].task) {
         let instance = pass.holder(at);
-        let Some(below) = newest(pass.m, instance, pass.m[t].task, node) else { continue };
+        let Some(below) = actions::first(pass.m, instance, pass.m[t].task, node) else { continue };
         if !pass.flags(below, node).has(ActionFlags::RUNNABLE) {
             continue;
         }
@@ -301,7 +296,7 @@ pub(super) fn interleaved_rules(
         let roles = matches!(pass.m[t].task, Task::Promote | Task::Promoted | Task::Demote | Task::Demoted);
         let target = child_of(pass.m, instance).filter(|_| roles).unwrap_or(instance);
         let (Some(a), Some(b)) =
-            (newest(pass.m, partner, first_task, on), newest(pass.m, target, pass.m[t].task, node))
+            (actions::first(pass.m, partner, first_task, on), actions::first(pass.m, target, pass.m[t].task, node))
         else {
             continue;
         };

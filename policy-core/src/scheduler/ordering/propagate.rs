@@ -13,6 +13,7 @@ use smallvec::SmallVec;
 
 use super::members::{Holders, Tally, holders};
 use super::{blocking, collective, probes};
+use crate::scheduler::actions;
 use crate::scheduler::model::{ActionFlags, ActionIx, Kind, Kinds, Model, NodeIx, ResourceFlags, ResourceIx, Task};
 use crate::scheduler::placement::compatible::Partners;
 
@@ -123,7 +124,7 @@ impl<'m> Propagation<'m> {
             }
             let tally = self.clock.tallies.entry((r, task)).or_default();
             for at in places.clone() {
-                if let Some(a) = collective::newest(self.m, self.holders.children[at], task, None) {
+                if let Some(a) = actions::first(self.m, self.holders.children[at], task, None) {
                     counted[a.index()] = true;
                     tally.add(self.m[a].flags);
                 }

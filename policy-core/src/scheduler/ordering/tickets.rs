@@ -3,8 +3,7 @@
 use crate::scheduler::actions::mark_for_fencing;
 use crate::scheduler::config::reference;
 use crate::scheduler::model::{
-    Cause, Element, LossPolicy, Model, ResourceFlags, ResourceIx, Role, Score, Symbol, TextMap, Ticket, TicketIx,
-    TicketUse,
+    Cause, Element, LossPolicy, Model, ResourceFlags, ResourceIx, Role, Score, Ticket, TicketIx, TicketUse,
 };
 use crate::scheduler::placement::explained;
 
@@ -15,7 +14,8 @@ pub fn unpack_ticket(m: &mut Model, constraint: Element) {
         m.config_error(format!("Ignoring constraint '{id}' without ticket specified"));
         return;
     };
-    let ticket = ticket(m, &name);
+    let name = m.symbols.intern(&name);
+    let ticket = m.ticket(name);
     let policy = m.config.attr(constraint, "loss-policy").map(str::to_ascii_lowercase);
     let sets = reference::sets(m, constraint);
     if sets.is_empty() {
@@ -44,16 +44,6 @@ pub fn unpack_ticket(m: &mut Model, constraint: Element) {
             return;
         }
     }
-}
-
-/// The ticket of this name, which is created as not granted if it is new.
-fn ticket(m: &mut Model, name: &str) -> TicketIx {
-    let id: Symbol = m.symbols.intern(name);
-    let at = m.tickets.iter().position(|ticket| ticket.id == id).unwrap_or_else(|| {
-        m.tickets.push(Ticket { id, granted: false, standby: false, last_granted: -1, state: TextMap::new() });
-        m.tickets.len() - 1
-    });
-    TicketIx::new(at)
 }
 
 /// Records that a resource depends on a ticket, and applies the ticket's present state `[OR-4.3]`.

@@ -29,9 +29,7 @@ pub(super) fn section(m: &mut Model, prefix: &str, view: View<'_>, printed: &mut
         }
         for (node, score) in nodes {
             if !std::mem::replace(&mut open, true) {
-                if std::mem::replace(printed, true) {
-                    report.blank();
-                }
+                report.separate(printed);
                 report.open_as("bans", "Negative Location Constraints");
             }
             let label = node_label(m, node, *view);

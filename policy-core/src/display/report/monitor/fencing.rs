@@ -180,7 +180,7 @@ impl FencingDisplay {
             None => {}
             Some(Err(text)) => {
                 let line = format!("Failed to get fencing history: {text}");
-                list("Failed Fencing Actions", [line].into_iter(), printed, report);
+                report.section("Failed Fencing Actions", [line], printed);
             }
             Some(Ok(_)) => {
                 self.write("Failed Fencing Actions", wording, printed, report, |s| s == FencingState::Failed)
@@ -229,21 +229,8 @@ impl FencingDisplay {
         let shown = if self.full { all.clone() } else { latest(&all) };
         let wording = Wording { last: !self.full, ..wording };
         let lines = shown.iter().filter(|f| wanted(f.state)).map(|f| f.line(&all, wording));
-        list(title, lines, printed, report);
+        report.section(title, lines, printed);
     }
-}
-
-fn list(title: &str, lines: impl Iterator<Item = String>, printed: &mut bool, report: &mut Report) {
-    let mut lines = lines.peekable();
-    if lines.peek().is_none() {
-        return;
-    }
-    if std::mem::replace(printed, true) {
-        report.blank();
-    }
-    report.open(title);
-    lines.for_each(|line| report.item(format_args!("{line}")));
-    report.close();
 }
 
 #[cfg(test)]

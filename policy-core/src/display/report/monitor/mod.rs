@@ -178,24 +178,19 @@ pub fn monitor_of(m: &mut Model, cib: &Document, what: &Monitor, scope: &Scope, 
     if what.maintenance && summary::maintenance(m, report) {
         printed = true;
     }
-    let blank = |printed: &mut bool, report: &mut Report| {
-        if std::mem::replace(printed, true) {
-            report.blank();
-        }
-    };
     if what.nodes && (report.elements().is_some() || !view.nodes(m).is_empty()) {
-        blank(&mut printed, report);
+        report.separate(&mut printed);
         if view.by_node && report.elements().is_none() {
             grouped::nodes(m, view, report);
         } else {
             nodes::section(m, view, report);
         }
     }
-    if what.nodes {
+    if what.nodes && report.elements().is_none() {
         warnings::sections(m, view, &mut printed, report);
     }
     if what.resources && (!view.by_node || view.inactive || report.elements().is_some()) {
-        blank(&mut printed, report);
+        report.separate(&mut printed);
         resources::section(m, view, report);
     }
     if what.attributes {

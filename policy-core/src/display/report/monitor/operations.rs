@@ -21,9 +21,7 @@ pub(super) fn section(
     if nodes.is_empty() {
         return;
     }
-    if std::mem::replace(printed, true) {
-        report.blank();
-    }
+    report.separate(printed);
     report.open_as("node_history", "Operations");
     for node in nodes {
         let mut opened = false;

@@ -11,9 +11,7 @@ pub(super) fn section(m: &mut Model, cib: &Document, printed: &mut bool, report:
     if m.tickets.is_empty() {
         return;
     }
-    if std::mem::replace(printed, true) {
-        report.blank();
-    }
+    report.separate(printed);
     report.open_as("tickets", "Tickets");
     for ticket in &m.tickets {
         let state = if ticket.granted { "granted" } else { "revoked" };
