@@ -115,8 +115,7 @@ async fn answer(
             let asked = HttpRequest { peer: Some(peer), ..asked };
             *locked(&idle) = None;
             let answered = harness_drive::threads::blocking("page", move || site.answer(&asked)).await;
-            answered
-                .unwrap_or_else(|_| Reply::text(500, "This page could not be rendered. See the console's log.\n"))
+            answered.unwrap_or_else(|_| Reply::text(500, "This page could not be rendered. See the console's log.\n"))
         }
         Err(refused) => refused,
     };
