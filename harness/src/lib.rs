@@ -26,8 +26,21 @@
 //! `Fleet` and `Simulation` are the two types to begin with. To plan, to compare documents or to run agents without a
 //! cluster, use the crates `policy-core`, `cib-core` and `agents`.
 //!
-//! To embed a whole node with your own network, storage and clock, begin with [`node::NodeConfig::builder`] and
-//! [`node::EmbeddedNode`]. They need no feature. [`node`] has an example, and `docs/embedding-a-node.md` is the guide.
+//! # Embedding a node
+//!
+//! A node places, monitors and fences services. Use the first row that fits; `docs/embedding-a-node.md` is the guide.
+//!
+//! | You want | Use | You provide |
+//! | --- | --- | --- |
+//! | to place services on the members of a fleet | `fleet::Placement` | services and constraints |
+//! | a node on Linux that `crm` can administer | `drive::Embedded` | `corosync.conf`, a state directory |
+//! | your own I/O, on any platform | [`node::EmbeddedNode`] | network, key-value storage, clock, agents |
+//! | to write a driver that keeps Pacemaker's files | [`node::Node`] | network, files, clock, processes |
+//! | that driver with a thread for the ring | [`node::RingMember`], [`node::Services`] | also queues between them |
+//!
+//! The last three need no feature, and begin with [`node::NodeConfig::builder`].
+//!
+//! # Modules
 //!
 //! | Module | Feature | What it is |
 //! | --- | --- | --- |

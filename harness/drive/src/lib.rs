@@ -15,7 +15,7 @@
 //! [`ring`] runs only a ring member, which can also join real Corosync daemons; [`node`] runs a whole cluster node;
 //! [`remote`] runs a host that is no member and runs agents for the cluster. The first two use the same network sockets
 //! ([`transport`]), and answer the same tools over the same kind of control socket ([`control`], and [`cluster`] for
-//! requests that only a whole node can answer).
+//! requests that only a whole node can answer). The front page of `harness` compares the ways to embed a node.
 
 // What only other crates of this workspace need is public, but hidden, and its comments may name private items.
 #![allow(rustdoc::private_intra_doc_links)]
@@ -31,76 +31,46 @@ cfg_if::cfg_if! {
              The crate `harness-fleet` needs Linux or macOS. See \"Platforms\" in Metronome's README."
         );
     } else {
-        #[cfg(feature = "node")]
+        mod member;
+        mod net;
+        mod os;
+        mod sys;
+
+        pub use member::ring;
+        pub use net::{transport, udp as ring_udp};
         #[doc(hidden)]
-        pub mod calendar;
-        #[cfg(feature = "node")]
+        pub use {
+            member::{event_loop, event_loop as turn, keys, queues},
+            os::{locked, threads},
+        };
+    }
+}
+
+cfg_if::cfg_if! {
+    if #[cfg(all(feature = "node", any(target_os = "linux", target_os = "android")))] {
         #[doc(hidden)]
         pub mod certificates;
-        #[cfg(feature = "node")]
         pub mod cluster;
-        #[cfg(feature = "node")]
+        mod compat;
         pub mod control;
-        #[cfg(feature = "node")]
-        mod counters;
-        #[cfg(feature = "node")]
-        pub mod desk;
-        #[cfg(feature = "node")]
         pub mod device;
-        #[cfg(feature = "node")]
-        #[doc(hidden)]
-        pub mod guard;
-        mod interfaces;
-        #[cfg(feature = "node")]
-        #[doc(hidden)]
-        pub mod invitation;
-        #[cfg(feature = "node")]
         #[doc(hidden)]
         pub mod ipc;
-        #[doc(hidden)]
-        pub mod keys;
-        mod liveness;
-        #[doc(hidden)]
-        pub mod locked;
-        #[cfg(feature = "node")]
-        #[doc(hidden)]
-        pub mod names;
-        #[cfg(feature = "node")]
         pub mod node;
-        #[cfg(feature = "node")]
-        #[doc(hidden)]
-        pub mod notify;
-        #[cfg(feature = "node")]
         #[doc(hidden)]
         pub mod pacemaker;
-        #[cfg(feature = "node")]
-        mod ports;
-        #[cfg(feature = "node")]
-        #[doc(hidden)]
-        pub mod priority;
-        #[doc(hidden)]
-        pub mod queues;
-        #[cfg(feature = "node")]
         pub mod remote;
-        pub mod ring;
-        mod ring_store;
-        pub mod ring_udp;
-        mod sealed;
-        mod sys;
         #[doc(hidden)]
-        pub mod threads;
-        #[cfg(feature = "node")]
-        mod traced;
-        pub mod transport;
-        #[doc(hidden)]
-        pub mod turn;
-        #[cfg(feature = "node")]
-        #[doc(hidden)]
-        pub mod users;
-        #[cfg(feature = "node")]
-        pub mod watchdog;
+        pub mod supervisor;
 
-        #[cfg(feature = "node")]
+        pub use member::control_handler as desk;
         pub use node::Embedded;
+        pub use os::watchdog;
+        #[doc(hidden)]
+        pub use {
+            compat::guard,
+            net::invitation,
+            os::{calendar, names, notify, priority, users},
+        };
     }
 }

@@ -1,8 +1,8 @@
-//! Untyped work queues.
+//! Released API that has a successor: the untyped work queues.
 
-use super::engine::Core;
-use super::reads::or_pending;
-use super::{Fleet, Outcome, Position, Request};
+use crate::runtime::engine::Core;
+use crate::runtime::reads::or_pending;
+use crate::{Fleet, Outcome, Position, Request};
 use bytes::Bytes;
 use tokio::sync::oneshot;
 use totem_core::services::Taken;

@@ -45,7 +45,7 @@
 //! | limits and timeouts | [`Fleet::limits`], [`Config::patience`], [`Fleet::lock_within`] |
 //!
 //! Beneath these is a layer on raw bytes, which you need only for your own encoding: [`Map`], [`Fleet::replicated`] and
-//! [`Fleet::request`].
+//! [`Fleet::request`]. `Placement` runs a whole node. The front page of `harness` compares the ways to embed a node.
 //!
 //! # Typed data, retries, jobs and shards
 //!
@@ -144,70 +144,43 @@
 #[path = "../behaviour/rustdoc.rs"]
 pub mod behaviour;
 
-mod background;
-mod backup;
-mod channel;
-mod clock;
+mod api;
 mod codec;
+mod compat;
 mod config;
-mod discovery;
-mod engine;
-mod event_loop;
-mod events;
-mod feed;
-mod health;
-mod inbox;
-mod jobs;
-mod limits;
-mod listener;
-mod lock;
-mod map;
-mod monitor;
-mod ordered_watch;
-#[cfg(feature = "placement")]
-mod placement;
-mod plan;
-mod queue;
-mod reads;
-mod replicated;
-mod ring;
-mod roster;
-mod shards;
-mod state_task;
-#[cfg(feature = "sim")]
-mod stepped;
+mod runtime;
+mod state;
+mod status;
 mod store;
-mod telemetry;
 #[cfg_attr(not(feature = "sim"), allow(unreachable_pub, dead_code))]
 mod trace;
-mod transaction;
-mod trouble;
-mod typed_map;
-mod typed_state;
-mod view;
-mod vm;
 mod watcher;
-mod why;
 
-pub use backup::BackupError;
+pub use api::backup::BackupError;
+pub use api::events::{News, Subscription};
+pub use api::jobs::{Attempt, DeadLetter, JobQueue};
+pub use api::lock::{ExactlyOne, Lock, Turn, UntilLost};
+pub use api::map::{Change, Map, Watch};
+#[cfg(feature = "placement")]
+pub use api::placement::{Placed, Placement};
+pub use api::shards::{Shard, Shards};
+pub use api::transaction::Transaction;
+pub use api::typed_map::{TypedChange, TypedMap, TypedWatch, Versioned};
 pub use bytes::Bytes;
 pub use codec::{CodecError, RequestError};
+pub use compat::{Job, Queue};
+pub use config::member_list::ChangeError;
 pub use config::{Addresses, Config, ConfigError, PORT};
-pub use events::{News, Subscription};
-pub use health::Health;
-pub use jobs::{Attempt, DeadLetter, JobQueue};
-pub use lock::{ExactlyOne, Lock, Turn, UntilLost};
-pub use map::{Change, Map, Watch};
-#[cfg(feature = "placement")]
-pub use placement::{Placed, Placement};
-pub use queue::{Job, Queue};
-pub use replicated::Replicated;
-pub use roster::ChangeError;
-pub use shards::{Shard, Shards};
-pub use state_task::AsyncState;
 #[cfg(feature = "sim")]
 #[doc(hidden)]
-pub use stepped::{Effect, Start, Stepped};
+pub use runtime::stepped::{Effect, Start, Stepped};
+pub use state::replicated::Replicated;
+pub use state::task::AsyncState;
+pub use state::typed::{StateMachine, TypedState};
+pub use status::explanation::Why;
+pub use status::health::Health;
+pub use status::issues::Trouble;
+pub use status::view::{View, Views};
 pub use store::StoreError;
 pub use totem_core::member::{Difference, Exclusion, PathFault, Symptom, Unreachable};
 pub use totem_core::services::{
@@ -217,22 +190,18 @@ pub use totem_core::services::{
 #[cfg(feature = "sim")]
 #[doc(hidden)]
 pub use trace::{CallSite, Trace};
-pub use transaction::Transaction;
-pub use trouble::Trouble;
-pub use typed_map::{TypedChange, TypedMap, TypedWatch, Versioned};
-pub use typed_state::{StateMachine, TypedState};
-pub use view::{View, Views};
-pub use why::Why;
 
-use discovery::InitialAddresses;
-use engine::{Core, Handle, Startup};
-use event_loop::Engine;
+use config::discovery::InitialAddresses;
+use config::member_list::Roster;
+use config::ring_config::Plan;
 #[cfg(feature = "placement")]
 use harness_drive::node::StartError;
 use harness_drive::ring::RingError;
 use harness_drive::transport::Transport;
-use plan::Plan;
-use roster::Roster;
+use runtime::engine::{Core, Handle, Startup};
+use runtime::event_loop::Engine;
+use runtime::{clock, ring};
+use status::telemetry::spanned;
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};
 use std::io;
@@ -242,7 +211,6 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use store::{Found, Store};
-use telemetry::spanned;
 use thiserror::Error;
 use tokio::sync::oneshot;
 use totem_core::link::{Knet, Settings};

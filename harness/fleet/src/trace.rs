@@ -2,7 +2,7 @@
 //!
 //! `#[track_caller]` has no effect on an `async fn`, so the methods that are traced return `impl Future` instead.
 
-use super::{Outcome, Request, RequestError};
+use crate::{Outcome, Request, RequestError};
 use std::cell::RefCell;
 use std::fmt::{self, Write};
 use std::panic::Location;

@@ -34,6 +34,7 @@
 //!
 //! [`Node`] is the layer below, for drivers that keep Pacemaker's files in a directory, as `harness::drive` does. It
 //! splits into a [`RingMember`] and [`Services`], so that the ring can have a thread of its own.
+//! The front page of `harness` compares the ways to embed a node.
 
 // The documentation of the hidden modules links to private items.
 #![allow(rustdoc::private_intra_doc_links)]
@@ -87,6 +88,8 @@ mod schedule;
 mod screening;
 mod services;
 mod stored;
+#[doc(hidden)]
+pub mod starting_cib;
 pub mod supervisor;
 pub mod timeline;
 mod tolerated;

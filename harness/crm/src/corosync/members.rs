@@ -4,8 +4,8 @@ use std::path::{Path, PathBuf};
 
 use crate::session::Session;
 use harness_client::playground::current::ensure_outside;
-use harness_drive::control::errand::{Content, Round};
 use harness_drive::control::socket_path;
+use harness_node::admin::{Content, Responses};
 use harness_shell::internal::difference::unified;
 use harness_shell::internal::{Members, conf_text};
 use harness_tool::reading;
@@ -52,7 +52,7 @@ pub(crate) fn pull(session: &mut Session, arguments: &[String]) -> bool {
         let here = [round.here.clone()];
         let (files, missing) = files(round);
         for (_, conf) in files {
-            println!("{}", members.push_to(&conf.0, &here, force)?);
+            println!("{}", members.push_to(&conf.bytes, &here, force)?);
         }
         missing
     })
@@ -81,11 +81,11 @@ pub(crate) fn diff_file(session: &mut Session, arguments: &[String]) -> bool {
 }
 
 /// The files that have come, by node and this one's first; and why the others have not.
-fn files(round: Round) -> (Vec<(String, Content)>, Outcome) {
+fn files(round: Responses) -> (Vec<(String, Content)>, Outcome) {
     let mut missing: Vec<String> = round.absent.iter().map(|node| format!("{node} is not in the ring")).collect();
     missing.extend(round.older.iter().map(|node| format!("{node} runs an older release, or a ring alone")));
     let mut files = Vec::new();
-    for (node, found) in round.findings {
+    for (node, found) in round.by_name {
         match found {
             Ok(found) => files.extend(found.file.map(|file| (node, file.content))),
             Err(why) => missing.push(format!("{node}: {why}")),
@@ -107,7 +107,7 @@ fn compare(members: &mut Members, path: Option<&Path>, nodes: &[String], sums: b
         if sums {
             println!("{}  {node}", content.digest());
         } else if content != base {
-            let texts = conf_text(&base.0).ok().zip(conf_text(&content.0).ok());
+            let texts = conf_text(&base.bytes).ok().zip(conf_text(&content.bytes).ok());
             match texts.map(|(base, other)| unified(first, node, &base, &other)).filter(|lines| !lines.is_empty()) {
                 Some(lines) => println!("{}", lines.trim_end()),
                 None => println!("The files of {first} and {node} differ"),

@@ -1,13 +1,15 @@
-//! Admin RPC on the control socket: root on one node reads and writes files on all members, and changes
-//! `corosync.conf` and the key.
+//! Admin RPC as the control socket carries it. Use [`Client::admin`] and the types of [`harness_node::admin`].
 //!
-//! [`harness_node::admin`] describes and implements the protocol. These types convert to and from its messages.
+//! Conversions between the two fail for a path that is not UTF-8, and for a file without owner and permissions.
 
-use super::{from_hex, to_hex};
-use harness_node::admin;
+#![allow(deprecated, reason = "defines and converts the deprecated types")]
+
+use crate::control::{Client, Question, Reply, Unanswered, from_hex, to_hex};
+pub use crate::node::admin::files::File;
+use harness_node::admin::{self, Request};
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
+use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -21,7 +23,7 @@ pub const LARGEST_FILE: u64 = admin::MAX_FILE_SIZE;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
-#[doc(alias = "admin RPC")]
+#[deprecated(note = "use `admin::Request` of `harness::node`, with `Client::admin`")]
 pub enum Errand {
     /// Report the result of the last reload, and what of it does not work yet.
     Look,
@@ -59,6 +61,7 @@ pub enum Errand {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
+#[deprecated(note = "use `admin::Step` of `harness::node`, with `Client::admin`")]
 pub enum Step {
     /// Write its files.
     Write,
@@ -98,7 +101,7 @@ impl TryFrom<String> for Content {
 impl Content {
     /// Its SHA-256, in hexadecimal digits.
     pub fn digest(&self) -> String {
-        to_hex(&Sha256::digest(&self.0))
+        admin::Content::from(self.0.clone()).digest()
     }
 
     /// Whether a `corosync.conf` has the key itself in it. Zero bytes are ignored, for UTF-16.
@@ -107,51 +110,11 @@ impl Content {
     }
 }
 
-/// A file with its permissions.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct File {
-    /// What is in it.
-    pub content: Content,
-    /// Its permissions. With an ACL, those that are safe without it: release 0.3.0 takes only these.
-    pub mode: u32,
-    /// Its owner: the name, or the number if there is none.
-    pub user: String,
-    /// Its group, likewise.
-    pub group: String,
-    /// Whether a folder around it is closed to other users. Then so is one that has to be made for it.
-    pub enclosed: bool,
-    /// Its access ACL; empty if it has only a mode.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) acl: Vec<AclEntry>,
-    /// The folders around it, the innermost first. Release 0.3.0 sends none.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub(crate) folders: Vec<Access>,
-}
-
-/// Who may use a file or folder. The fields mean the same as in [`File`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Access {
-    pub(crate) mode: u32,
-    pub(crate) user: String,
-    pub(crate) group: String,
-    pub(crate) acl: Vec<AclEntry>,
-}
-
-/// An entry of a POSIX ACL, see acl(5).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct AclEntry {
-    pub(crate) tag: u16,
-    pub(crate) permissions: u16,
-    /// The user or group, if the entry names one.
-    pub(crate) name: Option<String>,
-}
-
 /// The response of one member.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
-#[doc(alias = "response")]
+#[deprecated(note = "use `admin::Response` of `harness::node`, with `Client::admin`")]
 pub struct Finding {
     /// What the administrator should know.
     pub remarks: Vec<String>,
@@ -179,7 +142,7 @@ pub struct Finding {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
-#[doc(alias = "responses")]
+#[deprecated(note = "use `admin::Responses` of `harness::node`, with `Client::admin`")]
 pub struct Round {
     /// The name of the node that was asked.
     pub here: String,
@@ -197,26 +160,102 @@ pub struct Round {
     pub older: Vec<String>,
 }
 
-/// Converts between types that have the same JSON. That fails for a path that is not UTF-8, or an incomplete file.
-macro_rules! convert {
-    ($($from:ty => $to:ty),+) => {$(
-        impl TryFrom<$from> for $to {
-            type Error = std::io::Error;
-
-            fn try_from(value: $from) -> std::io::Result<$to> {
-                Ok(serde_json::from_value(serde_json::to_value(value)?)?)
-            }
+impl Client {
+    /// Sends an admin RPC to these members, or to all if none is named. Only root on a member may. Returns `None` if
+    /// the node is too busy or has ended.
+    ///
+    /// # Errors
+    /// As [`inquire`](Client::inquire), or a path is not UTF-8.
+    pub fn admin(&mut self, nodes: &[String], request: admin::Request) -> Result<Option<admin::Responses>, Unanswered> {
+        match self.inquire(Question::Errand { nodes: nodes.to_vec(), errand: request.try_into()? })? {
+            Reply::Errand(round) => Ok(Some(round.try_into()?)),
+            _ => Ok(None),
         }
-    )+};
+    }
 }
 
-convert!(Errand => admin::Request, admin::Request => Errand);
-convert!(Round => admin::Responses, admin::Responses => Round);
-convert!(File => admin::File, admin::File => File);
+fn utf8(path: PathBuf) -> io::Result<PathBuf> {
+    let invalid = || io::Error::new(io::ErrorKind::InvalidData, "path contains invalid UTF-8 characters");
+    if path.to_str().is_some() { Ok(path) } else { Err(invalid()) }
+}
+
+impl TryFrom<Errand> for admin::Request {
+    type Error = io::Error;
+
+    fn try_from(errand: Errand) -> io::Result<Self> {
+        let bytes = |content: Content| content.0.into();
+        Ok(match errand {
+            Errand::Look => Self::Status,
+            Errand::Fetch { path } => Self::Fetch { path: path.map(utf8).transpose()? },
+            Errand::Put { path, file } => Self::Put { path: utf8(path)?, file: file.try_into()? },
+            Errand::Offer { change, conf, key } => Self::Prepare { change, conf: conf.map(bytes), key: key.map(bytes) },
+            Errand::Step { change, step: Step::Write } => Self::Step { change, step: admin::Step::Write },
+            Errand::Step { change, step: Step::Use } => Self::Step { change, step: admin::Step::Reload },
+            Errand::Step { change, step: Step::Keep } => Self::Step { change, step: admin::Step::Commit },
+            Errand::Step { change, step: Step::Undo } => Self::Step { change, step: admin::Step::Abort },
+        })
+    }
+}
+
+impl TryFrom<admin::Request> for Errand {
+    type Error = io::Error;
+
+    fn try_from(request: admin::Request) -> io::Result<Self> {
+        let bytes = |content: admin::Content| Content(content.bytes);
+        Ok(match request {
+            Request::Status => Self::Look,
+            Request::Fetch { path } => Self::Fetch { path: path.map(utf8).transpose()? },
+            Request::Put { path, file } => Self::Put { path: utf8(path)?, file: file.try_into()? },
+            Request::Prepare { change, conf, key } => {
+                Self::Offer { change, conf: conf.map(bytes), key: key.map(bytes) }
+            }
+            Request::Step { change, step: admin::Step::Write } => Self::Step { change, step: Step::Write },
+            Request::Step { change, step: admin::Step::Reload } => Self::Step { change, step: Step::Use },
+            Request::Step { change, step: admin::Step::Commit } => Self::Step { change, step: Step::Keep },
+            Request::Step { change, step: admin::Step::Abort } => Self::Step { change, step: Step::Undo },
+            _ => return Err(io::ErrorKind::Unsupported.into()),
+        })
+    }
+}
+
+/// Converts responses in one direction. The arguments name the types and the fields whose names differ.
+macro_rules! convert_responses {
+    ($from:ty => $to:ty, $one:ty, $all_from:ident => $all_to:ident, $links_from:ident => $links_to:ident) => {
+        impl TryFrom<$from> for $to {
+            type Error = io::Error;
+
+            fn try_from(from: $from) -> io::Result<Self> {
+                let mut to = Self::default();
+                (to.here, to.conf, to.encrypted) = (from.here, utf8(from.conf)?, from.encrypted);
+                (to.asked, to.absent, to.older) = (from.asked, from.absent, from.older);
+                for (name, response) in from.$all_from {
+                    let response = match response {
+                        Ok(from) => {
+                            let mut to = <$one>::default();
+                            (to.remarks, to.risks, to.refused) = (from.remarks, from.risks, from.refused);
+                            (to.old_key, to.key_digest, to.change) = (from.old_key, from.key_digest, from.change);
+                            (to.$links_to, to.writes_acls) = (from.$links_from, from.writes_acls);
+                            to.file = from.file.map(TryInto::try_into).transpose()?;
+                            Ok(to)
+                        }
+                        Err(error) => Err(error),
+                    };
+                    to.$all_to.insert(name, response);
+                }
+                Ok(to)
+            }
+        }
+    };
+}
+
+convert_responses!(Round => admin::Responses, admin::Response, findings => by_name, silent => links_down);
+convert_responses!(admin::Responses => Round, Finding, by_name => findings, links_down => silent);
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::node::admin::access::{Access, AclEntry};
+    use serde_json::json;
 
     #[test]
     fn conversions_lose_nothing() {
@@ -225,10 +264,17 @@ mod tests {
         let folders = vec![Access { mode: 0o700, user: text(), group: text(), acl: acl.clone() }];
         let content = Content(vec![0, 255]);
         let file = File { content, mode: 0o640, user: text(), group: text(), enclosed: true, acl, folders };
-        for request in
-            [Errand::Fetch { path: Some("/a".into()) }, Errand::Put { path: "/a".into(), file: file.clone() }]
-        {
-            assert_eq!(admin::Request::try_from(request.clone()).and_then(Errand::try_from).unwrap(), request);
+        let requests = [
+            Errand::Look,
+            Errand::Fetch { path: Some("/a".into()) },
+            Errand::Put { path: "/a".into(), file: file.clone() },
+            Errand::Offer { change: 7, conf: Some(Content(vec![1])), key: Some(Content(vec![2])) },
+        ];
+        let steps = [Step::Write, Step::Use, Step::Keep, Step::Undo].map(|step| Errand::Step { change: 7, step });
+        for request in requests.into_iter().chain(steps) {
+            let converted = Request::try_from(request.clone()).unwrap();
+            assert_eq!(json!(converted), json!(request));
+            assert_eq!(Errand::try_from(converted).unwrap(), request);
         }
         let finding = Finding {
             remarks: texts(),
@@ -244,6 +290,8 @@ mod tests {
         let (findings, conf) = ([(text(), Ok(finding))].into(), "/a".into());
         let round =
             Round { here: text(), conf, encrypted: true, asked: vec![1], findings, absent: texts(), older: texts() };
-        assert_eq!(admin::Responses::try_from(round.clone()).and_then(Round::try_from).unwrap(), round);
+        let converted = admin::Responses::try_from(round.clone()).unwrap();
+        assert_eq!(json!(converted), json!(round));
+        assert_eq!(Round::try_from(converted).unwrap(), round);
     }
 }

@@ -24,9 +24,9 @@ struct RequestLine {
 }
 
 #[derive(Serialize, Deserialize)]
-struct AnswerLine {
+struct ReplyLine<T> {
     version: u32,
-    answer: Answer,
+    answer: T,
 }
 
 /// A question as it is sent.
@@ -44,12 +44,6 @@ struct IncomingQuestion<T> {
     question: T,
 }
 
-#[derive(Serialize, Deserialize)]
-struct ReplyLine {
-    version: u32,
-    answer: Reply,
-}
-
 fn line(value: &impl Serialize) -> Vec<u8> {
     let mut line = serde_json::to_vec(value).expect("made of texts, numbers and maps by text");
     line.push(b'\n');
@@ -61,7 +55,7 @@ pub(crate) fn text(line: Vec<u8>) -> String {
     String::from_utf8(line).expect("JSON is text")
 }
 
-/// Writes a tool's line.
+/// Encodes a question as a line.
 pub(crate) fn of_question(question: Question) -> Vec<u8> {
     match question {
         Question::Request(request) => line(&RequestLine { version: VERSION, request }),
@@ -69,15 +63,15 @@ pub(crate) fn of_question(question: Question) -> Vec<u8> {
     }
 }
 
-/// Writes a node's line.
+/// Encodes a reply as a line.
 pub(crate) fn of_reply(reply: Reply) -> Vec<u8> {
     match reply {
-        Reply::Answer(answer) => line(&AnswerLine { version: VERSION, answer }),
+        Reply::Answer(answer) => line(&ReplyLine { version: VERSION, answer }),
         answer => line(&ReplyLine { version: NEWEST, answer }),
     }
 }
 
-/// Reads a tool's line.
+/// Decodes a question.
 ///
 /// # Errors
 /// The line asks nothing that this release knows. The error is the reply to it, which says what is wrong in a form that
@@ -129,16 +123,16 @@ impl Lines {
 
 /// A refusal in a form that every release can read.
 pub(crate) fn refusal(reason: impl Into<String>) -> Reply {
-    Reply::Answer(Answer::Cluster(cluster::Answer::Refused { reason: reason.into() }))
+    Reply::cluster(cluster::Answer::Refused { reason: reason.into() })
 }
 
-/// Reads a node's line.
+/// Decodes a reply.
 ///
 /// # Errors
 /// This release does not know such a line.
 pub(crate) fn reply(line: &[u8]) -> io::Result<Reply> {
     match serde_json::from_slice(line) {
-        Ok(AnswerLine { version: VERSION, answer }) => Ok(Reply::Answer(answer)),
-        _ => Ok(serde_json::from_slice::<ReplyLine>(line)?.answer),
+        Ok(ReplyLine { version: VERSION, answer }) => Ok(Reply::Answer(answer)),
+        _ => Ok(serde_json::from_slice::<ReplyLine<Reply>>(line)?.answer),
     }
 }

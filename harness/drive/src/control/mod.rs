@@ -6,6 +6,9 @@
 //! {"version":1,"answer":{"keys":[["totem.version",{"type":"u32","value":"2"}]]}}
 //! ```
 //!
+//! A tool asks a [`Question`] and gets a [`Reply`]. Requests to the ring ([`Request`]) and to the cluster above it
+//! ([`cluster::Request`](crate::cluster::Request)) are parts of that type, not alternatives to it.
+//!
 //! # Releases
 //!
 //! A tool and its node may run different releases. **Format 1** is the format of the first release: [`Request`],
@@ -29,7 +32,7 @@
 //!
 //! 1. Give [`Question`] a variant with all that it needs, and [`Reply`] one for the answer. Structs in them are
 //!    `#[non_exhaustive]`.
-//! 2. Answer it in `drive::node::answers` if only a whole node can, or in [`Desk::reply`](super::desk::Desk::reply) if
+//! 2. Answer it in `drive::node::answers` if only a whole node can, or in [`Desk::reply`](crate::desk::Desk::reply) if
 //!    every member of a ring can. Check there that the user has the right to ask. Drivers that do not know it refuse it
 //!    by default; a remote host passes it on to its node.
 //! 3. Add its lines to `later.txt`; a test compares them.
@@ -37,7 +40,6 @@
 //!    `#[serde(default)]`. Nodes of older releases ignore them; if they must not, make it a new request.
 
 mod client;
-pub mod errand;
 pub(crate) mod line;
 mod messages;
 mod question;
@@ -45,6 +47,7 @@ mod server;
 
 use std::path::PathBuf;
 
+pub use crate::compat::errand;
 pub use client::{Client, Unanswered};
 pub use messages::{
     Answer, Event, GroupRow, LinkReport, LinkRow, MapName, NodeRow, QuorumReport, QuorumRow, Request, TypedValue,

@@ -1,8 +1,11 @@
 //! Questions of tools beyond the first format, and the replies to them. For how to add one, see the
 //! [module's documentation](super).
 
+#![allow(deprecated, reason = "admin RPC keeps its released form on the socket")]
+
 use super::errand::{Errand, Round};
 use super::{Answer, Request, line};
+use crate::cluster;
 use harness_node::upgrade::Status;
 use harness_node::{FencingQuestion, FencingReply, RecordPart, RecordQuestion};
 use policy_core::coordinator::attributes::{self, SyncPoint};
@@ -28,7 +31,7 @@ pub enum Question {
         /// Nodes that are gone for good.
         without: Vec<String>,
     },
-    /// An admin RPC. Only for root on a member.
+    /// An admin RPC, as [`Client::admin`](super::Client::admin) sends it. Only for root on a member.
     #[doc(alias = "admin RPC")]
     Errand {
         /// The members by name; all if there are none.
@@ -45,7 +48,7 @@ pub enum Question {
     },
     /// Forget several histories at once, so that no plan is made from a part of them. At most [`Question::HISTORIES`].
     CleanUp {
-        /// Resource and node of each, as in [`crate::cluster::Request::CleanUp`].
+        /// Resource and node of each, as in [`cluster::Request::CleanUp`].
         histories: Vec<(Option<String>, Option<String>)>,
     },
     /// Set or remove a private node attribute, which is not written to the CIB. It needs the same permissions as other
@@ -103,6 +106,25 @@ pub enum Reply {
 impl Question {
     /// The most histories in a [`Question::CleanUp`].
     pub const HISTORIES: usize = 256;
+
+    pub(crate) fn cluster(request: cluster::Request) -> Question {
+        Question::Request(Request::Cluster(request))
+    }
+
+    /// Whether the question is for the ring member, and not for the cluster above it.
+    pub(crate) fn is_for_ring(&self) -> bool {
+        matches!(self, Question::Request(request) if !matches!(request, Request::Cluster(_)))
+    }
+}
+
+impl Reply {
+    pub(crate) fn cluster(answer: cluster::Answer) -> Reply {
+        Reply::Answer(Answer::Cluster(answer))
+    }
+
+    pub(crate) fn refused(reason: impl ToString) -> Reply {
+        Reply::Refused { reason: reason.to_string() }
+    }
 }
 
 /// The program that runs as a node, a ring member or a remote host.

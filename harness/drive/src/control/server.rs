@@ -36,7 +36,7 @@ pub struct Server {
 /// Opens a non-blocking socket at `path`, for the owner only. It replaces one that a dead node has left there. With any
 /// umask, others can neither use the socket nor put another one in its place.
 pub(crate) fn listen(path: &Path) -> io::Result<UnixListener> {
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let folder = harness_file::directory_of(path);
     secure_folder(folder)?;
     // It is made in a folder that is closed to others, until its own permissions are set.
     let hidden = folder.join(format!(".{}", std::process::id()));

@@ -3,17 +3,26 @@
 use super::line::{self, Lines};
 use super::*;
 use crate::cluster;
+use harness_node::admin;
 use std::io::{BufRead, BufReader, Write};
 use std::os::unix::net::{UnixListener, UnixStream};
 
 use std::collections::BTreeSet;
 
-/// Reads a line of either side and writes it again.
+/// Reads a line of either side into the types that the code uses, and writes it again.
 fn again(golden: &str) -> String {
     let line = format!("{golden}\n").into_bytes();
     let line = match golden.contains(r#","request":"#) {
-        true => line::of_question(line::question(&line).unwrap()),
-        false => line::of_reply(line::reply(&line).unwrap()),
+        true => line::of_question(match line::question(&line).unwrap() {
+            Question::Errand { nodes, errand } => {
+                Question::Errand { nodes, errand: admin::Request::try_from(errand).unwrap().try_into().unwrap() }
+            }
+            question => question,
+        }),
+        false => line::of_reply(match line::reply(&line).unwrap() {
+            Reply::Errand(round) => Reply::Errand(admin::Responses::try_from(round).unwrap().try_into().unwrap()),
+            reply => reply,
+        }),
     };
     line::text(line).trim_end().to_owned()
 }

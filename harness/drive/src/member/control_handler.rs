@@ -11,7 +11,7 @@ use totem_core::member::{Member, Output};
 use totem_core::quorum::{Flags, Output as VoteOutput, Roster};
 use totem_core::wire::NodeId;
 
-use super::control::{
+use crate::control::{
     About, Answer, Event, GroupRow, LinkReport, LinkRow, MapName, NodeRow, Question, QuorumReport, QuorumRow, Reply,
     Request, TypedValue, VoteReport, from_hex, to_hex,
 };
@@ -128,11 +128,12 @@ impl Desk {
             Output::Control(ControlOutput::ShutdownAnswer(result)) => self.shutdown = self.shutdown.and(result.err()),
             _ => {}
         }
-        events.extend(self.changes());
+        events.extend(self.events());
         events
     }
 
-    fn changes(&mut self) -> Vec<Event> {
+    /// The changes of the key store since the last call.
+    pub fn events(&mut self) -> Vec<Event> {
         self.share_changes();
         std::mem::take(&mut self.for_tools)
     }
@@ -186,7 +187,7 @@ impl Desk {
         RELOADING.iter().for_each(|key| _ = self.map.set(key, Value::U8(0)));
         self.config = config;
         self.reread_quorum(member);
-        self.changes()
+        self.events()
     }
 
     fn reread_quorum(&self, member: &mut Member) {
@@ -274,11 +275,6 @@ impl Desk {
             member.with_control(|control| control.try_shutdown(now, u64::MAX, flag).map(|()| control.is_asking()))?;
         self.shutdown = (is_asking && !force).then_some(CsError::TryAgain);
         self.shutdown.map_or(Ok(()), Err)
-    }
-
-    /// What changed in the key store since the last check.
-    pub fn events(&mut self) -> Vec<Event> {
-        self.changes()
     }
 
     /// Carries out what writing some keys causes [QG-2.16].
@@ -386,14 +382,14 @@ impl Desk {
     }
 
     /// Notes that the ring was not served at the time `at` since 1970, for `span` [QG-7.1].
-    pub(super) fn note_pause(&mut self, at: Duration, span: Duration) {
+    pub(crate) fn note_pause(&mut self, at: Duration, span: Duration) {
         const KEPT: usize = 10;
         self.pauses.push_front((u64::try_from(at.as_millis()).unwrap_or(u64::MAX), span.as_secs_f32() * 1e3));
         self.pauses.truncate(KEPT);
     }
 
     /// Notes the longest iterations so far of the ring's loop and the services' loop.
-    pub(super) fn note_longest(&mut self, ring: Duration, services: Duration) {
+    pub(crate) fn note_longest(&mut self, ring: Duration, services: Duration) {
         for (name, longest) in [("ring", ring), ("services", services)] {
             let _ = self.longest.set(&format!("stats.loop.{name}.longest"), Value::Float(longest.as_secs_f32() * 1e3));
         }
@@ -437,7 +433,7 @@ impl KeyStore for Desk {
     }
 
     fn statistics(&self, member: &Member) -> Cmap {
-        let mut map = super::counters::of(member, &self.reset);
+        let mut map = crate::member::counters::of(member, &self.reset);
         for (number, (at, delay)) in self.pauses.iter().enumerate() {
             // Valid names.
             let _ = map.set(&format!("stats.schedmiss.{number}.timestamp"), Value::U64(*at));
@@ -459,7 +455,7 @@ impl KeyStore for Desk {
             "all" => "stats.",
             _ => return,
         };
-        for (key, value) in super::counters::of(member, &Cmap::default()).prefixed(prefix) {
+        for (key, value) in crate::member::counters::of(member, &Cmap::default()).prefixed(prefix) {
             let _ = self.reset.set(key, value.clone());
         }
     }
@@ -521,7 +517,7 @@ mod tests {
     fn a_configuration_that_is_read_again_counts_at_once() {
         let (mut desk, mut member) = node();
         let new = config("token: 10000\n", 3);
-        super::super::keys::apply(&mut member, Duration::ZERO, &new, None).unwrap();
+        crate::keys::apply(&mut member, Duration::ZERO, &new, None).unwrap();
         desk.replace_config(new, &mut member);
         let keys = vec!["runtime.config.totem.token".into()];
         let told = desk.answer(Duration::ZERO, &mut member, Request::Get { map: MapName::Icmap, keys });

@@ -4,7 +4,7 @@ use totem_core::config::{Cmap, Value};
 use totem_core::member::Member;
 
 /// All counters. `reset` holds the values at the time when a tool reset them.
-pub(super) fn of(member: &Member, reset: &Cmap) -> Cmap {
+pub(crate) fn of(member: &Member, reset: &Cmap) -> Cmap {
     let mut map = Cmap::default();
     let mut put = |key: String, value: Value| {
         let since = match (&value, reset.get(&key)) {

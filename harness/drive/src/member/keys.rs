@@ -1,6 +1,6 @@
 //! Encryption of packets: the key file, and changing keys while the ring runs [LK-14].
 
-use super::ring::RingError;
+use crate::ring::RingError;
 use std::fs;
 use std::io;
 use std::os::unix::fs::PermissionsExt;
@@ -18,7 +18,7 @@ pub fn protection(config: &Config) -> Result<Option<Guard>, RingError> {
 }
 
 /// The key of a configuration, if it needs one.
-pub(super) fn key(config: &Config) -> Result<Option<Vec<u8>>, RingError> {
+pub(crate) fn key(config: &Config) -> Result<Option<Vec<u8>>, RingError> {
     let totem = &config.totem;
     if !totem.is_protected() {
         return Ok(None);
@@ -36,7 +36,7 @@ pub(super) fn key(config: &Config) -> Result<Option<Vec<u8>>, RingError> {
 }
 
 /// The cipher and hash of a configuration with this key.
-pub(super) fn guard(config: &Config, key: Vec<u8>) -> Result<Guard, RingError> {
+pub(crate) fn guard(config: &Config, key: Vec<u8>) -> Result<Guard, RingError> {
     let totem = &config.totem;
     let guard = match totem.crypto_model {
         CryptoModel::Stock => Protection::new(totem.crypto, key.into()).map(Guard::from),
@@ -65,7 +65,7 @@ pub fn ring_exposure(config: &Config) -> Option<String> {
 }
 
 /// Checks that a member can change to these keys while it runs.
-pub(super) fn check(member: &Member, protection: Option<&Guard>) -> Result<(), RingError> {
+pub(crate) fn check(member: &Member, protection: Option<&Guard>) -> Result<(), RingError> {
     let own = |guard: Option<&Guard>| matches!(guard, Some(Guard::Own(_)));
     if member.status().links.is_some_and(|links| own(links.protection()) != own(protection)) {
         return Err(RingError::Config("crypto_model cannot change to or from metronome at run time".into()));

@@ -1,11 +1,11 @@
 //! A ring member on real sockets: one thread, one loop, the ring sequence on disk.
 
-use super::keys;
-pub use super::ring_store::RingStore;
-use super::ring_store::Writer;
-use super::transport::Transport;
-pub use super::transport::host;
-use super::turn::{self, Attention, Driver};
+use super::event_loop::{self, Attention, Driver};
+use super::sequence_store::Writer;
+use crate::keys;
+pub use crate::member::sequence_store::RingStore;
+use crate::transport::Transport;
+pub use crate::transport::host;
 use std::io;
 use std::ops::ControlFlow;
 use std::os::fd::BorrowedFd;
@@ -166,7 +166,7 @@ impl RingDriver {
         let until = wait.and_then(|wait| self.now().checked_add(wait));
         let (mut caller, transport) = self.caller(until, others, tell);
         caller.carry_out(transport)?;
-        turn::turn(&mut caller, transport).map(|_| caller.ready)
+        event_loop::turn(&mut caller, transport).map(|_| caller.ready)
     }
 
     /// An [iteration](Self::turn) with this `attention`. While iterations only pass an idle token on, more follow for a
@@ -187,7 +187,7 @@ impl RingDriver {
         let (mut caller, transport) = self.caller(now.checked_add(wait), others, tell);
         caller.attention = attention;
         caller.carry_out(transport)?;
-        while turn::turn(&mut caller, transport)?.is_continue()
+        while event_loop::turn(&mut caller, transport)?.is_continue()
             && is_idle
             && !caller.has_events
             && caller.origin.elapsed() < now + wait.min(UNEVENTFUL)
@@ -243,7 +243,7 @@ struct Caller<'a, T> {
 impl<T: FnMut(Output)> Caller<'_, T> {
     fn carry_out(&mut self, transport: &mut Transport) -> Result<(), RingError> {
         self.poll_store()?;
-        turn::carry_out(self, transport)
+        event_loop::carry_out(self, transport)
     }
 
     /// Tells the member and the caller of a sequence that has reached the disk.

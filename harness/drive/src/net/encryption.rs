@@ -15,7 +15,7 @@ const MAX_UNKNOWN_SENDERS: usize = 64;
 /// How long to wait before the same sender is reported again.
 const REPORT_INTERVAL: Duration = Duration::from_secs(5);
 
-pub(super) struct Seal {
+pub(crate) struct Seal {
     protection: Protection,
     salts: ChaCha20Rng,
     /// When each unknown sender was last reported.
@@ -25,18 +25,18 @@ pub(super) struct Seal {
 
 impl Seal {
     /// `seed` must come from the system's random numbers.
-    pub(super) fn new(protection: Protection, seed: [u8; 32]) -> Seal {
+    pub(crate) fn new(protection: Protection, seed: [u8; 32]) -> Seal {
         Seal { protection, salts: ChaCha20Rng::from_seed(seed), unknown_senders: BTreeMap::new(), log: Vec::new() }
     }
 
-    pub(super) fn close(&mut self, datagram: &Bytes) -> Bytes {
+    pub(crate) fn close(&mut self, datagram: &Bytes) -> Bytes {
         let mut salt = [0; 16];
         self.salts.fill_bytes(&mut salt);
         self.protection.seal_salted(datagram, &salt)
     }
 
     /// Decrypts a datagram. `None` if it was not made with this key; then its sender is reported from time to time.
-    pub(super) fn open(&mut self, from: IpAddr, datagram: &Bytes) -> Option<Bytes> {
+    pub(crate) fn open(&mut self, from: IpAddr, datagram: &Bytes) -> Option<Bytes> {
         let opened = self.protection.open(datagram).ok();
         let told = || {
             self.unknown_senders
@@ -54,7 +54,7 @@ impl Seal {
         opened
     }
 
-    pub(super) fn take_log(&mut self) -> Vec<LogLine> {
+    pub(crate) fn take_log(&mut self) -> Vec<LogLine> {
         std::mem::take(&mut self.log)
     }
 }

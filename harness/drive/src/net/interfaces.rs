@@ -1,14 +1,14 @@
 //! Notices that the interface with a certain address was recreated, which drops a socket's multicast groups and its
 //! outgoing interface (ip(7), `IP_ADD_MEMBERSHIP` and `IP_MULTICAST_IF`: both are kept by interface).
 
-use super::transport::interface_of;
 use crate::sys::InterfaceEvents;
+use crate::transport::interface_of;
 use std::io;
 use std::net::IpAddr;
 use std::os::fd::BorrowedFd;
 
 /// Watches the interface of an address.
-pub(super) struct Interface {
+pub(crate) struct Interface {
     events: InterfaceEvents,
     address: IpAddr,
     index: u32,
@@ -19,18 +19,18 @@ pub(super) struct Interface {
 impl Interface {
     /// # Errors
     /// If interface events are not available.
-    pub(super) fn watch(address: IpAddr) -> io::Result<Interface> {
+    pub(crate) fn watch(address: IpAddr) -> io::Result<Interface> {
         let events = InterfaceEvents::open()?;
         Ok(Interface { events, address, index: interface_of(address), gone: false })
     }
 
     /// The number of the interface that has the address, or had it last.
-    pub(super) fn index(&self) -> u32 {
+    pub(crate) fn index(&self) -> u32 {
         self.index
     }
 
     /// Reads the events. Returns whether there is an interface with the address that was recreated since the last call.
-    pub(super) fn was_renewed(&mut self) -> bool {
+    pub(crate) fn was_renewed(&mut self) -> bool {
         self.gone |= self.events.was_removed(self.index);
         let index = interface_of(self.address);
         if index == 0 || index == self.index && !self.gone {
@@ -41,7 +41,7 @@ impl Interface {
     }
 
     /// A descriptor that is readable when any interface changes, if the system has one.
-    pub(super) fn fd(&self) -> Option<BorrowedFd<'_>> {
+    pub(crate) fn fd(&self) -> Option<BorrowedFd<'_>> {
         self.events.fd()
     }
 }

@@ -1,12 +1,12 @@
 //! A code with which one other machine can fetch a secret from this one, once.
 //!
 //! The code names this machine and has 80 random bits. Both ends derive the key of an encrypted connection from it, of
-//! the same kind as in [`remote`](super::remote). Without the code there is no answer, recorded traffic does not help
+//! the same kind as in [`remote`](crate::remote). Without the code there is no answer, recorded traffic does not help
 //! to guess it, and it is worthless once it has been used or has expired.
 
-use super::remote::Key;
-use super::remote::channel::{HandshakeError, Receiver, Sender, accept, connect};
-use super::transport::random;
+use crate::remote::Key;
+use crate::remote::channel::{HandshakeError, Receiver, Sender, accept, connect};
+use crate::transport::random;
 use std::fmt;
 use std::io;
 use std::net::{IpAddr, SocketAddr};

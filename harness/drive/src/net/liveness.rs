@@ -9,7 +9,7 @@
 //!
 //! The supervisor of a node [holds](SharedConnections) the same ends, because services may run as long as it lives.
 
-use super::queues::{self, Ordered, Orders};
+use crate::queues::{self, Ordered, Orders};
 use crate::{sys, threads};
 use nix::sys::socket::{ControlMessage, MsgFlags, sendmsg};
 use socket2::{Domain, Protocol, SockRef, Socket, TcpKeepalive, Type};
@@ -69,7 +69,7 @@ fn with_port(mut address: SocketAddr, port: u16) -> SocketAddr {
 
 /// The liveness connections of one member. A thread of their own maintains them. Its descriptor is readable when one
 /// has ended.
-pub(super) struct Liveness {
+pub(crate) struct Liveness {
     links: BTreeMap<u8, SocketAddr>,
     /// The port for connections, by the address of its link.
     ports: BTreeMap<SocketAddr, u16>,
@@ -87,7 +87,7 @@ impl Liveness {
     ///
     /// # Errors
     /// A system call fails.
-    pub(super) fn open(links: &BTreeMap<u8, SocketAddr>, supervised: bool) -> io::Result<Liveness> {
+    pub(crate) fn open(links: &BTreeMap<u8, SocketAddr>, supervised: bool) -> io::Result<Liveness> {
         let kept = if supervised { Some(SharedConnections::new()?) } else { None };
         let copy = kept.as_ref().map(|kept| kept.held.as_fd().try_clone_to_owned()).transpose()?;
         let (send, inbox) = mpsc::unbounded_channel();
@@ -96,7 +96,7 @@ impl Liveness {
         let run = move || {
             // Only nodes raise their priority.
             #[cfg(feature = "node")]
-            super::priority::ordinary();
+            crate::priority::ordinary();
             runtime.block_on(maintain(inbox, hang_ups, kept));
         };
         let thread = Some(threads::spawn("liveness", run)?);
@@ -111,7 +111,7 @@ impl Liveness {
     ///
     /// # Errors
     /// A system call fails.
-    pub(super) fn listen_at(&mut self, links: &BTreeMap<u8, SocketAddr>) -> io::Result<()> {
+    pub(crate) fn listen_at(&mut self, links: &BTreeMap<u8, SocketAddr>) -> io::Result<()> {
         for old in std::mem::replace(&mut self.links, links.clone()).into_values() {
             if !links.values().any(|own| *own == old) {
                 self.ports.remove(&old);
@@ -136,12 +136,12 @@ impl Liveness {
     }
 
     /// What keeps the connections of others open after this process has ended.
-    pub(super) fn kept(&self) -> Option<BorrowedFd<'_>> {
+    pub(crate) fn kept(&self) -> Option<BorrowedFd<'_>> {
         self.kept.as_ref().map(AsFd::as_fd)
     }
 
     /// Follows the member's links: who is there, and where.
-    pub(super) fn follow(&mut self, now: Duration, member: &mut Member) {
+    pub(crate) fn follow(&mut self, now: Duration, member: &mut Member) {
         let look = |links: &mut Knet| {
             let ports = self.links.iter().filter_map(|(link, own)| Some((*link, *self.ports.get(own)?)));
             links.offer_lifelines(ports.collect());
@@ -159,7 +159,7 @@ impl Liveness {
     }
 
     /// The members whose machines have closed a connection since the last call.
-    pub(super) fn ended(&mut self) -> impl Iterator<Item = NodeId> {
+    pub(crate) fn ended(&mut self) -> impl Iterator<Item = NodeId> {
         self.ended.silence();
         std::iter::from_fn(|| self.ended.take().ok())
     }

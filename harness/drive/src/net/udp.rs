@@ -230,7 +230,7 @@ impl RingSockets {
     ///
     /// # Errors
     /// A system call fails. Then there are no sockets until this succeeds.
-    pub(super) fn renew(&mut self, interface: u32) -> io::Result<()> {
+    pub(crate) fn renew(&mut self, interface: u32) -> io::Result<()> {
         let old = self.receivers.drain(..).chain(self.sender.take()).chain(self.copies.drain(..));
         for (n, old) in old.enumerate() {
             if old.take_error().is_err() {
@@ -262,7 +262,7 @@ impl RingSockets {
 
     /// Closes the sockets. A supervisor may go on holding the port, which must not keep this member from opening it
     /// again.
-    pub(super) fn give_up(mut self) {
+    pub(crate) fn give_up(mut self) {
         self.flush();
         for socket in &self.receivers {
             // If this fails, so does opening it again, and says why.
@@ -271,17 +271,17 @@ impl RingSockets {
     }
 
     /// This member's address.
-    pub(super) fn own(&self) -> SocketAddr {
+    pub(crate) fn own(&self) -> SocketAddr {
         self.options.own
     }
 
     /// Why the sockets must be opened again.
-    pub(super) fn broken(&self) -> Option<&io::Error> {
+    pub(crate) fn broken(&self) -> Option<&io::Error> {
         self.broken.as_ref()
     }
 
     /// Somebody else has found that a socket is closed.
-    pub(super) fn note_closed(&mut self) {
+    pub(crate) fn note_closed(&mut self) {
         self.broken.get_or_insert_with(|| io::Error::other("it was closed from outside"));
     }
 
@@ -389,12 +389,12 @@ impl RingSockets {
     }
 
     /// Addresses to which a firewall has refused datagrams since the last call.
-    pub(super) fn take_blocked(&mut self) -> Vec<(SocketAddr, Symptom)> {
+    pub(crate) fn take_blocked(&mut self) -> Vec<(SocketAddr, Symptom)> {
         std::mem::take(&mut self.blocked)
     }
 
     /// Sets whether datagrams may be sent as segments of one packet.
-    pub(super) fn allow_segments(&mut self, allowed: bool) {
+    pub(crate) fn allow_segments(&mut self, allowed: bool) {
         self.segments_allowed = allowed;
     }
 

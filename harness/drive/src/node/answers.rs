@@ -1,17 +1,13 @@
 //! Answers tools, at once or when a later output of the node has the result.
 
-use super::records::RecordError;
-use super::ring_loop::Ring;
+use super::ring_loop::{Command, Ring};
 use super::workers::Workers;
 use super::{Shelf, ToolRequest};
 use crate::cluster::{Answer, AttributeRow, FencingRow, NodeReport, Request};
-use crate::control::{self, About, Question, TRY_AGAIN};
+use crate::control::{self, About, Question, Reply, Request::Cluster, TRY_AGAIN, line::refusal};
 use cib_core::cib::Request as CibRequest;
 use cib_core::xml::{Document, Limits};
-use harness_node::{
-    Asker, Event, FencingQuestion, REMOTE_FORMAT, RecordPart, RecordQuestion, Reply, Request as NodeRequest,
-    RequestError, Services,
-};
+use harness_node::{Asker, Event, REMOTE_FORMAT, Reply as NodeReply, Request as NodeRequest, RequestError, Services};
 use policy_core::coordinator::attributes::{Request as Change, Update};
 use policy_core::coordinator::controller::State;
 use std::collections::BTreeMap;
@@ -23,6 +19,7 @@ const MAX_OUTSTANDING: usize = 1024;
 /// Marks the numbers of changes of attributes, because a program that embeds the node gets acknowledgements with
 /// numbers of its own.
 const OF_ATTRIBUTES: u64 = 1 << 63;
+const SIMULATED: &str = "a simulated node cannot answer this";
 
 /// Parts of the driver that answer some questions.
 pub(super) struct Parts<'d> {
@@ -34,7 +31,7 @@ pub(super) struct Parts<'d> {
 /// Answers tools, and keeps those that wait for a result.
 #[derive(Default)]
 pub(super) struct Answers {
-    waiting: BTreeMap<u64, oneshot::Sender<control::Reply>>,
+    waiting: BTreeMap<u64, oneshot::Sender<Reply>>,
     last: u64,
 }
 
@@ -46,138 +43,99 @@ impl Answers {
     /// Answers a tool at once, or when [`end`](Answers::end) gets the result. Questions about the ring are answered by
     /// its own loop, and those that take long by a worker. A simulated node has no such `parts`.
     pub(super) fn ask(&mut self, node: &mut Services, parts: Option<Parts<'_>>, now: Duration, incoming: ToolRequest) {
-        let request = match incoming.question {
-            Question::Request(control::Request::Cluster(request)) => request,
-            // The tool may have gone.
-            Question::About => return drop(incoming.reply.send(control::Reply::About(about(node)))),
-            Question::Upgrade => return drop(incoming.reply.send(control::Reply::Upgrade(node.upgrade()))),
-            Question::ConfirmUpgrade { .. } if !incoming.caller.is_privileged() => {
-                let reason = "Permission denied".to_owned();
-                return drop(incoming.reply.send(control::Reply::Refused { reason }));
+        let ToolRequest { question, caller, reply } = incoming;
+        self.waiting.retain(|_, reply| !reply.is_closed());
+        // Sending fails if the tool has gone.
+        match (self.handle(node, parts.as_ref(), now, caller, question), parts) {
+            (When::Now(response), _) => drop(reply.send(response)),
+            (When::Later(number), _) => drop(self.waiting.insert(number, reply)),
+            (When::Computed(compute), Some(parts)) => parts.workers.act(move || drop(reply.send(compute()))),
+            (When::Computed(compute), None) => drop(reply.send(compute())),
+            (When::Ring(question, caller), Some(parts)) => {
+                parts.ring.send(Command::Ask(ToolRequest { question, caller, reply }))
+            }
+            (When::Ring(..), None) => drop(reply.send(refusal(SIMULATED))),
+        }
+    }
+
+    fn handle(
+        &mut self,
+        node: &mut Services,
+        parts: Option<&Parts<'_>>,
+        now: Duration,
+        caller: Asker,
+        question: Question,
+    ) -> When {
+        let is_busy = || parts.is_some_and(|parts| parts.ring.is_busy());
+        match question {
+            Question::Request(Cluster(_)) if self.waiting.len() >= MAX_OUTSTANDING || is_busy() => {
+                When::Now(Reply::Answer(TRY_AGAIN))
+            }
+            Question::Request(Cluster(request)) => match answer(node, now, self.next_number(), caller, request) {
+                // Format 1 has its own forms of these two.
+                When::Now(Reply::Accepted) => When::Now(Reply::cluster(Answer::Accepted)),
+                When::Now(Reply::Refused { reason }) => When::Now(refusal(reason)),
+                other => other,
+            },
+            Question::About => When::Now(Reply::About(about(node))),
+            Question::Upgrade => When::Now(Reply::Upgrade(node.upgrade())),
+            Question::ConfirmUpgrade { .. } | Question::ChangeAttributes { request: Change::PeerRemove { .. }, .. }
+                if !caller.is_privileged() =>
+            {
+                refused("Permission denied")
             }
             Question::ConfirmUpgrade { without } => {
-                let response = match node.confirm_upgrade(now, &without) {
-                    Ok(_) => control::Reply::Upgrade(node.upgrade()),
-                    Err(why) => control::Reply::Refused { reason: why.to_string() },
-                };
-                return drop(incoming.reply.send(response));
+                node.confirm_upgrade(now, &without).map_or_else(refused, |_| When::Now(Reply::Upgrade(node.upgrade())))
             }
-            Question::CleanUp { .. } if parts.as_ref().is_some_and(|parts| parts.ring.is_busy()) => {
-                let reason = "the node is busy: try again".to_owned();
-                return drop(incoming.reply.send(control::Reply::Refused { reason }));
+            Question::CleanUp { .. } if is_busy() => refused("the node is busy: try again"),
+            Question::CleanUp { histories } if histories.len() > Question::HISTORIES => {
+                refused(format!("more than {} histories", Question::HISTORIES))
             }
             Question::CleanUp { histories } => {
-                return drop(incoming.reply.send(clean_up(node, now, &incoming.caller, histories)));
+                let mut requests =
+                    histories.into_iter().map(|(resource, node)| NodeRequest::CleanUp { resource, node });
+                accepted(requests.try_for_each(|request| node.request_by(now, caller.clone(), request)))
             }
             Question::SetPrivateAttribute { node: of, name, value } => {
                 let update = Update::new(&name, value.as_deref(), of.as_deref().unwrap_or(node.name()));
-                let response = match node.set_private_attribute(now, incoming.caller, update) {
-                    Ok(()) => control::Reply::Accepted,
-                    Err(error) => control::Reply::Refused { reason: error.to_string() },
-                };
-                return drop(incoming.reply.send(response));
-            }
-            Question::ChangeAttributes { request: Change::PeerRemove { .. }, .. }
-                if !incoming.caller.is_privileged() =>
-            {
-                return drop(incoming.reply.send(control::Reply::Refused { reason: "Permission denied".to_owned() }));
+                accepted(node.set_private_attribute(now, caller, update))
             }
             Question::ChangeAttributes { request, until } => {
-                self.last += 1;
-                let number = self.last | OF_ATTRIBUTES;
-                return match node.change_attributes_by(
-                    now,
-                    incoming.caller,
-                    request,
-                    until.map(|until| (until, number)),
-                ) {
-                    Ok(()) if until.is_some() => drop(self.waiting.insert(number, incoming.reply)),
-                    Ok(()) => drop(incoming.reply.send(control::Reply::Accepted)),
-                    Err(error) => drop(incoming.reply.send(control::Reply::Refused { reason: error.to_string() })),
-                };
+                let number = self.next_number() | OF_ATTRIBUTES;
+                match node.change_attributes_by(now, caller, request, until.map(|until| (until, number))) {
+                    Ok(()) if until.is_some() => When::Later(number),
+                    result => accepted(result),
+                }
             }
-            Question::Fencing(question) => {
-                return self.ask_fencing(node, now, question, incoming.caller, incoming.reply);
-            }
-            Question::Record { .. } if !node.sight(&incoming.caller).shows_all() => {
-                let reason = "Permission denied: only users who may read the whole configuration can see the history";
-                return drop(incoming.reply.send(control::Reply::Refused { reason: reason.to_owned() }));
-            }
-            question => {
-                return match (question, parts) {
-                    (_, None) => {
-                        drop(incoming.reply.send(control::line::refusal("a simulated node cannot answer this")))
-                    }
-                    (Question::Record { node: of, question }, Some(Parts { workers, paths, .. })) => {
-                        let other = of.filter(|name| !name.eq_ignore_ascii_case(node.name()));
-                        self.ask_record(node, workers, paths, now, other, question, incoming.reply);
-                    }
-                    (question, Some(parts)) => parts.ring.ask(ToolRequest { question, ..incoming }),
-                };
-            }
-        };
-        let ToolRequest { caller, reply, .. } = incoming;
-        self.waiting.retain(|_, reply| !reply.is_closed());
-        let cluster = |response| control::Reply::Answer(control::Answer::Cluster(response));
-        if self.waiting.len() >= MAX_OUTSTANDING || parts.as_ref().is_some_and(|parts| parts.ring.is_busy()) {
-            let _ = reply.send(control::Reply::Answer(TRY_AGAIN));
-            return;
-        }
-        self.last += 1;
-        match answer(node, now, self.last, caller, request) {
-            When::Now(response) => drop(reply.send(cluster(response))),
-            When::Computed(compute) => match parts {
-                Some(parts) => parts.workers.act(move || drop(reply.send(cluster(compute())))),
-                None => drop(reply.send(cluster(compute()))),
+            Question::Fencing(question) => match node.ask_fencing(now, self.next_number(), caller, question) {
+                Ok(Some(response)) => When::Now(Reply::Fencing(response)),
+                Ok(None) => When::Later(self.last),
+                Err(error) => refused(error),
             },
-            When::Later => drop(self.waiting.insert(self.last, reply)),
+            Question::Record { .. } if !node.sight(&caller).shows_all() => {
+                refused("Permission denied: only users who may read the whole configuration can see the history")
+            }
+            Question::Record { node: of, question } => {
+                let Some(paths) = parts.map(|parts| parts.paths.clone()) else { return When::Now(refusal(SIMULATED)) };
+                let Some(other) = of.filter(|name| !name.eq_ignore_ascii_case(node.name())) else {
+                    return When::Computed(Box::new(move || {
+                        paths.read(&question).map_or_else(Reply::refused, Reply::Record)
+                    }));
+                };
+                let number = self.next_number();
+                node.ask_record(now, number, &other, question).map_or_else(refused, |()| When::Later(number))
+            }
+            question => When::Ring(question, caller),
         }
     }
 
-    fn ask_fencing(
-        &mut self,
-        node: &mut Services,
-        now: Duration,
-        question: FencingQuestion,
-        caller: Asker,
-        reply: oneshot::Sender<control::Reply>,
-    ) {
+    fn next_number(&mut self) -> u64 {
         self.last += 1;
-        let response = match node.ask_fencing(now, self.last, caller, question) {
-            Ok(Some(response)) => control::Reply::Fencing(response),
-            Ok(None) => return drop(self.waiting.insert(self.last, reply)),
-            Err(error) => control::Reply::Refused { reason: error.to_string() },
-        };
-        // The tool may have gone.
-        let _ = reply.send(response);
-    }
-
-    #[expect(clippy::too_many_arguments, reason = "the parts of a node that it takes")]
-    fn ask_record(
-        &mut self,
-        node: &mut Services,
-        workers: &mut Workers,
-        paths: &Shelf,
-        now: Duration,
-        other: Option<String>,
-        question: RecordQuestion,
-        reply: oneshot::Sender<control::Reply>,
-    ) {
-        let Some(other) = other else {
-            let paths = paths.clone();
-            // The tool may have gone.
-            return workers.act(move || drop(reply.send(record(paths.read(&question)))));
-        };
-        self.waiting.retain(|_, reply| !reply.is_closed());
-        self.last += 1;
-        match node.ask_record(now, self.last, &other, question) {
-            Ok(()) => drop(self.waiting.insert(self.last, reply)),
-            Err(reason) => drop(reply.send(control::Reply::Refused { reason })),
-        }
+        self.last
     }
 
     /// Answers the tool that waits with this number.
-    pub(super) fn send(&mut self, number: u64, reply: control::Reply) {
+    pub(super) fn send(&mut self, number: u64, reply: Reply) {
         if let Some(tool) = self.waiting.remove(&number) {
             // The tool may have gone.
             let _ = tool.send(reply);
@@ -186,79 +144,54 @@ impl Answers {
 
     /// Answers a tool that waits for a change of attributes, if this event is about it.
     pub(super) fn end_attributes(&mut self, event: &Event) {
-        if let Event::Acknowledged { number: number @ OF_ATTRIBUTES.., ok } = event
-            && let Some(tool) = self.waiting.remove(number)
-        {
-            let reason = "not every node has confirmed the change in time".to_owned();
-            // The tool may have gone.
-            let _ = tool.send(if *ok { control::Reply::Accepted } else { control::Reply::Refused { reason } });
+        if let Event::Acknowledged { number: number @ OF_ATTRIBUTES.., ok } = *event {
+            let late = "not every node has confirmed the change in time";
+            self.send(number, if ok { Reply::Accepted } else { Reply::refused(late) });
         }
     }
 
     /// The request with this number has a result.
-    pub(super) fn end(&mut self, number: u64, reply: Reply) {
-        if let Some(tool) = self.waiting.remove(&number) {
-            // The tool may have gone.
-            let _ = tool.send(control::Reply::Answer(control::Answer::Cluster(later(reply))));
+    pub(super) fn end(&mut self, number: u64, reply: NodeReply) {
+        if self.waiting.contains_key(&number) {
+            self.send(number, Reply::cluster(later(reply)));
         }
     }
 }
 
-fn clean_up(
-    services: &mut Services,
-    now: Duration,
-    caller: &Asker,
-    histories: Vec<(Option<String>, Option<String>)>,
-) -> control::Reply {
-    if histories.len() > Question::HISTORIES {
-        return control::Reply::Refused { reason: format!("more than {} histories", Question::HISTORIES) };
-    }
-    let forget = |(resource, node)| services.request_by(now, caller.clone(), NodeRequest::CleanUp { resource, node });
-    match histories.into_iter().try_for_each(forget) {
-        Ok(()) => control::Reply::Accepted,
-        Err(error) => control::Reply::Refused { reason: error.to_string() },
-    }
-}
-
-fn record(found: Result<RecordPart, RecordError>) -> control::Reply {
-    match found {
-        Ok(part) => control::Reply::Record(part),
-        Err(error) => control::Reply::Refused { reason: error.to_string() },
-    }
-}
-
-/// When a tool gets its answer.
+/// When a tool gets its reply.
 enum When {
-    /// Now.
-    Now(Answer),
+    Now(Reply),
     /// When a worker has computed it.
-    Computed(Box<dyn FnOnce() -> Answer + Send>),
-    /// When the node replies with the number.
-    Later,
+    Computed(Box<dyn FnOnce() -> Reply + Send>),
+    /// When the node replies with this number.
+    Later(u64),
+    /// When the ring's loop has handled the question.
+    Ring(Question, Asker),
 }
 
 fn accepted(result: Result<(), RequestError>) -> When {
-    result.map_or_else(refused, |()| When::Now(Answer::Accepted))
+    result.map_or_else(refused, |()| When::Now(Reply::Accepted))
 }
 
 fn refused(reason: impl ToString) -> When {
-    When::Now(Answer::Refused { reason: reason.to_string() })
+    When::Now(Reply::refused(reason))
 }
 
-/// Passes a request to the node, with the permissions of `caller`. A later [`Reply`] has the same `number`.
+/// Passes a request of format 1 to the node, with the permissions of `caller`. A later reply has the same `number`.
 fn answer(node: &mut Services, now: Duration, number: u64, caller: Asker, request: Request) -> When {
     let ask = match request {
         Request::Status => return status(node, now),
         Request::FencingHistory { target } => {
-            return When::Now(Answer::Fencing(history(node, &caller, target.as_deref())));
+            return When::Now(Reply::cluster(Answer::Fencing(history(node, &caller, target.as_deref()))));
         }
         Request::Attributes { name, node: of } => {
-            return When::Now(Answer::Attributes(attributes(node, &caller, name.as_deref(), of.as_deref())));
+            let rows = attributes(node, &caller, name.as_deref(), of.as_deref());
+            return When::Now(Reply::cluster(Answer::Attributes(rows)));
         }
         Request::Leave if !caller.is_privileged() => return refused("Permission denied"),
         Request::Leave => {
             node.shutdown(now);
-            return When::Now(Answer::Accepted);
+            return When::Now(Reply::Accepted);
         }
         Request::Cib { command } => match Document::parse_with(&command, &Limits::file())
             .map(|doc| CibRequest::from_message(&doc, doc.root()))
@@ -293,9 +226,8 @@ fn answer(node: &mut Services, now: Duration, number: u64, caller: Asker, reques
     };
     let waits = matches!(ask, NodeRequest::Cib { .. } | NodeRequest::Fence { .. } | NodeRequest::ConfirmDown { .. });
     match node.request_by(now, caller, ask) {
-        Err(error) => refused(error),
-        Ok(()) if waits => When::Later,
-        Ok(()) => When::Now(Answer::Accepted),
+        Ok(()) if waits => When::Later(number),
+        result => accepted(result),
     }
 }
 
@@ -311,13 +243,13 @@ fn about(node: &Services) -> About {
 }
 
 /// The answer made of a later output of the node.
-fn later(reply: Reply) -> Answer {
+fn later(reply: NodeReply) -> Answer {
     match reply {
-        Reply::Cib { result, output } => {
+        NodeReply::Cib { result, output } => {
             let code = result.err().map_or(0, |code| code.legacy());
             Answer::Cib { code, output: output.map(|doc| doc.write()) }
         }
-        Reply::Fenced { ok, reason } => Answer::Fenced { ok, reason },
+        NodeReply::Fenced { ok, reason } => Answer::Fenced { ok, reason },
     }
 }
 
@@ -328,7 +260,7 @@ fn status(node: &Services, now: Duration) -> When {
     When::Computed(Box::new(move || {
         report.digest = snapshot.cib_digest();
         report.idle = report.idle && snapshot.wanted().is_empty();
-        Answer::Status(report)
+        Reply::cluster(Answer::Status(report))
     }))
 }
 

@@ -1,10 +1,10 @@
 //! A whole cluster node inside a program. Its agents may be written in Rust, and its future is `Send`.
 
-use super::{Adapters, Beside, Clock, Disk, DiskError, DriveError, Listener, OnReset, drive_guarded};
+use super::{Adapters, Beside, Clock, Disk, DiskError, DriveError, Listener, OnReset, drive_supervised};
 use crate::desk::Desk;
-use crate::guard::Guard;
 use crate::priority;
 use crate::ring::RingError;
+use crate::supervisor::Supervision;
 use crate::threads;
 use crate::transport::{Transport, random};
 use agents::native::Registry;
@@ -220,9 +220,9 @@ impl Embedded {
         };
         let beside = Beside { native: self.agents, looks: Some(self.looks.1), ..Beside::default() };
         runtime.block_on(async {
-            let mut guard = Guard::default();
+            let mut supervision = Supervision::default();
             tokio::select! {
-                end = drive_guarded(self.node, adapters, &mut guard, beside) => end,
+                end = drive_supervised(self.node, adapters, &mut supervision, beside) => end,
                 _ = gone => Err(DriveError::Ended { code: 1 }),
             }
         })

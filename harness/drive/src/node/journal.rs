@@ -5,7 +5,6 @@ use harness_node::journal::{Entry, Limits, Moment, Recorder, Writer};
 use harness_node::timeline::Kind;
 use std::io;
 use std::path::Path;
-use std::time::{SystemTime, UNIX_EPOCH};
 
 /// The journal that a node writes.
 pub struct Journal {
@@ -28,7 +27,7 @@ impl Driver<'_> {
     /// Writes the entry that `make` returns, if it does. The end of a recovery goes to the log, too.
     pub(super) fn record(&mut self, make: impl FnOnce(&mut Recorder, Moment) -> Option<Entry>) {
         let Some(journal) = &mut self.beside.journal else { return };
-        let since_1970 = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        let since_1970 = super::disk::since_1970();
         let milliseconds = |span: std::time::Duration| u64::try_from(span.as_millis()).unwrap_or(u64::MAX);
         let mut moment =
             Moment::new(i64::try_from(since_1970.as_millis()).unwrap_or(i64::MAX), milliseconds(self.clock.now()));

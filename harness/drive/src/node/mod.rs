@@ -8,24 +8,25 @@
 //! when its number is. If the disk cannot be written to any more, the node says so, tries again, and keeps its
 //! resources.
 
-mod admin;
+pub(crate) mod admin;
+mod agent_runs;
 mod answers;
-mod clients;
 mod device;
 mod disk;
 mod embedded;
-mod inputs;
 mod journal;
-mod levels;
+mod log_levels;
+mod pacemaker_clients;
 mod pauses;
 mod records;
 mod reloads;
 mod responder;
 mod ring_loop;
-mod runs;
+mod scheduler_inputs;
 mod server;
 mod services;
 mod supervision;
+pub(crate) mod trace_events;
 mod workers;
 
 pub use disk::takeover::{TakeoverError, check_takeover};
@@ -36,24 +37,25 @@ pub(crate) use server::{ControlServer, ToolRequest};
 // Only for the program `metronome`.
 #[doc(hidden)]
 pub use {
+    self::drive_supervised as drive_guarded,
     admin::{ConfFile, Rollback},
     device::DeviceSlot,
-    inputs::Inputs,
     journal::Journal,
     records::{InputRow, Shelf},
     reloads::{Reader, Reread as Rereading},
     responder::Responder,
+    scheduler_inputs::Inputs,
     services::{kind_of, line_of},
 };
 
-use super::calendar::Calendar;
-use super::control::Reply;
-use super::desk::Desk;
-use super::guard::{Feeding, Guard, Sbd, notices};
-use super::notify::Manager;
-use super::remote::{Connections, Key};
-use super::traced::{self, About};
-use super::transport::Transport;
+use crate::calendar::Calendar;
+use crate::control::Reply;
+use crate::desk::Desk;
+use crate::notify::Manager;
+use crate::remote::{Connections, Key};
+use crate::supervisor::{Feeding, Sbd, Supervision, notices};
+use crate::transport::Transport;
+use agent_runs::Running;
 use agents::native::Registry;
 use agents::process::{Places, Runner};
 use agents::standard::{Exit, RunId};
@@ -66,8 +68,7 @@ use harness_node::timeline::{Kind, Line, headline};
 use harness_node::{Event, Node, Output, SavedInput, Series, Services, ServicesOutput};
 use policy_core::coordinator::controller::Load;
 use records::Reading;
-use ring_loop::{Ring, RingEvent};
-use runs::Running;
+use ring_loop::{Command, Ring, RingEvent};
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::io;
@@ -79,6 +80,7 @@ use tokio::sync::mpsc::{Receiver, UnboundedReceiver};
 use totem_core::config::Config;
 use totem_core::member;
 use totem_core::quorum::{Level, LogLine};
+use trace_events::About;
 use workers::{Workers, Writer, Written};
 
 /// The monotonic clock of a node.
@@ -102,8 +104,7 @@ impl Clock {
 
     /// Calendar time of the origin, since 1970, by the machine's present clock.
     pub fn epoch(&self) -> Duration {
-        let calendar = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
-        calendar.saturating_sub(self.now())
+        disk::since_1970().saturating_sub(self.now())
     }
 
     pub(crate) fn instant(&self, at: Duration) -> tokio::time::Instant {
@@ -244,13 +245,18 @@ impl DriveError {
 /// # Errors
 /// The node ended other than by leaving cleanly.
 pub async fn drive(node: Node, io: Adapters) -> Result<(), DriveError> {
-    drive_guarded(node, io, &mut Guard::default(), Beside::default()).await
+    drive_supervised(node, io, &mut Supervision::default(), Beside::default()).await
 }
 
-/// The same with a guard, which is told which services run here.
+/// Runs a node like [`drive`], with a supervisor that is told which services run here.
 #[doc(hidden)]
-pub async fn drive_guarded(node: Node, io: Adapters, guard: &mut Guard, beside: Beside) -> Result<(), DriveError> {
-    Driver::start(node, io, guard, beside).await?.run().await
+pub async fn drive_supervised(
+    node: Node,
+    io: Adapters,
+    supervision: &mut Supervision,
+    beside: Beside,
+) -> Result<(), DriveError> {
+    Driver::start(node, io, supervision, beside).await?.run().await
 }
 
 /// Whether a node has ended because it, or whoever stopped it, wanted so. After any other end it may be started again
@@ -261,7 +267,7 @@ fn was_decided(end: &Result<(), DriveError>) -> bool {
 
 struct Driver<'g> {
     node: Services,
-    guard: &'g mut Guard,
+    supervision: &'g mut Supervision,
     ring: Ring,
     clock: Clock,
     disk: Writer,
@@ -299,7 +305,7 @@ impl<'g> Driver<'g> {
     async fn start(
         mut node: Node,
         mut io: Adapters,
-        guard: &'g mut Guard,
+        supervision: &'g mut Supervision,
         mut beside: Beside,
     ) -> Result<Driver<'g>, DriveError> {
         // No other node relies on this one yet, so its first outputs can be carried out here, in order.
@@ -328,7 +334,7 @@ impl<'g> Driver<'g> {
         io.transport.flush();
         let directory = io.disk.path().display().to_string();
         let (member, services) = node.into_parts();
-        let agents = io.control.as_ref().map_or_else(|| io.disk.path().join("agents"), Listener::agents_folder);
+        let agents = io.control.as_ref().map_or_else(|| io.disk.path().join("agents"), Listener::agents_directory);
         let control_server = ControlServer::open(io.control).map_err(DriveError::Sockets)?;
         let (notices, config) = (io.transport.divert(notices::PREFIX), io.desk.config().clone());
         let ring =
@@ -339,7 +345,7 @@ impl<'g> Driver<'g> {
         let clients = crate::pacemaker::Sockets::new(control_server.requests());
         let mut driver = Driver {
             node: services,
-            guard,
+            supervision,
             ring: ring.map_err(DriveError::Device)?,
             clock: io.clock,
             disk: Writer::start(io.disk).map_err(DriveError::Sockets)?,
@@ -397,10 +403,10 @@ impl<'g> Driver<'g> {
     async fn run(mut self) -> Result<(), DriveError> {
         self.drain();
         while self.end.is_none() {
-            let watchdog = self.guard.watchdog.as_ref().map(Feeding::due);
+            let watchdog = self.supervision.watchdog.as_ref().map(Feeding::due);
             let manager = self.beside.manager.as_ref().and_then(Manager::due);
             let native = self.beside.native.poll_timeout();
-            let sbd = self.guard.sbd.as_ref().map(Sbd::due);
+            let sbd = self.supervision.sbd.as_ref().map(Sbd::due);
             let due = [self.node.poll_timeout(), watchdog, sbd, manager, native].into_iter().flatten();
             let due = due.fold(self.next_load, Duration::min);
             let due = self.clock.instant(due);
@@ -414,9 +420,9 @@ impl<'g> Driver<'g> {
                 Some(message) = self.clients.next() => self.serve_client(message),
                 (remote, event) = self.remotes.next() => self.handle_remote_event(&remote, event),
                 Some(written) = self.disk.next() => self.written(written),
-                Some(callback) = next_callback(&mut self.beside.looks) => self.feed(callback),
+                Some(callback) = async { self.beside.looks.as_mut()?.recv().await } => self.feed(callback),
                 Some(news) = self.reloads.next() => self.handle_reload_event(news),
-                Some(()) = next_hangup(&mut self.beside.hangup) => self.reload_all(),
+                Some(()) = async { self.beside.hangup.as_mut()?.recv().await } => self.reload_all(),
                 Some((wanted, found)) = self.reading.next() => {
                     self.feed(|node, now| node.give_record(now, &wanted, found.map_err(|error| error.to_string())));
                 }
@@ -521,7 +527,7 @@ impl<'g> Driver<'g> {
         {
             match output {
                 ServicesOutput::Supervisor(message) => self.notify_supervisor(message),
-                ServicesOutput::Ring(command) => self.ring.command(command),
+                ServicesOutput::Ring(command) => self.ring.send(Command::Ring(command)),
                 ServicesOutput::SaveInput(input) => self.keep(input),
                 ServicesOutput::Fencing(number, reply) => self.answers.send(number, Reply::Fencing(reply)),
                 ServicesOutput::Record(number, part) => self.answers.send(number, Reply::Record(part)),
@@ -551,7 +557,7 @@ impl<'g> Driver<'g> {
             Output::Member(output) => self.handle_member_output(output),
             Output::Reply { number, reply } => self.answers.end(number, reply),
             Output::Exit { code } => {
-                self.guard.may_disarm = self.node.may_disarm_watchdog(code);
+                self.supervision.may_disarm = self.node.may_disarm_watchdog(code);
                 self.end = Some(if code == 0 { Ok(()) } else { Err(DriveError::Ended { code }) });
             }
             Output::Reset => self.reset(),
@@ -616,7 +622,7 @@ impl<'g> Driver<'g> {
         match written {
             Written::Stored => {
                 if let Some(sequence) = self.feed(|node, now| node.handle_stored(now)) {
-                    self.ring.stored(sequence);
+                    self.ring.send(Command::Stored(sequence));
                 }
             }
             Written::Failed(why) => self.feed(|node, now| node.handle_unstored(now, &why)),
@@ -655,11 +661,11 @@ impl<'g> Driver<'g> {
         }
         self.record(|recorder, moment| recorder.event(moment, event));
         let (kind, text) = headline(event, self.node.is_dc());
-        self.tell_at(levels::of_event(event, kind), kind, text, About::of(event));
+        self.tell_at(log_levels::of_event(event, kind), kind, text, About::of(event));
     }
 
     fn note(&mut self, kind: Kind, text: String) {
-        self.note_at(levels::of_kind(kind), kind, text);
+        self.note_at(log_levels::of_kind(kind), kind, text);
     }
 
     fn note_at(&mut self, level: Level, kind: Kind, text: String) {
@@ -668,31 +674,15 @@ impl<'g> Driver<'g> {
     }
 
     fn tell(&mut self, kind: Kind, text: String, about: About<'_>) {
-        self.tell_at(levels::of_kind(kind), kind, text, about);
+        self.tell_at(log_levels::of_kind(kind), kind, text, about);
     }
 
     fn tell_at(&mut self, level: Level, kind: Kind, text: String, about: About<'_>) {
         let line = Line { time: self.clock.now(), node: Some(self.node.name().to_owned()), kind, text };
-        traced::line(&line, about);
+        trace_events::line(&line, about);
         match &mut self.beside.node_log {
             Some(log) => log(&(level, line)),
             None => (self.log)(&line),
         }
-    }
-}
-
-/// The next call of the embedding program; waits forever if there is none.
-async fn next_callback(looks: &mut Option<UnboundedReceiver<Callback>>) -> Option<Callback> {
-    match looks {
-        Some(looks) => looks.recv().await,
-        None => None,
-    }
-}
-
-/// The next SIGHUP; waits forever if nobody listens for it.
-async fn next_hangup(hangup: &mut Option<Signal>) -> Option<()> {
-    match hangup {
-        Some(hangup) => hangup.recv().await,
-        None => std::future::pending().await,
     }
 }

@@ -19,7 +19,7 @@ impl Driver<'_> {
             let text = "Pacemaker's local sockets are not opened, so sbd and dlm_stonith do not find this node";
             self.note(Kind::Fault, format!("{text}: {error}"));
         }
-        if let Some(sbd) = &self.guard.sbd
+        if let Some(sbd) = &self.supervision.sbd
             && self.node.is_held()
         {
             self.handshake = Handshake::new(&sbd.settings);
@@ -46,7 +46,7 @@ impl Driver<'_> {
 
     pub(super) fn watch_sbd(&mut self) {
         let now = self.clock.now();
-        let Some(sbd) = self.guard.sbd.as_mut().filter(|sbd| sbd.due() <= now) else { return };
+        let Some(sbd) = self.supervision.sbd.as_mut().filter(|sbd| sbd.due() <= now) else { return };
         let is_ready = sbd.tick(now, self.ring.iterations(), self.node.may_go_on());
         if self.handshake.phase() == Phase::Waiting {
             if is_ready {
@@ -55,7 +55,7 @@ impl Driver<'_> {
             if self.handshake.phase() == Phase::Running {
                 self.feed(|node, now| node.release(now));
             }
-        } else if !is_ready && sbd.settings.watchdog.take().is_some() && self.guard.watchdog.is_none() {
+        } else if !is_ready && sbd.settings.watchdog.take().is_some() && self.supervision.watchdog.is_none() {
             self.note(Kind::Fault, "sbd has ended, so this machine has no watchdog".to_owned());
             self.feed(|node, now| node.handle_watchdog_lost(now));
         }
@@ -63,10 +63,10 @@ impl Driver<'_> {
 
     /// Answers sbd until it knows that the node has left cleanly.
     pub(super) async fn sign_off_from_sbd(&mut self) {
-        if !self.guard.may_disarm {
+        if !self.supervision.may_disarm {
             return;
         }
-        self.guard.sbd.iter().for_each(|sbd| sbd.resume());
+        self.supervision.sbd.iter().for_each(|sbd| sbd.resume());
         self.handshake.handle_clean_exit();
         if !self.handshake.must_linger() {
             return;

@@ -1,6 +1,7 @@
 //! Reads the configuration again while the node runs. That may have to wait for a name service, and for keys on disk,
 //! so it has a thread of its own.
 
+use super::ring_loop::Command;
 use super::{Driver, ToolRequest};
 use crate::control::{Answer, Question, Reply, Request};
 use crate::keys;
@@ -200,7 +201,7 @@ impl Driver<'_> {
                 let ToolRequest { question, caller, reply } = *ask;
                 self.reloads.tools.push(reply);
                 let (reply, _) = oneshot::channel();
-                self.ring.ask(ToolRequest { question, caller, reply });
+                self.ring.send(Command::Ask(ToolRequest { question, caller, reply }));
             }
             ReloadEvent::Checked(Err(error), ask) => {
                 self.refuse(&error);
@@ -210,11 +211,11 @@ impl Driver<'_> {
                 Ok((Reread { config, remarks, text, .. }, protection)) => {
                     remarks.iter().for_each(|text| self.note(Kind::Fault, text.clone()));
                     self.reloads.given.push_back(Last { text: Some(text), remarks, refused: None });
-                    self.ring.reload(config, protection);
+                    self.ring.send(Command::Reload(Box::new(config), protection));
                 }
                 Err(error) => {
                     self.refuse(&error);
-                    self.ring.not_reloaded();
+                    self.ring.send(Command::NotReloaded);
                     self.reloads.end(&REFUSED);
                 }
             },
@@ -230,7 +231,7 @@ impl Driver<'_> {
     pub(super) fn reloaded(&mut self, config: &Config) {
         self.note_at(Level::Notice, Kind::Fault, "has read the configuration again".to_owned());
         self.node.reconfigure(config);
-        self.configure_guard(config);
+        self.configure_supervision(config);
         if let Err(error) = self.control_server.admit(config) {
             self.note(Kind::Fault, format!("users of uidgid {{}} cannot get access: {error}"));
         }

@@ -1,4 +1,4 @@
-//! The ring's own thread, with the ring member and its sockets. Between their [iterations](crate::turn) it answers
+//! The ring's own thread, with the ring member and its sockets. Between their [iterations](crate::event_loop) it answers
 //! tools about the ring and the clients of Corosync's libraries, and runs the quorum device.
 //!
 //! If the token is late, the others declare this member lost and start its services, which then run twice. So nothing
@@ -14,12 +14,12 @@ use super::reloads::ReloadError;
 use super::{Clock, ToolRequest};
 use crate::control::{Event as ToolEvent, Question, Reply};
 use crate::desk::Desk;
+use crate::event_loop::{self, Attention, Driver};
 use crate::ipc::{self, Sockets};
 use crate::queues::{self, Backlog, Ordered, Orders};
 use crate::ring::RingError;
 use crate::threads;
 use crate::transport::Transport;
-use crate::turn::{self, Attention, Driver};
 use crate::{keys, priority};
 use bytes::Bytes;
 use harness_node::admin::{self, ROLLBACK_TIMEOUT, RingStatus};
@@ -45,22 +45,23 @@ use totem_core::ring::Guarantee;
 const MAX_UNSENT: usize = 4096;
 
 /// A command to the ring's loop.
-enum Command {
+pub(super) enum Command {
     Ring(Wish),
+    /// A tool's question about the ring. The loop answers the tool itself.
     Ask(ToolRequest),
     /// A ring sequence is on disk.
     Stored(u64),
     /// The configuration was read again, with the keys that it names.
     Reload(Box<Config>, Option<Guard>),
-    /// It could not be read.
+    /// The configuration could not be read.
     NotReloaded,
     /// Check that such a reload would work, and accept its keys already.
     Prepare(Box<Config>, Option<Guard>, oneshot::Sender<Result<(), RingError>>),
     Status(oneshot::Sender<RingStatus>),
     /// Join the group of admin RPC.
-    Join,
+    JoinAdmin,
     /// Send to that group.
-    Post(Bytes),
+    SendAdmin(Bytes),
     End,
 }
 
@@ -79,7 +80,7 @@ pub(super) enum RingEvent {
     Admin(u32, Bytes),
     /// The loop did not run for a while.
     Late(Pause),
-    /// It cannot go on.
+    /// The loop has failed.
     Failed(io::Error),
 }
 
@@ -117,12 +118,8 @@ impl RingClient {
         self.ask(Command::Status)
     }
 
-    pub(super) fn join(&self) {
-        self.0.give(Command::Join);
-    }
-
-    pub(super) fn post(&self, message: Bytes) {
-        self.0.give(Command::Post(message));
+    pub(super) fn send(&self, command: Command) {
+        self.0.give(command);
     }
 }
 
@@ -177,7 +174,7 @@ impl Ring {
             if local_sockets {
                 ring.open_sockets();
             }
-            match turn::run(&mut ring, &mut transport) {
+            match event_loop::run(&mut ring, &mut transport) {
                 Ok(()) => {}
                 Err(RingError::Poll(error)) => ring.emit(RingEvent::Failed(error)),
                 Err(error) => ring.emit(RingEvent::Failed(io::Error::other(error))),
@@ -192,25 +189,8 @@ impl Ring {
         RingClient(self.orders.clone())
     }
 
-    pub(super) fn command(&self, command: Wish) {
-        self.orders.give(Command::Ring(command));
-    }
-
-    /// Passes on a tool's question about the ring. The loop answers the tool itself.
-    pub(super) fn ask(&self, ask: ToolRequest) {
-        self.orders.give(Command::Ask(ask));
-    }
-
-    pub(super) fn stored(&self, sequence: u64) {
-        self.orders.give(Command::Stored(sequence));
-    }
-
-    pub(super) fn reload(&self, config: Config, protection: Option<Guard>) {
-        self.orders.give(Command::Reload(Box::new(config), protection));
-    }
-
-    pub(super) fn not_reloaded(&self) {
-        self.orders.give(Command::NotReloaded);
+    pub(super) fn send(&self, command: Command) {
+        self.orders.give(command);
     }
 
     /// Whether so much waits for the ring that no more requests should be taken.
@@ -436,8 +416,8 @@ impl RingLoop {
                     drop(reply.send(RingStatus::of(self.member.member(), self.desk.config())))
                 }
                 // This fails only for a member that has joined already.
-                Ok(Command::Join) => drop(self.member.member().join(admin::group())),
-                Ok(Command::Post(message)) => self.posted.push_back(message),
+                Ok(Command::JoinAdmin) => drop(self.member.member().join(admin::group())),
+                Ok(Command::SendAdmin(message)) => self.posted.push_back(message),
             }
         }
     }
@@ -465,7 +445,7 @@ impl RingLoop {
         protection: Option<Guard>,
     ) -> Result<(), RingError> {
         // Datagrams that wait name their sockets by the old numbers.
-        turn::carry_out(self, transport)?;
+        event_loop::carry_out(self, transport)?;
         transport.reload(self.member.member(), now, config, protection)?;
         self.pauses.set_token(config.totem.timers.token);
         let events = self.desk.replace_config(config.clone(), self.member.member());

@@ -53,8 +53,8 @@ impl Listener {
         Ok(Listener { listener, path, ring_users: RingUsers::default() })
     }
 
-    pub(crate) fn agents_folder(&self) -> PathBuf {
-        crate::guard::agents_folder(&self.path)
+    pub(crate) fn agents_directory(&self) -> PathBuf {
+        crate::supervisor::agents_directory(&self.path)
     }
 
     /// Also admits the users and groups in the `uidgid` sections of the configuration. They may use everything of the
@@ -192,13 +192,16 @@ async fn accept(
     loop {
         match socket.accept().await {
             Ok((stream, _)) => match limits.permit(&stream) {
-                Some(permit) => {
+                permit @ Some(_) => {
                     let (requests, events, watchers) = (requests.clone(), events.clone(), limits.watchers.clone());
                     let ring_users = ring_users.read().unwrap_or_else(PoisonError::into_inner).clone();
                     tokio::spawn(async move {
                         // An error means that the tool has gone, which concerns only its own connection.
                         if let Ok(permissions) = users::permissions(&stream, &ring_users).await {
-                            let _ = Tool::new(stream, permissions, permit, requests, events, watchers).serve().await;
+                            let (input, output) = stream.into_split();
+                            let tool =
+                                Tool { input, output, permissions, requests, events, permit, watchers, watch: None };
+                            let _ = tool.serve().await;
                         }
                     });
                 }
@@ -244,18 +247,6 @@ enum Wake {
 }
 
 impl Tool {
-    fn new(
-        stream: UnixStream,
-        permissions: Permissions,
-        permit: Permits,
-        requests: mpsc::Sender<ToolRequest>,
-        events: broadcast::Sender<Event>,
-        watchers: Arc<Semaphore>,
-    ) -> Tool {
-        let (input, output) = stream.into_split();
-        Tool { input, output, permissions, requests, events, permit: Some(permit), watchers, watch: None }
-    }
-
     async fn serve(mut self) -> io::Result<()> {
         let mut lines = Lines::default();
         let mut chunk = vec![0; CHUNK];
@@ -295,8 +286,8 @@ impl Tool {
         const NO_ACCESS: Reply = Reply::Answer(Answer::Error(11));
         match &question {
             Question::About => {}
-            Question::Request(request) if !matches!(request, Request::Cluster(_)) && self.permissions.ring => {}
-            Question::Request(request) if !matches!(request, Request::Cluster(_)) => return NO_ACCESS,
+            _ if question.is_for_ring() && self.permissions.ring => {}
+            _ if question.is_for_ring() => return NO_ACCESS,
             _ if !self.permissions.cluster => return line::refusal("Permission denied"),
             _ => {}
         }

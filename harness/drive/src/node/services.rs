@@ -1,8 +1,8 @@
 //! Handles what the ring's services tell the driver: lines for the log, and requests to stop or to read the
 //! configuration again.
 
+use super::trace_events::{self, About};
 use super::{DriveError, Driver};
-use crate::traced::{self, About};
 use harness_node::timeline::Kind;
 use totem_core::control::ControlOutput;
 use totem_core::member;
@@ -41,7 +41,7 @@ impl Driver<'_> {
         self.record(|recorder, moment| recorder.ring(moment, &line));
         match &mut self.beside.ring_log {
             Some(log) => {
-                traced::ring(self.node.name(), &line);
+                trace_events::ring(self.node.name(), &line);
                 log(&line);
             }
             None => self.tell(kind_of(line.level), line.to_string(), About::default()),

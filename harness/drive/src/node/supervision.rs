@@ -8,22 +8,22 @@ use totem_core::config::Config;
 
 impl Driver<'_> {
     pub(super) fn begin_supervision(&mut self, config: &Config) {
-        self.configure_guard(config);
-        let recorded = self.guard.begin(&mut self.node);
+        self.configure_supervision(config);
+        let recorded = self.supervision.begin(&mut self.node);
         self.note_unrecorded(recorded);
         if let Err(error) = self.runner.adopt_orphans(|orphan| self.node.adopt(self.clock.now(), orphan)) {
             self.note(Kind::Fault, format!("cannot keep track of agents across restarts: {error}"));
         }
     }
 
-    pub(super) fn configure_guard(&mut self, config: &Config) {
-        if let Err(error) = self.guard.configure(config) {
+    pub(super) fn configure_supervision(&mut self, config: &Config) {
+        if let Err(error) = self.supervision.configure(config) {
             self.note(Kind::Fault, format!("notices of supervisors cannot be sent or checked: {error}"));
         }
     }
 
     pub(super) fn notify_supervisor(&mut self, message: Message) {
-        let recorded = self.guard.tell(&self.node, message);
+        let recorded = self.supervision.tell(&self.node, message);
         self.note_unrecorded(recorded);
     }
 
@@ -34,14 +34,16 @@ impl Driver<'_> {
     }
 
     pub(super) fn handle_notice(&mut self, datagram: &[u8]) {
-        if let Some(notice) = self.guard.notice_in(datagram) {
+        if let Some(notice) = self.supervision.notice_in(datagram) {
             self.feed(|node, now| node.handle_notice(now, notice));
         }
     }
 
     pub(super) fn feed_watchdog(&mut self) {
         let now = self.clock.now();
-        let Some(watchdog) = self.guard.watchdog.as_mut().filter(|watchdog| watchdog.due() <= now) else { return };
+        let Some(watchdog) = self.supervision.watchdog.as_mut().filter(|watchdog| watchdog.due() <= now) else {
+            return;
+        };
         if let Some(error) = watchdog.tick(now, self.ring.iterations(), self.node.may_go_on()) {
             self.note(Kind::Fault, format!("the watchdog cannot be updated and will reset this machine: {error}"));
         }

@@ -11,17 +11,17 @@ use totem_core::quorum::{Level, LogLine};
 
 /// The fields of a line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct About<'e> {
-    pub(super) resource: Option<&'e str>,
+pub(crate) struct About<'e> {
+    pub(crate) resource: Option<&'e str>,
     /// The operation on the resource or the node.
-    pub(super) operation: Option<&'e str>,
-    pub(super) transition: Option<i64>,
+    pub(crate) operation: Option<&'e str>,
+    pub(crate) transition: Option<i64>,
     /// The node that it happened to, if another one reports it.
-    pub(super) target: Option<&'e str>,
+    pub(crate) target: Option<&'e str>,
 }
 
 impl<'e> About<'e> {
-    pub(super) fn of(event: &'e Event) -> Self {
+    pub(crate) fn of(event: &'e Event) -> Self {
         let nothing = About::default();
         let Event::Controller(event) = event else { return nothing };
         match event {
@@ -47,7 +47,7 @@ impl<'e> About<'e> {
 }
 
 /// Emits a line of the node's own log.
-pub(super) fn line(line: &Line, about: About<'_>) {
+pub(crate) fn line(line: &Line, about: About<'_>) {
     let (node, kind, text) = (line.node.as_deref(), line.kind.name(), line.text.as_str());
     let About { resource, operation, transition, target } = about;
     macro_rules! tell {
@@ -68,7 +68,7 @@ pub(super) fn line(line: &Line, about: About<'_>) {
 }
 
 /// Emits a line of the ring and its services.
-pub(super) fn ring(node: &str, line: &LogLine) {
+pub(crate) fn ring(node: &str, line: &LogLine) {
     let (subsystem, text) = (line.subsystem, line.text.as_str());
     macro_rules! tell {
         ($level:ident) => {

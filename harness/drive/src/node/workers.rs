@@ -91,26 +91,24 @@ impl Workers {
 
     /// Starts a computation. [`next`](Workers::next) has the result.
     pub(super) fn work(&mut self, work: Work) {
-        let ended = self.ended.clone();
-        self.begin(Box::new(move || {
+        self.begin(move || {
             let given_up = work.given_up();
-            let done = catch_unwind(AssertUnwindSafe(|| work.perform())).unwrap_or(given_up);
-            let _ = ended.send(Some(done));
-        }));
+            Some(catch_unwind(AssertUnwindSafe(|| work.perform())).unwrap_or(given_up))
+        });
     }
 
     /// Runs something that reports its result itself.
     pub(super) fn act(&mut self, act: impl FnOnce() + Send + 'static) {
-        let ended = self.ended.clone();
-        self.begin(Box::new(move || {
+        self.begin(move || {
             // If it panics, its channel closes, and whoever waits for the result notices.
             let _ = catch_unwind(AssertUnwindSafe(act));
-            let _ = ended.send(None);
-        }));
+            None
+        });
     }
 
-    fn begin(&mut self, act: Job) {
-        self.waiting.push_back(act);
+    fn begin(&mut self, job: impl FnOnce() -> Option<Done> + Send + 'static) {
+        let ended = self.ended.clone();
+        self.waiting.push_back(Box::new(move || drop(ended.send(job()))));
         self.start_waiting();
     }
 

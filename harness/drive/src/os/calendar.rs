@@ -1,6 +1,6 @@
 //! The calendar of this machine: notices when its clock was set, or its time zone's offset from UTC has changed.
 
-use super::node::Clock;
+use crate::node::Clock;
 use std::time::Duration;
 
 /// How often the calendar is checked.

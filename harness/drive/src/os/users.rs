@@ -14,12 +14,12 @@ use totem_core::config::Config;
 const GROUP: &str = "haclient";
 
 /// Opens a socket to everybody. [`permissions`] then decides who may ask for what.
-pub(super) fn admit_all(socket: &Path) -> io::Result<()> {
+pub(crate) fn admit_all(socket: &Path) -> io::Result<()> {
     std::fs::set_permissions(socket, std::fs::Permissions::from_mode(0o666))
 }
 
 /// Opens a socket to the members of the cluster's group. If the machine has no such group, only its owner can use it.
-pub(super) fn admit_group(socket: &Path) -> io::Result<()> {
+pub(crate) fn admit_group(socket: &Path) -> io::Result<()> {
     let Some(group) = Group::from_name(GROUP)? else { return Ok(()) };
     // Only root and members of the group can give it to the group.
     match std::os::unix::fs::chown(socket, None, Some(group.gid.as_raw())) {
@@ -29,13 +29,13 @@ pub(super) fn admit_group(socket: &Path) -> io::Result<()> {
 }
 
 /// Whether a tool runs as root, or as the user that the node itself runs as.
-pub(super) fn is_owner(tool: &UnixStream) -> bool {
+pub(crate) fn is_owner(tool: &UnixStream) -> bool {
     tool.peer_cred().is_ok_and(|peer| peer.uid() == 0 || peer.uid() == Uid::effective().as_raw())
 }
 
 /// Users and groups that may use the ring, from the `uidgid` sections of `corosync.conf`.
 #[derive(Clone, Debug, Default)]
-pub(super) struct RingUsers {
+pub(crate) struct RingUsers {
     users: BTreeSet<u32>,
     groups: BTreeSet<u32>,
     /// Whether the socket was opened to everybody for them. It stays open, and these rules alone decide who may ask for
@@ -44,7 +44,7 @@ pub(super) struct RingUsers {
 }
 
 impl RingUsers {
-    pub(super) fn of(config: &Config) -> RingUsers {
+    pub(crate) fn of(config: &Config) -> RingUsers {
         let map = config.view();
         let numbers =
             |prefix: &str| map.prefixed(prefix).filter_map(|(key, _)| key[prefix.len()..].parse().ok()).collect();
@@ -54,35 +54,35 @@ impl RingUsers {
     }
 
     /// For a socket that everybody can connect to, and that does not lead to the ring.
-    pub(super) fn without_permissions() -> RingUsers {
+    pub(crate) fn without_permissions() -> RingUsers {
         RingUsers { open: true, ..RingUsers::default() }
     }
 
     /// Whether the socket is open to everybody.
-    pub(super) fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         self.open
     }
 
     /// Replaces them. If the socket was opened for them, it stays open.
-    pub(super) fn replace(&mut self, by: RingUsers) {
+    pub(crate) fn replace(&mut self, by: RingUsers) {
         *self = RingUsers { open: self.open || by.open, ..by };
     }
 }
 
 /// What a connected user may ask for.
 #[derive(Debug)]
-pub(super) struct Permissions {
+pub(crate) struct Permissions {
     /// The user, for the access rules of the cluster.
-    pub(super) caller: Asker,
+    pub(crate) caller: Asker,
     /// May use everything of the ring.
-    pub(super) ring: bool,
+    pub(crate) ring: bool,
     /// May use the cluster, as far as its access rules allow.
-    pub(super) cluster: bool,
+    pub(crate) cluster: bool,
 }
 
 /// Finds the user of a tool and what that user may ask for. Looking up users may be slow, so this runs in a thread of
 /// its own.
-pub(super) async fn permissions(tool: &UnixStream, ring: &RingUsers) -> io::Result<Permissions> {
+pub(crate) async fn permissions(tool: &UnixStream, ring: &RingUsers) -> io::Result<Permissions> {
     if is_owner(tool) {
         // The name of root needs no look-up.
         let user = tool.peer_cred().is_ok_and(|peer| peer.uid() == 0).then(|| "root".to_owned());

@@ -232,7 +232,7 @@ async fn receive_all(
 async fn answer(remote: &str, caller: Asker, text: &str, requests: &mpsc::Sender<ToolRequest>) -> String {
     let question = match serde_json::from_str(text) {
         Ok(Request::Leave) => return refused("a remote host does not leave by itself"),
-        Ok(request) => Question::Request(control::Request::Cluster(of_host(remote, request))),
+        Ok(request) => Question::cluster(of_host(remote, request)),
         Err(_) => match line::question(text.as_bytes()) {
             Ok(Question::Request(_)) => return refused(NOT_UNDERSTOOD),
             Ok(Question::Errand { .. }) => return refused("Permission denied: only root on a member may do this"),

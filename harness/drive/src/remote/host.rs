@@ -4,8 +4,8 @@ use super::channel::{self, Key, Receiver};
 use super::{Frame, NOT_UNDERSTOOD, send_all};
 use crate::cluster::{Answer, Request};
 use crate::control::{self, About, Question, Reply, line};
+use crate::node::trace_events;
 use crate::node::{Clock, ControlServer, Listener, Sink, ToolRequest};
-use crate::traced;
 use agents::process::{Places, Runner};
 use agents::standard::{Exit, RunId};
 use agents::transcript::Transcript;
@@ -105,7 +105,7 @@ struct Host {
 impl Host {
     fn new(io: HostAdapters) -> io::Result<Host> {
         let (mut runner, ends) = Runner::new(io.places);
-        io.control.iter().for_each(|control| runner.record_in(control.agents_folder()));
+        io.control.iter().for_each(|control| runner.record_in(control.agents_directory()));
         let (tell, heard) = mpsc::channel(QUEUE_CAPACITY);
         let accepting = tokio::spawn(accept(TcpListener::from_std(io.listener)?, io.key, tell)).abort_handle();
         Ok(Host {
@@ -179,7 +179,7 @@ impl Host {
             delay_ms: None,
             permanent: false,
         };
-        self.forward(Question::Request(control::Request::Cluster(request)), Asker::default(), None);
+        self.forward(Question::cluster(request), Asker::default(), None);
     }
 
     fn heard(&mut self, connection: ConnectionId, heard: ConnectionEvent) {
@@ -214,9 +214,7 @@ impl Host {
         self.asked.retain(|_, reply| !reply.is_closed());
         let reply = match ask.question {
             Question::About => Reply::About(About::here(None)),
-            Question::Request(request) if !matches!(request, control::Request::Cluster(_)) => {
-                line::refusal("a remote host is not a member of the ring")
-            }
+            question if question.is_for_ring() => line::refusal("a remote host is not a member of the ring"),
             _ if self.asked.len() >= MAX_OUTSTANDING => line::refusal("too many questions at once"),
             question => return self.forward(question, ask.caller, Some(ask.reply)),
         };
@@ -284,7 +282,7 @@ impl Host {
 
     fn tell(&mut self, kind: Kind, text: String) {
         let line = Line { time: self.clock.now(), node: None, kind, text };
-        traced::line(&line, traced::About::default());
+        trace_events::line(&line, trace_events::About::default());
         (self.log)(&line);
     }
 }
@@ -296,7 +294,7 @@ fn reply(text: &str) -> Option<Reply> {
             "the node that is connected to this host has an older release, which cannot do this. Upgrade that node \
              first",
         )),
-        Ok(answer) => Some(Reply::Answer(control::Answer::Cluster(answer))),
+        Ok(answer) => Some(Reply::cluster(answer)),
         Err(_) => line::reply(text.as_bytes()).ok(),
     }
 }

@@ -1,6 +1,6 @@
 //! Remote hosts on real machines. They run agents for the cluster, over a connection from one of its nodes.
 //!
-//! A host runs [`serve`]; the node's side is part of [`drive`](super::node::drive). Both have the same secret [`Key`].
+//! A host runs [`serve`]; the node's side is part of [`drive`](crate::node::drive). Both have the same secret [`Key`].
 //! A connection is TCP, encrypted by the Noise protocol (`NNpsk0`, X25519, ChaCha20-Poly1305). Without the key there is
 //! no answer at all, and recorded traffic stays secret even if the key becomes known later. If a host answers with TLS,
 //! it runs `pacemaker-remoted`. With the feature `pacemaker-remote`, the node then connects again with that protocol.
@@ -33,7 +33,7 @@ const NOT_UNDERSTOOD: &str = "not understood";
 
 /// A message over a connection, in either direction. There can be no new kinds, because the first release ends a
 /// connection when it receives one. Anything new goes inside these; for the rules, see `node::remote::message`, and
-/// [`control`](super::control) for questions of tools.
+/// [`control`](crate::control) for questions of tools.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 enum Frame {
     /// A message between node and executor.

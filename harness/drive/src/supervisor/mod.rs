@@ -1,22 +1,23 @@
 //! Carries out the decisions of [`harness_node::supervisor`] and [`harness_node::feeder`] on a machine.
 //!
-//! [`Guard`] is the node's side, and [`supervise()`] the second process. Each starts the other again when it ends. If
+//! [`Supervision`] is the node's side, and [`supervise()`] the second process. Each starts the other again when it ends. If
 //! both end at once, only fencing can make sure that the resources are gone.
 
-mod feeding;
 mod node;
 pub(crate) mod notices;
+mod ports;
+mod process;
 mod record;
-pub mod room;
 mod sbd;
-mod supervisor;
+pub mod takeover;
+mod watchdog;
 
-pub use feeding::Feeding;
-pub use node::{Guard, step_aside};
+pub use node::{Supervision, step_aside};
+pub use process::supervise;
 pub use record::Record;
-pub(crate) use record::agents_folder;
+pub(crate) use record::agents_directory;
 pub use sbd::Sbd;
-pub use supervisor::supervise;
+pub use watchdog::Feeding;
 
 use harness_node::supervisor::Message;
 use serde::{Deserialize, Serialize};

@@ -1,9 +1,10 @@
 //! The node's side: passes its messages to the supervisor and the record, and starts another supervisor if that ends.
 
 use super::notices::Peers;
+use super::ports;
 use super::{Feeding, Line, Record, Sbd, json_line};
 use crate::ring::RingError;
-use crate::{ports, threads};
+use crate::threads;
 use harness_node::Services;
 use harness_node::supervisor::{ExitReason, Message, NodeState, Notice};
 use std::io::{self, Write};
@@ -28,7 +29,7 @@ pub(super) type Launch = Arc<dyn Fn() -> io::Result<StdStream> + Send + Sync>;
 
 /// What makes a node's end safe. The default only receives the notices of other nodes' supervisors.
 #[derive(Default)]
-pub struct Guard {
+pub struct Supervision {
     line: Option<(UnboundedSender<Line>, JoinHandle<()>)>,
     record: Option<Record>,
     peers: Option<Peers>,
@@ -41,14 +42,14 @@ pub struct Guard {
     pub sbd: Option<Sbd>,
 }
 
-impl Guard {
+impl Supervision {
     /// Connects a starting node to the supervisor that has started it, or else to a new one. The supervisor keeps
     /// `ports` open for as long as services may run here. Needs a tokio runtime.
-    pub fn open(started_by: Option<StdStream>, ports: Vec<OwnedFd>, record: Record, launch: Launch) -> Guard {
+    pub fn open(started_by: Option<StdStream>, ports: Vec<OwnedFd>, record: Record, launch: Launch) -> Supervision {
         let (sender, lines) = unbounded_channel();
         let writer = Writer { lines, state: NodeState::default(), peers: None };
         let task = tokio::spawn(writer.run(started_by, ports, launch));
-        Guard { line: Some((sender, task)), record: Some(record), ..Guard::default() }
+        Supervision { line: Some((sender, task)), record: Some(record), ..Supervision::default() }
     }
 
     /// The node begins to serve, and takes over what its last process has left.

@@ -1,9 +1,10 @@
 //! The supervisor's process.
 
 use super::notices::Peers;
+use super::ports;
 use super::{Line, record};
 use crate::node::Clock;
-use crate::{ports, transport};
+use crate::transport;
 use agents::process::{Places, Runner};
 use harness_node::supervisor::{Output, Supervisor};
 use rustix::process::{Pid, Signal, kill_process_group};
@@ -70,7 +71,7 @@ pub async fn supervise(
     log: &mut dyn FnMut(String),
 ) -> io::Result<()> {
     let (clock, (mut runner, mut exits)) = (Clock::default(), Runner::new(places));
-    runner.record_in(record::agents_folder(socket));
+    runner.record_in(record::agents_directory(socket));
     let mut transcripts = runner.report_transcripts();
     let id = u64::from_le_bytes(transport::random()?[..8].try_into().expect("eight bytes"));
     let machine = Supervisor::new(id, clock.epoch(), clock.now());

@@ -48,7 +48,7 @@ fn path_of(socket: &Path) -> PathBuf {
 }
 
 /// Where the running agents of the node or remote host with this control socket are recorded.
-pub(crate) fn agents_folder(socket: &Path) -> PathBuf {
+pub(crate) fn agents_directory(socket: &Path) -> PathBuf {
     path_of(socket).with_extension("agents")
 }
 

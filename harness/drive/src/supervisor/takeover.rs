@@ -30,25 +30,24 @@ pub fn ask(state: &Path) -> bool {
 }
 
 /// The takeover socket of a node that a supervisor has started. Needs a tokio runtime.
-#[doc(alias = "takeover socket")]
-pub struct Room(Option<UnixListener>);
+pub struct TakeoverSocket(Option<UnixListener>);
 
-impl Room {
+impl TakeoverSocket {
     /// For a node that was not started by a supervisor: it cannot be asked.
-    pub fn none(state: &Path) -> Room {
+    pub fn none(state: &Path) -> TakeoverSocket {
         // A node that was killed may have left its socket.
         let _ = std::fs::remove_file(socket_path(state));
-        Room(None)
+        TakeoverSocket(None)
     }
 
     /// Opens the socket. If that fails, for instance because the name of the state directory is too long for one, the
     /// node just cannot be asked.
-    pub fn open(state: &Path) -> Room {
+    pub fn open(state: &Path) -> TakeoverSocket {
         let path = socket_path(state);
         let folder = path.parent().expect("it lies in a folder");
         let _ = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder);
         let _ = std::fs::remove_file(&path);
-        Room(UnixListener::bind(&path).ok())
+        TakeoverSocket(UnixListener::bind(&path).ok())
     }
 
     /// Waits until another process wants to take over. Keep the connection open until this process has released the
@@ -79,7 +78,7 @@ mod tests {
             tokio::task::spawn_blocking(move || ask(&state))
         };
         assert!(!ask_there().await.unwrap(), "nobody is there");
-        let takeover = Room::open(&state);
+        let takeover = TakeoverSocket::open(&state);
         let asked = ask_there();
         let caller = takeover.wanted().await;
         tokio::time::sleep(Duration::from_millis(50)).await;

@@ -1,8 +1,8 @@
 //! Backs up a running fleet, and bootstraps a new fleet from a backup.
 
-use super::roster::Roster;
-use super::store::Store;
-use super::{Config, ConfigError, Fleet, Position, Refusal, StoreError, services_config};
+use crate::config::member_list::Roster;
+use crate::store::Store;
+use crate::{Config, ConfigError, Fleet, Position, Refusal, StoreError, services_config};
 use harness_drive::locked::Locked;
 use harness_drive::threads;
 use harness_file::{Replacement, directory_of, sync, sync_parent};
@@ -110,7 +110,7 @@ fn position_in(path: &Path) -> Option<Position> {
 
 /// Writes a backup, unless a newer one gets there first. `before` is what the file held before this one was taken,
 /// which is replaced in any case, since it may be of another fleet.
-pub(super) fn save(mut backup: Backup, path: &Path, before: Option<Position>) -> io::Result<()> {
+pub(crate) fn save(mut backup: Backup, path: &Path, before: Option<Position>) -> io::Result<()> {
     let new = Replacement::new(path, 0o600)?;
     let mut file = io::BufWriter::new(new.file());
     backup.try_for_each(|bytes| file.write_all(&bytes))?;
@@ -135,7 +135,7 @@ fn lock_directory(directory: &Path) -> Option<Locked> {
     None
 }
 
-pub(super) fn restore(config: &Config, path: PathBuf) -> Result<Position, BackupError> {
+pub(crate) fn restore(config: &Config, path: PathBuf) -> Result<Position, BackupError> {
     let directory = config.state_dir.as_ref().ok_or(BackupError::NoStateDir)?;
     let backup = std::fs::read(&path).map_err(StoreError::at(&path))?;
     let restored = Restored::new(&backup.into(), &services_config(config), |key| !Roster::is_member_key(key));

@@ -1,6 +1,7 @@
 //! Publish and subscribe.
 
-use super::{Fleet, Outcome, Position, Request, feed, trace};
+use crate::runtime::feed;
+use crate::{Fleet, Outcome, Position, Request, trace};
 use bytes::Bytes;
 
 /// A published event, or a notice that events were missed.

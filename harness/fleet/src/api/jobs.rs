@@ -1,10 +1,10 @@
 //! Typed job queues with retry delay, a limit of attempts and dead letters.
 
-use super::codec::{decode, encode, result};
-use super::engine::Startup;
 use super::lock::RETRY_INTERVAL;
-use super::reads::or_pending;
-use super::{CodecError, Fleet, Outcome, Position, Refusal, RequestError, Retry, trace};
+use crate::codec::{decode, encode, result};
+use crate::runtime::engine::Startup;
+use crate::runtime::reads::or_pending;
+use crate::{CodecError, Fleet, Outcome, Position, Refusal, RequestError, Retry, trace};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::marker::PhantomData;
@@ -226,7 +226,7 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
     }
 
     /// Counts the waiting and running jobs in the local replica, excluding dead letters. Takes linear time.
-    /// It waits for a replica like [`Map::get`](super::Map::get).
+    /// It waits for a replica like [`Map::get`](crate::Map::get).
     #[track_caller]
     pub fn len(&self) -> impl Future<Output = usize> {
         trace::read("len", async move {

@@ -1,11 +1,11 @@
 //! Size limits of the replicated state.
 
-use super::{Fleet, Limits, Outcome, Request, Services};
+use crate::{Fleet, Limits, Outcome, Request, Services};
 
 impl Fleet {
     /// Returns the current limits, or `None` if the member has left.
     ///
-    /// A request that exceeds one fails with [`Refusal::Limit`](super::Refusal::Limit), which reports size and limit.
+    /// A request that exceeds one fails with [`Refusal::Limit`](crate::Refusal::Limit), which reports size and limit.
     ///
     /// | Limit on | Default | Field |
     /// | --- | --- | --- |
@@ -17,7 +17,7 @@ impl Fleet {
     /// | pending requests of one member | 65,536 | |
     ///
     /// Every member keeps all data in memory. For the request timeout, see
-    /// [`Config::patience`](super::Config::patience).
+    /// [`Config::patience`](crate::Config::patience).
     pub async fn limits(&self) -> Option<Limits> {
         self.look(Services::limits).await
     }

@@ -1,9 +1,9 @@
 //! Leader election and locks, with leases and fencing tokens.
 
-use super::engine::{Claim, Handle};
-use super::ordered_watch as watch;
-use super::telemetry::spanned;
-use super::{Fleet, Primary, Refusal, Request, Token, Why, trace};
+use crate::runtime::engine::{Claim, Handle};
+use crate::runtime::ordered_watch as watch;
+use crate::status::telemetry::spanned;
+use crate::{Fleet, Primary, Refusal, Request, Token, Why, trace};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use tokio::sync::oneshot;
 use totem_core::services::{RequestId, View};
 
 /// The delay before a refused lock request is retried.
-pub(super) const RETRY_INTERVAL: Duration = Duration::from_millis(200);
+pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Tracks a lock request, and releases it when dropped.
 struct Guard {
@@ -120,7 +120,7 @@ impl Guard {
     }
 
     /// Releases the lock, at most once. The receiver resolves with the outcome of the release.
-    fn release(&self) -> oneshot::Receiver<super::Outcome> {
+    fn release(&self) -> oneshot::Receiver<crate::Outcome> {
         let (answer, answered) = oneshot::channel();
         let request = self.request;
         // Set the flag first: `remaining` must be zero before the lock can go to another member.
@@ -177,12 +177,12 @@ impl Turn<'_> {
     }
 
     /// One of its locks. They are granted and lost together.
-    pub(super) fn lock_name(&self) -> &str {
+    pub(crate) fn lock_name(&self) -> &str {
         self.guard().names.first().map_or("", String::as_str)
     }
 
     /// Whether the lock is permanently lost. An expired lease can still be renewed.
-    pub(super) fn is_lost(&self) -> bool {
+    pub(crate) fn is_lost(&self) -> bool {
         !matches!(*self.guard().status.borrow(), Claim::Granted { .. })
     }
 
@@ -397,7 +397,7 @@ impl Fleet {
     /// Acquires a lock. It is released when the [`Turn`] is dropped, and lost if this member is partitioned.
     ///
     /// This waits indefinitely for the current holder; use [`lock_within`](Fleet::lock_within) for a deadline. Without
-    /// quorum it waits for the [request timeout](super::Config::patience), 30 seconds by default.
+    /// quorum it waits for the [request timeout](crate::Config::patience), 30 seconds by default.
     ///
     /// # Errors
     /// [`Refusal::Overdue`] after that timeout, naming the missing members. Also fails if the member has left, or a

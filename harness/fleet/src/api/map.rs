@@ -1,7 +1,8 @@
 //! A replicated map with versions and watches.
 
-use super::reads::or_pending;
-use super::{Batch, Entry, Fleet, Outcome, Position, Refusal, Request, Services, feed, trace};
+use crate::runtime::feed;
+use crate::runtime::reads::or_pending;
+use crate::{Batch, Entry, Fleet, Outcome, Position, Refusal, Request, Services, trace};
 use bytes::{BufMut, Bytes, BytesMut};
 use tokio::sync::oneshot;
 
@@ -52,7 +53,7 @@ impl Watch {
 }
 
 impl Map {
-    pub(super) fn key(&self, key: impl AsRef<[u8]>) -> Bytes {
+    pub(crate) fn key(&self, key: impl AsRef<[u8]>) -> Bytes {
         let key = key.as_ref();
         let mut whole = BytesMut::with_capacity(self.prefix.len() + key.len());
         whole.put_slice(&self.prefix);
@@ -108,7 +109,7 @@ impl Map {
         self.request(Request::write(batch)).await
     }
 
-    pub(super) async fn request(&self, write: Request) -> Outcome {
+    pub(crate) async fn request(&self, write: Request) -> Outcome {
         match self.fleet.request(write).await {
             // Report the key without the name of its map.
             Outcome::Refused(Refusal::Changed { key }) => {
@@ -123,14 +124,14 @@ impl Map {
     ///
     /// `None` always means that there was no such entry. So it waits, without a timeout, while the member has no
     /// committed replica. A member that has left reads its last replica. If it left without one, this never
-    /// returns, while [`TypedMap::get`](super::TypedMap::get) fails.
+    /// returns, while [`TypedMap::get`](crate::TypedMap::get) fails.
     #[track_caller]
     pub fn get(&self, key: impl AsRef<[u8]>) -> impl Future<Output = Option<Entry>> {
         trace::read("get", async move { or_pending(self.try_get(key).await).await })
     }
 
     /// `None` if the member has left without a replica.
-    pub(super) async fn try_get(&self, key: impl AsRef<[u8]>) -> Option<Option<Entry>> {
+    pub(crate) async fn try_get(&self, key: impl AsRef<[u8]>) -> Option<Option<Entry>> {
         self.read(self.key(key), |services, key| services.get(key).cloned()).await
     }
 

@@ -1,7 +1,7 @@
 //! Services that the policy engine places.
 
-use super::plan::Plan;
-use super::{Config, ConfigError, JoinError};
+use crate::config::ring_config::Plan;
+use crate::{Config, ConfigError, JoinError};
 use agents::native::{Agent, Registry};
 use harness_drive::node::{DriveError, Embedded, NodeHandle};
 use harness_node::{Asker, NodeConfig, Request, empty_cib};
@@ -46,10 +46,10 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// # Ok(()) }
 /// ```
 ///
-/// This is a separate cluster from any [`Fleet`](super::Fleet), and needs its own state directory and ports.
+/// This is a separate cluster from any [`Fleet`](crate::Fleet), and needs its own state directory and ports.
 ///
 /// No lease protects these services. A partitioned member stops them when it notices, and the others start them after
-/// `suspect_after`. If a service must never run twice, make it wait for [`exactly_one`](super::Fleet::exactly_one), or
+/// `suspect_after`. If a service must never run twice, make it wait for [`exactly_one`](crate::Fleet::exactly_one), or
 /// configure fencing.
 pub struct Placement {
     config: Config,

@@ -1,7 +1,7 @@
 //! Work that is split into shards, which spread evenly over the members.
 
 use super::lock::RETRY_INTERVAL;
-use super::{Fleet, Lock, Request, Token, trace};
+use crate::{Fleet, Lock, Request, Token, trace};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
@@ -141,7 +141,7 @@ impl Shards {
 
     async fn look<T: Send + 'static>(
         &self,
-        look: impl FnOnce(&Sharding, &super::Services) -> T + Send + 'static,
+        look: impl FnOnce(&Sharding, &crate::Services) -> T + Send + 'static,
     ) -> Option<T> {
         let sharding = self.sharding.clone();
         self.fleet.look(move |services| look(&sharding, services)).await

@@ -1,7 +1,7 @@
 //! Atomic, conditional writes to typed maps.
 
-use super::codec::{encode, result};
-use super::{Batch, Bytes, CodecError, Position, Request, RequestError, Token, Turn, TypedMap, trace};
+use crate::codec::{encode, result};
+use crate::{Batch, Bytes, CodecError, Position, Request, RequestError, Token, Turn, TypedMap, trace};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::time::Duration;
@@ -56,7 +56,7 @@ impl<V: Serialize + DeserializeOwned> Transaction<V> {
         self.add(key, |batch, key| Ok(batch.if_absent(key)))
     }
 
-    /// Requires that a lease, lock or [shard](super::Shard::lease) has not been released or lost when the transaction
+    /// Requires that a lease, lock or [shard](crate::Shard::lease) has not been released or lost when the transaction
     /// is applied. A transaction has one such condition: the last call counts.
     pub fn fenced(self, lease: &Turn<'_>) -> Self {
         Self { fence: Some((lease.lock_name().to_owned(), lease.token())), ..self }
@@ -87,8 +87,8 @@ impl<V: Serialize + DeserializeOwned> Transaction<V> {
     /// Applies the transaction, and returns the version of the entries that it has written.
     ///
     /// # Errors
-    /// [`Refusal::Changed`](super::Refusal::Changed) names the key of a condition that does not hold, and
-    /// [`Refusal::Superseded`](super::Refusal::Superseded) a lease that is lost.
+    /// [`Refusal::Changed`](crate::Refusal::Changed) names the key of a condition that does not hold, and
+    /// [`Refusal::Superseded`](crate::Refusal::Superseded) a lease that is lost.
     #[track_caller]
     pub fn commit(self) -> impl Future<Output = Result<Position, RequestError>> {
         trace::write("commit", async move {

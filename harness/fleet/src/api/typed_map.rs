@@ -1,7 +1,7 @@
 //! A map whose values are of one type.
 
-use super::codec::{decode, encode, result};
-use super::{CodecError, Entry, Map, Position, Refusal, RequestError, Watch, trace};
+use crate::codec::{decode, encode, result};
+use crate::{CodecError, Entry, Map, Position, Refusal, RequestError, Watch, trace};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::marker::PhantomData;
@@ -12,7 +12,7 @@ use std::marker::PhantomData;
 /// so an older program that writes a value back drops them; `#[serde(deny_unknown_fields)]` prevents that.
 #[derive(Debug)]
 pub struct TypedMap<V> {
-    pub(super) map: Map,
+    pub(crate) map: Map,
     value: PhantomData<fn(V) -> V>,
 }
 
@@ -43,7 +43,7 @@ pub struct TypedWatch<V> {
     value: PhantomData<fn() -> V>,
 }
 
-/// A [`Change`](super::Change) of a [`TypedMap`].
+/// A [`Change`](crate::Change) of a [`TypedMap`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TypedChange<V> {
@@ -63,7 +63,7 @@ impl<V: DeserializeOwned> TypedWatch<V> {
     #[expect(clippy::should_implement_trait, reason = "it is asynchronous")]
     pub fn next(&mut self) -> impl Future<Output = Option<TypedChange<V>>> {
         trace::read("next", async move {
-            let super::Change { key, entry, at, lagged } = self.watch.next().await?;
+            let crate::Change { key, entry, at, lagged } = self.watch.next().await?;
             let value = entry.map(|entry| decode(&entry.value)).transpose();
             Some(TypedChange { key: String::from_utf8_lossy(&key).into(), value, at, lagged })
         })

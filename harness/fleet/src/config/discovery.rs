@@ -3,12 +3,12 @@
 //! Only missing members are resolved. A healthy fleet therefore sends no queries, and neither a DNS outage nor a stale
 //! cache entry can disconnect a member.
 
-use super::channel;
-use super::engine::Mailbox;
-use super::plan::{Endpoint, ResolveError};
-use super::roster::Roster;
-use super::telemetry::Level;
-use super::{Config, ConfigError, Trouble, View};
+use super::member_list::Roster;
+use super::ring_config::{Endpoint, ResolveError};
+use crate::runtime::engine::Mailbox;
+use crate::status::telemetry::Level;
+use crate::watcher::channel;
+use crate::{Config, ConfigError, Trouble, View};
 use std::collections::BTreeMap;
 use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::time::Duration;
@@ -19,16 +19,16 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 const OWN_NAME_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// The addresses known at startup.
-pub(super) struct InitialAddresses {
+pub(crate) struct InitialAddresses {
     /// This member's addresses, and those of members given by IP address.
-    pub(super) addresses: BTreeMap<String, Vec<SocketAddr>>,
+    pub(crate) addresses: BTreeMap<String, Vec<SocketAddr>>,
     /// The TCP listener, if it was bound to claim an address.
-    pub(super) listener: Option<TcpListener>,
+    pub(crate) listener: Option<TcpListener>,
 }
 
 impl InitialAddresses {
     /// Waits until this member's name resolves to this machine.
-    pub(super) async fn find(config: &Config) -> Result<InitialAddresses, ConfigError> {
+    pub(crate) async fn find(config: &Config) -> Result<InitialAddresses, ConfigError> {
         let configured = config.endpoints()?;
         let (until, mut logged) = (Instant::now() + OWN_NAME_TIMEOUT, None);
         let (own, listener) = loop {
@@ -80,7 +80,7 @@ async fn own(config: &Config, endpoints: &[Endpoint]) -> Result<(Vec<SocketAddr>
 }
 
 /// Resolves missing members forever.
-pub(super) async fn follow(mailbox: Mailbox) {
+pub(crate) async fn follow(mailbox: Mailbox) {
     for round in 0.. {
         let (roster, view) = (mailbox.roster(), mailbox.shared.view());
         let wanted = roster.configured.iter().filter(|(name, endpoints)| {

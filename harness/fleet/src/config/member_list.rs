@@ -3,11 +3,11 @@
 //! Each process starts with the list in its [`Config`]. Changes are entries in the replicated state, so a change made
 //! on one member reaches all, including those that are temporarily down. Each member then reconfigures its ring.
 
-use super::engine::Core;
-use super::plan::{Endpoint, Plan};
-use super::ring::RingCommand;
-use super::telemetry::Level;
-use super::{Addresses, Config, ConfigError, Fleet, Outcome, Refusal, Request};
+use super::ring_config::{Endpoint, Plan};
+use crate::runtime::engine::Core;
+use crate::runtime::ring::RingCommand;
+use crate::status::telemetry::Level;
+use crate::{Addresses, Config, ConfigError, Fleet, Outcome, Refusal, Request};
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -71,12 +71,12 @@ fn done(outcome: Outcome) -> Result<(), ChangeError> {
 
 /// This process's member list.
 #[derive(Clone, Debug)]
-pub(super) struct Roster {
-    pub(super) config: Config,
+pub(crate) struct Roster {
+    pub(crate) config: Config,
     /// The configured addresses of all members.
-    pub(super) configured: BTreeMap<String, Vec<Endpoint>>,
+    pub(crate) configured: BTreeMap<String, Vec<Endpoint>>,
     /// Their resolved addresses, where known.
-    pub(super) addresses: BTreeMap<String, Vec<SocketAddr>>,
+    pub(crate) addresses: BTreeMap<String, Vec<SocketAddr>>,
     /// Members that are only in the lists of other members.
     adopted: BTreeMap<String, Vec<SocketAddr>>,
     /// The majority's `suspect_after`, if it differs from the local one.
@@ -85,7 +85,7 @@ pub(super) struct Roster {
 
 impl Roster {
     /// Combines the configured members with those in the stored state.
-    pub(super) fn new(
+    pub(crate) fn new(
         config: &Config,
         addresses: BTreeMap<String, Vec<SocketAddr>>,
         services: &Services,
@@ -103,16 +103,16 @@ impl Roster {
     }
 
     /// This member's addresses.
-    pub(super) fn own(&self) -> &[SocketAddr] {
+    pub(crate) fn own(&self) -> &[SocketAddr] {
         self.addresses.get(&self.config.name).map_or(&[], Vec::as_slice)
     }
 
     /// Whether `key` belongs to a member entry.
-    pub(super) fn is_member_key(key: &[u8]) -> bool {
+    pub(crate) fn is_member_key(key: &[u8]) -> bool {
         key.starts_with(PREFIX)
     }
 
-    pub(super) fn prefix() -> Bytes {
+    pub(crate) fn prefix() -> Bytes {
         Bytes::from_static(PREFIX)
     }
 
@@ -135,7 +135,7 @@ impl Roster {
     }
 
     /// The effective ring configuration.
-    pub(super) fn plan(&self) -> Result<Plan, ConfigError> {
+    pub(crate) fn plan(&self) -> Result<Plan, ConfigError> {
         let mut config = self.config.clone();
         config.suspect_after = self.suspect_after.unwrap_or(config.suspect_after);
         Plan::at(&config, self.all_addresses())
@@ -167,7 +167,7 @@ impl Roster {
     }
 
     /// A member's name, or its node ID if the name is unknown.
-    pub(super) fn name(&self, node: NodeId) -> String {
+    pub(crate) fn name(&self, node: NodeId) -> String {
         let found = self.all().find(|name| Config::number(name) == node);
         found.cloned().unwrap_or_else(|| node.to_string())
     }
@@ -194,7 +194,7 @@ fn name_in(key: &[u8]) -> String {
 
 /// Reconfiguration in progress.
 #[derive(Default)]
-pub(super) struct Reconfiguration {
+pub(crate) struct Reconfiguration {
     /// This member's pending voter change.
     votes: Option<RequestId>,
     /// The voters are to be checked as soon as this member has stored the state.
@@ -205,14 +205,14 @@ pub(super) struct Reconfiguration {
     /// A member was removed, and the ring does not know yet.
     removed: bool,
     /// When to retry the voter change and reconfigure the ring.
-    pub(super) retry_at: Option<Duration>,
+    pub(crate) retry_at: Option<Duration>,
     /// Callers that wait for a change of the secret.
     secret: Vec<oneshot::Sender<Result<(), ChangeError>>>,
 }
 
 impl Core {
     /// Reconfigures the ring after a member entry has changed.
-    pub(super) fn member_changed(&mut self, key: &[u8], addresses: &[u8]) {
+    pub(crate) fn member_changed(&mut self, key: &[u8], addresses: &[u8]) {
         let name = name_in(key);
         let mut roster = (**self.roster.borrow()).clone();
         if name == roster.config.name {
@@ -239,7 +239,7 @@ impl Core {
     }
 
     /// Records the resolved addresses of a member.
-    pub(super) fn member_found(&mut self, name: String, at: Vec<SocketAddr>) {
+    pub(crate) fn member_found(&mut self, name: String, at: Vec<SocketAddr>) {
         let (mut roster, here) = ((**self.roster.borrow()).clone(), self.shared.view().members);
         // Ignore a stale answer that contradicts the address of a connected member.
         let contradicts =
@@ -273,7 +273,7 @@ impl Core {
 
     /// Reconciles the local member list with those of the others. An incomplete list then does not disrupt the fleet,
     /// and a new list can be rolled out one process at a time.
-    pub(super) fn reconcile_lists(&mut self, lists: Lists) {
+    pub(crate) fn reconcile_lists(&mut self, lists: Lists) {
         let mut roster = (**self.roster.borrow()).clone();
         let alone = roster.config.members.len() == 1 && self.leave_deadline.is_none();
         let removed = |name: &str| {
@@ -304,7 +304,7 @@ impl Core {
     }
 
     /// Runs deferred reconfiguration.
-    pub(super) fn run_deferred(&mut self) {
+    pub(crate) fn run_deferred(&mut self) {
         self.reconfiguration.retry_at = None;
         if self.reconfiguration.removed {
             self.configure();
@@ -313,7 +313,7 @@ impl Core {
     }
 
     /// Adds this member as a voter, or removes a voter that no member lists any more.
-    pub(super) fn update_voters(&mut self) {
+    pub(crate) fn update_voters(&mut self) {
         if self.reconfiguration.votes.is_some() || self.leave_deadline.is_some() {
             return;
         }
@@ -345,12 +345,12 @@ impl Core {
     }
 
     /// Whether this member counts towards the majority, by a committed change.
-    pub(super) fn has_vote(&self) -> bool {
+    pub(crate) fn has_vote(&self) -> bool {
         let is_pending = self.reconfiguration.votes.is_some() && !self.reconfiguration.is_voter;
         !is_pending && self.services.voters().contains(&Config::number(&self.config.name))
     }
 
-    pub(super) fn resume_voter_update(&mut self) {
+    pub(crate) fn resume_voter_update(&mut self) {
         if self.reconfiguration.postponed {
             self.update_voters();
         }
@@ -372,7 +372,7 @@ impl Core {
     }
 
     /// Returns whether `request` is the pending voter change. A failed one, as after a concurrent change, is retried.
-    pub(super) fn handle_voter_outcome(&mut self, request: RequestId, outcome: &Outcome) -> bool {
+    pub(crate) fn handle_voter_outcome(&mut self, request: RequestId, outcome: &Outcome) -> bool {
         if self.reconfiguration.votes.take_if(|asked| *asked == request).is_none() {
             return false;
         }
@@ -405,7 +405,7 @@ impl Core {
         }
     }
 
-    pub(super) fn secret_changed(&mut self, changed: Result<(), ChangeError>) {
+    pub(crate) fn secret_changed(&mut self, changed: Result<(), ChangeError>) {
         for caller in self.reconfiguration.secret.drain(..) {
             let _ = caller.send(changed.clone());
         }
@@ -529,7 +529,7 @@ impl Fleet {
     /// [`Config::existing_fleet`]**, or they elect leaders among themselves until they reach the survivors.
     ///
     /// This does nothing if a majority with the state is present. If no present member has any state, it bootstraps the
-    /// fleet, which then accepts writes ([`View::awaited`](super::View)). [`Fleet::view`] shows when it has taken
+    /// fleet, which then accepts writes ([`View::awaited`](crate::View)). [`Fleet::view`] shows when it has taken
     /// effect.
     #[doc(alias("force_quorum", "bootstrap"))]
     pub async fn go_on_without_majority(&self) {

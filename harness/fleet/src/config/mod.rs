@@ -1,7 +1,11 @@
 //! The configuration of a fleet, and its validation.
 
-use super::engine::Log;
-use super::plan::Endpoint;
+pub(crate) mod discovery;
+pub(crate) mod member_list;
+pub(crate) mod ring_config;
+
+use crate::config::ring_config::Endpoint;
+use crate::runtime::engine::Log;
 use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
@@ -319,8 +323,8 @@ impl Config {
     /// hang without delaying the fleet. It follows a member that serves [`watchers`](Self::watchers), and fails over to
     /// another.
     ///
-    /// It can read maps and states, including [linearizable reads](super::Fleet::current), and receives changes, events
-    /// and views. Writes and locks fail with [`Refusal::ReadOnly`](super::Refusal::ReadOnly); it never becomes leader
+    /// It can read maps and states, including [linearizable reads](crate::Fleet::current), and receives changes, events
+    /// and views. Writes and locks fail with [`Refusal::ReadOnly`](crate::Refusal::ReadOnly); it never becomes leader
     /// or receives a queue message. It knows the secret, so this is not a security boundary.
     #[must_use]
     pub fn read_only(mut self) -> Self {
@@ -339,7 +343,7 @@ impl Config {
 
     /// Sets the request timeout. The default is 30 seconds.
     ///
-    /// It limits how long a write waits for its outcome, and how long a [lock](super::Fleet::lock) waits for quorum.
+    /// It limits how long a write waits for its outcome, and how long a [lock](crate::Fleet::lock) waits for quorum.
     #[doc(alias("timeout", "request_timeout"))]
     #[must_use]
     pub fn patience(mut self, request_timeout: Duration) -> Self {
@@ -349,7 +353,7 @@ impl Config {
 
     /// Sets the version of this program's replicated states. The default is 0.
     ///
-    /// Raise it when you add a command, and send that command with [`command_since`](super::Replicated::command_since).
+    /// Raise it when you add a command, and send that command with [`command_since`](crate::Replicated::command_since).
     #[must_use]
     pub fn state_version(mut self, version: u32) -> Self {
         self.state_version = version;
@@ -359,7 +363,7 @@ impl Config {
     /// Joins an existing fleet, and never bootstraps a new one.
     ///
     /// If this member has no stored state, it grants no leases until it reaches a member that has. This is required for
-    /// replacements after [`go_on_without_majority`](super::Fleet::go_on_without_majority), and correct for every start
+    /// replacements after [`go_on_without_majority`](crate::Fleet::go_on_without_majority), and correct for every start
     /// but the first. It also keeps a fleet whose volumes are all unmounted from starting without its data.
     #[must_use]
     pub fn existing_fleet(mut self) -> Self {
@@ -382,7 +386,7 @@ impl Config {
     /// Sets the directory for durable state. Each member needs its own; it is created if missing.
     ///
     /// Without one, replicated state is lost when a majority stops at the same time, and a restarted member counts as
-    /// new. With one, writes are refused until every member has joined once ([`View::awaited`](super::View)), because a
+    /// new. With one, writes are refused until every member has joined once ([`View::awaited`](crate::View)), because a
     /// new directory cannot be distinguished from a lost one.
     #[must_use]
     pub fn state_dir(mut self, directory: impl Into<PathBuf>) -> Self {
@@ -435,7 +439,7 @@ impl Config {
         self
     }
 
-    /// Validates the configuration without using the network. [`Fleet::join`](super::Fleet::join) does this too.
+    /// Validates the configuration without using the network. [`Fleet::join`](crate::Fleet::join) does this too.
     ///
     /// # Errors
     /// The first problem found, with advice on how to fix it.

@@ -1,6 +1,6 @@
 //! Translates a fleet's [`Config`] into the ring's configuration.
 
-use super::config::{Config, ConfigError};
+use crate::config::{Config, ConfigError};
 use sha2::{Digest, Sha512};
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,7 +14,7 @@ const RESOLVE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Why a host name has no usable address.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum ResolveError {
+pub(crate) enum ResolveError {
     #[error(transparent)]
     Resolver(#[from] std::io::Error),
     #[error("it has no address")]
@@ -27,8 +27,8 @@ pub(super) enum ResolveError {
 
 /// A configured address, before name resolution.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Endpoint {
-    pub(super) host: String,
+pub(crate) struct Endpoint {
+    pub(crate) host: String,
     port: u16,
 }
 
@@ -43,7 +43,7 @@ impl fmt::Display for Endpoint {
 
 impl Endpoint {
     /// Parses an IP address or a host name with an optional port.
-    pub(super) fn read(text: &str, port: u16) -> Option<Endpoint> {
+    pub(crate) fn read(text: &str, port: u16) -> Option<Endpoint> {
         let text = text.trim();
         if let Ok(address) = text.parse::<SocketAddr>() {
             return Endpoint::of(address.ip().to_string(), address.port());
@@ -68,17 +68,17 @@ impl Endpoint {
     }
 
     /// Whether it is a loopback address.
-    pub(super) fn is_local(&self) -> bool {
+    pub(crate) fn is_local(&self) -> bool {
         self.host == "localhost" || self.host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
     }
 
     /// The socket address, if the host is an IP address.
-    pub(super) fn address(&self) -> Option<SocketAddr> {
+    pub(crate) fn address(&self) -> Option<SocketAddr> {
         Some(SocketAddr::new(self.host.parse().ok()?, self.port))
     }
 
     /// Resolves to at least one address. IPv4 comes first, because all members most likely support it.
-    pub(super) async fn look_up(&self, config: &Config) -> Result<Vec<SocketAddr>, ResolveError> {
+    pub(crate) async fn look_up(&self, config: &Config) -> Result<Vec<SocketAddr>, ResolveError> {
         if let Some(address) = self.address() {
             return Ok(vec![address]);
         }
@@ -112,18 +112,18 @@ impl Endpoint {
 }
 
 /// The ring's configuration, with resolved addresses.
-pub(super) struct Plan {
+pub(crate) struct Plan {
     /// Links, timers, nodes and the key.
-    pub(super) engine: engine::Config,
+    pub(crate) engine: engine::Config,
     /// Ports that differ from those of this member's own links.
-    pub(super) ports: BTreeMap<(NodeId, u8), u16>,
+    pub(crate) ports: BTreeMap<(NodeId, u8), u16>,
     /// The addresses of all members, by name and link.
-    pub(super) addresses: BTreeMap<String, Vec<SocketAddr>>,
+    pub(crate) addresses: BTreeMap<String, Vec<SocketAddr>>,
 }
 
 impl Plan {
     /// Validates the configuration and resolves its host names.
-    pub(super) async fn of(config: &Config) -> Result<Plan, ConfigError> {
+    pub(crate) async fn of(config: &Config) -> Result<Plan, ConfigError> {
         if config.shared_host || config.read_only {
             return Err(ConfigError::Engine(
                 "this needs an address for each member, and a process that is not read_only".to_owned(),
@@ -142,7 +142,7 @@ impl Plan {
     }
 
     /// Builds the plan from resolved addresses.
-    pub(super) fn at(config: &Config, addresses: BTreeMap<String, Vec<SocketAddr>>) -> Result<Plan, ConfigError> {
+    pub(crate) fn at(config: &Config, addresses: BTreeMap<String, Vec<SocketAddr>>) -> Result<Plan, ConfigError> {
         let own = addresses.get(&config.name).cloned().unwrap_or_default();
         let mut nodes = String::new();
         let mut ports = BTreeMap::new();

@@ -6,13 +6,13 @@ use std::pin::Pin;
 use std::thread::JoinHandle;
 use tokio::sync::oneshot;
 
-pub(super) type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
+pub(crate) type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// Dropping it cancels the tasks and closes their sockets.
-pub(super) struct BackgroundTasks(Option<(oneshot::Sender<()>, JoinHandle<()>)>);
+pub(crate) struct BackgroundTasks(Option<(oneshot::Sender<()>, JoinHandle<()>)>);
 
 impl BackgroundTasks {
-    pub(super) fn start(tasks: Vec<Task>) -> io::Result<BackgroundTasks> {
+    pub(crate) fn start(tasks: Vec<Task>) -> io::Result<BackgroundTasks> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         let (stop, stopped) = oneshot::channel();
         let thread = threads::spawn("fleet-network", move || {

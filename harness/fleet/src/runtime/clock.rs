@@ -19,13 +19,13 @@ const CLOCK: ClockId = ClockId::CLOCK_BOOTTIME;
 const CLOCK: ClockId = ClockId::from_raw(nix::libc::CLOCK_MONOTONIC_RAW);
 
 /// The time since boot, including time spent suspended: a suspend must not extend a lease. [SV-12.10]
-pub(super) fn now() -> Duration {
+pub(crate) fn now() -> Duration {
     clock_gettime(CLOCK).expect("Linux has had this clock since 2.6.39, macOS since 10.12").into()
 }
 
 /// The time source of a member and its handles.
 #[derive(Clone, Debug)]
-pub(super) enum Clock {
+pub(crate) enum Clock {
     /// [`now`].
     System,
     /// Virtual time in nanoseconds, set by the simulator.
@@ -34,7 +34,7 @@ pub(super) enum Clock {
 }
 
 impl Clock {
-    pub(super) fn now(&self) -> Duration {
+    pub(crate) fn now(&self) -> Duration {
         match self {
             Clock::System => now(),
             #[cfg(feature = "sim")]
@@ -43,7 +43,7 @@ impl Clock {
     }
 
     /// Sleeps until `at`.
-    pub(super) async fn sleep_until(&self, at: Duration) {
+    pub(crate) async fn sleep_until(&self, at: Duration) {
         loop {
             let left = at.saturating_sub(self.now());
             if left.is_zero() {

@@ -1,17 +1,18 @@
 //! A member's services, and the requests that handles make to them. The [event loop](super::event_loop) drives them.
 
 use super::clock::Clock;
-use super::monitor::Monitor;
+use super::feed;
 use super::ordered_watch as watch;
 use super::reads::Reads;
 use super::ring::{RingCommand, Waker};
-use super::roster::{Reconfiguration, Roster};
-use super::state_task::Work;
-use super::store::Job;
-use super::telemetry::Level;
-use super::view::ViewDetails;
-use super::vm::VmClock;
-use super::{Change, Config, Refusal, StoreError, Trouble, feed, store};
+use super::vm_pauses::VmClock;
+use crate::config::member_list::{Reconfiguration, Roster};
+use crate::state::task::Work;
+use crate::status::monitor::Monitor;
+use crate::status::telemetry::Level;
+use crate::status::view::ViewDetails;
+use crate::store::Job;
+use crate::{Change, Config, Refusal, StoreError, Trouble, store};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, mpsc};
@@ -32,7 +33,7 @@ const VM_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The state of a lock request, ignoring lease expiry.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Claim {
+pub(crate) enum Claim {
     Waiting,
     Granted { token: Token, poisoned: Option<Token> },
     Lost,
@@ -41,7 +42,7 @@ pub(super) enum Claim {
 
 /// Startup progress. It never decreases.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Startup {
+pub(crate) enum Startup {
     Forming,
     /// Locks and events are available.
     Quorate,
@@ -50,44 +51,44 @@ pub(super) enum Startup {
 }
 
 /// State that handles read without going through the event loop.
-pub(super) struct Shared {
-    pub(super) clock: Clock,
+pub(crate) struct Shared {
+    pub(crate) clock: Clock,
     /// Detects VM pauses, during which the clock stops.
-    pub(super) vm_clock: VmClock,
+    pub(crate) vm_clock: VmClock,
     /// End of this member's lease in nanoseconds of the clock; 0 if it has none.
     lease: AtomicU64,
     /// The latest time after which all other members are known to have seen this one, in the same unit.
     proven: AtomicU64,
     /// Notified when an expired lease is renewed.
-    pub(super) renewed: Notify,
+    pub(crate) renewed: Notify,
     /// Notified when the end of the lease moves to an earlier time.
-    pub(super) shortened: Notify,
+    pub(crate) shortened: Notify,
     /// Notified when `proven` changes.
-    pub(super) confirmed: Notify,
-    pub(super) view: watch::Receiver<Option<View>>,
+    pub(crate) confirmed: Notify,
+    pub(crate) view: watch::Receiver<Option<View>>,
     /// Configuration mismatches between members.
-    pub(super) differences: watch::Receiver<Vec<Difference>>,
-    pub(super) troubles: watch::Receiver<Vec<Trouble>>,
+    pub(crate) differences: watch::Receiver<Vec<Difference>>,
+    pub(crate) troubles: watch::Receiver<Vec<Trouble>>,
     seen: Mutex<ViewDetails>,
     /// The position of the last committed change. Only updated if this member serves watchers.
-    pub(super) position: watch::Receiver<Position>,
-    pub(super) startup: watch::Receiver<Startup>,
+    pub(crate) position: watch::Receiver<Position>,
+    pub(crate) startup: watch::Receiver<Startup>,
     /// Whether startup is complete: a lock-free copy, because every request checks it.
-    pub(super) writable: AtomicBool,
+    pub(crate) writable: AtomicBool,
     /// When the first request began to wait for startup.
-    pub(super) first_request: OnceLock<Duration>,
-    pub(super) roster: watch::Receiver<Arc<Roster>>,
+    pub(crate) first_request: OnceLock<Duration>,
+    pub(crate) roster: watch::Receiver<Arc<Roster>>,
     /// What the member had when it left.
-    pub(super) last_replica: OnceLock<Mutex<Services>>,
+    pub(crate) last_replica: OnceLock<Mutex<Services>>,
 }
 
 impl Shared {
-    pub(super) fn seen(&self) -> MutexGuard<'_, ViewDetails> {
+    pub(crate) fn seen(&self) -> MutexGuard<'_, ViewDetails> {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// When this member's lease expires.
-    pub(super) fn lease(&self) -> Duration {
+    pub(crate) fn lease(&self) -> Duration {
         // After a VM pause the clock is behind, so the stored expiry may have passed for the other members. Checked
         // here because the caller may run before the event loop has noticed the pause.
         if self.vm_clock.is_disrupted() {
@@ -97,17 +98,17 @@ impl Shared {
     }
 
     /// The latest time after which all other members are known to have seen this one.
-    pub(super) fn proven(&self) -> Duration {
+    pub(crate) fn proven(&self) -> Duration {
         Duration::from_nanos(self.proven.load(Ordering::Acquire))
     }
 
     /// When to recheck a lease that expires at `until`.
-    pub(super) fn next_check(&self, until: Duration) -> Duration {
+    pub(crate) fn next_check(&self, until: Duration) -> Duration {
         if self.vm_clock.is_available() { until.min(self.clock.now() + VM_POLL_INTERVAL) } else { until }
     }
 
     /// Publishes the current lease to the handles.
-    pub(super) fn publish_lease(&self, services: &Services) {
+    pub(crate) fn publish_lease(&self, services: &Services) {
         let nanos = |time: Option<Duration>| u64::try_from(time.unwrap_or_default().as_nanos()).unwrap_or(u64::MAX);
         let (nanos, proven) = (nanos(services.lease()), nanos(services.proven()));
         // Store before notifying, so that a woken handle reads the new expiry.
@@ -125,13 +126,13 @@ impl Shared {
 }
 
 /// The reply channel of a request.
-pub(super) type Caller = oneshot::Sender<Outcome>;
+pub(crate) type Caller = oneshot::Sender<Outcome>;
 
 /// A closure that a handle runs on the event loop.
-pub(super) type Command = Box<dyn FnOnce(&mut Core) + Send>;
+pub(crate) type Command = Box<dyn FnOnce(&mut Core) + Send>;
 
 /// An input to the event loop.
-pub(super) enum Input {
+pub(crate) enum Input {
     Command(Command),
     /// The most frequent command, unboxed.
     Request(Request, Caller),
@@ -143,49 +144,49 @@ pub(super) enum Input {
 
 /// Sends inputs to the event loop. Unlike a [`Handle`], it does not keep the member alive.
 #[derive(Clone)]
-pub(super) struct Mailbox {
+pub(crate) struct Mailbox {
     inputs: mpsc::Sender<Input>,
     /// Set if the loop blocks on sockets instead of the channel.
-    pub(super) waker: Option<Waker>,
-    pub(super) shared: Arc<Shared>,
+    pub(crate) waker: Option<Waker>,
+    pub(crate) shared: Arc<Shared>,
 }
 
 impl Mailbox {
-    pub(super) fn new(inputs: mpsc::Sender<Input>, shared: Arc<Shared>) -> Mailbox {
+    pub(crate) fn new(inputs: mpsc::Sender<Input>, shared: Arc<Shared>) -> Mailbox {
         Mailbox { inputs, waker: None, shared }
     }
 
-    pub(super) fn send(&self, input: Input) -> bool {
+    pub(crate) fn send(&self, input: Input) -> bool {
         let sent = self.inputs.send(input).is_ok();
         self.waker.iter().for_each(Waker::wake);
         sent
     }
 
     /// Runs a closure on the loop. Returns `false` if the loop has ended.
-    pub(super) fn submit(&self, command: impl FnOnce(&mut Core) + Send + 'static) -> bool {
+    pub(crate) fn submit(&self, command: impl FnOnce(&mut Core) + Send + 'static) -> bool {
         self.send(Input::Command(Box::new(command)))
     }
 
     /// Submits a request. Returns `false` if the loop has ended.
-    pub(super) fn request(&self, request: Request, caller: Caller) -> bool {
+    pub(crate) fn request(&self, request: Request, caller: Caller) -> bool {
         self.send(Input::Request(request, caller))
     }
 
     /// Runs a closure on the loop and returns its result.
-    pub(super) async fn call<T: Send + 'static>(&self, f: impl FnOnce(&mut Core) -> T + Send + 'static) -> Option<T> {
+    pub(crate) async fn call<T: Send + 'static>(&self, f: impl FnOnce(&mut Core) -> T + Send + 'static) -> Option<T> {
         let (sender, answer) = oneshot::channel();
         // The caller may have been cancelled.
         self.submit(move |core| _ = sender.send(f(core)));
         answer.await.ok()
     }
 
-    pub(super) fn roster(&self) -> Arc<Roster> {
+    pub(crate) fn roster(&self) -> Arc<Roster> {
         self.shared.roster.borrow().clone()
     }
 }
 
 /// Keeps the member alive. When it is dropped, the member releases its locks and leaves.
-pub(super) struct Handle {
+pub(crate) struct Handle {
     mailbox: Mailbox,
     /// Disconnected when the loop has ended.
     ended: Mutex<mpsc::Receiver<()>>,
@@ -193,7 +194,7 @@ pub(super) struct Handle {
 }
 
 impl Handle {
-    pub(super) fn new(mailbox: Mailbox, ended: mpsc::Receiver<()>, thread: ThreadId) -> Handle {
+    pub(crate) fn new(mailbox: Mailbox, ended: mpsc::Receiver<()>, thread: ThreadId) -> Handle {
         Handle { mailbox, ended: Mutex::new(ended), thread }
     }
 }
@@ -220,7 +221,7 @@ impl Drop for Handle {
 }
 
 /// A request that awaits its outcome.
-pub(super) struct Pending {
+pub(crate) struct Pending {
     caller: Caller,
     since: Duration,
     /// The state whose task produces the reply.
@@ -228,45 +229,45 @@ pub(super) struct Pending {
 }
 
 /// The services state machine, and the callers that wait on it.
-pub(super) struct Core {
-    pub(super) services: Services,
-    pub(super) clock: Clock,
+pub(crate) struct Core {
+    pub(crate) services: Services,
+    pub(crate) clock: Clock,
     /// The configuration at startup.
-    pub(super) config: Config,
-    pub(super) shared: Arc<Shared>,
-    pub(super) monitor: Monitor,
-    pub(super) started: Duration,
-    pub(super) reads: Reads,
-    pub(super) state_tasks: BTreeMap<String, to_runtime::UnboundedSender<Work>>,
+    pub(crate) config: Config,
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) monitor: Monitor,
+    pub(crate) started: Duration,
+    pub(crate) reads: Reads,
+    pub(crate) state_tasks: BTreeMap<String, to_runtime::UnboundedSender<Work>>,
     /// Where a read-only member sends its read barriers.
-    pub(super) upstream: Option<to_runtime::UnboundedSender<Caller>>,
-    pub(super) troubles: watch::Sender<Vec<Trouble>>,
+    pub(crate) upstream: Option<to_runtime::UnboundedSender<Caller>>,
+    pub(crate) troubles: watch::Sender<Vec<Trouble>>,
     position: watch::Sender<Position>,
     /// Sorted by ID, which is nearly the order of completion.
-    pub(super) answers: VecDeque<(RequestId, Pending)>,
+    pub(crate) answers: VecDeque<(RequestId, Pending)>,
     claims: BTreeMap<RequestId, watch::Sender<Claim>>,
     receivers: BTreeMap<RequestId, oneshot::Sender<Taken>>,
     /// By job queue. Dropping the sender wakes the workers.
-    pub(super) idle_workers: BTreeMap<String, watch::Sender<()>>,
+    pub(crate) idle_workers: BTreeMap<String, watch::Sender<()>>,
     watches: Vec<(bytes::Bytes, feed::Sender<feed::Changes>)>,
     subscriptions: Vec<(String, feed::Sender<feed::Events>)>,
     view: watch::Sender<Option<View>>,
-    pub(super) differences: watch::Sender<Vec<Difference>>,
+    pub(crate) differences: watch::Sender<Vec<Difference>>,
     startup: watch::Sender<Startup>,
-    pub(super) roster: watch::Sender<Arc<Roster>>,
-    pub(super) reconfiguration: Reconfiguration,
+    pub(crate) roster: watch::Sender<Arc<Roster>>,
+    pub(crate) reconfiguration: Reconfiguration,
     /// The member lists that the members were started with.
-    pub(super) lists: Lists,
-    pub(super) ring_commands: Vec<RingCommand>,
+    pub(crate) lists: Lists,
+    pub(crate) ring_commands: Vec<RingCommand>,
     /// The deadline for leaving, set once the member begins to leave.
-    pub(super) leave_deadline: Option<Duration>,
+    pub(crate) leave_deadline: Option<Duration>,
     left: Vec<oneshot::Sender<()>>,
     /// Logs warnings.
-    pub(super) log: Log,
+    pub(crate) log: Log,
 }
 
 impl Core {
-    pub(super) fn new(services: Services, roster: Roster, clock: Clock) -> (Core, Arc<Shared>) {
+    pub(crate) fn new(services: Services, roster: Roster, clock: Clock) -> (Core, Arc<Shared>) {
         let (view, seen) = watch::channel(None);
         let (differences, differ) = watch::channel(Vec::new());
         let (startup_sender, startup) = watch::channel(Startup::Forming);
@@ -325,11 +326,11 @@ impl Core {
     }
 
     /// Submits a request, and later sends its outcome to `caller`.
-    pub(super) fn request(&mut self, request: Request, caller: Caller) {
+    pub(crate) fn request(&mut self, request: Request, caller: Caller) {
         self.request_at(self.clock.now(), request, caller);
     }
 
-    pub(super) fn request_at(&mut self, now: Duration, request: Request, caller: Caller) {
+    pub(crate) fn request_at(&mut self, now: Duration, request: Request, caller: Caller) {
         if let Some(upstream) = &self.upstream
             && request == Request::current()
         {
@@ -346,7 +347,7 @@ impl Core {
     }
 
     /// Requests a lock, and reports its progress to `status`. Returns `None` if the member is leaving.
-    pub(super) fn claim(
+    pub(crate) fn claim(
         &mut self,
         request: Request,
         is_election: bool,
@@ -363,7 +364,7 @@ impl Core {
     }
 
     /// Releases a lock, or cancels the wait for a lock or a message.
-    pub(super) fn release(&mut self, claim: RequestId, answer: oneshot::Sender<Outcome>) {
+    pub(crate) fn release(&mut self, claim: RequestId, answer: oneshot::Sender<Outcome>) {
         if let Some(status) = self.claims.remove(&claim) {
             status.send_replace(Claim::Lost);
         }
@@ -374,37 +375,37 @@ impl Core {
     }
 
     /// Requests the next message of a queue.
-    pub(super) fn take(&mut self, queue: String, receiver: oneshot::Sender<Taken>) {
+    pub(crate) fn take(&mut self, queue: String, receiver: oneshot::Sender<Taken>) {
         let id = self.services.request(self.clock.now(), Request::receive(queue));
         self.receivers.insert(id, receiver);
     }
 
     /// Cancels receive requests whose callers are gone.
-    pub(super) fn release_receivers(&mut self) {
+    pub(crate) fn release_receivers(&mut self) {
         let gone: Vec<_> =
             self.receivers.iter().filter(|(_, receiver)| receiver.is_closed()).map(|(id, _)| *id).collect();
         gone.into_iter().for_each(|id| self.release(id, oneshot::channel().0));
     }
 
     /// Sends the existing entries under `prefix`, then every change to them.
-    pub(super) fn watch(&mut self, prefix: bytes::Bytes, changes: feed::Sender<feed::Changes>) {
+    pub(crate) fn watch(&mut self, prefix: bytes::Bytes, changes: feed::Sender<feed::Changes>) {
         self.remove_closed_readers();
         let change =
-            |(key, entry): (_, super::Entry)| Change { key, at: entry.version, entry: Some(entry), lagged: false };
+            |(key, entry): (_, crate::Entry)| Change { key, at: entry.version, entry: Some(entry), lagged: false };
         changes.begin_with(self.services.snapshot_entries(&prefix).map(change));
         self.watches.push((prefix.clone(), changes));
         self.services.watch(prefix, None);
     }
 
     /// Sends the events whose topic starts with `topic`.
-    pub(super) fn subscribe(&mut self, topic: String, events: feed::Sender<feed::Events>) {
+    pub(crate) fn subscribe(&mut self, topic: String, events: feed::Sender<feed::Events>) {
         self.remove_closed_readers();
         self.subscriptions.push((topic.clone(), events));
         self.services.subscribe(topic);
     }
 
     /// Releases all locks and starts to leave the fleet.
-    pub(super) fn leave(&mut self, left: Option<oneshot::Sender<()>>) {
+    pub(crate) fn leave(&mut self, left: Option<oneshot::Sender<()>>) {
         self.left.extend(left);
         if self.leave_deadline.is_some() {
             return;
@@ -428,26 +429,26 @@ impl Core {
     }
 
     /// Whether this member holds a lock, or may regain one by renewing its lease.
-    pub(super) fn has_grants(&self) -> bool {
+    pub(crate) fn has_grants(&self) -> bool {
         self.claims.values().any(|claim| matches!(*claim.borrow(), Claim::Granted { .. }))
     }
 
     /// Whether leaving has completed or timed out.
-    pub(super) fn has_left(&self) -> bool {
+    pub(crate) fn has_left(&self) -> bool {
         self.leave_deadline.is_some_and(|until| self.answers.is_empty() || self.clock.now() >= until)
     }
 
     /// Notifies the callers of `leave`.
-    pub(super) fn end(mut self) {
+    pub(crate) fn end(mut self) {
         self.config.emit(Level::Info, &format!("{} has left the fleet", self.config.name));
-        self.config.measure("fleet_can_act", None, super::telemetry::Sample::Gauge(0));
+        self.config.measure("fleet_can_act", None, crate::status::telemetry::Sample::Gauge(0));
         self.shared.last_replica.get_or_init(|| Mutex::new(self.services.into_final()));
         self.left.drain(..).for_each(|left| _ = left.send(()));
     }
 
     /// Updates handles, state tasks and watchers after the outputs are drained. Returns whether a read or a state task
     /// can make progress.
-    pub(super) fn publish(&mut self, now: Duration) -> bool {
+    pub(crate) fn publish(&mut self, now: Duration) -> bool {
         self.shared.publish_lease(&self.services);
         if self.config.watchers.is_some() {
             let at = self.services.position();
@@ -460,7 +461,7 @@ impl Core {
     }
 
     /// Handles the result of a disk write.
-    pub(super) fn stored(&mut self, done: Result<Option<u64>, impl ToString>) {
+    pub(crate) fn stored(&mut self, done: Result<Option<u64>, impl ToString>) {
         match done {
             Ok(Some(ticket)) => self.services.handle_stored(self.clock.now(), ticket),
             // Keep a disk error: the ring sequence number may fit on a disk that is too full for the state.
@@ -475,7 +476,7 @@ impl Core {
         );
     }
 
-    pub(super) fn take_output(&mut self, output: Output) -> Option<Job> {
+    pub(crate) fn take_output(&mut self, output: Output) -> Option<Job> {
         match output {
             Output::Persist { ticket, write } => return Some(Job::State(ticket, write, self.services.commit(ticket)?)),
             Output::Event(Event::Discarded) => {
@@ -573,12 +574,12 @@ impl Core {
                 self.remove_closed_readers();
                 for (_, events) in self.subscriptions.iter().filter(|(prefix, _)| topic.starts_with(prefix.as_str())) {
                     let from = self.roster.borrow().name(from.node);
-                    events.send(super::News::Event { topic: topic.clone(), payload: payload.clone(), from, at });
+                    events.send(crate::News::Event { topic: topic.clone(), payload: payload.clone(), from, at });
                 }
             }
             Event::Gap { from, to } => {
                 for (_, events) in &self.subscriptions {
-                    events.send(super::News::Gap { from, to });
+                    events.send(crate::News::Gap { from, to });
                 }
             }
             _ => {}
@@ -620,4 +621,4 @@ impl Core {
 }
 
 /// The log callback.
-pub(super) type Log = Arc<dyn Fn(&str) + Send + Sync>;
+pub(crate) type Log = Arc<dyn Fn(&str) + Send + Sync>;

@@ -4,9 +4,11 @@ use super::background::{BackgroundTasks, Task};
 use super::engine::{Core, Handle, Input, Mailbox, Shared};
 use super::inbox::Inbox;
 use super::ring::{Parts, Ring, RingEvent};
-use super::store::{Stored, Writer};
-use super::vm::WallClock;
-use super::{ChangeError, discovery, listener};
+use super::vm_pauses::WallClock;
+use crate::ChangeError;
+use crate::config::discovery;
+use crate::store::{Stored, Writer};
+use crate::watcher::listener;
 use harness_drive::{queues, threads};
 use std::collections::VecDeque;
 use std::io;
@@ -22,10 +24,10 @@ const EVENT_BUDGET: Duration = Duration::from_millis(20);
 const INPUT_BATCH: usize = 1024;
 
 /// An event loop that has not started yet.
-pub(super) struct Engine {
-    pub(super) core: Core,
-    pub(super) ring: Parts,
-    pub(super) listener: Option<TcpListener>,
+pub(crate) struct Engine {
+    pub(crate) core: Core,
+    pub(crate) ring: Parts,
+    pub(crate) listener: Option<TcpListener>,
 }
 
 struct Loop {
@@ -42,7 +44,7 @@ struct Loop {
 
 impl Engine {
     /// Starts the loop. `disk` starts the storage thread, given a completion callback.
-    pub(super) fn start(
+    pub(crate) fn start(
         self,
         disk: impl FnOnce(Box<dyn Fn(Stored) + Send>) -> io::Result<Option<Writer>>,
     ) -> io::Result<Handle> {

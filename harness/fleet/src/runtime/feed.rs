@@ -1,6 +1,6 @@
 //! Bounded queues from the loop to a subscription or a watch. The loop never waits for a reader.
 
-use super::{Bytes, Change, News, Position};
+use crate::{Bytes, Change, News, Position};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -14,31 +14,31 @@ const OVERHEAD: usize = 160;
 const BYTES_PER_INITIAL: usize = 16;
 
 /// The items queued for one reader.
-pub(super) trait Buffer: Default {
+pub(crate) trait Buffer: Default {
     type Item;
 
     fn push(&mut self, item: Self::Item);
     fn pop(&mut self) -> Option<Self::Item>;
 }
 
-pub(super) struct Sender<B> {
+pub(crate) struct Sender<B> {
     buffer: Arc<Mutex<B>>,
     wake: mpsc::Sender<()>,
 }
 
 #[derive(Debug)]
-pub(super) struct Receiver<B> {
+pub(crate) struct Receiver<B> {
     buffer: Arc<Mutex<B>>,
     woken: mpsc::Receiver<()>,
 }
 
-pub(super) fn channel<B: Buffer>() -> (Sender<B>, Receiver<B>) {
+pub(crate) fn channel<B: Buffer>() -> (Sender<B>, Receiver<B>) {
     let (buffer, (wake, woken)) = (Arc::<Mutex<B>>::default(), mpsc::channel(1));
     (Sender { buffer: buffer.clone(), wake }, Receiver { buffer, woken })
 }
 
 impl<B: Buffer> Sender<B> {
-    pub(super) fn send(&self, item: B::Item) {
+    pub(crate) fn send(&self, item: B::Item) {
         self.update(|buffer| buffer.push(item));
     }
 
@@ -48,14 +48,14 @@ impl<B: Buffer> Sender<B> {
         let _ = self.wake.try_send(());
     }
 
-    pub(super) fn is_closed(&self) -> bool {
+    pub(crate) fn is_closed(&self) -> bool {
         self.wake.is_closed()
     }
 }
 
 impl<B: Buffer> Receiver<B> {
     /// Returns the next item, or `None` when the sender is gone. Cancel safe.
-    pub(super) async fn next(&mut self) -> Option<B::Item> {
+    pub(crate) async fn next(&mut self) -> Option<B::Item> {
         tokio::task::consume_budget().await;
         loop {
             let item = self.buffer.lock().unwrap_or_else(PoisonError::into_inner).pop();
@@ -69,7 +69,7 @@ impl<B: Buffer> Receiver<B> {
 
 /// Events beyond the limit become a gap.
 #[derive(Debug, Default)]
-pub(super) struct Events {
+pub(crate) struct Events {
     queue: VecDeque<News>,
     bytes: usize,
 }
@@ -108,7 +108,7 @@ impl Buffer for Events {
 
 /// Beyond the limit, only the last change of each key is kept, so the size of the map bounds the buffer.
 #[derive(Debug, Default)]
-pub(super) struct Changes {
+pub(crate) struct Changes {
     queue: VecDeque<Change>,
     bytes: usize,
     /// The keys that exist for a reader at the end of the queue.
@@ -134,7 +134,7 @@ impl fmt::Debug for Initial {
 
 impl Sender<Changes> {
     /// Sends these before any change.
-    pub(super) fn begin_with(&self, entries: impl Iterator<Item = Change> + Send + 'static) {
+    pub(crate) fn begin_with(&self, entries: impl Iterator<Item = Change> + Send + 'static) {
         let initial = Initial { entries: Box::new(entries.fuse()), later: VecDeque::new() };
         self.update(|changes| changes.initial = Some(initial));
     }

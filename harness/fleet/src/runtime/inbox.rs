@@ -16,7 +16,7 @@ const SPIN_TIME: Duration = Duration::from_micros(50);
 const MAX_SKIPS: u32 = 255;
 
 /// The receiving end of the loop's inputs.
-pub(super) struct Inbox {
+pub(crate) struct Inbox {
     inputs: Receiver<Input>,
     /// A peeked input.
     first: Option<Input>,
@@ -25,12 +25,12 @@ pub(super) struct Inbox {
 }
 
 impl Inbox {
-    pub(super) fn new(inputs: Receiver<Input>, waker: Waker) -> Inbox {
+    pub(crate) fn new(inputs: Receiver<Input>, waker: Waker) -> Inbox {
         Inbox { inputs, first: None, waker, backoff: Backoff::default() }
     }
 
     /// The next input, without waiting.
-    pub(super) fn take(&mut self) -> Option<Input> {
+    pub(crate) fn take(&mut self) -> Option<Input> {
         self.first.take().or_else(|| self.inputs.try_recv().ok())
     }
 
@@ -40,7 +40,7 @@ impl Inbox {
     }
 
     /// Whether the loop may block. If so, later inputs wake it.
-    pub(super) fn may_wait(&mut self) -> bool {
+    pub(crate) fn may_wait(&mut self) -> bool {
         self.is_empty() && {
             // Arm, then check again: an input sent just before arming triggers no wake-up.
             self.waker.listen();
@@ -49,12 +49,12 @@ impl Inbox {
     }
 
     /// Disarms the waker.
-    pub(super) fn woken(&self) {
+    pub(crate) fn woken(&self) {
         self.waker.mute();
     }
 
     /// Spins for the next input, unless backing off. Returns whether one arrived.
-    pub(super) fn spin(&mut self) -> bool {
+    pub(crate) fn spin(&mut self) -> bool {
         if self.backoff.skips() {
             return false;
         }

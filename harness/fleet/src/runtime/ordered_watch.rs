@@ -6,7 +6,7 @@ use tokio::sync::Notify;
 use tokio::sync::watch::{self, Ref, error::RecvError};
 
 #[derive(Debug, Default)]
-pub(super) struct Sender<T> {
+pub(crate) struct Sender<T> {
     value: watch::Sender<T>,
     /// Dropped after `value`, so that the receivers find the channel closed.
     waiters: Waiters,
@@ -23,7 +23,7 @@ impl Drop for Waiters {
 }
 
 #[derive(Debug)]
-pub(super) struct Receiver<T> {
+pub(crate) struct Receiver<T> {
     value: watch::Receiver<T>,
     waiters: Arc<Notify>,
 }
@@ -34,22 +34,22 @@ impl<T> Clone for Receiver<T> {
     }
 }
 
-pub(super) fn channel<T>(value: T) -> (Sender<T>, Receiver<T>) {
+pub(crate) fn channel<T>(value: T) -> (Sender<T>, Receiver<T>) {
     let sender = Sender { value: watch::Sender::new(value), waiters: Waiters::default() };
     let receiver = sender.subscribe();
     (sender, receiver)
 }
 
 impl<T> Sender<T> {
-    pub(super) fn subscribe(&self) -> Receiver<T> {
+    pub(crate) fn subscribe(&self) -> Receiver<T> {
         Receiver { value: self.value.subscribe(), waiters: self.waiters.0.clone() }
     }
 
-    pub(super) fn borrow(&self) -> Ref<'_, T> {
+    pub(crate) fn borrow(&self) -> Ref<'_, T> {
         self.value.borrow()
     }
 
-    pub(super) fn send_if_modified(&self, modify: impl FnOnce(&mut T) -> bool) -> bool {
+    pub(crate) fn send_if_modified(&self, modify: impl FnOnce(&mut T) -> bool) -> bool {
         let is_modified = self.value.send_if_modified(modify);
         if is_modified {
             self.waiters.0.notify_waiters();
@@ -57,31 +57,31 @@ impl<T> Sender<T> {
         is_modified
     }
 
-    pub(super) fn send_replace(&self, value: T) {
+    pub(crate) fn send_replace(&self, value: T) {
         self.value.send_replace(value);
         self.waiters.0.notify_waiters();
     }
 }
 
 impl<T> Receiver<T> {
-    pub(super) fn borrow(&self) -> Ref<'_, T> {
+    pub(crate) fn borrow(&self) -> Ref<'_, T> {
         self.value.borrow()
     }
 
-    pub(super) fn borrow_and_update(&mut self) -> Ref<'_, T> {
+    pub(crate) fn borrow_and_update(&mut self) -> Ref<'_, T> {
         self.value.borrow_and_update()
     }
 
-    pub(super) fn mark_unchanged(&mut self) {
+    pub(crate) fn mark_unchanged(&mut self) {
         self.value.mark_unchanged();
     }
 
-    pub(super) fn has_changed(&self) -> Result<bool, RecvError> {
+    pub(crate) fn has_changed(&self) -> Result<bool, RecvError> {
         self.value.has_changed()
     }
 
     /// Waits for a value that it has not seen. Fails if there is none, and the sender is gone.
-    pub(super) async fn changed(&mut self) -> Result<(), RecvError> {
+    pub(crate) async fn changed(&mut self) -> Result<(), RecvError> {
         loop {
             // `Notified` gets every `notify_waiters` from its creation on.
             let notified = self.waiters.notified();
@@ -95,7 +95,7 @@ impl<T> Receiver<T> {
         }
     }
 
-    pub(super) async fn wait_for(&mut self, holds: impl Fn(&T) -> bool) -> Result<(), RecvError> {
+    pub(crate) async fn wait_for(&mut self, holds: impl Fn(&T) -> bool) -> Result<(), RecvError> {
         while !holds(&self.borrow_and_update()) {
             self.changed().await?;
         }

@@ -5,7 +5,7 @@
 //! its grant however long that takes, so it sees what the last holder wrote.
 
 use super::engine::{Command, Core};
-use super::{Fleet, Position, Primary, STARTUP_TIMEOUT, Services};
+use crate::{Fleet, Position, Primary, STARTUP_TIMEOUT, Services};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -22,13 +22,13 @@ struct Read {
 
 /// The reads that wait.
 #[derive(Default)]
-pub(super) struct Reads {
+pub(crate) struct Reads {
     /// The mutex is never locked: it keeps a `Simulation`, which owns members, `Sync`.
     waiting: Mutex<Vec<Read>>,
     /// The committed position, and since when reads have waited for it to advance.
     progress: Option<(Position, Duration)>,
     /// The last change that had been delivered when this member was last granted a lock.
-    pub(super) granted_at: Position,
+    pub(crate) granted_at: Position,
 }
 
 impl Reads {
@@ -48,13 +48,13 @@ impl Reads {
 
 impl Core {
     /// Runs a closure once the state can be read, and all events up to it have been handled.
-    pub(super) fn when_readable(&mut self, run: Command) {
+    pub(crate) fn when_readable(&mut self, run: Command) {
         let after = self.services.delivered();
         self.reads.waiting().push(Read { run, after, caller: None, can_fail: false });
     }
 
     /// Runs the reads whose wait is over. Returns whether any has ended.
-    pub(super) fn serve_reads(&mut self, now: Duration) -> bool {
+    pub(crate) fn serve_reads(&mut self, now: Duration) -> bool {
         self.reads.progress.take_if(|_| !self.shared.can_act());
         let mut waiting = std::mem::take(self.reads.waiting());
         let before = waiting.len();
@@ -86,7 +86,7 @@ impl Core {
 impl Fleet {
     /// Reads maps or queues, however long that takes. A member that has ended reads its last replica, and returns `None`
     /// if it has none. `is_changing` says whether uncommitted changes may concern the read.
-    pub(super) async fn read_data<T: Send + 'static>(
+    pub(crate) async fn read_data<T: Send + 'static>(
         &self,
         is_changing: impl FnOnce(&Services) -> bool + Send + 'static,
         read: impl FnOnce(&Services) -> T + Clone + Send + 'static,
@@ -99,7 +99,7 @@ impl Fleet {
     }
 
     /// Reads a user's state. Returns `None` if it does not arrive, or the member has left.
-    pub(super) async fn read_state<T: Send + 'static>(
+    pub(crate) async fn read_state<T: Send + 'static>(
         &self,
         name: String,
         read: impl FnOnce(&mut Core) -> T + Send + 'static,
@@ -127,7 +127,7 @@ impl Fleet {
 }
 
 /// For a read that cannot return an error, and whose empty result would mean "no such entry".
-pub(super) async fn or_pending<T>(result: Option<T>) -> T {
+pub(crate) async fn or_pending<T>(result: Option<T>) -> T {
     match result {
         Some(result) => result,
         None => std::future::pending().await,

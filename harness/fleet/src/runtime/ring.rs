@@ -1,4 +1,4 @@
-//! Drives the member's ring protocol, one [iteration](harness_drive::turn) at a time.
+//! Drives the member's ring protocol, one [iteration](harness_drive::event_loop) at a time.
 //!
 //! The [event loop](super::event_loop) drives the ring between its own steps, so a command crosses threads only at its
 //! sender. Those steps run user code, and a member that delays the token is evicted. During a long step, a standby
@@ -6,14 +6,14 @@
 
 use super::clock;
 use super::engine::Log;
-use super::store::Job;
+use crate::store::Job;
 use bytes::Bytes;
+use harness_drive::event_loop::{self, Attention, Driver, Woken};
 use harness_drive::keys;
 use harness_drive::queues::{Backlog, Ordered, Orders};
 use harness_drive::ring::RingError;
 use harness_drive::threads;
 use harness_drive::transport::Transport;
-use harness_drive::turn::{self, Attention, Driver, Woken};
 use std::collections::BTreeMap;
 use std::io;
 use std::ops::ControlFlow;
@@ -33,7 +33,7 @@ use totem_core::wire::NodeId;
 
 /// How long the services may be blocked before the member stops receiving and drops out. Otherwise it would stall the
 /// others, which need its reply after each membership change.
-pub(super) const STALL_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const STALL_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a new key is announced until all members have it.
 const REKEY_INTERVAL: Duration = Duration::from_secs(1);
 /// Checks by the standby thread per member's share of the token timeout. It takes over by the second check.
@@ -42,7 +42,7 @@ const STANDBY_CHECKS: u32 = 32;
 const GRACE: Duration = Duration::from_millis(10);
 
 /// A command from the services to the ring.
-pub(super) enum RingCommand {
+pub(crate) enum RingCommand {
     /// Apply new members or addresses, with the ports that differ from those of the local links.
     Configure(Box<Config>, BTreeMap<(NodeId, u8), u16>),
     /// Change the secret.
@@ -52,7 +52,7 @@ pub(super) enum RingCommand {
 }
 
 /// An event from the ring to the services.
-pub(super) enum RingEvent {
+pub(crate) enum RingEvent {
     /// A delivery or a membership change.
     Output(Output),
     /// The token was received.
@@ -110,12 +110,12 @@ struct Inner {
 impl Inner {
     fn run_once(&mut self) {
         if self.failed.is_none() {
-            self.failed = turn::turn(&mut self.driver, &mut self.transport).err();
+            self.failed = event_loop::turn(&mut self.driver, &mut self.transport).err();
         }
     }
 
     fn carry_out(&mut self) {
-        let done = turn::carry_out(&mut self.driver, &mut self.transport);
+        let done = event_loop::carry_out(&mut self.driver, &mut self.transport);
         self.unless_failed(done);
     }
 
@@ -125,18 +125,18 @@ impl Inner {
 }
 
 /// The arguments of [`Ring::start`].
-pub(super) struct Parts {
-    pub(super) member: Member,
-    pub(super) transport: Transport,
-    pub(super) log: Log,
+pub(crate) struct Parts {
+    pub(crate) member: Member,
+    pub(crate) transport: Transport,
+    pub(crate) log: Log,
 }
 
 /// Wakes the event loop while it blocks on the sockets.
-pub(super) type Waker = Orders<()>;
+pub(crate) type Waker = Orders<()>;
 
 /// The event loop's handle to the ring. Dropping it leaves the ring cleanly and frees the address, even after a panic,
 /// so the other members need not wait for a timeout.
-pub(super) struct Ring {
+pub(crate) struct Ring {
     inner: Arc<Mutex<Inner>>,
     shared: Arc<Shared>,
     /// Ring sequence numbers that are durable. Also wakes the standby thread.
@@ -147,7 +147,7 @@ pub(super) struct Ring {
 impl Ring {
     /// Starts the ring. `wakeups` interrupts the event loop's waits. `disk` persists ring sequence numbers, and
     /// acknowledges them through the `stored` channel.
-    pub(super) fn start(
+    pub(crate) fn start(
         Parts { mut member, transport, log }: Parts,
         connection: Option<ConnectionId>,
         wakeups: Ordered<()>,
@@ -185,7 +185,7 @@ impl Ring {
 
     /// Applies commands and sends pending messages, then blocks until a datagram, a wake-up or `due`, which is
     /// evaluated last. Returns `None` if the ring has failed.
-    pub(super) fn wait(
+    pub(crate) fn wait(
         &self,
         services: &mut Services,
         ring_commands: &mut Vec<RingCommand>,
@@ -196,16 +196,16 @@ impl Ring {
             inner.driver.send(services);
             inner.carry_out();
             inner.driver.owner = Owner::Services { due: due() };
-            let woken = turn::wait(&mut inner.driver, &mut inner.transport);
+            let woken = event_loop::wait(&mut inner.driver, &mut inner.transport);
             inner.unless_failed(woken)?.continue_value()
         })
     }
 
     /// Handles received datagrams. Replies and pending messages share one datagram per member.
-    pub(super) fn serve(&self, services: &mut Services, woken: Woken) -> Option<Vec<RingEvent>> {
+    pub(crate) fn serve(&self, services: &mut Services, woken: Woken) -> Option<Vec<RingEvent>> {
         self.with_lock(|inner| {
             inner.driver.send(services);
-            let served = turn::finish(&mut inner.driver, &mut inner.transport, woken);
+            let served = event_loop::finish(&mut inner.driver, &mut inner.transport, woken);
             inner.unless_failed(served)?;
             let driver = &mut inner.driver;
             driver.flush_visit();
@@ -240,17 +240,17 @@ impl Ring {
     }
 
     /// Records that the services have handled an output.
-    pub(super) fn handled(&self, output: &Output) {
+    pub(crate) fn handled(&self, output: &Output) {
         self.shared.behind.take(output);
     }
 
     /// Records the start of a possibly long step, or with `None` its end.
-    pub(super) fn busy(&self, since: Option<Duration>) {
+    pub(crate) fn busy(&self, since: Option<Duration>) {
         self.shared.busy.set(since);
     }
 
     /// Records the arrival time of the oldest unhandled event.
-    pub(super) fn behind(&self, since: Option<Duration>) {
+    pub(crate) fn behind(&self, since: Option<Duration>) {
         self.shared.oldest_event.set(since);
     }
 }
@@ -295,7 +295,7 @@ fn run_standby(inner: &Mutex<Inner>, shared: &Shared) {
 }
 
 /// Applies new members or addresses.
-pub(super) fn reconfigure(
+pub(crate) fn reconfigure(
     member: &mut Member,
     now: Duration,
     config: &Config,

@@ -3,10 +3,10 @@
 
 use super::clock::Clock;
 use super::engine::{Core, Handle, Input, Mailbox};
-use super::plan::Plan;
 use super::ring::{RingCommand, reconfigure};
-use super::store::Job;
-use super::{ChangeError, Config, Fleet, JoinError, create_member, recover};
+use crate::config::ring_config::Plan;
+use crate::store::Job;
+use crate::{ChangeError, Config, Fleet, JoinError, create_member, recover};
 use bytes::Bytes;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
@@ -126,7 +126,7 @@ impl Stepped {
         let identity = identity.with_commit(commit.map(|bytes| (bytes, 0)));
         let (mut services, roster) = recover(&config, &mut plan, identity, stored.is_some(), now)?;
         plan.engine.totem.timers.seqno_unchanged_const = IDLE_ROUNDS;
-        let interface_mtu = plan.engine.links.iter().map(|link| (link.number, super::ETHERNET_MTU)).collect();
+        let interface_mtu = plan.engine.links.iter().map(|link| (link.number, crate::ETHERNET_MTU)).collect();
         let links = links.then(|| Settings { config: plan.engine.clone(), protection: None, interface_mtu, seed });
         let identity = member::Identity { ring_sequence, ..member::Identity::new(node, run) };
         let member = create_member(plan, links, RECEIVE_BUFFER, identity, &mut services, now)?;
@@ -160,7 +160,7 @@ impl Stepped {
     }
 
     /// The current view; `None` when the member has left.
-    pub fn view(&self) -> Option<super::View> {
+    pub fn view(&self) -> Option<crate::View> {
         self.running.as_deref().map(|running| running.core.shared.view())
     }
 

@@ -48,14 +48,14 @@ impl Counters {
 
 /// Watches the VMClock page.
 #[derive(Debug, Default)]
-pub(super) struct VmClock {
+pub(crate) struct VmClock {
     page: Option<File>,
     /// The counters that the published lease accounts for.
     known: Mutex<Counters>,
 }
 
 impl VmClock {
-    pub(super) fn open() -> VmClock {
+    pub(crate) fn open() -> VmClock {
         VmClock::with_page(Path::new(PAGE))
     }
 
@@ -67,7 +67,7 @@ impl VmClock {
     }
 
     /// Whether VMClock is available. It sends no wake-ups here, so waiters must poll.
-    pub(super) fn is_available(&self) -> bool {
+    pub(crate) fn is_available(&self) -> bool {
         self.page.is_some()
     }
 
@@ -78,12 +78,12 @@ impl VmClock {
     }
 
     /// Whether there was a disruption that the lease does not account for yet.
-    pub(super) fn is_disrupted(&self) -> bool {
+    pub(crate) fn is_disrupted(&self) -> bool {
         self.change().is_some()
     }
 
     /// Calls `end_leases` if there was a disruption. After a rollback, it passes a new incarnation number.
-    pub(super) fn settle(&self, end_leases: impl FnOnce(Option<u64>)) {
+    pub(crate) fn settle(&self, end_leases: impl FnOnce(Option<u64>)) {
         let Some((known, counters)) = self.change() else { return };
         let start = || random().ok()?.first_chunk().copied().map(u64::from_le_bytes);
         end_leases((known.generation != counters.generation).then(start).flatten());
@@ -94,16 +94,16 @@ impl VmClock {
 
 /// The offset of the wall clock from the lease clock.
 #[derive(Debug)]
-pub(super) struct WallClock(Duration);
+pub(crate) struct WallClock(Duration);
 
 impl WallClock {
-    pub(super) fn read() -> WallClock {
+    pub(crate) fn read() -> WallClock {
         let time = UNIX_EPOCH.elapsed().unwrap_or_default();
         WallClock(time.saturating_sub(clock::now()))
     }
 
     /// Records a new reading, and returns whether the wall clock jumped forward.
-    pub(super) fn jumps_to(&mut self, present: WallClock) -> bool {
+    pub(crate) fn jumps_to(&mut self, present: WallClock) -> bool {
         let before = std::mem::replace(self, present);
         self.0 > before.0 + STEP
     }

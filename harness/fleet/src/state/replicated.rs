@@ -1,10 +1,10 @@
 //! User-defined replicated state machines on raw bytes.
 
-use super::background::Task;
-use super::clock::Clock;
-use super::engine::{Core, Mailbox};
-use super::state_task::{Blocking, StateTask, TaskState, Work};
-use super::{AsyncState, Config, Fleet, JoinError, Outcome, Refusal, Request, State, trace};
+use super::task::{Blocking, StateTask, TaskState, Work};
+use crate::runtime::background::Task;
+use crate::runtime::clock::Clock;
+use crate::runtime::engine::{Core, Mailbox};
+use crate::{AsyncState, Config, Fleet, JoinError, Outcome, Refusal, Request, State, trace};
 use bytes::Bytes;
 use std::any::Any;
 use std::fmt;
@@ -71,7 +71,7 @@ impl<S: Any> Replicated<S> {
     /// runs where `apply` does, under the same time constraints.
     ///
     /// A member without the state waits during a state transfer, and during its first ten seconds. Returns `None` if
-    /// the state does not arrive or has [stopped](super::Trouble::Stopped), or if the member has left.
+    /// the state does not arrive or has [stopped](crate::Trouble::Stopped), or if the member has left.
     ///
     /// # Panics
     /// If the closure panics. The state and the member continue.
@@ -164,7 +164,7 @@ impl Fleet {
     /// Like [`replicated`](Fleet::replicated), for a state that may block indefinitely.
     ///
     /// It runs on its own thread, and delays only its own commands and reads on this member. Its last snapshot and
-    /// unapplied commands are kept in memory. It [stops](super::Trouble::Stopped) if those commands exceed the
+    /// unapplied commands are kept in memory. It [stops](crate::Trouble::Stopped) if those commands exceed the
     /// snapshot's size by 256 MiB.
     ///
     /// # Errors
@@ -177,7 +177,7 @@ impl Fleet {
         self.register_blocking(name.into(), Blocking(state)).await
     }
 
-    pub(super) async fn register_blocking<S: Any>(
+    pub(crate) async fn register_blocking<S: Any>(
         &self,
         name: String,
         state: impl TaskState,

@@ -1,7 +1,7 @@
 //! Runs a slow or async state in its own task or thread, which applies commands in their total order. [SV-17.5]
 
-use super::engine::{Core, Mailbox};
-use super::{Bytes, CodecError, Context, Outcome, Position, Refusal, Snapshot, State, Trouble};
+use crate::runtime::engine::{Core, Mailbox};
+use crate::{Bytes, CodecError, Context, Outcome, Position, Refusal, Snapshot, State, Trouble};
 use std::any::Any;
 use std::collections::VecDeque;
 use thiserror::Error;
@@ -12,7 +12,7 @@ use totem_core::wire::NodeId;
 /// The bytes counted per retained command in addition to its payload.
 const OVERHEAD: usize = 96;
 
-/// A [`State`] with an async `apply`, for [`Fleet::replicated_async`](super::Fleet::replicated_async).
+/// A [`State`] with an async `apply`, for [`Fleet::replicated_async`](crate::Fleet::replicated_async).
 ///
 /// It must be deterministic: the same commands produce the same state and replies on every member. After
 /// [`restore`](Self::restore), the commands since that snapshot are replayed.
@@ -39,7 +39,7 @@ pub trait AsyncState: Send + 'static {
 }
 
 /// A state that blocks instead of awaiting.
-pub(super) struct Blocking<S>(pub(super) S);
+pub(crate) struct Blocking<S>(pub(crate) S);
 
 impl<S: State> AsyncState for Blocking<S> {
     async fn apply(&mut self, command: Bytes, context: &Context) -> Result<Bytes, Bytes> {
@@ -60,11 +60,11 @@ impl<S: State> AsyncState for Blocking<S> {
 }
 
 /// The reply to a command, or its rejection.
-pub(super) type Reply = Result<Bytes, Bytes>;
+pub(crate) type Reply = Result<Bytes, Bytes>;
 
 /// Why a state has stopped on this member.
 #[derive(Debug, Error)]
-pub(super) enum Failure {
+pub(crate) enum Failure {
     #[error("it refuses its snapshot: {0}")]
     Snapshot(String),
     #[error(transparent)]
@@ -72,14 +72,14 @@ pub(super) enum Failure {
 }
 
 /// A whole snapshot.
-pub(super) struct Saved {
-    pub(super) bytes: Bytes,
+pub(crate) struct Saved {
+    pub(crate) bytes: Bytes,
     /// Release 0.4.0 cannot read it.
-    pub(super) needs_upgrade: bool,
+    pub(crate) needs_upgrade: bool,
 }
 
 /// What a [`StateTask`] runs: an [`AsyncState`], or a typed state, whose every step can fail.
-pub(super) trait TaskState: Send + 'static {
+pub(crate) trait TaskState: Send + 'static {
     /// Applies a command, and adds the reply to the digest.
     fn step(
         &mut self,
@@ -125,7 +125,7 @@ impl<S: AsyncState> TaskState for S {
 type Read = Box<dyn FnOnce(&dyn Any) + Send>;
 
 /// An item in the queue of a [`StateTask`].
-pub(super) enum Work {
+pub(crate) enum Work {
     Step(Step),
     /// The command at this position is committed: send its reply to the caller.
     Answer(Position, oneshot::Sender<Outcome>),
@@ -145,14 +145,14 @@ struct Schedule {
 }
 
 /// A state and its work queue.
-pub(super) struct StateTask<S> {
-    pub(super) name: String,
-    pub(super) me: NodeId,
-    pub(super) state: S,
-    pub(super) work: mpsc::UnboundedReceiver<Work>,
-    pub(super) mailbox: Mailbox,
+pub(crate) struct StateTask<S> {
+    pub(crate) name: String,
+    pub(crate) me: NodeId,
+    pub(crate) state: S,
+    pub(crate) work: mpsc::UnboundedReceiver<Work>,
+    pub(crate) mailbox: Mailbox,
     /// Why the task ended. `None` after a panic or a runtime shutdown.
-    pub(super) failure: Option<String>,
+    pub(crate) failure: Option<String>,
 }
 
 impl<S> Drop for StateTask<S> {
@@ -168,7 +168,7 @@ impl<S> Drop for StateTask<S> {
 
 impl<S: TaskState> StateTask<S> {
     /// Runs until the member leaves or the state fails.
-    pub(super) async fn run(mut self) {
+    pub(crate) async fn run(mut self) {
         self.failure = self.process().await.err().map(|failure| failure.to_string());
     }
 
@@ -251,7 +251,7 @@ fn outcome(replies: &mut VecDeque<(Position, Reply)>, at: Position) -> Outcome {
 
 impl Core {
     /// Sends newly ordered commands to the state tasks. Returns whether there were any.
-    pub(super) fn feed_state_tasks(&mut self) -> bool {
+    pub(crate) fn feed_state_tasks(&mut self) -> bool {
         let mut any = false;
         for (name, task) in &self.state_tasks {
             while let Some(step) = self.services.poll_step(name) {
@@ -262,7 +262,7 @@ impl Core {
     }
 
     /// Queues work for a state task. A stopped task drops it, which the caller sees as a closed channel.
-    pub(super) fn send_to_task(&mut self, name: &str, work: Work) {
+    pub(crate) fn send_to_task(&mut self, name: &str, work: Work) {
         // Commands first, so that a read or a reply sees everything that was ordered before it.
         self.feed_state_tasks();
         if let Some(task) = self.state_tasks.get(name) {

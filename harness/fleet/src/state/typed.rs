@@ -1,11 +1,11 @@
 //! Replicated state with typed commands, replies and snapshots, and idempotency keys.
 
-use super::codec::{
+use super::task::{Failure, Reply, Saved, TaskState};
+use crate::codec::{
     Format, Schema, decode_lossless, decode_reply, encode, encode_any_format, encode_unchecked, mix, result,
     undecodable,
 };
-use super::state_task::{Failure, Reply, Saved, TaskState};
-use super::{Bytes, CodecError, Context, Fleet, JoinError, Refusal, Replicated, RequestError, trace};
+use crate::{Bytes, CodecError, Context, Fleet, JoinError, Refusal, Replicated, RequestError, trace};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use totem_core::services::{Check, Fingerprint, IdempotencyTable, Report, Structure};
@@ -16,7 +16,7 @@ use totem_core::services::{Check, Fingerprint, IdempotencyTable, Report, Structu
 /// [stops](Refusal::Stopped), and it keeps the commands for a program that can.
 ///
 /// While the state holds a value that serde cannot read back unchanged, members keep its commands instead of taking
-/// snapshots, and report [`Trouble::NoSnapshot`](super::Trouble::NoSnapshot).
+/// snapshots, and report [`Trouble::NoSnapshot`](crate::Trouble::NoSnapshot).
 pub trait StateMachine: Serialize + DeserializeOwned + Send + 'static {
     /// The command type, usually an enum.
     type Command: Serialize + DeserializeOwned;
@@ -26,7 +26,7 @@ pub trait StateMachine: Serialize + DeserializeOwned + Send + 'static {
     /// Applies a command. It must be deterministic: no clock, random numbers, files, or order of a `HashMap`.
     fn apply(&mut self, command: Self::Command, context: &Context) -> Self::Reply;
 
-    /// The [state version](super::Config::state_version) that introduced a command. It is refused with
+    /// The [state version](crate::Config::state_version) that introduced a command. It is refused with
     /// [`Refusal::Version`] until all members have that version.
     fn since_version(_command: &Self::Command) -> u32 {
         0
@@ -178,7 +178,7 @@ impl Fleet {
     /// only until the first command has been applied and stored, and is used as serde reads it back.
     ///
     /// It runs on its own thread, as with [`replicated_slow`](Fleet::replicated_slow). Logs call it `typed/NAME`, and
-    /// it is independent of any [`State`](super::State) called `NAME`.
+    /// it is independent of any [`State`](crate::State) called `NAME`.
     ///
     /// # Errors
     /// This program cannot decode the stored snapshot or commands, or has used the name already, or needs `initial`

@@ -1,7 +1,7 @@
 //! Explains why a lock is not granted, or a request was refused.
 
-use super::engine::Core;
-use super::{Fleet, Refusal, Token, View};
+use crate::runtime::engine::Core;
+use crate::{Fleet, Refusal, Token, View};
 use std::fmt;
 use std::time::Duration;
 
@@ -83,14 +83,14 @@ impl fmt::Display for Why {
 impl std::error::Error for Why {}
 
 impl Why {
-    pub(super) fn is_about(&self, lock: &str) -> bool {
+    pub(crate) fn is_about(&self, lock: &str) -> bool {
         matches!(self, Why::Held { name, .. } | Why::Lapsing { name, .. } | Why::Free { name, .. } if name == lock)
     }
 }
 
 impl Core {
     /// Explains the wait for these locks by the first one that is held.
-    pub(super) fn why(&self, names: &[String]) -> Why {
+    pub(crate) fn why(&self, names: &[String]) -> Why {
         if self.upstream.is_some() {
             return Why::Refused(Refusal::ReadOnly);
         }
@@ -116,7 +116,7 @@ impl Core {
         }
     }
 
-    pub(super) fn explain(&self, refusal: Refusal) -> Why {
+    pub(crate) fn explain(&self, refusal: Refusal) -> Why {
         match refusal {
             Refusal::NoMajority | Refusal::TimedOut | Refusal::Unfounded => Why::Fleet(Box::new(self.shared.view())),
             Refusal::Taken { name } | Refusal::Superseded { name } => self.why(&[name]),
@@ -132,7 +132,7 @@ impl Fleet {
         self.why_not(vec![name.into()]).await
     }
 
-    pub(super) async fn why_not(&self, names: Vec<String>) -> Why {
+    pub(crate) async fn why_not(&self, names: Vec<String>) -> Why {
         self.call(move |core| core.why(&names)).await.unwrap_or(Why::Refused(Refusal::Withdrawn))
     }
 

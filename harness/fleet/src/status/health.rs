@@ -1,7 +1,7 @@
 //! Liveness and readiness probes.
 
-use super::engine::Core;
-use super::{Fleet, Trouble, View, store};
+use crate::runtime::engine::Core;
+use crate::{Fleet, Trouble, View, store};
 use std::fmt;
 use std::time::Duration;
 use totem_core::services::Defect;
@@ -19,7 +19,7 @@ pub struct Health {
     /// isolated because its host name resolves to another address, or has a [stopped](Trouble::Stopped) state. Missing
     /// peers do not affect liveness.
     pub live: bool,
-    /// Whether the member has the state, a vote, a working disk and quorum. A [read-only](super::Config::read_only)
+    /// Whether the member has the state, a vote, a working disk and quorum. A [read-only](crate::Config::read_only)
     /// member is ready if it follows such a member. Leadership does not affect readiness.
     pub ready: bool,
     /// The details.
@@ -61,7 +61,7 @@ fn is_of_services(trouble: &Trouble) -> bool {
 
 impl Core {
     /// Copies the health of the services into the view. Returns whether the member is ready.
-    pub(super) fn check_health(&mut self, now: Duration) -> bool {
+    pub(crate) fn check_health(&mut self, now: Duration) -> bool {
         self.resume_voter_update();
         let (health, roster) = (self.services.health(), self.roster.borrow().clone());
         let hangs = health.writing_since.is_some_and(|since| now > since + WRITE_TIMEOUT);

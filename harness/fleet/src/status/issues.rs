@@ -1,11 +1,11 @@
 //! Health issues of a member, and their messages.
 
-use super::{ClusterId, StateFault};
+use crate::{ClusterId, StateFault};
 use std::fmt;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-/// A health issue of a member. It is listed in the [`View`](super::View) until it is resolved.
+/// A health issue of a member. It is listed in the [`View`](crate::View) until it is resolved.
 #[doc(alias = "HealthIssue")]
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]

@@ -1,10 +1,10 @@
 //! Logs status changes and updates metrics, twice a second and after each view change.
 
-use super::engine::{Core, Shared};
-use super::ordered_watch as watch;
-use super::roster::Roster;
 use super::telemetry::{Level, Sample};
-use super::{Outcome, Refusal, Token, Trouble, Why};
+use crate::config::member_list::Roster;
+use crate::runtime::engine::{Core, Shared};
+use crate::runtime::ordered_watch as watch;
+use crate::{Outcome, Refusal, Token, Trouble, Why};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -60,9 +60,9 @@ impl Sources {
 
 /// What has been reported so far.
 #[derive(Default)]
-pub(super) struct Monitor {
+pub(crate) struct Monitor {
     /// When the next check is due.
-    pub(super) due: Duration,
+    pub(crate) due: Duration,
     waiting: BTreeMap<RequestId, Waiting>,
     /// The elections that this member has won.
     elections: BTreeMap<RequestId, String>,
@@ -75,7 +75,7 @@ pub(super) struct Monitor {
 }
 
 impl Core {
-    pub(super) fn monitor(&mut self, now: Duration) {
+    pub(crate) fn monitor(&mut self, now: Duration) {
         self.monitor.due = now + CHECK_INTERVAL;
         let ready = self.check_health(now);
         self.log_view();
@@ -93,7 +93,7 @@ impl Core {
         }
         self.monitor.sources = Some(Sources::of(shared, voters.clone()));
         shared.seen().voters = voters;
-        let view = super::View { waits: Vec::new(), ..self.shared.view() };
+        let view = crate::View { waits: Vec::new(), ..self.shared.view() };
         let text = view.to_string();
         if text != self.monitor.view {
             let healthy = view.missing.is_empty() && view.differences.is_empty() && view.troubles.is_empty();
@@ -178,14 +178,14 @@ impl Core {
         self.config.measure("fleet_turn_held", Some(("turn", election)), Sample::Gauge(held.into()));
     }
 
-    pub(super) fn note_claim(&mut self, claim: RequestId, names: Vec<String>, is_election: bool) {
+    pub(crate) fn note_claim(&mut self, claim: RequestId, names: Vec<String>, is_election: bool) {
         for name in names.iter().filter(|_| is_election) {
             self.config.measure("fleet_handovers_total", Some(("turn", name)), Sample::Count(0));
         }
         self.monitor.waiting.insert(claim, Waiting { names, since: self.clock.now(), is_election, logged: None });
     }
 
-    pub(super) fn note_grant(&mut self, claim: RequestId, token: Token) {
+    pub(crate) fn note_grant(&mut self, claim: RequestId, token: Token) {
         let Some(mut waiting) = self.monitor.waiting.remove(&claim) else { return };
         self.shared.seen().waits.retain(|why| !waiting.names.iter().any(|name| why.is_about(name)));
         let Some(election) = waiting.names.pop().filter(|_| waiting.is_election) else { return };
@@ -197,7 +197,7 @@ impl Core {
     }
 
     /// Records the end of a claim. `how` is the verb for the log message.
-    pub(super) fn note_end(&mut self, claim: RequestId, level: Level, how: &str) {
+    pub(crate) fn note_end(&mut self, claim: RequestId, level: Level, how: &str) {
         self.monitor.waiting.remove(&claim);
         if let Some(election) = self.monitor.elections.remove(&claim) {
             self.config.emit(level, &format!("{} {how} the lease of '{election}'", self.config.name));
@@ -205,7 +205,7 @@ impl Core {
         }
     }
 
-    pub(super) fn note_outcome(&mut self, outcome: &Outcome, since: Duration) {
+    pub(crate) fn note_outcome(&mut self, outcome: &Outcome, since: Duration) {
         let label = match outcome {
             Outcome::Done { .. } => "done",
             Outcome::Refused(refusal) => {
@@ -229,7 +229,7 @@ impl Core {
     }
 
     /// Logs a refusal, unless it is a routine one such as a failed compare and swap.
-    pub(super) fn note_refusal(&mut self, refusal: &Refusal) {
+    pub(crate) fn note_refusal(&mut self, refusal: &Refusal) {
         let kind = match refusal {
             _ if self.leave_deadline.is_some() => return,
             Refusal::NoMajority | Refusal::TimedOut | Refusal::Unfounded => "fleet",
@@ -240,7 +240,7 @@ impl Core {
     }
 
     /// Warns of a slow token rotation: two rotations must fit into a lease.
-    pub(super) fn note_visit(&mut self, visit: Visit) {
+    pub(crate) fn note_visit(&mut self, visit: Visit) {
         let (round, suspect_after) =
             (visit.at.saturating_sub(visit.before.unwrap_or(visit.at)), self.config.suspect_after);
         if round > suspect_after / 2 {
@@ -255,7 +255,7 @@ impl Core {
     }
 
     /// Warns if one step blocked the loop for too long.
-    pub(super) fn note_busy(&mut self, time: Duration) {
+    pub(crate) fn note_busy(&mut self, time: Duration) {
         if time > self.config.suspect_after / 2 {
             self.warn_rate_limited("busy", |_| format!(
                 "this member was held up for {time:.0?}, and its leases with it. If a state's apply or read takes that \
@@ -264,7 +264,7 @@ impl Core {
         }
     }
 
-    pub(super) fn warn_rate_limited(&mut self, kind: &'static str, text: impl FnOnce(&Core) -> String) {
+    pub(crate) fn warn_rate_limited(&mut self, kind: &'static str, text: impl FnOnce(&Core) -> String) {
         let now = self.clock.now();
         if self.monitor.last_warnings.get(kind).is_none_or(|last| now >= *last + WARNING_INTERVAL) {
             self.monitor.last_warnings.insert(kind, now);
@@ -273,7 +273,7 @@ impl Core {
     }
 
     /// Replaces all health issues that match `kind`.
-    pub(super) fn set_issues(&mut self, kind: impl Fn(&Trouble) -> bool, new: impl IntoIterator<Item = Trouble>) {
+    pub(crate) fn set_issues(&mut self, kind: impl Fn(&Trouble) -> bool, new: impl IntoIterator<Item = Trouble>) {
         self.troubles.send_if_modified(|before| {
             let mut all: Vec<_> = before.iter().filter(|trouble| !kind(trouble)).cloned().chain(new).collect();
             all.sort();

@@ -1,13 +1,13 @@
 //! Logs and metrics: the program's log callback, and the optional `tracing` and `metrics` crates.
 
-use super::Config;
-use super::engine::Log;
-use super::roster::Roster;
+use crate::Config;
+use crate::config::member_list::Roster;
+use crate::runtime::engine::Log;
 use totem_core::wire::NodeId;
 
 /// The severity of a log line.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Level {
+pub(crate) enum Level {
     Info,
     Warn,
 }
@@ -15,7 +15,7 @@ pub(super) enum Level {
 /// An update to a metric.
 #[derive(Clone, Copy)]
 #[cfg_attr(not(feature = "metrics"), expect(dead_code))]
-pub(super) enum Sample {
+pub(crate) enum Sample {
     /// Increments a counter.
     Count(u64),
     /// Sets a gauge.
@@ -25,7 +25,7 @@ pub(super) enum Sample {
 }
 
 impl Config {
-    pub(super) fn emit(&self, level: Level, text: &str) {
+    pub(crate) fn emit(&self, level: Level, text: &str) {
         (self.log)(text);
         #[cfg(feature = "tracing")]
         match (level, self.cluster.as_str(), self.name.as_str()) {
@@ -37,13 +37,13 @@ impl Config {
     }
 
     /// Returns a callback that logs warnings.
-    pub(super) fn warnings(&self) -> Log {
+    pub(crate) fn warnings(&self) -> Log {
         let config = self.clone();
         std::sync::Arc::new(move |text| config.emit(Level::Warn, text))
     }
 
     #[cfg(feature = "metrics")]
-    pub(super) fn measure(&self, name: &'static str, label: Option<(&'static str, &str)>, sample: Sample) {
+    pub(crate) fn measure(&self, name: &'static str, label: Option<(&'static str, &str)>, sample: Sample) {
         let labels = [("fleet", self.cluster.as_str()), ("member", self.name.as_str())].into_iter().chain(label);
         let labels: Vec<_> = labels.map(|(key, value)| metrics::Label::new(key, value.to_owned())).collect();
         match sample {
@@ -54,7 +54,7 @@ impl Config {
     }
 
     #[cfg(not(feature = "metrics"))]
-    pub(super) fn measure(&self, _: &'static str, _: Option<(&'static str, &str)>, _: Sample) {}
+    pub(crate) fn measure(&self, _: &'static str, _: Option<(&'static str, &str)>, _: Sample) {}
 }
 
 /// Runs a future in a span of `tracing`, if that feature is on.
@@ -69,11 +69,11 @@ macro_rules! spanned {
         future
     }};
 }
-pub(super) use spanned;
+pub(crate) use spanned;
 
 impl Roster {
     /// Logs a line from the ring.
-    pub(super) fn log_ring_line(&self, line: &str) {
+    pub(crate) fn log_ring_line(&self, line: &str) {
         if let Some(line) = reworded(line, |node| self.name(node)) {
             self.config.emit(Level::Warn, &line);
         }

@@ -1,8 +1,8 @@
 //! Membership and quorum status.
 
-use super::engine::Shared;
-use super::ordered_watch as watch;
-use super::{Fleet, Primary, Trouble, Why, trace};
+use crate::runtime::engine::Shared;
+use crate::runtime::ordered_watch as watch;
+use crate::{Fleet, Primary, Trouble, Why, trace};
 use std::collections::BTreeSet;
 use std::fmt;
 use totem_core::member::{Difference, Unreachable};
@@ -31,7 +31,7 @@ pub struct View {
     /// Most members are new or have lost their state directories, and these may hold newer data. Leader election and
     /// events already work. If they will never join, call [`Fleet::go_on_without_majority`].
     pub awaited: Vec<String>,
-    /// Configuration mismatches. All members need the same [`Config`](super::Config), except for name and directory.
+    /// Configuration mismatches. All members need the same [`Config`](crate::Config), except for name and directory.
     /// Members with bad network paths are listed as [`Difference::Excluded`].
     pub differences: Vec<Difference>,
     /// The voting members that are not connected, sorted by name.
@@ -49,10 +49,10 @@ pub struct View {
 
 /// The parts of the view whose changes do not wake [`Views`].
 #[derive(Default)]
-pub(super) struct ViewDetails {
-    pub(super) voters: BTreeSet<NodeId>,
-    pub(super) unanswered: Vec<Unreachable>,
-    pub(super) waits: Vec<Why>,
+pub(crate) struct ViewDetails {
+    pub(crate) voters: BTreeSet<NodeId>,
+    pub(crate) unanswered: Vec<Unreachable>,
+    pub(crate) waits: Vec<Why>,
 }
 
 impl fmt::Display for View {
@@ -94,7 +94,7 @@ impl fmt::Display for View {
     }
 }
 
-/// Names the [`Config`](super::Config) setting behind a mismatch.
+/// Names the [`Config`](crate::Config) setting behind a mismatch.
 fn setting(difference: &Difference) -> &'static str {
     match difference {
         Difference::Key { .. } => " (compare `secret` and `cluster`)",
@@ -134,11 +134,11 @@ impl Fleet {
 }
 
 impl Shared {
-    pub(super) fn can_act(&self) -> bool {
+    pub(crate) fn can_act(&self) -> bool {
         self.view.borrow().as_ref().is_some_and(|view| view.standing == Primary::Yes)
     }
 
-    pub(super) fn view(&self) -> View {
+    pub(crate) fn view(&self) -> View {
         let roster = self.roster.borrow().clone();
         let sorted = |nodes: &mut dyn Iterator<Item = NodeId>| {
             let mut names: Vec<String> = nodes.map(|node| roster.name(node)).collect();

@@ -58,7 +58,7 @@ pub enum StoreError {
         /// The underlying error.
         error: io::Error,
     },
-    /// The directory belongs to a different [`Config::cluster`](super::Config::cluster). It was not modified.
+    /// The directory belongs to a different [`Config::cluster`](crate::Config::cluster). It was not modified.
     #[error(
         "{}: this state directory belongs to the fleet {found:?}, and this member to {configured:?}. Give the member \
          its own directory, or an empty one; if the fleet was renamed, delete the file `cluster` there",

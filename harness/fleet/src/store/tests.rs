@@ -2,7 +2,7 @@
 
 use super::crashes::{Image, Recording, Volume};
 use super::*;
-use crate::backup::{restore, save};
+use crate::api::backup::{restore, save};
 use crate::{BackupError, Config};
 use std::rc::Rc;
 use totem_core::member::{self, Member};

@@ -9,7 +9,7 @@
 //! messages. Frames are sealed with AES-256-GCM-SIV, which tolerates nonce reuse after a VM snapshot rollback. The
 //! nonce is the frame number, so frames cannot be replayed, dropped or moved to another connection.
 
-use super::Config;
+use crate::Config;
 use bytes::Bytes;
 use harness_drive::transport::random;
 use hkdf::Hkdf;
@@ -29,11 +29,11 @@ const MAX_FIRST_FRAME: usize = 1024;
 /// Size limit of later frames: enough for a chunk that contains the largest request.
 const MAX_FRAME: usize = 32 << 20;
 /// Timeout for connecting and for the handshake.
-pub(super) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
+pub(crate) const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A message on the connection.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Frame {
+pub(crate) enum Frame {
     /// The member's name.
     Name(String),
     /// The watcher has the state up to this bookmark, and requests the rest.
@@ -71,19 +71,19 @@ impl Frame {
     }
 }
 
-pub(super) fn protocol_error() -> io::Error {
+pub(crate) fn protocol_error() -> io::Error {
     io::Error::other("what answers there is no member of a fleet, or one of a later release")
 }
 
 /// One direction of a connection.
-pub(super) struct Half<S> {
+pub(crate) struct Half<S> {
     stream: S,
     cipher: Siv,
     frames: u64,
 }
 
-pub(super) type Reader = Half<OwnedReadHalf>;
-pub(super) type Writer = Half<OwnedWriteHalf>;
+pub(crate) type Reader = Half<OwnedReadHalf>;
+pub(crate) type Writer = Half<OwnedWriteHalf>;
 
 impl<S> Half<S> {
     fn new(stream: S, config: &Config, sender: &[u8], receiver: &[u8]) -> Self {
@@ -104,7 +104,7 @@ impl<S> Half<S> {
 
 impl Reader {
     /// Reads the next frame. Not cancel safe: cancellation leaves the connection unusable.
-    pub(super) async fn read(&mut self) -> io::Result<Frame> {
+    pub(crate) async fn read(&mut self) -> io::Result<Frame> {
         let length = self.stream.read_u32().await? as usize;
         if length > if self.frames == 0 { MAX_FIRST_FRAME } else { MAX_FRAME } {
             return Err(protocol_error());
@@ -118,7 +118,7 @@ impl Reader {
 }
 
 impl Writer {
-    pub(super) async fn write(&mut self, frame: Frame) -> io::Result<()> {
+    pub(crate) async fn write(&mut self, frame: Frame) -> io::Result<()> {
         let nonce = self.next_nonce();
         let sealed = self.cipher.seal(nonce, &[], &frame.encode()).ok_or(io::ErrorKind::InvalidInput)?;
         let length = u32::try_from(sealed.len()).map_err(io::Error::other)?;
@@ -127,7 +127,7 @@ impl Writer {
 }
 
 /// Performs the handshake on a new connection.
-pub(super) async fn handshake(mut stream: TcpStream, config: &Config) -> io::Result<(Reader, Writer)> {
+pub(crate) async fn handshake(mut stream: TcpStream, config: &Config) -> io::Result<(Reader, Writer)> {
     stream.set_nodelay(true)?;
     let (own, mut other) = ([&MAGIC[..], &random()?].concat(), [0; 36]);
     stream.write_all(&own).await?;
@@ -141,7 +141,7 @@ pub(super) async fn handshake(mut stream: TcpStream, config: &Config) -> io::Res
 }
 
 /// Connects to a member and returns its name.
-pub(super) async fn connect(at: SocketAddr, config: &Config) -> io::Result<(String, Reader, Writer)> {
+pub(crate) async fn connect(at: SocketAddr, config: &Config) -> io::Result<(String, Reader, Writer)> {
     let connect = async {
         let (mut reader, writer) = handshake(TcpStream::connect(at).await?, config).await?;
         let Frame::Name(name) = reader.read().await? else { return Err(protocol_error()) };

@@ -1,8 +1,8 @@
 //! A member's TCP listener: it identifies the member and streams state to watchers, without ever blocking the ring.
 
 use super::channel::{self, Frame, HANDSHAKE_TIMEOUT, Reader, Writer, protocol_error};
-use super::engine::Mailbox;
-use super::{Outcome, Request};
+use crate::runtime::engine::Mailbox;
+use crate::{Outcome, Request};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,7 +17,7 @@ const EXTRA_CONNECTIONS: usize = 128;
 const BATCH_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Accepts connections forever, and serves at most `watchers` watchers at a time.
-pub(super) async fn serve(listener: std::net::TcpListener, watchers: usize, mailbox: Mailbox) {
+pub(crate) async fn serve(listener: std::net::TcpListener, watchers: usize, mailbox: Mailbox) {
     let listener = match listener.set_nonblocking(true).and_then(|()| TcpListener::from_std(listener)) {
         Ok(listener) => listener,
         Err(error) => return mailbox.roster().config.warnings()(&format!("no watchers can be served: {error}")),
@@ -32,7 +32,7 @@ pub(super) async fn serve(listener: std::net::TcpListener, watchers: usize, mail
         };
         let (watcher_slots, mailbox) = (watcher_slots.clone(), mailbox.clone());
         // The client reports connection errors.
-        let answer: super::background::Task =
+        let answer: crate::runtime::background::Task =
             Box::pin(async move { drop((answer(stream, &watcher_slots, &mailbox).await, permit)) });
         tokio::spawn(answer);
     }

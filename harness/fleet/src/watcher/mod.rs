@@ -1,12 +1,15 @@
 //! A read-only member. It is not in the ring, and replicates from a voting member over TCP.
 
-use super::background::BackgroundTasks;
-use super::channel::{self, Frame, HANDSHAKE_TIMEOUT, Reader, Writer, protocol_error};
-use super::clock::{self, Clock};
-use super::engine::{Caller, Core, Handle, Input, Mailbox};
-use super::plan::Endpoint;
-use super::roster::Roster;
-use super::{Bytes, Config, JoinError, Outcome, Refusal, Trouble};
+pub(crate) mod channel;
+pub(crate) mod listener;
+
+use crate::config::member_list::Roster;
+use crate::config::ring_config::Endpoint;
+use crate::runtime::background::BackgroundTasks;
+use crate::runtime::clock::{self, Clock};
+use crate::runtime::engine::{Caller, Core, Handle, Input, Mailbox};
+use channel::{Frame, HANDSHAKE_TIMEOUT, Reader, Writer, protocol_error};
+use crate::{Bytes, Config, JoinError, Outcome, Refusal, Trouble};
 use harness_drive::threads;
 use std::collections::BTreeMap;
 use std::io;
@@ -22,7 +25,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Starts a read-only member.
 pub(super) fn open(config: &Config) -> Result<Handle, JoinError> {
-    let mut settings = super::services_config(config);
+    let mut settings = crate::services_config(config);
     (settings.read_only, settings.recall) = (true, 0);
     let identity = services::Identity::new(Config::number(&config.name), 0);
     let mut services =

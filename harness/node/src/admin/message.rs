@@ -1,10 +1,11 @@
 //! Requests and responses. Their JSON is that of release 0.3.0, on the ring and on the control socket.
 //!
 //! `harness_drive::control::errand` has the same messages under their released names. A new field is optional, and is
-//! added in both places.
+//! added in both places and to the conversions there.
 
 use super::PushError;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
+use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
 use std::fmt;
 use std::path::PathBuf;
@@ -75,6 +76,11 @@ pub struct Content {
 }
 
 impl Content {
+    /// The SHA-256 of the bytes, in hexadecimal digits.
+    pub fn digest(&self) -> String {
+        to_hex(&Sha256::digest(&self.bytes))
+    }
+
     /// Whether a `corosync.conf` contains the key itself. Zero bytes are ignored, for UTF-16.
     pub fn holds_key(&self) -> bool {
         let text = String::from_utf8_lossy(&self.bytes).replace('\0', "");

@@ -1,7 +1,7 @@
 //! Sends `corosync.conf`, the key and other files to the running members, by [admin RPC](harness_node::admin).
 
-use harness_drive::control::errand::{Errand, File, Round};
-use harness_drive::control::{Client, Question, Reply, Unanswered};
+use harness_drive::control::errand::File;
+use harness_drive::control::{Client, Unanswered};
 use harness_drive::transport::random;
 use harness_node::admin::{Push, PushError, PushOutput, Pushed, ROLLBACK_TIMEOUT, Request, Responses};
 use std::path::{Path, PathBuf};
@@ -85,19 +85,15 @@ impl Members {
         Ok(Members(client))
     }
 
-    fn send(&mut self, nodes: &[String], request: Errand) -> Result<Round, PushError> {
-        match self.0.inquire(Question::Errand { nodes: nodes.to_vec(), errand: request }) {
-            Ok(Reply::Errand(round)) => Ok(round),
-            Ok(_) => Err(io::Error::other("the node of this machine is too busy, or has ended").into()),
+    fn call(&mut self, nodes: &[String], request: Request) -> Result<Responses, PushError> {
+        match self.0.admin(nodes, request) {
+            Ok(Some(responses)) => Ok(responses),
+            Ok(None) => Err(io::Error::other("the node of this machine is too busy, or has ended").into()),
             Err(Unanswered::Older { about }) => {
                 Err(PushError::Unsupported(vec![about.node.unwrap_or_else(|| "this machine".to_owned())]))
             }
             Err(error) => Err(io::Error::other(error).into()),
         }
-    }
-
-    fn call(&mut self, nodes: &[String], request: Request) -> Result<Responses, PushError> {
-        Ok(self.send(nodes, request.try_into()?)?.try_into()?)
     }
 
     /// What the last reload has not applied, on all members or on this one.
@@ -121,9 +117,9 @@ impl Members {
     ///
     /// # Errors
     /// They cannot be asked. Failures of single nodes are in the result.
-    pub fn fetch(&mut self, path: Option<&Path>, nodes: &[String]) -> Result<Round, Unspread> {
+    pub fn fetch(&mut self, path: Option<&Path>, nodes: &[String]) -> Result<Responses, Unspread> {
         let path = path.map(absolute).transpose()?;
-        Ok(self.send(nodes, Errand::Fetch { path })?)
+        Ok(self.call(nodes, Request::Fetch { path })?)
     }
 
     /// Copies a file with its mode, ACL and owner to the same place on these nodes, or on all others.

@@ -7,6 +7,7 @@ use crate::world::driver::Waiting;
 use crate::world::pacemaker;
 use crate::world::supervision::Processes;
 use crate::{Clock, Disk};
+use harness_node::starting_cib::{Candidates, Choice};
 use harness_node::{Node, NodeConfig, Readings, Stored};
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -102,6 +103,14 @@ impl Host {
         config.life = self.incarnation.map_or(by_calendar, |last| last + 1);
         self.incarnation = Some(config.life);
         config.epoch = self.epoch();
+        // The configured CIB is a file that an administrator has put on the machine.
+        config.initial_cib = config.initial_cib.filter(|found| {
+            let own = self.disk.read(cib_core::replica::store::FILE).map(<[u8]>::to_vec);
+            matches!(
+                Candidates { own, found: found.clone().into(), ..Default::default() }.choose(None),
+                Choice::Restored
+            )
+        });
         let stored = Stored::read(|name| self.disk.read(name).map(<[u8]>::to_vec), self.disk.names());
         let node = self.node.insert(Box::new(Node::new(config, stored, self.clock.local(now))?));
         node.parts().1.share_readings(self.readings.clone());

@@ -5,12 +5,12 @@ mod changing;
 mod link_local;
 mod tcp_probes;
 
-use super::interfaces::Interface;
-use super::keys;
-use super::liveness::Liveness;
-use super::ring::RingError;
-use super::ring_udp::{RingSocketOptions, RingSockets};
-use super::sealed::Seal;
+use crate::keys;
+use crate::net::encryption::Seal;
+use crate::net::interfaces::Interface;
+use crate::net::liveness::Liveness;
+use crate::ring::RingError;
+use crate::ring_udp::{RingSocketOptions, RingSockets};
 use bytes::Bytes;
 use link_local::Zones;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
@@ -78,7 +78,7 @@ fn interface_with(ip: IpAddr) -> Option<String> {
 }
 
 /// Index of the interface that has this address; 0 if there is none.
-pub(super) fn interface_of(ip: IpAddr) -> u32 {
+pub(crate) fn interface_of(ip: IpAddr) -> u32 {
     interface_with(ip).and_then(|name| nix::net::if_::if_nametoindex(name.as_str()).ok()).unwrap_or(0)
 }
 

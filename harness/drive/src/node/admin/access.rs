@@ -1,9 +1,9 @@
 //! Reads and sets owner, mode and ACL. Users and groups go by name, because their numbers differ between machines.
 
-use crate::control::errand::{Access, AclEntry};
 use nix::unistd::{Group, User};
 use rustix::fs::{XattrFlags, fremovexattr, fsetxattr, getxattr};
 use rustix::io::Errno;
+use serde::{Deserialize, Serialize};
 use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
@@ -18,6 +18,24 @@ const LARGEST_VALUE: usize = 64 << 10;
 const NAMED_USER: u16 = 2;
 const OWNING_GROUP: u16 = 4;
 const NAMED_GROUP: u16 = 8;
+
+/// Who may use a file or folder. The fields mean the same as in [`File`](super::files::File).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Access {
+    pub(crate) mode: u32,
+    pub(crate) user: String,
+    pub(crate) group: String,
+    pub(crate) acl: Vec<AclEntry>,
+}
+
+/// An entry of a POSIX ACL, see acl(5).
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct AclEntry {
+    pub(crate) tag: u16,
+    pub(crate) permissions: u16,
+    /// The user or group, if the entry names one.
+    pub(crate) name: Option<String>,
+}
 
 impl Access {
     pub(super) fn of(path: &Path) -> io::Result<Access> {
@@ -123,7 +141,7 @@ fn number(found: Option<u32>, what: &str, name: &str) -> io::Result<u32> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::control::errand::File;
+    use crate::node::admin::files::File;
 
     /// An ACL with these permissions for one more user, the owning group and others.
     fn acl(user: u16, group: u16, others: u16) -> Vec<AclEntry> {

@@ -1,8 +1,11 @@
 //! Reads and writes the files of admin RPC, with their permissions.
 
-use crate::control::errand::{Access, Content, File, LARGEST_FILE};
+use super::access::{Access, AclEntry};
+use crate::control::errand::Content;
 use harness_file::Replacement;
+use harness_node::admin::{self, MAX_FILE_SIZE};
 use rustix::fs::{Mode, OFlags};
+use serde::{Deserialize, Serialize};
 use std::fs;
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::DirBuilderExt;
@@ -28,8 +31,49 @@ fn folder_of(path: &Path) -> io::Result<&Path> {
     Ok(path.parent().filter(|_| path.is_absolute()).ok_or(ErrorKind::InvalidInput)?)
 }
 
+/// A file with its permissions.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct File {
+    /// What is in it.
+    pub content: Content,
+    /// Its permissions. With an ACL, those that are safe without it: release 0.3.0 takes only these.
+    pub mode: u32,
+    /// Its owner: the name, or the number if there is none.
+    pub user: String,
+    /// Its group, likewise.
+    pub group: String,
+    /// Whether a folder around it is closed to other users. Then so is one that has to be made for it.
+    pub enclosed: bool,
+    /// Its access ACL; empty if it has only a mode.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) acl: Vec<AclEntry>,
+    /// The folders around it, the innermost first. Release 0.3.0 sends none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) folders: Vec<Access>,
+}
+
+// The protocol carries owner and permissions as a JSON object, which only the storage interprets.
+impl TryFrom<File> for admin::File {
+    type Error = io::Error;
+
+    fn try_from(mut file: File) -> io::Result<Self> {
+        let content = std::mem::take(&mut file.content.0);
+        Ok(Self::deserialize(serde_json::to_value(file)?)?.with(content.into()))
+    }
+}
+
+impl TryFrom<admin::File> for File {
+    type Error = io::Error;
+
+    fn try_from(mut file: admin::File) -> io::Result<Self> {
+        let content = Content(std::mem::take(&mut file.content.bytes));
+        Ok(File { content, ..Self::deserialize(serde_json::to_value(file)?)? })
+    }
+}
+
 impl File {
-    /// Reads an ordinary file of at most [`LARGEST_FILE`] bytes.
+    /// Reads an ordinary file of at most [`MAX_FILE_SIZE`] bytes.
     ///
     /// # Errors
     /// It is something else, or the system refuses. The text names the path.
@@ -40,8 +84,8 @@ impl File {
                 return Err(io::Error::other("not an ordinary file"));
             }
             let mut content = Vec::new();
-            if fs::File::open(path)?.take(LARGEST_FILE + 1).read_to_end(&mut content)? as u64 > LARGEST_FILE {
-                let text = format!("the ring carries files of at most {} MiB", LARGEST_FILE >> 20);
+            if fs::File::open(path)?.take(MAX_FILE_SIZE + 1).read_to_end(&mut content)? as u64 > MAX_FILE_SIZE {
+                let text = format!("the ring carries files of at most {} MiB", MAX_FILE_SIZE >> 20);
                 return Err(io::Error::new(ErrorKind::FileTooLarge, text));
             }
             let Access { mode, user, group, acl } = Access::of(path)?;

@@ -1,19 +1,19 @@
 //! Runs the [admin RPC server](harness_node::admin). It blocks on disks and name services, so it has its own thread.
 
-mod access;
-mod files;
+pub(crate) mod access;
+pub(crate) mod files;
 mod host;
 mod storage;
 
 pub use host::ConfFile;
 pub use storage::Rollback;
 
+use super::ring_loop::Command;
 use super::{Clock, Driver, ToolRequest};
-use crate::control::errand::Errand;
 use crate::control::{Question, Reply};
 use crate::{priority, threads};
 use bytes::Bytes;
-use harness_node::admin::{CallError, Server, ServerOutput};
+use harness_node::admin::{Request, Server, ServerOutput};
 use host::NodeHost;
 use std::collections::BTreeMap;
 use std::io;
@@ -25,7 +25,7 @@ use tokio::sync::oneshot;
 const QUEUE_CAPACITY: usize = 512;
 
 enum Input {
-    Call(Vec<String>, Errand, oneshot::Sender<Reply>),
+    Call(Vec<String>, Request, oneshot::Sender<Reply>),
     Message(u32, Bytes),
 }
 
@@ -37,7 +37,7 @@ impl Driver<'_> {
         let Some(conf) = self.beside.conf.take() else { return Ok(()) };
         let seed = crate::transport::random()?.first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
         let host = NodeHost::new(conf, self.ring.remote(), self.reloads.reloader());
-        host.ring.join();
+        host.ring.send(Command::JoinAdmin);
         let (server, clock) = (Server::new(self.node.id(), seed), self.clock);
         let (sender, inputs) = sync_channel(QUEUE_CAPACITY);
         threads::spawn("admin", move || serve(server, host, clock, &inputs))?;
@@ -53,18 +53,19 @@ impl Driver<'_> {
 
     /// Handles a tool's admin RPC. Returns any other request.
     pub(super) fn intercept_admin(&self, ask: ToolRequest) -> Option<ToolRequest> {
-        let Question::Errand { nodes, errand: request } = ask.question else { return Some(ask) };
-        let reason = match &self.admin {
+        let Question::Errand { nodes, errand } = ask.question else { return Some(ask) };
+        let reason = match (&self.admin, Request::try_from(errand)) {
             // It can write any file, so the permissions of the cluster's own user are not enough.
             _ if ask.caller.user.is_some_and(|user| user != "root") => "Permission denied: only root may do this",
-            None => "this node is part of another program, and has no corosync.conf of its own",
-            Some(admin) => {
+            (_, Err(error)) => &error.to_string(),
+            (None, _) => "this node is part of another program, and has no corosync.conf of its own",
+            (Some(admin), Ok(request)) => {
                 let _ = admin.0.try_send(Input::Call(nodes, request, ask.reply));
                 return None;
             }
         };
         // The tool may have gone.
-        let _ = ask.reply.send(Reply::Refused { reason: reason.to_owned() });
+        let _ = ask.reply.send(Reply::refused(reason));
         None
     }
 }
@@ -75,10 +76,9 @@ fn serve(mut server: Server, mut host: NodeHost, clock: Clock, inputs: &Receiver
     loop {
         match inputs.recv_timeout(server.poll_timeout().map_or(Duration::MAX, |at| at.saturating_sub(clock.now()))) {
             Ok(Input::Call(nodes, request, tool)) => {
-                let request = request.try_into().map_err(CallError::Io);
-                match request.and_then(|request| server.handle_call(clock.now(), &mut host, &nodes, request)) {
+                match server.handle_call(clock.now(), &mut host, &nodes, request) {
                     Ok(number) => drop(tools.insert(number, tool)),
-                    Err(error) => drop(tool.send(Reply::Refused { reason: error.to_string() })),
+                    Err(error) => drop(tool.send(Reply::refused(error))),
                 }
             }
             Ok(Input::Message(from, message)) => server.handle_message(clock.now(), &mut host, from, &message),
@@ -90,12 +90,11 @@ fn serve(mut server: Server, mut host: NodeHost, clock: Clock, inputs: &Receiver
         }
         while let Some(output) = server.poll_output() {
             match output {
-                ServerOutput::Multicast(message) => host.ring.post(message.into()),
+                ServerOutput::Multicast(message) => host.ring.send(Command::SendAdmin(message.into())),
                 ServerOutput::Reply(number, responses) => {
-                    let refuse = |error: io::Error| Reply::Refused { reason: error.to_string() };
                     if let Some(tool) = tools.remove(&number) {
                         // The tool may have gone.
-                        let _ = tool.send(responses.try_into().map_or_else(refuse, Reply::Errand));
+                        let _ = tool.send(responses.try_into().map_or_else(Reply::refused, Reply::Errand));
                     }
                 }
                 _ => debug_assert!(false, "an output of the admin server is not handled"),

@@ -1,7 +1,6 @@
 //! The [`Storage`] of a real node. Its undo record is `corosync.conf.rollback`.
 
-use super::files::{with_path, with_suffix};
-use crate::control::errand::File;
+use super::files::{File, with_path, with_suffix};
 use harness_node::admin::{self, Storage};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -60,8 +59,10 @@ impl Storage for FileStorage {
     }
 
     fn remove_undo_record(&mut self) -> io::Result<()> {
-        let Some(folder) = self.record.parent().filter(|_| self.record.exists()) else { return Ok(()) };
-        let removed = fs::remove_file(&self.record).and_then(|()| fs::File::open(folder)?.sync_all());
+        if !self.record.exists() {
+            return Ok(());
+        }
+        let removed = fs::remove_file(&self.record).and_then(|()| harness_file::sync_parent(&self.record));
         removed.map_err(|error| with_path(&self.record, &error))
     }
 }

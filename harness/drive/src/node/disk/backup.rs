@@ -18,7 +18,7 @@ use std::fs::{self, File};
 use std::io::{self, Cursor, Read, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 use thiserror::Error;
 
 /// The layout of the archive.
@@ -100,7 +100,7 @@ pub fn save(directory: &Path, node: &str, out: impl Write) -> Result<About, Back
         configuration = version(&bytes);
         file.content = Box::new(Cursor::new(bytes));
     }
-    let saved = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs();
+    let saved = super::since_1970().as_secs();
     let about = About {
         backup: LAYOUT,
         node: node.to_owned(),

@@ -178,7 +178,7 @@ fn sync(_from: Format, directory: &Path) -> io::Result<()> {
     File::open(directory)?.sync_all()
 }
 
-fn write(path: &Path, text: &str) -> io::Result<()> {
+pub(super) fn write(path: &Path, text: &str) -> io::Result<()> {
     let mut file = fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)?;
     file.write_all(text.as_bytes())?;
     file.sync_all()
@@ -193,7 +193,7 @@ pub(super) fn remove(path: &Path) -> io::Result<()> {
     ignoring(removed, ErrorKind::NotFound)
 }
 
-fn ignoring(result: io::Result<()>, kind: ErrorKind) -> io::Result<()> {
+pub(super) fn ignoring(result: io::Result<()>, kind: ErrorKind) -> io::Result<()> {
     result.or_else(|error| if error.kind() == kind { Ok(()) } else { Err(error) })
 }
 

@@ -7,9 +7,9 @@
 
 use super::format::remove;
 use crate::threads;
-use cib_core::replica::Label;
-use cib_core::replica::store::{self, BACKUPS, FILE, SIGNATURE, first_files};
+use cib_core::replica::store::{self, BACKUPS, FILE, SIGNATURE};
 use harness_file::Replacement;
+use harness_node::starting_cib::{Candidates, Choice};
 use sha2::{Digest, Sha256};
 use std::fs;
 use std::io::{self, ErrorKind, Write};
@@ -20,7 +20,7 @@ use std::sync::{Mutex, PoisonError, mpsc};
 use std::thread;
 use std::time::Duration;
 
-/// A folder of the state directory, because nodes of the first release take every file there for one of the CIB.
+/// A subdirectory, because the first release treats every file in the state directory as part of the CIB.
 const NOTES: &str = "mirror";
 /// The digest of the copy. While the copy is replaced: the old and the new one, a line each.
 const NOTE: &str = "sha256";
@@ -130,10 +130,15 @@ impl Paths {
             }
     }
 
-    /// Whether this node has written that copy; `None` if it has never written one.
-    pub(super) fn has_written(&self, copy: &[u8]) -> io::Result<Option<bool>> {
-        let note = content(&self.state.join(NOTES).join(NOTE))?;
-        Ok(note.map(|note| String::from_utf8_lossy(&note).contains(&digest(copy))))
+    pub(super) fn is_signed(&self) -> bool {
+        self.folder.join(SIGNATURE).exists()
+    }
+
+    /// Reads what is needed to choose between the node's own file and one that was found in the folder.
+    pub(super) fn candidates(&self, found: Vec<u8>) -> io::Result<Candidates> {
+        let (own, note) = (content(&self.state.join(FILE))?, content(&self.state.join(NOTES).join(NOTE))?);
+        let has_written = note.map(|note| String::from_utf8_lossy(&note).contains(&digest(&found)));
+        Ok(Candidates { own, found, is_signed: self.is_signed(), has_written })
     }
 
     fn note(&self, copies: &[&[u8]]) -> io::Result<()> {
@@ -142,31 +147,15 @@ impl Paths {
     }
 
     /// Makes a file that somebody has put into the folder the node's configuration. Returns whether there was one.
-    ///
-    /// What an earlier cluster has left on this machine is not taken: its version may be higher than that of the
-    /// cluster which the node joins. It has a signature, which a restored file has not.
     fn take(&self) -> io::Result<bool> {
         let Some(found) = content(&self.folder.join(FILE))? else { return Ok(false) };
-        let own = content(&self.state.join(FILE))?;
-        let for_new_node = own.is_none() && !self.folder.join(SIGNATURE).exists();
-        if !for_new_node && self.has_written(&found)? != Some(false) {
-            return Ok(false);
+        let candidates = self.candidates(found)?;
+        let Choice::Restored = candidates.choose(None) else { return Ok(false) };
+        let files = candidates.files().map_err(io::Error::other)?;
+        if let Some(own) = &candidates.own {
+            put(&self.state.join(NOTES), REPLACED, own)?;
         }
-        let files = Self::files_for(&found, own.as_deref())?;
-        if let Some(own) = own {
-            put(&self.state.join(NOTES), REPLACED, &own)?;
-        }
-        self.install(&found, &files).map(|()| true)
-    }
-
-    /// The files of the state directory for a document that replaces the node's own.
-    pub(super) fn files_for(found: &[u8], own: Option<&[u8]>) -> io::Result<Vec<store::Stored>> {
-        let text = cib_core::encoding::xml(found).map_err(io::Error::other)?;
-        let document = cib_core::xml::Document::parse_with(&text, &cib_core::xml::Limits::file());
-        let mut text = document.map_err(io::Error::other)?.write();
-        // The directory stays that of its cluster, wherever the file comes from.
-        text.extend(own.and_then(Label::of_file).map(|label| label.to_string()));
-        first_files(&text).map_err(io::Error::other)
+        self.install(&candidates.found, &files).map(|()| true)
     }
 
     pub(super) fn install(&self, found: &[u8], files: &[store::Stored]) -> io::Result<()> {
@@ -178,25 +167,25 @@ impl Paths {
 
     /// Copies the document and its signature. A file of somebody else is kept under another name.
     fn copy(&self, log: &dyn Fn(&str)) -> io::Result<()> {
-        let Some(new) = content(&self.state.join(FILE))? else { return Ok(()) };
+        let candidates = self.candidates(content(&self.folder.join(FILE))?.unwrap_or_default())?;
+        let Candidates { own: Some(new), found: old, has_written, .. } = &candidates else { return Ok(()) };
         let Some(signature) = content(&self.state.join(SIGNATURE))? else { return Ok(()) };
-        let old = content(&self.folder.join(FILE))?.unwrap_or_default();
-        if !old.is_empty() && self.must_spare(&old, &new)? {
+        if !old.is_empty() && candidates.must_keep_found(self.state.join(store::PEERS).exists()) {
             return Ok(());
         }
-        if !old.is_empty() && old != new && self.has_written(&old)? != Some(true) {
-            let kept = format!("kept-{}.xml", &digest(&old)[..8]);
-            put(&self.folder, &kept, &old)?;
+        if !old.is_empty() && old != new && *has_written != Some(true) {
+            let kept = format!("kept-{}.xml", &digest(old)[..8]);
+            put(&self.folder, &kept, old)?;
             log(&format!("this node did not write the file; it is kept beside it as {kept}"));
         } else if !old.is_empty() && old != new {
             // The current copy matters more, and reports what is wrong with the folder.
             let _ = self.archive();
         }
         // Both digests first: after a crash, neither file may be mistaken for a restore and replace a newer CIB.
-        self.note(&[&old, &new])?;
+        self.note(&[old, new])?;
         put(&self.folder, SIGNATURE, &signature)?;
-        put(&self.folder, FILE, &new)?;
-        self.note(&[&new])
+        put(&self.folder, FILE, new)?;
+        self.note(&[new])
     }
 
     /// Keeps the present copy as the next `cib-N.raw`, as Pacemaker does [CB-12.3]. pcs lists these as checkpoints.
@@ -249,6 +238,7 @@ pub(super) fn put(folder: &Path, name: &str, content: &[u8]) -> io::Result<()> {
 mod tests {
     use super::*;
     use cib_core::cib::empty;
+    use cib_core::replica::{Label, store::first_files};
 
     fn paths(root: &Path) -> Paths {
         Paths { state: root.join("state"), folder: root.join("pacemaker/cib") }

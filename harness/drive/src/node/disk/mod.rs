@@ -13,13 +13,13 @@ pub(crate) use failure::{describe, is_disk_failure};
 
 use crate::locked::Locked;
 use cib_core::replica::store::{PEERS, SIGNATURE};
-use format::{FORMAT, Format, NEXT_FORMAT};
+use format::{FORMAT, Format, NEXT_FORMAT, ignoring};
 use harness_node::{Persist, Stored};
 use mirror::{Mirror, Paths};
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 use std::fs::{self, File, TryLockError};
-use std::io::{self, Write};
+use std::io::{self, ErrorKind::NotFound, Write};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -338,14 +338,14 @@ impl Disk {
             }
             Persist::Rename { from, to } => {
                 let to = self.place(to)?;
-                let replace = if numbers::place(&self.path, from).is_some() { numbers::replace } else { rename };
-                self.with(from, |from| replace(from, &to))
+                let is_number = numbers::place(&self.path, from).is_some();
+                self.with(from, |from| if is_number { numbers::replace(from, &to) } else { fs::rename(from, &to) })
             }
             Persist::Link { from, to } => {
                 let to = self.place(to)?;
-                self.with(from, |from| ignoring(fs::hard_link(from, &to)))
+                self.with(from, |from| ignoring(fs::hard_link(from, &to), NotFound))
             }
-            Persist::Remove(name) => self.with(name, |path| ignoring(fs::remove_file(path))),
+            Persist::Remove(name) => self.with(name, |path| ignoring(fs::remove_file(path), NotFound)),
             Persist::SyncDirectory => {
                 let synced = self.directory.as_ref().map_or(Ok(()), File::sync_all);
                 synced.map_err(|error| DiskError::Io { path: self.path.clone(), error })
@@ -369,14 +369,6 @@ impl Disk {
     }
 }
 
-/// Ignores that a file to remove or link is not there.
-fn ignoring(result: io::Result<()>) -> io::Result<()> {
-    match result {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-        other => other,
-    }
-}
-
 /// Writes over the old content of a file, in the blocks that it has already: a full disk would not give them back.
 fn write_over(path: &Path, content: &str) -> io::Result<()> {
     let mut file = fs::OpenOptions::new().write(true).create(true).truncate(false).mode(0o600).open(path)?;
@@ -384,11 +376,7 @@ fn write_over(path: &Path, content: &str) -> io::Result<()> {
     file.set_len(content.len() as u64)
 }
 
-fn rename(from: &Path, to: &Path) -> io::Result<()> {
-    fs::rename(from, to)
-}
-
-fn since_1970() -> Duration {
+pub(super) fn since_1970() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
 

@@ -6,7 +6,7 @@
 //! fails.
 
 use super::backup::{ABOUT, About, Digested, LAYOUT, STATE, SUMS, version};
-use super::format::{FORMAT, Format, NEWEST, remove};
+use super::format::{FORMAT, Format, NEWEST, remove, write};
 use super::{Disk, DiskError, INCARNATION_FILE, LOCK, first_incarnation, mirror};
 use harness_node::Persist;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,7 +14,6 @@ use std::fs::{self, File};
 use std::io::{self, Read, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
-use std::time::{SystemTime, UNIX_EPOCH};
 use thiserror::Error;
 
 /// The folder of unpacked files.
@@ -262,8 +261,7 @@ fn put(disk: &Disk, about: About) -> Result<Restored, RestoreError> {
     let unpacked = directory.join(UNPACKED);
     let present = files(directory).map_err(failed)?;
     let number = |folder: &Path, name| fs::read_to_string(folder.join(name)).ok()?.trim().parse::<u64>().ok();
-    let elapsed =
-        SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_secs().saturating_sub(about.saved);
+    let elapsed = super::since_1970().as_secs().saturating_sub(about.saved);
     // If the directory's own number is higher, the node has continued from this backup.
     let onward = |name, leap: u64, most: u64| {
         let (saved, found) = (number(&unpacked, name).unwrap_or(0), number(directory, name));
@@ -284,7 +282,7 @@ fn put(disk: &Disk, about: About) -> Result<Restored, RestoreError> {
         [(RING, restored.ring_sequence), (INCARNATION_FILE, restored.lives), (VOTES, restored.expected_votes)]
     {
         if number.kept > 0 {
-            write(&unpacked.join(name), number.kept).map_err(failed)?;
+            write(&unpacked.join(name), &format!("{}\n", number.kept)).map_err(failed)?;
         }
     }
     let new = files(&unpacked).map_err(failed)?;
@@ -323,12 +321,6 @@ fn files(directory: &Path) -> io::Result<BTreeSet<String>> {
         }
     }
     Ok(files)
-}
-
-fn write(path: &Path, number: u64) -> io::Result<()> {
-    let mut file = fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)?;
-    writeln!(file, "{number}")?;
-    file.sync_all()
 }
 
 /// Links the present files into a folder.

@@ -6,11 +6,10 @@
 use super::Disk;
 use super::mirror::{Paths, content, put};
 use crate::remote::LONGEST_TLS_KEY;
-use cib_core::cib::peer::Release;
-use cib_core::replica::Label;
-use cib_core::replica::store::{FILE, PEERS, SIGNATURE};
-use cib_core::xml::{Document, Limits};
+use cib_core::replica::store::{FILE, PEERS};
+use cib_core::xml::Document;
 use harness_node::pacemaker_remote::remote_resources;
+use harness_node::starting_cib::{Candidates, Choice, Member, is_pacemakers};
 use std::io;
 use std::path::Path;
 
@@ -18,7 +17,7 @@ use std::path::Path;
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum TakeoverError {
-    /// See [`Release::is_untried`].
+    /// Pacemaker's release is [untried](cib_core::cib::peer::Release::is_untried).
     #[error("Pacemaker's cib.xml has the feature set {0}, which is untried: add --untried-pacemaker to take it over")]
     Untried(String),
     /// No node could connect to the hosts with `pacemaker-remoted` once Pacemaker has gone.
@@ -41,16 +40,6 @@ pub enum TakeoverError {
     Io(#[from] io::Error),
 }
 
-fn parse(file: &[u8]) -> Option<Document> {
-    Document::parse_bytes(file, &Limits::file()).ok()
-}
-
-/// Whether a node's own file is more than what it writes while it waits for the others.
-fn is_in_use(file: &[u8]) -> bool {
-    Label::of_file(file).is_some_and(|label| label.id.is_some())
-        || parse(file).is_none_or(|doc| !doc.select("/cib/configuration/resources/*").is_empty())
-}
-
 /// Checks that the node with the directory `state` can [take over](Disk::take_over), and that the file `remote_key` is
 /// not too long for its remote hosts. It changes nothing, so Pacemaker may still run. Returns whether there is anything
 /// to take over.
@@ -66,7 +55,7 @@ pub fn check_takeover(
     remote_key: &Path,
 ) -> Result<bool, TakeoverError> {
     let paths = Paths { state: state.to_owned(), folder: folder.to_owned() };
-    let Some((doc, _)) = paths.to_take_over(cluster, node, allows_untried)? else { return Ok(false) };
+    let Some((doc, _)) = paths.to_take_over(Member { cluster, node, allows_untried })? else { return Ok(false) };
     let resources = Vec::from_iter(remote_resources(&doc).into_iter().map(str::to_owned));
     // A missing key may yet be installed.
     let length = remote_key.metadata().map_or(0, |file| file.len());
@@ -94,57 +83,29 @@ impl Disk {
 }
 
 impl Paths {
-    /// A node's copy has a label, and a restored file has no signature.
-    fn is_pacemakers(&self, file: &[u8]) -> bool {
-        Label::of_file(file).is_none() && self.folder.join(SIGNATURE).exists()
-    }
-
-    /// Pacemaker's configuration and its file, if this node is to continue with it.
-    fn to_take_over(
-        &self,
-        cluster: Option<&str>,
-        node: u32,
-        allows_untried: bool,
-    ) -> Result<Option<(Document, Vec<u8>)>, TakeoverError> {
-        let found = content(&self.folder.join(FILE)).ok().flatten().filter(|file| self.is_pacemakers(file));
-        let Some((doc, found)) = found.and_then(|file| Some((parse(&file)?, file))) else { return Ok(None) };
-        let names = doc.select("/cib/configuration/crm_config//nvpair[@name='cluster-name']");
-        let name = names.into_iter().find_map(|pair| doc.attr(pair.element()?, "value"));
-        let is_ours =
-            name == cluster && !doc.select(&format!("/cib/configuration/nodes/node[@id='{node}']")).is_empty();
-        let own = content(&self.state.join(FILE))?;
-        if !is_ours || self.has_written(&found)?.is_some() || own.as_deref().is_some_and(is_in_use) {
+    /// Pacemaker's configuration and the files, if this node is to continue with it.
+    fn to_take_over(&self, member: Member<'_>) -> Result<Option<(Document, Candidates)>, TakeoverError> {
+        let Ok(Some(found)) = content(&self.folder.join(FILE)) else { return Ok(None) };
+        if !is_pacemakers(&found, self.is_signed()) {
             return Ok(None);
         }
-        let feature_set = doc.attr(doc.root(), "crm_feature_set").unwrap_or_default();
-        if Release::is_untried(feature_set) && !allows_untried {
-            return Err(TakeoverError::Untried(feature_set.to_owned()));
+        let candidates = self.candidates(found)?;
+        match candidates.choose(Some(member)) {
+            Choice::Pacemaker(doc) => Ok(Some((*doc, candidates))),
+            Choice::Untried(feature_set) => Err(TakeoverError::Untried(feature_set)),
+            Choice::Own | Choice::Restored => Ok(None),
         }
-        Ok(Some((doc, found)))
     }
 
     fn take_over(&self, cluster: Option<&str>, node: u32, allows_untried: bool) -> Result<bool, TakeoverError> {
-        let Some((_, found)) = self.to_take_over(cluster, node, allows_untried)? else { return Ok(false) };
-        let own = content(&self.state.join(FILE))?;
-        // The marker comes first: without it, this configuration would start a second cluster beside Pacemaker's.
-        let files = Paths::files_for(&found, own.as_deref())?;
-        put(&self.state, PEERS, b"pacemaker\n")?;
-        self.install(&found, &files)?;
-        Ok(true)
-    }
-
-    /// Whether `old` is a file of Pacemaker that the node's own must not replace yet, because the node has not joined.
-    pub(super) fn must_spare(&self, old: &[u8], own: &[u8]) -> io::Result<bool> {
-        if !self.is_pacemakers(old) {
+        let Some((_, candidates)) = self.to_take_over(Member { cluster, node, allows_untried })? else {
             return Ok(false);
-        }
-        if !self.state.join(PEERS).exists() {
-            return Ok(!is_in_use(own) && self.has_written(old)? != Some(true));
-        }
-        let epochs = |file| {
-            parse(file).map(|doc| ["admin_epoch", "epoch"].map(|name| doc.attr(doc.root(), name).map(str::to_owned)))
         };
-        Ok(epochs(old) == epochs(own))
+        // The marker comes first: without it, this configuration would start a second cluster beside Pacemaker's.
+        let files = candidates.files().map_err(io::Error::other)?;
+        put(&self.state, PEERS, b"pacemaker\n")?;
+        self.install(&candidates.found, &files)?;
+        Ok(true)
     }
 }
 
@@ -152,6 +113,7 @@ impl Paths {
 mod tests {
     use super::*;
     use cib_core::replica::store::first_files;
+    use harness_node::starting_cib::is_in_use;
 
     fn left_by_pacemaker(root: &Path, feature_set: &str, agent: &str) -> Paths {
         let mut doc = harness_node::empty_cib();

@@ -1,6 +1,6 @@
 //! The sockets `cib_ro` and `cib_rw` [PP-17.3].
 
-use super::{Call, Step, View, client_name, echo, question};
+use super::{Call, Step, View, client_name, echo};
 use crate::cluster::{self, Answer};
 use crate::control::Question;
 use cib_core::cib::{CallOptions, Code, Operation, Request, peer, presence};
@@ -65,7 +65,7 @@ impl Client {
         let Request { operation, section, input, user, digest, .. } = request;
         let client = self.name.clone();
         let request = Request { section, input, options, user, digest, client, ..Request::new(operation) };
-        question(cluster::Request::Cib { command: request.to_message().write() })
+        Question::cluster(cluster::Request::Cib { command: request.to_message().write() })
     }
 
     pub(super) fn reply(&mut self, call: Call<'_>, answer: Answer) -> Step {

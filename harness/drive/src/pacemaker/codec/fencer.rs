@@ -1,6 +1,6 @@
 //! The socket `stonith-ng` [PP-17.5].
 
-use super::{Call, Step, answer, client_name, echo, question};
+use super::{Call, Step, answer, client_name, echo};
 use crate::cluster::{Answer, FencingRow, Request};
 use crate::control::{Question, Reply};
 use agents::fencer::{FenceResult, OperationState};
@@ -114,7 +114,7 @@ impl Client {
     }
 
     pub(super) fn refresh(&self) -> Option<Question> {
-        self.is_subscribed().then(|| question(Request::FencingHistory { target: None }))
+        self.is_subscribed().then(|| Question::cluster(Request::FencingHistory { target: None }))
     }
 
     pub(super) fn notifications(&mut self, answer: Answer) -> Vec<Draft> {

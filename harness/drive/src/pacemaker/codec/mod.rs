@@ -139,15 +139,11 @@ enum Step {
 
 impl Step {
     fn ask(request: cluster::Request) -> Step {
-        Step::Ask(question(request))
+        Step::Ask(Question::cluster(request))
     }
 }
 
-fn question(request: cluster::Request) -> Question {
-    Question::Request(control::Request::Cluster(request))
-}
-
-/// The answer in a reply to a [`question`]. Anything unexpected is a refusal.
+/// The answer in a reply to a [`Question::cluster`]. Anything unexpected is a refusal.
 fn answer(reply: Reply) -> cluster::Answer {
     match reply {
         Reply::Answer(control::Answer::Cluster(answer)) => answer,

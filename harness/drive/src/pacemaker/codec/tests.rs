@@ -111,7 +111,7 @@ fn parts_must_belong_together_and_are_bounded() {
 fn the_dlm_sees_a_success_only_if_its_node_was_fenced() {
     let mut session = Session::new(Service::Fencer, 9);
     let asked = request(&mut session, sample("st_fence_history"));
-    assert_eq!(asked, Some(question(cluster::Request::FencingHistory { target: Some("birch".into()) })));
+    assert_eq!(asked, Some(Question::cluster(cluster::Request::FencingHistory { target: Some("birch".into()) })));
     let rows = vec![row("on", "completed"), row("off", "failed"), row("off", "executing"), row("reboot", "completed")];
     let history = reply(&mut session, Answer::Fencing(rows));
     assert_eq!(history.select("//st_execute[@st_state='2' or @st_rc='0']").len(), 1);

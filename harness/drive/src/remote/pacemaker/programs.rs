@@ -2,7 +2,7 @@
 //! node, each connection has a thread, so that a large CIB is not parsed in the node's loop.
 
 use crate::cluster::Request;
-use crate::control::{self, Question};
+use crate::control::Question;
 use crate::pacemaker::codec::{Output, Service, Session, View};
 use crate::pacemaker::{NodeHandle, ToNode, ended, next_refresh};
 use crate::{priority, threads};
@@ -76,7 +76,7 @@ impl Programs {
                 delay_ms: None,
                 permanent: false,
             };
-            let question = Question::Request(control::Request::Cluster(request));
+            let question = Question::cluster(request);
             node.ask(&question, &Asker::default(), std::future::pending()).await.map(drop)
         });
     }

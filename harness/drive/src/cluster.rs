@@ -1,5 +1,5 @@
 //! Requests of tools to a whole cluster node over the control socket: the CIB, nodes, resources, fencing, attributes.
-//! Requests to its ring are in [`control`](super::control). A change is answered when it is done, not when it was
+//! Requests to its ring are in [`control`](crate::control). A change is answered when it is done, not when it was
 //! accepted.
 
 use serde::{Deserialize, Serialize};

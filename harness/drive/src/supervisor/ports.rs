@@ -14,7 +14,7 @@ use std::os::fd::OwnedFd;
 use tokio::io::Interest;
 use tokio::net::UnixStream;
 
-pub(crate) use crate::liveness::hand_over as give;
+pub(crate) use crate::net::liveness::hand_over as give;
 
 /// A node has one socket for each of at most eight links, and one that holds its liveness connections.
 const MAX_SOCKETS: usize = 9;

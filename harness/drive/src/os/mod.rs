@@ -1,0 +1,15 @@
+//! Services of the operating system.
+
+pub mod locked;
+pub mod threads;
+
+cfg_if::cfg_if! {
+    if #[cfg(feature = "node")] {
+        pub mod calendar;
+        pub mod names;
+        pub mod notify;
+        pub mod priority;
+        pub mod users;
+        pub mod watchdog;
+    }
+}

@@ -1,0 +1,14 @@
+//! A member's threads, clock and queues.
+
+pub(crate) mod background;
+pub(crate) mod clock;
+pub(crate) mod engine;
+pub(crate) mod event_loop;
+pub(crate) mod feed;
+pub(crate) mod inbox;
+pub(crate) mod ordered_watch;
+pub(crate) mod reads;
+pub(crate) mod ring;
+#[cfg(feature = "sim")]
+pub(crate) mod stepped;
+pub(crate) mod vm_pauses;
