@@ -2,7 +2,7 @@
 //! resources: nothing panics.
 #![no_main]
 
-use harness_drive::guard::Record;
+use harness_drive::supervisor::Record;
 use harness_node::{Node, NodeConfig, Stored};
 use libfuzzer_sys::fuzz_target;
 use metronome_fuzz::{damaged, folder};

@@ -4,7 +4,7 @@
 
 use serde::{Deserialize, Serialize};
 
-/// What a tool asks for.
+/// A request to the cluster above the ring.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Request {
@@ -17,18 +17,18 @@ pub enum Request {
     },
     /// Forget failures and histories, so that resources are probed again.
     CleanUp {
-        /// Of this resource, or of all.
+        /// The resource; all if absent.
         resource: Option<String>,
-        /// On this node, or on all.
+        /// The node; all if absent.
         node: Option<String>,
     },
     /// Forget fail counts.
     ClearFailures {
-        /// Of this resource, or of all.
+        /// The resource; all if absent.
         resource: Option<String>,
-        /// Of this operation and interval in milliseconds, or of all.
+        /// The operation and its interval in milliseconds; all if absent.
         operation: Option<(String, u64)>,
-        /// On this node, or on all.
+        /// The node; all if absent.
         node: Option<String>,
     },
     /// Treat a resource as failed on a node.
@@ -42,14 +42,14 @@ pub enum Request {
     Standby {
         /// The node.
         node: String,
-        /// Whether it goes to standby.
+        /// Whether the node goes to standby.
         on: bool,
     },
     /// Put a node in maintenance, where its resources are left alone, or end that.
     Maintenance {
         /// The node.
         node: String,
-        /// Whether it goes to maintenance.
+        /// Whether the node goes to maintenance.
         on: bool,
     },
     /// Fence a node; the answer comes when that has ended.
@@ -72,19 +72,19 @@ pub enum Request {
     },
     /// Past and current fencing operations.
     FencingHistory {
-        /// Only this target.
+        /// The target; all if absent.
         target: Option<String>,
     },
     /// Forget finished fencing operations, on all nodes.
     ForgetFencing {
-        /// Of this target, or of all.
+        /// The target; all if absent.
         target: Option<String>,
     },
     /// Transient node attributes, fail counts among them.
     Attributes {
-        /// Only this one.
+        /// The attribute; all if absent.
         name: Option<String>,
-        /// Only of this node.
+        /// The node; all if absent.
         node: Option<String>,
     },
     /// Set or remove a node attribute.
@@ -97,7 +97,7 @@ pub enum Request {
         value: Option<String>,
         /// Dampening, milliseconds.
         delay_ms: Option<u64>,
-        /// Whether it outlives a reboot, as part of the configuration.
+        /// Whether the attribute outlives a reboot, as part of the configuration.
         permanent: bool,
     },
     /// Make the asked node leave the cluster; its resources move away first.
@@ -112,21 +112,21 @@ pub enum Answer {
     Accepted,
     /// Refused.
     Refused {
-        /// Why.
+        /// The reason.
         reason: String,
     },
-    /// To [`Request::Status`].
+    /// The reply to [`Request::Status`].
     Status(NodeReport),
     /// The result of a request to the CIB.
     Cib {
         /// 0, or an error code as in CIB messages.
         code: i32,
-        /// Its output, as XML.
+        /// The output, as XML.
         output: Option<String>,
     },
     /// The result of fencing.
     Fenced {
-        /// Whether it succeeded.
+        /// Whether fencing succeeded.
         ok: bool,
         /// One line that explains it.
         reason: Option<String>,
@@ -140,9 +140,9 @@ pub enum Answer {
 /// A node as it sees itself and the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct NodeReport {
-    /// Its id.
+    /// The node's id.
     pub id: u32,
-    /// Its name.
+    /// The node's name.
     pub name: String,
     /// State of its controller.
     pub state: String,
@@ -150,7 +150,7 @@ pub struct NodeReport {
     pub dc: Option<String>,
     /// The ring: representative and sequence.
     pub ring: String,
-    /// Whether its partition has quorum.
+    /// Whether the node's partition has quorum.
     pub quorate: bool,
     /// Names of the nodes whose controllers are online.
     pub online: Vec<String>,
@@ -197,9 +197,9 @@ pub struct FencingRow {
     pub delegate: Option<String>,
     /// Who asked for it.
     pub client: String,
-    /// Its state.
+    /// The operation's state.
     pub state: String,
-    /// When it ended, in seconds since 1970.
+    /// When the operation ended, in seconds since 1970.
     pub completed: Option<u64>,
     /// The nanoseconds of that time.
     #[serde(default)]

@@ -142,7 +142,7 @@ impl Format {
             }),
             Self::Two { .. } => T::deserialize(&mut rest),
         }?;
-        if rest.0.is_empty() { Ok(value) } else { Err(Error::custom("bytes follow the value")) }
+        if rest.0.is_empty() { Ok(value) } else { Err(Error::custom("trailing bytes after the value")) }
     }
 
     /// Whether an item decodes to a value with this exact digest.

@@ -13,7 +13,7 @@ use std::task::{Context, Poll, ready};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub struct CallSite {
-    /// Where it is.
+    /// The source location.
     pub location: &'static Location<'static>,
     /// The method.
     pub name: &'static str,
@@ -49,8 +49,8 @@ pub struct Trace {
     pub calls: Vec<(CallSite, Option<&'static str>)>,
     /// Whether any call was polled.
     pub polled: bool,
-    /// A digest of the requests in their order, if it was asked for. The order of the bytes within one has no effect, so
-    /// that a value may contain a `HashMap`.
+    /// A digest of the requests in their order, if it was asked for. The order of the bytes within one has no effect,
+    /// so that a value may contain a `HashMap`.
     pub digest: Option<u64>,
 }
 

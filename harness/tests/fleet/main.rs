@@ -321,7 +321,7 @@ fn members_come_and_go_while_it_runs() {
         }
         put(&two, "3").await;
         let error = two.remove_member("n9").await.unwrap_err().to_string();
-        assert_eq!(error, "'n9' is none of the members n1, n2, n5");
+        assert_eq!(error, "'n9' is not one of the members n1, n2, n5");
     });
 }
 

@@ -284,7 +284,7 @@ pub(super) fn three_voters_serve_a_hundred_watchers() {
         watchers.truncate(1);
         let stranger = Fleet::join(config("x").secret([8; 32])).await.unwrap();
         until("it says why", async || {
-            stranger.view().to_string().contains("n1 cannot be followed (it has another secret")
+            stranger.view().to_string().contains("cannot replicate from n1 (it has another secret")
         })
         .await;
         // A state of several portions.

@@ -18,9 +18,9 @@ pub const USUAL_DAYS: u16 = 3650;
 const OWN_DAYS: u16 = 36_500;
 const KEY: &str = "authority.key";
 
-/// The authority in a folder.
+/// The authority in a directory.
 pub struct Authority {
-    folder: PathBuf,
+    directory: PathBuf,
     signer: Signer,
 }
 
@@ -40,35 +40,35 @@ fn subject(name: &str, days: u16) -> CertificateParams {
 }
 
 impl Authority {
-    /// Opens the authority in a folder, also one of `corosync-qnetd-certutil`. Makes one if there is none.
+    /// Opens the authority in a directory, also one of `corosync-qnetd-certutil`. Makes one if there is none.
     ///
     /// # Errors
-    /// A file cannot be read or written, or the folder has the certificate of an authority without its key.
-    pub fn open(folder: &Path) -> io::Result<Authority> {
-        if let Some(database) = nss::Database::of(folder) {
-            return Ok(Authority { folder: folder.to_owned(), signer: Signer::Corosync(database) });
+    /// A file cannot be read or written, or the directory has the certificate of an authority without its key.
+    pub fn open(directory: &Path) -> io::Result<Authority> {
+        if let Some(database) = nss::Database::of(directory) {
+            return Ok(Authority { directory: directory.to_owned(), signer: Signer::Corosync(database) });
         }
         let mut own = subject("QNet CA", OWN_DAYS);
         own.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
         own.key_usages = vec![KeyUsagePurpose::KeyCertSign];
-        let path = folder.join(KEY);
-        if !folder.join(AUTHORITY).exists() {
+        let path = directory.join(KEY);
+        if !directory.join(AUTHORITY).exists() {
             let key = KeyPair::generate().map_err(io::Error::other)?;
             save(&path, key.serialize_pem().as_bytes(), 0o400)?;
-            save(&folder.join(AUTHORITY), own.self_signed(&key).map_err(io::Error::other)?.pem().as_bytes(), 0o644)?;
+            save(&directory.join(AUTHORITY), own.self_signed(&key).map_err(io::Error::other)?.pem().as_bytes(), 0o644)?;
         }
         let key = fs::read_to_string(&path).map_err(|error| unusable(&path, error))?;
         let key = KeyPair::from_pem(&key).map_err(|error| unusable(&path, error))?;
-        Ok(Authority { folder: folder.to_owned(), signer: Signer::Own(Box::new(Issuer::new(own, key))) })
+        Ok(Authority { directory: directory.to_owned(), signer: Signer::Own(Box::new(Issuer::new(own, key))) })
     }
 
-    /// Its own certificate, PEM.
+    /// The authority's certificate, in PEM.
     ///
     /// # Errors
     /// It cannot be read.
     pub fn certificate(&self) -> io::Result<Vec<u8>> {
         match &self.signer {
-            Signer::Own(_) => fs::read(self.folder.join(AUTHORITY)),
+            Signer::Own(_) => fs::read(self.directory.join(AUTHORITY)),
             Signer::Corosync(database) => database.authority(),
         }
     }
@@ -82,7 +82,7 @@ impl Authority {
         if matches!(self.signer, Signer::Corosync(_)) {
             return Ok(None);
         }
-        let path = self.folder.join(SERVER);
+        let path = self.directory.join(SERVER);
         save(&path, self.issue(ARBITER_NAME, days, ExtendedKeyUsagePurpose::ServerAuth)?.as_bytes(), 0o400)?;
         Ok(Some(path))
     }
@@ -111,14 +111,14 @@ impl Authority {
     }
 }
 
-/// Replaces a key or certificate in one step, and makes its folder.
+/// Replaces a key or certificate in one step, and makes its directory.
 ///
 /// # Errors
 /// What the system refuses, with the path.
 pub fn save(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
-    let folder = path.parent().unwrap_or(Path::new("/"));
+    let directory = path.parent().unwrap_or(Path::new("/"));
     let write = || {
-        fs::create_dir_all(folder)?;
+        fs::create_dir_all(directory)?;
         let new = Replacement::new(path, 0o600)?;
         new.file().write_all(content)?;
         new.file().set_permissions(Permissions::from_mode(mode))?;

@@ -17,11 +17,11 @@ use std::time::Duration;
 use yasna::tags::TAG_UTCTIME;
 use yasna::{ASN1Result, BERReader, Tag};
 
-/// The folder of an arbiter's certificates.
+/// The directory of an arbiter's certificates.
 pub const OF_ARBITER: &str = "/etc/corosync/qnetd";
-/// The folder of those with which a node reaches its arbiter.
+/// The directory of those with which a node reaches its arbiter.
 pub const OF_NODE: &str = "/etc/corosync/qdevice/net";
-/// In both folders: the certificates of the authorities that are trusted.
+/// In both directories: the certificates of the authorities that are trusted.
 pub const AUTHORITY: &str = "qnetd-cacert.crt";
 /// The arbiter's certificate with its private key.
 pub const SERVER: &str = "server.pem";
@@ -136,7 +136,7 @@ enum PemError {
     Authority(pem::Error),
     #[error("{AUTHORITY} has no certificate in PEM")]
     NoAuthority,
-    #[error("the own certificate: {0}")]
+    #[error("this machine's certificate: {0}")]
     Certificate(pem::Error),
     #[error("the private key: {0}")]
     Key(pem::Error),
@@ -152,15 +152,15 @@ pub(crate) struct Credentials {
 }
 
 impl Credentials {
-    /// Reads [`AUTHORITY`] and the file `own` in a folder. Without them, Corosync's database there counts.
-    pub(crate) fn read(folder: &Path, own: &str) -> io::Result<Credentials> {
-        if let Some(database) = nss::Database::of(folder) {
+    /// Reads [`AUTHORITY`] and the file `own` in a directory. Without them, Corosync's database there counts.
+    pub(crate) fn read(directory: &Path, own: &str) -> io::Result<Credentials> {
+        if let Some(database) = nss::Database::of(directory) {
             let own = database.export(if own == SERVER { nss::SERVER } else { nss::NODE })?;
-            return Self::parse(&database.authority()?, Some(&own)).map_err(|error| unusable(folder, error));
+            return Self::parse(&database.authority()?, Some(&own)).map_err(|error| unusable(directory, error));
         }
-        let read = |name| std::fs::read(folder.join(name)).map_err(|error| unusable(&folder.join(name), error));
-        let pem = folder.join(own).exists().then(|| read(own)).transpose()?;
-        Self::parse(&read(AUTHORITY)?, pem.as_deref()).map_err(|error| unusable(folder, error))
+        let read = |name| std::fs::read(directory.join(name)).map_err(|error| unusable(&directory.join(name), error));
+        let pem = directory.join(own).exists().then(|| read(own)).transpose()?;
+        Self::parse(&read(AUTHORITY)?, pem.as_deref()).map_err(|error| unusable(directory, error))
     }
 
     fn parse(authorities: &[u8], own: Option<&[u8]>) -> Result<Credentials, PemError> {
@@ -202,8 +202,8 @@ mod tests {
 
     #[test]
     fn name_and_end_are_read_in_both_forms_of_time() {
-        let folder = tempfile::tempdir().unwrap();
-        let authority = Authority::open(folder.path()).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let authority = Authority::open(directory.path()).unwrap();
         for days in [10, 20_000] {
             let der = CertificateDer::from_pem_slice(authority.for_cluster("web", days).unwrap().as_bytes()).unwrap();
             let summary = Summary::of(&der).unwrap();

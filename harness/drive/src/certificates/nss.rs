@@ -14,11 +14,11 @@ const ISSUER: &str = "QNet CA";
 pub(super) struct Database(PathBuf);
 
 impl Database {
-    /// The database that a folder is, or has in `nssdb`. PEM files come before the latter.
-    pub(super) fn of(folder: &Path) -> Option<Database> {
-        let inside = (!folder.join(AUTHORITY).exists()).then(|| folder.join("nssdb"));
+    /// The database that a directory is, or has in `nssdb`. PEM files come before the latter.
+    pub(super) fn of(directory: &Path) -> Option<Database> {
+        let inside = (!directory.join(AUTHORITY).exists()).then(|| directory.join("nssdb"));
         let is_one = |path: &PathBuf| ["cert9.db", "cert8.db"].iter().any(|name| path.join(name).exists());
-        std::iter::once(folder.to_owned()).chain(inside).find(is_one).map(Database)
+        std::iter::once(directory.to_owned()).chain(inside).find(is_one).map(Database)
     }
 
     /// The authority's certificate, PEM.

@@ -29,12 +29,12 @@ pub enum Errand {
     Look,
     /// Send a file.
     Fetch {
-        /// Its whole path; the member's `corosync.conf` if absent.
+        /// The absolute path; the member's `corosync.conf` if absent.
         path: Option<PathBuf>,
     },
     /// Write a file.
     Put {
-        /// Its whole path.
+        /// The absolute path.
         path: PathBuf,
         /// The file.
         file: File,
@@ -50,7 +50,7 @@ pub enum Errand {
     },
     /// Go on with a change.
     Step {
-        /// Its number.
+        /// The id of the change.
         change: u64,
         /// What to do.
         step: Step,
@@ -99,7 +99,7 @@ impl TryFrom<String> for Content {
 }
 
 impl Content {
-    /// Its SHA-256, in hexadecimal digits.
+    /// The SHA-256 of the bytes, in hexadecimal digits.
     pub fn digest(&self) -> String {
         admin::Content::from(self.0.clone()).digest()
     }
@@ -124,7 +124,7 @@ pub struct Finding {
     pub refused: Option<String>,
     /// Links to other members that do not answer.
     pub silent: Vec<String>,
-    /// Whether it still accepts another key than that of its configuration.
+    /// Whether the member still accepts another key than that of its configuration.
     pub old_key: bool,
     /// Equal on members that would have the same key after the change.
     pub key_digest: Option<String>,
@@ -146,7 +146,7 @@ pub struct Finding {
 pub struct Round {
     /// The name of the node that was asked.
     pub here: String,
-    /// Where its `corosync.conf` is.
+    /// The path of that node's `corosync.conf`.
     pub conf: PathBuf,
     /// Whether the ring is encrypted.
     pub encrypted: bool,

@@ -33,7 +33,7 @@ pub enum Unanswered {
     /// The node refused.
     #[error("{reason}")]
     Refused {
-        /// Why.
+        /// The reason.
         reason: String,
     },
 }
@@ -47,7 +47,7 @@ impl Client {
         Ok(Client { stream: BufReader::new(UnixStream::connect(path)?) })
     }
 
-    /// The same, and waits for a node that is just being started again after its process has ended.
+    /// Connects to the node at `path`, and waits if its supervisor is restarting it.
     ///
     /// # Errors
     /// If no node listens there, at once or after two seconds.
@@ -162,5 +162,5 @@ impl Client {
 }
 
 fn unexpected() -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, "an answer to another question")
+    io::Error::new(io::ErrorKind::InvalidData, "unexpected reply from the node")
 }

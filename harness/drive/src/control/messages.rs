@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cluster;
 
-/// Which key store.
+/// The name of a key store.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum MapName {
@@ -21,11 +21,11 @@ pub struct TypedValue {
     /// `u32`, `str`, and so on.
     #[serde(rename = "type")]
     pub kind: String,
-    /// As tools print it.
+    /// The value as tools print it.
     pub value: String,
 }
 
-/// What a tool asks for.
+/// A request of format 1, which every release answers.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Request {
@@ -110,11 +110,11 @@ pub enum Request {
 pub struct QuorumRow {
     /// Node id.
     pub node: u32,
-    /// Its votes.
+    /// The node's votes.
     pub votes: u32,
-    /// Its name in the node list.
+    /// The node's name in the node list.
     pub name: Option<String>,
-    /// Its addresses, in the order of links.
+    /// The node's addresses, in the order of links.
     pub addresses: Vec<String>,
     /// A device is registered there.
     pub registered: bool,
@@ -141,9 +141,9 @@ pub struct VoteReport {
     pub flags: Vec<String>,
     /// Name of the device where it is registered here.
     pub device: Option<String>,
-    /// Its votes.
+    /// The device's votes.
     pub device_votes: u32,
-    /// Whether it votes for the asked node.
+    /// Whether the device votes for the asked node.
     pub device_casts: bool,
 }
 
@@ -201,7 +201,7 @@ pub struct NodeRow {
     pub node: u32,
     /// Whether messages reach it.
     pub reachable: bool,
-    /// Its links.
+    /// The node's links.
     pub links: Vec<LinkRow>,
 }
 
@@ -235,9 +235,9 @@ pub enum Event {
     Link {
         /// The node at its other end.
         node: u32,
-        /// Its number.
+        /// The link number.
         link: u8,
-        /// Whether it came up.
+        /// Whether the link came up.
         connected: bool,
     },
     /// A quorum notification.

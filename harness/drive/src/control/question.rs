@@ -76,29 +76,31 @@ pub enum Question {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Reply {
-    /// To [`Question::Request`]: a line of format 1.
+    /// The reply to [`Question::Request`]: a line of format 1.
     #[serde(skip)]
     Answer(Answer),
-    /// To [`Question::About`].
+    /// The reply to [`Question::About`].
     About(About),
-    /// To [`Question::Fencing`].
+    /// The reply to [`Question::Fencing`].
     Fencing(FencingReply),
-    /// To [`Question::Upgrade`], and to [`Question::ConfirmUpgrade`] when the cluster has been asked to confirm.
+    /// The reply to [`Question::Upgrade`], and to [`Question::ConfirmUpgrade`] when the cluster has been asked to
+    /// confirm.
     Upgrade(Status),
-    /// To [`Question::Errand`].
+    /// The reply to [`Question::Errand`].
     Errand(Round),
-    /// To [`Question::Record`].
+    /// The reply to [`Question::Record`].
     Record(RecordPart),
-    /// To [`Question::SetPrivateAttribute`] and [`Question::ChangeAttributes`]: the change is on its way to all nodes.
+    /// The reply to [`Question::SetPrivateAttribute`] and [`Question::ChangeAttributes`]: the change is on its way to
+    /// all nodes.
     Accepted,
     /// The node's release does not know this question, or not in this form.
     Unknown {
-        /// What it did not understand.
+        /// What the node did not understand.
         reason: String,
     },
     /// The node knows the question and refuses.
     Refused {
-        /// Why.
+        /// The reason.
         reason: String,
     },
 }
@@ -132,7 +134,7 @@ impl Reply {
 #[serde(default)]
 #[non_exhaustive]
 pub struct About {
-    /// Its name, if it has one.
+    /// The node's name, if it has one.
     pub node: Option<String>,
     /// The release that runs, which may differ from the one that is installed.
     pub release: String,
@@ -162,6 +164,6 @@ impl About {
 
     /// A name for messages.
     pub(super) fn name(&self) -> &str {
-        self.node.as_deref().unwrap_or("the node that listens there")
+        self.node.as_deref().unwrap_or("the node at this socket")
     }
 }

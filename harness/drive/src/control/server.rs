@@ -36,10 +36,10 @@ pub struct Server {
 /// Opens a non-blocking socket at `path`, for the owner only. It replaces one that a dead node has left there. With any
 /// umask, others can neither use the socket nor put another one in its place.
 pub(crate) fn listen(path: &Path) -> io::Result<UnixListener> {
-    let folder = harness_file::directory_of(path);
-    secure_folder(folder)?;
-    // It is made in a folder that is closed to others, until its own permissions are set.
-    let hidden = folder.join(format!(".{}", std::process::id()));
+    let directory = harness_file::directory_of(path);
+    secure_directory(directory)?;
+    // It is made in a directory that is closed to others, until its own permissions are set.
+    let hidden = directory.join(format!(".{}", std::process::id()));
     ignore_missing(std::fs::remove_dir_all(&hidden))?;
     std::fs::DirBuilder::new().mode(0o700).create(&hidden)?;
     let made = make(&hidden.join("s"), path);
@@ -55,19 +55,20 @@ fn make(hidden: &Path, path: &Path) -> io::Result<UnixListener> {
     Ok(listener)
 }
 
-/// Makes a folder that everybody may read and only its owner may change. If there is one already that belongs to this
-/// user, others lose the right to write to it. A shared folder with a sticky bit, such as `/tmp`, stays as it is.
-fn secure_folder(folder: &Path) -> io::Result<()> {
+/// Makes a directory that everybody may read and only its owner may change. If there is one already that belongs to
+/// this user, others lose the right to write to it. A shared directory with a sticky bit, such as `/tmp`, stays as it
+/// is.
+fn secure_directory(directory: &Path) -> io::Result<()> {
     const STICKY: u32 = 0o1000;
     const WRITABLE_BY_OTHERS: u32 = 0o002;
-    let is_new = !folder.exists();
-    std::fs::create_dir_all(folder)?;
-    let found = std::fs::metadata(folder)?;
+    let is_new = !directory.exists();
+    std::fs::create_dir_all(directory)?;
+    let found = std::fs::metadata(directory)?;
     let mode = found.permissions().mode();
     let wanted = if is_new { 0o755 } else { mode & !WRITABLE_BY_OTHERS };
     let is_ours = found.uid() == rustix::process::geteuid().as_raw();
     if is_ours && mode & STICKY == 0 && mode & 0o7777 != wanted & 0o7777 {
-        std::fs::set_permissions(folder, Permissions::from_mode(wanted & 0o7777))?;
+        std::fs::set_permissions(directory, Permissions::from_mode(wanted & 0o7777))?;
     }
     Ok(())
 }

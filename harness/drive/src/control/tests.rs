@@ -100,8 +100,8 @@ fn hexadecimal_digits_are_bytes() {
 
 /// A node that answers each line by a function of its text; `None` hangs up.
 fn node_that(answers: impl Fn(&str) -> Option<&'static str> + Send + 'static) -> (tempfile::TempDir, Client) {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("control.sock");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("control.sock");
     let listener = UnixListener::bind(&path).unwrap();
     std::thread::spawn(move || {
         let (stream, _) = listener.accept().unwrap();
@@ -112,13 +112,13 @@ fn node_that(answers: impl Fn(&str) -> Option<&'static str> + Send + 'static) ->
         }
     });
     let client = Client::connect(&path).unwrap();
-    (folder, client)
+    (directory, client)
 }
 
 #[test]
 fn a_node_of_the_first_release_is_named_with_what_it_cannot_do() {
     // It answers a request that it knows in another version, and hangs up on all else that it does not know.
-    let (_folder, mut client) = node_that(|line| match line {
+    let (_directory, mut client) = node_that(|line| match line {
         r#"{"version":2,"request":"quorum","question":"about"}"# => Some(r#"{"version":1,"answer":{"error":3}}"#),
         r#"{"version":1,"request":{"cluster":"status"}}"# => {
             lines(include_str!("format1.txt")).find(|l| l.contains(r#""status":{"#))
@@ -133,7 +133,7 @@ fn a_node_of_the_first_release_is_named_with_what_it_cannot_do() {
 
 #[test]
 fn a_node_of_a_release_between_is_named_with_what_it_cannot_do() {
-    let (_folder, mut client) = node_that(|line| match line.contains("about") {
+    let (_directory, mut client) = node_that(|line| match line.contains("about") {
         true => Some(
             r#"{"version":2,"answer":{"about":{"node":"n2","release":"0.3.0","formats":{"control":2},"moons":2}}}"#,
         ),
@@ -149,22 +149,22 @@ fn a_node_of_a_release_between_is_named_with_what_it_cannot_do() {
 fn others_cannot_take_the_socket_away() {
     use std::os::unix::fs::PermissionsExt;
     let outside = tempfile::tempdir().unwrap();
-    let folder = outside.path().join("metronome");
+    let directory = outside.path().join("metronome");
     let mode = |path: &std::path::Path| std::fs::metadata(path).unwrap().permissions().mode() & 0o7777;
-    let listener = listen(&folder.join("control.sock")).unwrap();
-    assert_eq!((mode(&folder), mode(&folder.join("control.sock"))), (0o755, 0o600));
+    let listener = listen(&directory.join("control.sock")).unwrap();
+    assert_eq!((mode(&directory), mode(&directory.join("control.sock"))), (0o755, 0o600));
     // Like a socket left by a node that ran with another umask.
     drop(listener);
-    std::fs::set_permissions(&folder, PermissionsExt::from_mode(0o777)).unwrap();
-    let _listener = listen(&folder.join("control.sock")).unwrap();
-    assert_eq!(mode(&folder), 0o775);
-    assert_eq!(std::fs::read_dir(&folder).unwrap().count(), 1);
+    std::fs::set_permissions(&directory, PermissionsExt::from_mode(0o777)).unwrap();
+    let _listener = listen(&directory.join("control.sock")).unwrap();
+    assert_eq!(mode(&directory), 0o775);
+    assert_eq!(std::fs::read_dir(&directory).unwrap().count(), 1);
 }
 
 #[test]
 fn a_tool_asks_and_watches() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("node/control.sock");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("node/control.sock");
     let mut server = Server::open(path.clone()).unwrap();
     let tool = std::thread::spawn(move || {
         let mut client = Client::connect(&path).unwrap();

@@ -97,7 +97,7 @@ impl ArbiterServer {
         Ok(())
     }
 
-    /// Where it listens.
+    /// The addresses at which the arbiter listens.
     pub fn addresses(&self) -> Vec<SocketAddr> {
         self.listeners.iter().filter_map(|l| l.local_addr().ok()).collect()
     }
@@ -110,7 +110,7 @@ impl ArbiterServer {
         self.run_with_log(stop, |_| {})
     }
 
-    /// The same, with lines for a log: nodes that were refused, and certificates that are new or expire within 30 days.
+    /// Runs the arbiter, and logs refused nodes, and certificates that are new or expire within 30 days.
     ///
     /// # Errors
     /// If waiting fails.

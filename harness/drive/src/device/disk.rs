@@ -36,7 +36,7 @@ fn open(path: &str) -> io::Result<File> {
     // What a write to a missing device leaves behind. No other node sees it, so each would get the disk's vote.
     let real = std::fs::canonicalize(path)?;
     if real.is_file() && real.starts_with("/dev") && !real.starts_with("/dev/shm") {
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, "this is an ordinary file, not a shared device"));
+        return Err(io::Error::new(io::ErrorKind::InvalidInput, "this is a regular file, not a shared device"));
     }
     let direct = nix::libc::O_SYNC | nix::libc::O_DIRECT;
     let mut options = OpenOptions::new();

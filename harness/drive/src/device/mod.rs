@@ -386,16 +386,16 @@ impl DeviceDriver {
         // Without a thread they are checked the next time.
         let _ = crate::threads::spawn("certificates", move || {
             priority::ordinary();
-            let folder = Path::new(OF_NODE);
-            let found = connect(&net).and_then(|socket| try_arbiter(socket, &net.cluster, folder));
+            let directory = Path::new(OF_NODE);
+            let found = connect(&net).and_then(|socket| try_arbiter(socket, &net.cluster, directory));
             reporter.report(WorkerEvent::Certificates(
-                found.unwrap_or_else(|_| certificates::in_file(&folder.join(certificates::NODE))),
+                found.unwrap_or_else(|_| certificates::in_file(&directory.join(certificates::NODE))),
             ));
         });
     }
 
     fn warn_of(&mut self, certificates: &[Summary]) {
-        let advice = |warning| format!("{warning}: `metronome setup --renew --arbiter` makes new ones");
+        let advice = |warning| format!("{warning}: `metronome setup --renew --arbiter` renews the certificates");
         self.log.extend(certificates::warnings(certificates).map(advice));
     }
 

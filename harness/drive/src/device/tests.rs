@@ -128,7 +128,7 @@ fn a_ping_target_votes_for_a_node_that_reaches_it() {
     assert!(quorate, "{log:?}");
 }
 
-/// An arbiter with an authority of its own, whose folder has the certificate of the cluster `c`, too.
+/// An arbiter with an authority of its own, whose directory has the certificate of the cluster `c`, too.
 fn with_tls(required: bool) -> (Running, Authority, tempfile::TempDir) {
     let folder = tempfile::tempdir().unwrap();
     let authority = Authority::open(folder.path()).unwrap();

@@ -102,7 +102,7 @@ pub(super) struct Opened {
 /// # Errors
 /// The arbiter does not answer, one side requires TLS and the other cannot or may not use it, or the arbiter's
 /// certificate is not valid.
-pub(super) fn open(mut socket: TcpStream, cluster: &str, mode: TlsMode, folder: &Path) -> io::Result<Opened> {
+pub(super) fn open(mut socket: TcpStream, cluster: &str, mode: TlsMode, directory: &Path) -> io::Result<Opened> {
     if mode == TlsMode::Off {
         return Ok(Opened { line: Stream::Clear(socket), greeting: None, certificates: Vec::new() });
     }
@@ -119,11 +119,11 @@ pub(super) fn open(mut socket: TcpStream, cluster: &str, mode: TlsMode, folder: 
             _ => clear(socket, 0),
         };
     }
-    let (config, mut certificates) = match certificates(folder) {
+    let (config, mut certificates) = match certificates(directory) {
         Ok(read) => read,
         // The arbiter does not require it, and without certificates the administrator has not set it up.
         Err(_) if mode == TlsMode::On && offer == 1 => return clear(socket, 0),
-        Err(error) => return Err(io::Error::other(format!("it wants TLS, and {error}"))),
+        Err(error) => return Err(io::Error::other(format!("it requires TLS, but {error}"))),
     };
     socket.write_all(&Message::numbered(Kind::StartTls, 2).encode())?;
     let name = ServerName::IpAddress(socket.peer_addr()?.ip().into());
@@ -151,8 +151,8 @@ fn receive(socket: &mut impl Read) -> io::Result<Message> {
     }
 }
 
-fn certificates(folder: &Path) -> io::Result<(ClientConfig, Vec<Summary>)> {
-    let Credentials { roots, own, summaries } = Credentials::read(folder, certificates::NODE)?;
+fn certificates(directory: &Path) -> io::Result<(ClientConfig, Vec<Summary>)> {
+    let Credentials { roots, own, summaries } = Credentials::read(directory, certificates::NODE)?;
     let provider = Arc::new(crate::certificates::crypto_provider());
     let verifier = Arc::new(Verifier { roots, provider: provider.clone() });
     let config = ClientConfig::builder_with_provider(provider)
@@ -162,25 +162,25 @@ fn certificates(folder: &Path) -> io::Result<(ClientConfig, Vec<Summary>)> {
         .with_custom_certificate_verifier(verifier);
     let config = match own {
         Some((chain, key)) => config.with_client_auth_cert(chain, key).map_err(|error| {
-            io::Error::other(format!("{} cannot be used: {error}", folder.join(certificates::NODE).display()))
+            io::Error::other(format!("{} cannot be used: {error}", directory.join(certificates::NODE).display()))
         })?,
         None => config.with_no_client_auth(),
     };
     Ok((config, summaries))
 }
 
-/// Tries whether an arbiter and the certificates in a folder accept each other, without asking for a vote. Returns the
-/// certificates of both sides.
+/// Tries whether an arbiter and the certificates in a directory accept each other, without asking for a vote. Returns
+/// the certificates of both sides.
 ///
 /// # Errors
 /// Why a node could not use them.
-pub fn try_arbiter(socket: TcpStream, cluster: &str, folder: &Path) -> io::Result<Vec<Summary>> {
+pub fn try_arbiter(socket: TcpStream, cluster: &str, directory: &Path) -> io::Result<Vec<Summary>> {
     // An arbiter that has just been started listens at once, but needs seconds of a processor to get its key out of an
     // NSS database.
     const TIMEOUT: Duration = Duration::from_secs(60);
     socket.set_read_timeout(Some(TIMEOUT))?;
     socket.set_write_timeout(Some(TIMEOUT))?;
-    let tried = open(socket, cluster, TlsMode::Required, folder).and_then(|mut opened| {
+    let tried = open(socket, cluster, TlsMode::Required, directory).and_then(|mut opened| {
         // In TLS 1.3 a client's handshake ends before its certificate is checked (RFC 8446, 4.4.2.4). Any answer shows
         // that it was taken.
         opened.line.write_all(&Message::numbered(Kind::EchoRequest, 3).encode())?;
@@ -296,35 +296,35 @@ mod tests {
         TcpStream::connect(address).unwrap()
     }
 
-    fn folder(own: bool) -> tempfile::TempDir {
-        let folder = tempfile::tempdir().unwrap();
-        std::fs::write(folder.path().join(AUTHORITY), ROOT).unwrap();
+    fn directory(own: bool) -> tempfile::TempDir {
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::write(directory.path().join(AUTHORITY), ROOT).unwrap();
         if own {
-            std::fs::write(folder.path().join(OWN), [ROOT, NODE].concat()).unwrap();
+            std::fs::write(directory.path().join(OWN), [ROOT, NODE].concat()).unwrap();
         }
-        folder
+        directory
     }
 
     #[test]
     fn traffic_to_a_certified_arbiter_is_encrypted() {
-        let folder = folder(true);
+        let directory = directory(true);
         for (offer, mode) in [(1, TlsMode::On), (2, TlsMode::On), (1, TlsMode::Required)] {
-            let mut opened = open(arbiter(offer, SERVER), "c", mode, folder.path()).unwrap();
+            let mut opened = open(arbiter(offer, SERVER), "c", mode, directory.path()).unwrap();
             assert!(matches!(opened.line, Stream::Encrypted(_)) && opened.greeting.is_some());
             opened.line.write_all(b"hello").unwrap();
             let mut echo = [0; 5];
             opened.line.read_exact(&mut echo).unwrap();
             assert_eq!(&echo, b"hello");
         }
-        let impostor = open(arbiter(2, NODE), "c", TlsMode::On, folder.path());
+        let impostor = open(arbiter(2, NODE), "c", TlsMode::On, directory.path());
         assert!(impostor.is_err(), "a node of the cluster is no arbiter");
     }
 
     #[test]
     fn required_tls_never_falls_back_to_plaintext() {
-        let (full, empty) = (folder(true), tempfile::tempdir().unwrap());
-        let error = |offer, mode, folder: &tempfile::TempDir| {
-            open(arbiter(offer, SERVER), "c", mode, folder.path()).err().map(|error| error.to_string())
+        let (full, empty) = (directory(true), tempfile::tempdir().unwrap());
+        let error = |offer, mode, directory: &tempfile::TempDir| {
+            open(arbiter(offer, SERVER), "c", mode, directory.path()).err().map(|error| error.to_string())
         };
         assert!(error(0, TlsMode::Required, &full).unwrap().contains("offers no TLS"));
         assert!(error(1, TlsMode::Required, &empty).unwrap().contains(AUTHORITY));

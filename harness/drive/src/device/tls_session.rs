@@ -16,7 +16,7 @@ use totem_core::quorum::arbiter::{ArbiterError, Framing, Kind, Message};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ArbiterTls {
-    /// The folder with `qnetd-cacert.crt` and `server.pem`, or with the `nssdb` of `corosync-qnetd-certutil`.
+    /// The directory with `qnetd-cacert.crt` and `server.pem`, or with the `nssdb` of `corosync-qnetd-certutil`.
     pub folder: PathBuf,
     /// Whether nodes that do not start TLS are refused.
     pub required: bool,
@@ -72,7 +72,7 @@ impl TlsAcceptor {
                 Ok(loaded) => {
                     (self.config, self.summaries) = loaded;
                     self.warn_at = now;
-                    log("has read its certificates again");
+                    log("has reloaded its certificates");
                 }
                 Err(error) => log(&format!("keeps its old certificates: {error}")),
             }

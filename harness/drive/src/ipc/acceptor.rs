@@ -19,7 +19,7 @@ const CONNECTIONS: usize = 1024;
 const DESCRIPTORS: u64 = 7;
 /// The most callers that have not completed the handshake.
 const CALLERS: usize = 64;
-/// A folder of this age is not that of a connection which is being made.
+/// A directory of this age is not that of a connection which is being made.
 const ABANDONED: Duration = Duration::from_secs(60);
 /// Where the files of connections are.
 pub(crate) const SHARED_MEMORY: &str = "/dev/shm";
@@ -30,7 +30,7 @@ fn address(name: &str) -> io::Result<SocketAddr> {
 
 fn bind(address: &SocketAddr) -> io::Result<UnixListener> {
     if !cfg!(all(target_pointer_width = "64", target_endian = "little")) {
-        return Err(io::Error::new(ErrorKind::Unsupported, "they are for 64-bit little-endian machines"));
+        return Err(io::Error::new(ErrorKind::Unsupported, "they require a 64-bit little-endian machine"));
     }
     let listener = UnixListener::bind_addr(address)?;
     listener.set_nonblocking(true)?;
@@ -63,7 +63,7 @@ impl Settings {
         address(&format!("{}{}", self.prefix, service.name()))
     }
 
-    /// Removes the folders that a crash has left.
+    /// Removes the directories that a crash has left.
     fn sweep(&self) {
         let is_left = |found: fs::Metadata| {
             let age = found.modified().ok().and_then(|at| at.elapsed().ok());
@@ -98,7 +98,7 @@ pub(super) struct Denied {
 enum Reason {
     #[error("")]
     Access(Refusal),
-    #[error(": there is room for {0} connections, half of them for one user other than root")]
+    #[error(": the limit is {0} connections, half of them for one user other than root")]
     Limit(usize),
     #[error(": {}: {}", .0.display(), .1)]
     Memory(PathBuf, io::Error),

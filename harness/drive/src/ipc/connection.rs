@@ -13,7 +13,7 @@ use std::time::Duration;
 use tempfile::TempDir;
 use totem_core::ipc::{Message, Peer, RECEIPT, Request, Service, welcome};
 
-/// How the names of the connections' folders begin.
+/// How the names of the connections' directories begin.
 pub(super) const FOLDER: &str = "qb-metronome-";
 /// With requests of this weight waiting, a client is told to keep its multicasts.
 const WINDOW: usize = 8 * RECEIPT;
@@ -23,40 +23,40 @@ pub(super) const LIMIT: usize = 4 * WINDOW;
 const SIGNALS: usize = 1024;
 /// A client streams if it is so many requests [ahead](Connection::ahead).
 const STREAM: u32 = 8;
-/// Then its next ones gather in its ring, so long for each of those. One that waits for its messages to come back would
-/// have waited about as long.
+/// How long to batch a streaming client's requests, per request that it is ahead. One that waits for its messages to
+/// come back would have waited about as long.
 const GATHER: Duration = Duration::from_micros(16);
-/// No more of them count, which makes a millisecond. A token that [waits for them](super::token_hold) is held for
+/// Limits batching to a millisecond. A token that [waits for them](super::token_hold) is held for
 /// longer.
 const AHEAD: u32 = 64;
 
 /// The three rings of a client.
 pub(crate) struct Rings {
     /// The files lose their names when the client is known to have opened them, so that a crash leaves nothing behind.
-    folder: Option<TempDir>,
+    directory: Option<TempDir>,
     requests: Inbox,
     pub(crate) responses: Outbox,
     pub(crate) events: Outbox,
 }
 
 impl Rings {
-    /// Makes them in a new folder in `memory`, in which the client can change nothing. Returns the answer that names
+    /// Makes them in a new directory in `memory`, in which the client can change nothing. Returns the answer that names
     /// them, too.
     pub(crate) fn create(memory: &Path, service: &str, owner: Owner) -> io::Result<(Rings, Vec<u8>)> {
         let closed = Permissions::from_mode(0o700);
-        let folder = tempfile::Builder::new().prefix(FOLDER).permissions(closed).tempdir_in(memory)?;
-        let stems = ["request", "response", "event"].map(|ring| folder.path().join(format!("qb-{ring}-{service}")));
+        let directory = tempfile::Builder::new().prefix(FOLDER).permissions(closed).tempdir_in(memory)?;
+        let stems = ["request", "response", "event"].map(|ring| directory.path().join(format!("qb-{ring}-{service}")));
         let requests = Inbox::new(Files::create(&stems[0], HEADER + 4, owner)?);
         let responses = Outbox::new(Files::create(&stems[1], HEADER, owner)?);
         let events = Outbox::new(Files::create(&stems[2], HEADER, owner)?);
-        std::fs::set_permissions(folder.path(), Permissions::from_mode(0o711))?;
+        std::fs::set_permissions(directory.path(), Permissions::from_mode(0o711))?;
         let answer = welcome(Ok(stems.each_ref().map(|stem| stem.as_os_str().as_bytes())));
-        Ok((Rings { folder: Some(folder), requests, responses, events }, answer))
+        Ok((Rings { directory: Some(directory), requests, responses, events }, answer))
     }
 
     /// Takes the `count` requests that the client has announced.
     pub(crate) fn take(&mut self, count: usize) -> io::Result<Vec<Bytes>> {
-        self.folder = None;
+        self.directory = None;
         self.requests.take(count)
     }
 

@@ -64,7 +64,7 @@ impl Sockets {
     /// other [CI-3.1].
     pub fn open(server: Server, config: &Config) -> io::Result<Sockets> {
         if !rustix::process::geteuid().is_root() {
-            return Err(io::Error::new(io::ErrorKind::PermissionDenied, "only root opens them"));
+            return Err(io::Error::new(io::ErrorKind::PermissionDenied, "only root can open them"));
         }
         let counts_votes = config.quorum.provider.is_some();
         let services = Service::ALL.into_iter().filter(|service| counts_votes || *service != Service::Votequorum);
@@ -127,17 +127,17 @@ impl Sockets {
         }
     }
 
-    /// As [`Server::work`].
+    /// Serves waiting requests, see [`Server::work`].
     pub fn work(&mut self, now: Duration, member: &mut Member, store: &mut dyn KeyStore) {
         self.server.work(now, member, store);
     }
 
-    /// As [`Server::handle_output`].
+    /// Takes an output of the member, see [`Server::handle_output`].
     pub fn note(&mut self, output: &member::Output) -> bool {
         self.server.handle_output(output)
     }
 
-    /// As [`Server::handle_reloaded`].
+    /// Takes the result of a reload, see [`Server::handle_reloaded`].
     pub fn reloaded(&mut self, used: bool) {
         self.server.handle_reloaded(used);
     }

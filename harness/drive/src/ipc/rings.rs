@@ -39,7 +39,7 @@ impl Inbox {
             let word = |at: usize| u32::from_ne_bytes(copy[at..at + 4].try_into().expect("four bytes"));
             let size = word(end) as usize;
             if word(end + 4) != MARK || size > MAX_MESSAGE {
-                return Err(broken("its ring has no request where one should be"));
+                return Err(broken("its ring buffer has no request at the expected position"));
             }
             places.push(end + PREFIX_LEN..end + PREFIX_LEN + size);
             self.usual = PREFIX_LEN + size.next_multiple_of(4);
@@ -59,7 +59,7 @@ impl Inbox {
     fn fetch(&self, copy: &mut Vec<u8>, need: usize, more: usize) -> io::Result<()> {
         let (have, all) = (copy.len(), self.files.words as usize * 4);
         if need >= all {
-            return Err(broken("it has announced more requests than its ring holds"));
+            return Err(broken("it has announced more requests than its ring buffer holds"));
         }
         if need > have {
             copy.resize(all.min(need + more.min(BATCH)), 0);
@@ -140,7 +140,7 @@ impl Outbox {
     /// Looks at the client's position. Returns whether it has taken something since the last check.
     pub(super) fn has_moved(&mut self) -> io::Result<bool> {
         match self.files.load(Word::Read)? {
-            Some(read) if read >= self.files.words => Err(broken("its position is outside of its ring")),
+            Some(read) if read >= self.files.words => Err(broken("its position is outside its ring buffer")),
             Some(read) => Ok(std::mem::replace(&mut self.read, read) != read),
             None => Ok(true),
         }

@@ -97,7 +97,7 @@ impl Node {
         }
     }
 
-    fn folders(&self) -> usize {
+    fn directories(&self) -> usize {
         self.memory.path().read_dir().unwrap().count()
     }
 
@@ -268,7 +268,7 @@ fn a_client_that_damages_its_files_loses_only_its_own_connection() {
         node.until(|node| node.sockets.server.status().clients == 1);
     }
     node.echo(&mut good, 1, 1);
-    assert_eq!(node.folders(), 0);
+    assert_eq!(node.directories(), 0);
 }
 
 #[test]
@@ -330,7 +330,7 @@ fn connections_are_limited_and_silent_callers_keep_out_nobody() {
     assert_eq!((&silent[0]).read(&mut [0]).unwrap(), 0, "the oldest have been sent away");
     clients.pop();
     node.until(|node| node.connect().is_ok());
-    assert!(node.log.contains("there is room for 4 connections"), "{}", node.log);
+    assert!(node.log.contains("the limit is 4 connections"), "{}", node.log);
     let taken = Sockets::at(Server::new(), Service::ALL.into_iter(), settings(&node.memory)).err().unwrap();
     assert!(not_opened(&taken).ends_with("another ring member on this machine has them"));
 }

@@ -58,7 +58,7 @@ pub fn exposure(path: &Path) -> Option<String> {
     })
 }
 
-/// The same for the key file of an encrypted ring.
+/// A warning if all users can read the key file of an encrypted ring.
 pub fn ring_exposure(config: &Config) -> Option<String> {
     let in_file = config.totem.is_protected() && config.totem.key.is_none();
     in_file.then(|| exposure(Path::new(&config.totem.keyfile))).flatten()

@@ -86,12 +86,12 @@ impl<T> Orders<T> {
         }
     }
 
-    /// For the loop itself: it is awake, so nobody needs to wake it until it [listens](Self::listen) again.
+    /// Suppresses wake-ups until the loop [listens](Self::listen) again.
     pub fn mute(&self) {
         self.notified.store(true, Ordering::Release);
     }
 
-    /// For the loop itself, before it waits. It has to look for commands once more after this.
+    /// Enables wake-ups before the loop waits. It has to look for commands once more after this.
     pub fn listen(&self) {
         self.notified.swap(false, Ordering::AcqRel);
     }

@@ -183,8 +183,8 @@ impl RingSockets {
         Self::open_bound(options, early, Sharing::Takeover)
     }
 
-    /// The same for an address that the machine does not have yet, for instance because a network card is missing. It
-    /// works once the address is there. Only Linux allows that.
+    /// Opens sockets for an address that the machine does not have yet, for instance because a network card is missing.
+    /// It works once the address is there. Only Linux allows that.
     ///
     /// # Errors
     /// A system call fails.

@@ -23,13 +23,13 @@ use tokio::sync::{mpsc, oneshot};
 #[derive(Debug, Error)]
 #[non_exhaustive]
 pub enum StartError {
-    /// Its configuration, or the state in its directory, cannot be used.
+    /// The node's configuration, or the state in its directory, cannot be used.
     #[error(transparent)]
     Node(#[from] NodeError),
-    /// Its state directory cannot be used.
+    /// The node's state directory cannot be used.
     #[error(transparent)]
     Disk(#[from] DiskError),
-    /// Its sockets cannot be opened.
+    /// The node's sockets cannot be opened.
     #[error(transparent)]
     Ring(#[from] RingError),
     /// The system refused something else.
@@ -147,7 +147,7 @@ impl Embedded {
         Embedded { agents, ..self }
     }
 
-    /// Sets the folders of agents that are programs.
+    /// Sets the directories of agents that are programs.
     #[must_use]
     pub fn places(self, places: Places) -> Self {
         Embedded { places, ..self }
@@ -214,7 +214,7 @@ impl Embedded {
             control: self.control,
             remote_key: None,
             log: self.log,
-            reread: Box::new(|| Err("the program has described this cluster itself".to_owned())),
+            reread: Box::new(|| Err("an embedded node has no configuration file to reload".to_owned())),
             stop,
             on_reset: OnReset::End,
         };

@@ -13,12 +13,12 @@ pub struct Journal {
 }
 
 impl Journal {
-    /// Continues the journal in this folder, for this start of a node.
+    /// Continues the journal in this directory, for this start of a node.
     ///
     /// # Errors
     /// It cannot be opened.
-    pub fn open(folder: &Path, node: &str, incarnation: u32) -> io::Result<Journal> {
-        let writer = Writer::open(folder, Limits::default())?;
+    pub fn open(directory: &Path, node: &str, incarnation: u32) -> io::Result<Journal> {
+        let writer = Writer::open(directory, Limits::default())?;
         Ok(Journal { recorder: Recorder::new(node, incarnation), writer })
     }
 }

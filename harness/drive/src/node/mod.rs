@@ -144,13 +144,13 @@ pub type Reread = Box<dyn FnMut() -> Result<Config, String>>;
 
 /// Everything a node needs of its machine.
 pub struct Adapters {
-    /// Its clock. The node must have been made with a time from it.
+    /// The node's clock. The node must have been made with a time from it.
     pub clock: Clock,
-    /// Its sockets.
+    /// The node's sockets.
     pub transport: Transport,
-    /// Its state directory. The node must have been made from its files.
+    /// The node's state directory. The node must have been made from its files.
     pub disk: Disk,
-    /// Where its agents are.
+    /// Where the node's agents are.
     pub places: Places,
     /// Answers tools of the ring.
     pub desk: Desk,
@@ -158,7 +158,7 @@ pub struct Adapters {
     pub control: Option<Listener>,
     /// The secret that it shares with remote hosts; without it none can be connected.
     pub remote_key: Option<Key>,
-    /// Where its log goes.
+    /// Where the node's log goes.
     pub log: Sink,
     /// Reads its configuration again when a tool asks for that.
     pub reread: Reread,

@@ -1,5 +1,5 @@
 //! Measures the latency of a loop: its longest iteration, and pauses after which the other members would nearly have
-//! given up the node.
+//! declared the node lost.
 
 use std::time::Duration;
 

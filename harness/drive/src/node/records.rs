@@ -32,9 +32,9 @@ pub struct Shelf {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct InputRow {
-    /// Its name, such as `pe-input-31`.
+    /// The input's name, such as `pe-input-31`.
     pub name: String,
-    /// When it was written: milliseconds since 1970.
+    /// When the input was written: milliseconds since 1970.
     pub time: i64,
 }
 
@@ -51,15 +51,15 @@ impl Shelf {
     pub(crate) fn read(&self, question: &RecordQuestion) -> Result<RecordPart, RecordError> {
         let none = |what: &str| Err(RecordError::NotKept(what.to_owned()));
         let found = match (question.name.as_str(), self) {
-            ("events", Shelf { journal: Some(folder), .. }) => events(folder, question),
+            ("events", Shelf { journal: Some(directory), .. }) => events(directory, question),
             ("events", _) => return none("journal"),
-            ("inputs", Shelf { inputs: Some(folder), .. }) => inputs(folder, question),
+            ("inputs", Shelf { inputs: Some(directory), .. }) => inputs(directory, question),
             ("corosync.conf", Shelf { conf: Some(path), .. }) => text(&configuration(path), question.after),
             ("system", _) => text(&system(), question.after),
-            (name, Shelf { inputs: Some(folder), .. }) if is_input(name) => {
-                piece(&folder.join(format!("{name}.bz2")), question.after)
+            (name, Shelf { inputs: Some(directory), .. }) if is_input(name) => {
+                piece(&directory.join(format!("{name}.bz2")), question.after)
             }
-            ("inputs", _) => return none("inputs of decisions"),
+            ("inputs", _) => return none("scheduler inputs"),
             (name, _) => return none(&format!("'{name}'")),
         };
         found.map_err(|error| RecordError::Read { name: question.name.clone(), error })
@@ -81,14 +81,14 @@ fn packed(text: &[u8], next: Option<u64>) -> io::Result<RecordPart> {
 }
 
 /// Lines of the journal. The place to continue is the number of an entry.
-fn events(folder: &Path, question: &RecordQuestion) -> io::Result<RecordPart> {
+fn events(directory: &Path, question: &RecordQuestion) -> io::Result<RecordPart> {
     let filter = Filter::default().period(question.from, question.to);
     let (mut lines, mut next) = (String::new(), None);
-    if !folder.exists() {
+    if !directory.exists() {
         // The disk has been full since the node started.
         return packed(&[], next);
     }
-    Reader::open(folder).behind(question.after)?.within(&filter).each(|entry| {
+    Reader::open(directory).behind(question.after)?.within(&filter).each(|entry| {
         if entry.number <= question.after || !filter.admits(&entry) {
             return true;
         }
@@ -103,9 +103,9 @@ fn events(folder: &Path, question: &RecordQuestion) -> io::Result<RecordPart> {
 }
 
 /// The saved inputs of that time, one on each line.
-fn inputs(folder: &Path, question: &RecordQuestion) -> io::Result<RecordPart> {
+fn inputs(directory: &Path, question: &RecordQuestion) -> io::Result<RecordPart> {
     let mut rows = Vec::new();
-    for entry in fs::read_dir(folder)? {
+    for entry in fs::read_dir(directory)? {
         let entry = entry?;
         let name = entry.file_name().to_str().and_then(|name| name.strip_suffix(".bz2")).map(str::to_owned);
         let Some(name) = name.filter(|name| is_input(name)) else { continue };
@@ -216,11 +216,11 @@ mod tests {
 
     #[test]
     fn a_journal_is_read_in_parts() {
-        let folder = tempfile::tempdir().unwrap();
-        let mut writer = Writer::open(folder.path(), Limits::new(100_000, 100)).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let mut writer = Writer::open(directory.path(), Limits::new(100_000, 100)).unwrap();
         (0..60).for_each(|_| writer.write(Entry::new("n1", Kind::Engine, &"=".repeat(8_000))));
         drop(writer);
-        let (text, parts) = all(&Shelf { journal: Some(folder.path().to_owned()), ..Shelf::default() }, "events");
+        let (text, parts) = all(&Shelf { journal: Some(directory.path().to_owned()), ..Shelf::default() }, "events");
         assert!(parts > 1);
         let numbers: Vec<u64> = text.lines().map(|line| Entry::read(line).unwrap().number).collect();
         assert!(numbers.into_iter().eq(1..=60));
@@ -228,11 +228,11 @@ mod tests {
 
     #[test]
     fn nothing_is_read_but_what_is_kept() {
-        let folder = tempfile::tempdir().unwrap();
-        fs::write(folder.path().join("pe-warn-3.bz2"), "x").unwrap();
-        fs::write(folder.path().join("secret"), "x").unwrap();
-        fs::write(folder.path().join("conf"), "totem {\n  key: abc\n  version: 2\n}\n").unwrap();
-        let place = |name: &str| Some(folder.path().join(name));
+        let directory = tempfile::tempdir().unwrap();
+        fs::write(directory.path().join("pe-warn-3.bz2"), "x").unwrap();
+        fs::write(directory.path().join("secret"), "x").unwrap();
+        fs::write(directory.path().join("conf"), "totem {\n  key: abc\n  version: 2\n}\n").unwrap();
+        let place = |name: &str| Some(directory.path().join(name));
         let paths = Shelf { inputs: place(""), conf: place("conf"), journal: None };
         let read = |name: &str| paths.read(&RecordQuestion::new(name));
         assert_eq!(read("pe-warn-3").unwrap().content, b"x");

@@ -21,7 +21,7 @@ pub struct Reread {
     pub config: Config,
     /// Remarks about it for the log.
     pub remarks: Vec<String>,
-    /// Those of them that say why it is not safe.
+    /// The remarks that say why the configuration is not safe.
     pub risks: Vec<String>,
     /// The bytes of the file.
     pub text: Vec<u8>,

@@ -1,5 +1,5 @@
-//! The ring's own thread, with the ring member and its sockets. Between their [iterations](crate::event_loop) it answers
-//! tools about the ring and the clients of Corosync's libraries, and runs the quorum device.
+//! The ring's own thread, with the ring member and its sockets. Between their [iterations](crate::event_loop) it
+//! answers tools about the ring and the clients of Corosync's libraries, and runs the quorum device.
 //!
 //! If the token is late, the others declare this member lost and start its services, which then run twice. So nothing
 //! here waits for a disk, a log, a name service, a starting program or a long computation. All of that is done by the
@@ -451,7 +451,7 @@ impl RingLoop {
         let events = self.desk.replace_config(config.clone(), self.member.member());
         self.publish(events);
         if let Err(error) = self.device.reconfigure(now, config, self.member.member()) {
-            self.emit(RingEvent::Event(Event::Warning(format!("the quorum device stays as it was: {error}"))));
+            self.emit(RingEvent::Event(Event::Warning(format!("the quorum device was not reconfigured: {error}"))));
         }
         Ok(())
     }

@@ -19,23 +19,23 @@ use std::sync::mpsc;
 /// The most inputs that wait for the disk.
 const QUEUE_CAPACITY: usize = 16;
 
-/// The folder, and a thread that writes to it.
+/// The directory, and a thread that writes to it.
 pub struct Inputs {
-    folder: PathBuf,
+    directory: PathBuf,
     next: Vec<(Series, u32)>,
     waiting: mpsc::SyncSender<SavedInput>,
 }
 
 impl Inputs {
-    /// Opens the folder, and makes it if need be. On a disk that is full or fails, it is made later.
+    /// Opens the directory, and makes it if need be. On a disk that is full or fails, it is made later.
     ///
     /// # Errors
-    /// The folder cannot be made for another reason, or the thread cannot be made.
-    pub fn open(folder: &Path) -> io::Result<Inputs> {
-        fs::create_dir_all(folder).or_else(|error| if is_disk_failure(&error) { Ok(()) } else { Err(error) })?;
-        let next = Series::ALL.into_iter().map(|series| (series, next_number(folder, series))).collect();
+    /// The directory cannot be made for another reason, or the thread cannot be made.
+    pub fn open(directory: &Path) -> io::Result<Inputs> {
+        fs::create_dir_all(directory).or_else(|error| if is_disk_failure(&error) { Ok(()) } else { Err(error) })?;
+        let next = Series::ALL.into_iter().map(|series| (series, next_number(directory, series))).collect();
         let (waiting, inputs) = mpsc::sync_channel::<SavedInput>(QUEUE_CAPACITY);
-        let place = folder.to_owned();
+        let place = directory.to_owned();
         let write = move || {
             priority::low();
             let mut failing = false;
@@ -45,13 +45,13 @@ impl Inputs {
                     && !failing
                 {
                     // Only the node's loop can write to its log, and it does not wait for this thread.
-                    eprintln!("node: inputs of decisions are not saved: {}", describe(&place, error));
+                    eprintln!("node: scheduler inputs are not saved: {}", describe(&place, error));
                 }
                 failing = saved.is_err();
             }
         };
         threads::spawn("inputs", write)?;
-        Ok(Inputs { folder: folder.to_owned(), next, waiting })
+        Ok(Inputs { directory: directory.to_owned(), next, waiting })
     }
 
     /// The next number of each series.
@@ -59,9 +59,9 @@ impl Inputs {
         self.next.clone()
     }
 
-    /// The folder, to be put before the names of its files.
+    /// The directory, to be put before the names of its files.
     pub(super) fn prefix(&self) -> String {
-        format!("{}/", self.folder.display())
+        format!("{}/", self.directory.display())
     }
 
     /// Tells the thread to write an input. Returns false if too many wait already.
@@ -70,15 +70,15 @@ impl Inputs {
     }
 }
 
-fn counter(folder: &Path, series: Series) -> PathBuf {
-    folder.join(format!("{}.last", series.name()))
+fn counter(directory: &Path, series: Series) -> PathBuf {
+    directory.join(format!("{}.last", series.name()))
 }
 
 /// The next number, from the counter file; without one, the number after the newest file.
-fn next_number(folder: &Path, series: Series) -> u32 {
-    let counted = fs::read_to_string(counter(folder, series)).ok().and_then(|text| text.trim().parse().ok());
+fn next_number(directory: &Path, series: Series) -> u32 {
+    let counted = fs::read_to_string(counter(directory, series)).ok().and_then(|text| text.trim().parse().ok());
     counted.unwrap_or_else(|| {
-        let files = fs::read_dir(folder).into_iter().flatten().flatten();
+        let files = fs::read_dir(directory).into_iter().flatten().flatten();
         let number =
             |name: &str| name.strip_prefix(series.name())?.strip_prefix('-')?.strip_suffix(".bz2")?.parse().ok();
         let numbered = files.filter_map(|file| {
@@ -90,15 +90,15 @@ fn next_number(folder: &Path, series: Series) -> u32 {
 }
 
 /// Writes an input. It may have passwords, so only its owner can read it. It gets its name only when it is complete.
-fn save(folder: &Path, input: &SavedInput) -> io::Result<()> {
-    fs::create_dir_all(folder)?;
-    let path = folder.join(format!("{}.bz2", input.name()));
+fn save(directory: &Path, input: &SavedInput) -> io::Result<()> {
+    fs::create_dir_all(directory)?;
+    let path = directory.join(format!("{}.bz2", input.name()));
     write_private(&path, |file| {
         let mut packed = BzEncoder::new(file, Compression::best());
         packed.write_all(input.text().as_bytes())?;
         packed.finish().map(drop)
     })?;
-    write_private(&counter(folder, input.series), |mut file| writeln!(file, "{}", input.next))
+    write_private(&counter(directory, input.series), |mut file| writeln!(file, "{}", input.next))
 }
 
 fn write_private(path: &Path, write: impl FnOnce(&File) -> io::Result<()>) -> io::Result<()> {
@@ -115,12 +115,12 @@ mod tests {
 
     #[test]
     fn numbers_go_on_after_a_restart() {
-        let folder = tempfile::tempdir().unwrap();
-        let next = || next_number(folder.path(), Series::Plain);
+        let directory = tempfile::tempdir().unwrap();
+        let next = || next_number(directory.path(), Series::Plain);
         assert_eq!(next(), 0);
-        fs::write(folder.path().join("pe-input-41.bz2"), "").unwrap();
+        fs::write(directory.path().join("pe-input-41.bz2"), "").unwrap();
         assert_eq!(next(), 42, "the counter was lost");
-        fs::write(counter(folder.path(), Series::Plain), "7\n").unwrap();
+        fs::write(counter(directory.path(), Series::Plain), "7\n").unwrap();
         assert_eq!(next(), 7);
     }
 }

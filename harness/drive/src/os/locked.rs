@@ -31,8 +31,8 @@ mod tests {
 
     #[test]
     fn a_lock_ends_with_its_owner_although_a_copy_of_the_descriptor_lives() {
-        let folder = tempfile::tempdir().unwrap();
-        let open = || File::create(folder.path().join("lock")).unwrap();
+        let directory = tempfile::tempdir().unwrap();
+        let open = || File::create(directory.path().join("lock")).unwrap();
         let file = open();
         let copy = file.try_clone().unwrap();
         let locked = Locked::new(file).unwrap();

@@ -148,8 +148,8 @@ mod tests {
 
     #[test]
     fn readiness_and_status_are_reported() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("notify");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("notify");
         let socket = UnixDatagram::bind(&path).unwrap();
         let mut manager = Manager::open(path.as_os_str(), None).unwrap();
         assert_eq!(manager.due(), None);

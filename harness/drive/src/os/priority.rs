@@ -26,11 +26,9 @@ pub fn of_ring(config: &Config) -> Option<String> {
     let error = wanted.then(|| real_time(ThreadPriority::Max).err()).flatten()?;
     let instead = match setpriority_process(None, HIGHEST) {
         Ok(()) => format!("the ring has the highest ordinary priority (nice {HIGHEST}) instead"),
-        Err(_) => {
-            "the ring has ordinary priority, and may lose its place when this machine is busy. The service needs \
-            CAP_SYS_NICE or LimitRTPRIO=99"
-                .to_owned()
-        }
+        Err(_) => "the ring has ordinary priority, and the node may be declared lost when this machine is busy. The \
+            service needs CAP_SYS_NICE or LimitRTPRIO=99"
+            .to_owned(),
     };
     Some(format!("system.sched_rr: the system refuses real-time scheduling: {error}; {instead}"))
 }

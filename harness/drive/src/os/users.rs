@@ -120,7 +120,7 @@ fn groups_that_list(user: &User) -> Vec<String> {
     all_groups(user, user.gid).into_iter().filter_map(group).filter(lists).map(|group| group.name).collect()
 }
 
-/// The same for a user by name; none if this machine does not know the user.
+/// The groups of a user; none if this machine does not know the user.
 pub fn groups_of(name: &str) -> Vec<String> {
     User::from_name(name).ok().flatten().map_or_else(Vec::new, |user| groups_that_list(&user))
 }

@@ -90,8 +90,8 @@ impl Watchdog {
         self.timeout
     }
 
-    /// Whether it resets the machine also if the node's process ends without having left. Only then can other nodes
-    /// rely on it.
+    /// Whether the watchdog resets the machine also if the node's process ends without having left. Only then can other
+    /// nodes rely on it.
     pub fn outlives_node(&self) -> bool {
         let magic_close = match &self.device {
             Device::Kernel(device) => device.is_option_supported(&OptionFlags::MagicClose).ok(),
@@ -107,7 +107,7 @@ impl Watchdog {
         self
     }
 
-    /// When it has to be fed next.
+    /// When the watchdog has to be fed next.
     pub fn due(&self) -> Duration {
         self.next
     }
@@ -233,9 +233,9 @@ fn open(sys: &Path, path: &Path, timeout: Duration) -> io::Result<Watchdog> {
 
 /// What the system says about a device (Documentation/ABI/testing/sysfs-class-watchdog).
 struct About {
-    /// The folder of the device.
+    /// The directory of the device.
     entry: PathBuf,
-    /// The folder of the kernel's modules.
+    /// The directory of the kernel's modules.
     modules: Option<PathBuf>,
 }
 
@@ -324,11 +324,11 @@ mod tests {
     }
 
     /// A stand-in, and what the system says about it.
-    fn described(folder: &Path, about: &[(&str, &str)]) -> PathBuf {
-        let entry = folder.join("class/watchdog/watchdog7");
+    fn described(directory: &Path, about: &[(&str, &str)]) -> PathBuf {
+        let entry = directory.join("class/watchdog/watchdog7");
         std::fs::create_dir_all(&entry).unwrap();
         about.iter().for_each(|(name, text)| std::fs::write(entry.join(name), format!("{text}\n")).unwrap());
-        let device = folder.join("watchdog7");
+        let device = directory.join("watchdog7");
         std::fs::write(&device, "").unwrap();
         device
     }
@@ -336,9 +336,9 @@ mod tests {
     #[test]
     fn nobody_relies_on_a_device_that_stops_with_its_program() {
         let relied_on = |about: &[(&str, &str)]| {
-            let folder = tempfile::tempdir().unwrap();
-            let device = described(folder.path(), about);
-            Watchdog::open_with(folder.path(), &device, Duration::from_secs(5)).unwrap().outlives_node()
+            let directory = tempfile::tempdir().unwrap();
+            let device = described(directory.path(), about);
+            Watchdog::open_with(directory.path(), &device, Duration::from_secs(5)).unwrap().outlives_node()
         };
         assert!(relied_on(&[("nowayout", "0"), ("options", "0x8180")]), "softdog");
         assert!(!relied_on(&[("nowayout", "0"), ("options", "0x8080")]), "without Magic Close");
@@ -347,9 +347,9 @@ mod tests {
 
     #[test]
     fn one_that_cannot_be_stopped_is_handed_to_a_keeper() {
-        let folder = tempfile::tempdir().unwrap();
-        let device = described(folder.path(), &[("nowayout", "1"), ("options", "0x8180")]);
-        let open = || Watchdog::open_with(folder.path(), &device, Duration::from_secs(5));
+        let directory = tempfile::tempdir().unwrap();
+        let device = described(directory.path(), &[("nowayout", "1"), ("options", "0x8180")]);
+        let open = || Watchdog::open_with(directory.path(), &device, Duration::from_secs(5));
         let launched = Arc::new(AtomicU32::new(0));
         let kept = || {
             let launched = launched.clone();

@@ -65,17 +65,17 @@ pub enum KeyError {
     /// The file cannot be read.
     #[error("{path}: {error}")]
     File {
-        /// Which.
+        /// The key file.
         path: String,
-        /// Why.
+        /// The reason.
         error: io::Error,
     },
     /// Too short or too long to be a key.
     #[error("{path}: a key has 16 to 65536 bytes, not {length}")]
     Length {
-        /// Which file.
+        /// The key file.
         path: String,
-        /// Its bytes.
+        /// The file's size in bytes.
         length: u64,
     },
 }
@@ -185,7 +185,7 @@ impl InnerCipher {
 
     fn open(&self, number: u64, sealed: &[u8]) -> io::Result<Vec<u8>> {
         let nonce = Self::nonce(!self.connected, number);
-        self.cipher.open(nonce, &[], sealed).ok_or_else(|| invalid("an altered packet"))
+        self.cipher.open(nonce, &[], sealed).ok_or_else(|| invalid("a packet failed authentication"))
     }
 }
 
@@ -284,7 +284,7 @@ async fn read_packet<S: AsyncReadExt + Unpin>(stream: &mut S) -> io::Result<Vec<
 }
 
 async fn write_packet<S: AsyncWriteExt + Unpin>(stream: &mut S, packet: &[u8]) -> io::Result<()> {
-    stream.write_u16(u16::try_from(packet.len()).map_err(|_| invalid("a packet too long"))?).await?;
+    stream.write_u16(u16::try_from(packet.len()).map_err(|_| invalid("a packet is too long"))?).await?;
     stream.write_all(packet).await
 }
 
@@ -298,16 +298,18 @@ impl Receiver {
         loop {
             let packet = read_packet(&mut self.stream).await?;
             let mut clear = vec![0; packet.len()];
-            let length =
-                self.state.read_message(self.nonce, &packet, &mut clear).map_err(|_| invalid("an altered packet"))?;
+            let length = self
+                .state
+                .read_message(self.nonce, &packet, &mut clear)
+                .map_err(|_| invalid("a packet failed authentication"))?;
             clear.truncate(length);
             if let Some(inner) = &self.inner {
                 clear = inner.open(self.nonce, &clear)?;
             }
             self.nonce += 1;
-            let (&more, piece) = clear.split_first().ok_or_else(|| invalid("an empty packet"))?;
+            let (&more, piece) = clear.split_first().ok_or_else(|| invalid("a packet is empty"))?;
             if message.len() + piece.len() > MESSAGE_LIMIT {
-                return Err(invalid("a message too long"));
+                return Err(invalid("a message is too long"));
             }
             message.extend_from_slice(piece);
             if more == 0 {
@@ -330,7 +332,7 @@ impl Sender {
     /// The connection has ended, or the message is too long.
     pub(crate) async fn send(&mut self, message: &[u8]) -> io::Result<()> {
         if message.len() > MESSAGE_LIMIT {
-            return Err(invalid("a message too long"));
+            return Err(invalid("a message is too long"));
         }
         let most = if self.inner.is_some() { PIECE - TAG } else { PIECE };
         let mut packet = vec![0; message.len().min(PIECE) + 1 + 2 * TAG];

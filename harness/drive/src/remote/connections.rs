@@ -231,7 +231,7 @@ async fn receive_all(
 /// without the frame of their line.
 async fn answer(remote: &str, caller: Asker, text: &str, requests: &mpsc::Sender<ToolRequest>) -> String {
     let question = match serde_json::from_str(text) {
-        Ok(Request::Leave) => return refused("a remote host does not leave by itself"),
+        Ok(Request::Leave) => return refused("a remote host cannot request to leave the cluster"),
         Ok(request) => Question::cluster(of_host(remote, request)),
         Err(_) => match line::question(text.as_bytes()) {
             Ok(Question::Request(_)) => return refused(NOT_UNDERSTOOD),

@@ -34,13 +34,13 @@ const MAX_OUTSTANDING: usize = 1024;
 
 /// Everything that a remote host needs from its machine.
 pub struct HostAdapters {
-    /// Its clock.
+    /// The host's clock.
     pub clock: Clock,
     /// The socket that nodes connect to, from [`listen`].
     pub listener: std::net::TcpListener,
     /// The secret that it shares with the nodes.
     pub key: Key,
-    /// The folders of its agents.
+    /// The directories of its agents.
     pub places: Places,
     /// Whether the host is in standby (`true`) or online (`false`) each time the cluster begins to use it; `None`
     /// leaves that as it was.
@@ -169,7 +169,7 @@ impl Host {
 
     /// Asks the cluster to stop everything that runs here, like a cluster node that shuts down [CT-7.1].
     fn leave(&mut self) {
-        self.note("gives its resources away");
+        self.note("waits for its resources to move away");
         self.leaving = true;
         let since = self.clock.epoch() + self.clock.now();
         let request = Request::SetAttribute {
@@ -215,7 +215,7 @@ impl Host {
         let reply = match ask.question {
             Question::About => Reply::About(About::here(None)),
             question if question.is_for_ring() => line::refusal("a remote host is not a member of the ring"),
-            _ if self.asked.len() >= MAX_OUTSTANDING => line::refusal("too many questions at once"),
+            _ if self.asked.len() >= MAX_OUTSTANDING => line::refusal("too many concurrent requests"),
             question => return self.forward(question, ask.caller, Some(ask.reply)),
         };
         // The tool may have gone.

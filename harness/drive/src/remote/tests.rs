@@ -99,8 +99,8 @@ fn frames_are_as_they_were_released() {
 
 #[test]
 fn a_key_file_has_a_length() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("authkey");
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("authkey");
     assert!(Key::read(&path).unwrap_err().to_string().contains("authkey"));
     std::fs::write(&path, [7; 15]).unwrap();
     assert!(Key::read(&path).unwrap_err().to_string().ends_with("a key has 16 to 65536 bytes, not 15"));
@@ -183,8 +183,8 @@ fn a_node_without_the_key_is_refused() {
     local.block_on(&runtime(), async {
         let (requests, _asked) = tokio::sync::mpsc::channel(8);
         let (address, _end) = host(&Key::new(b"a secret of some length"));
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("authkey");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("authkey");
         let keys = [None, Some(Key::new(b"another of some length")), Some(Key::in_file(&path))];
         for (key, why) in keys.into_iter().zip(["no key", "a different key", "authkey: No such file"]) {
             let mut connections = Connections::new(key, Sockets::new(requests.clone()).node);
@@ -203,8 +203,8 @@ fn a_node_without_the_key_is_refused() {
 
 #[test]
 fn a_host_takes_both_keys_while_one_is_renewed() {
-    let folder = tempfile::tempdir().unwrap();
-    let (key, next) = (folder.path().join("authkey"), folder.path().join("authkey.next"));
+    let directory = tempfile::tempdir().unwrap();
+    let (key, next) = (directory.path().join("authkey"), directory.path().join("authkey.next"));
     let admitted =
         || [1, 2, 3].map(|byte| runtime().block_on(pair(Key::new(&[byte; 32]), Key::in_file(&key))).0.is_ok());
     std::fs::write(&key, [1; 32]).unwrap();

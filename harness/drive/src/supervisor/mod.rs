@@ -1,7 +1,7 @@
 //! Carries out the decisions of [`harness_node::supervisor`] and [`harness_node::feeder`] on a machine.
 //!
-//! [`Supervision`] is the node's side, and [`supervise()`] the second process. Each starts the other again when it ends. If
-//! both end at once, only fencing can make sure that the resources are gone.
+//! [`Supervision`] is the node's side, and [`supervise()`] the second process. Each starts the other again when it
+//! ends. If both end at once, only fencing can make sure that the resources are gone.
 
 mod node;
 pub(crate) mod notices;

@@ -27,7 +27,8 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Starts a supervisor process, and returns the node's end of the connection to it.
 pub(super) type Launch = Arc<dyn Fn() -> io::Result<StdStream> + Send + Sync>;
 
-/// What makes a node's end safe. The default only receives the notices of other nodes' supervisors.
+/// A node's connection to its supervisor, and its watchdog. The default only receives the notices of other nodes'
+/// supervisors.
 #[derive(Default)]
 pub struct Supervision {
     line: Option<(UnboundedSender<Line>, JoinHandle<()>)>,

@@ -209,8 +209,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_resource_is_stopped_after_the_agent_that_its_node_has_left() {
-        let folder = tempfile::tempdir().unwrap();
-        let (provider, calls) = (folder.path().join("test"), folder.path().join("calls"));
+        let directory = tempfile::tempdir().unwrap();
+        let (provider, calls) = (directory.path().join("test"), directory.path().join("calls"));
         std::fs::create_dir(&provider).unwrap();
         let script = format!("#!/bin/sh\necho \"$1 $OCF_RESKEY_ip\" >>{}\necho busy >&2\n", calls.display());
         std::fs::write(provider.join("address"), script).unwrap();
@@ -231,8 +231,8 @@ mod tests {
             writeln!(node, "{}", json!({"Message": message})).unwrap();
         }
         drop(node);
-        let places = Places { ocf_path: vec![folder.path().to_owned()], ..Places::default() };
-        let (socket, never, mut lines) = (folder.path().join("socket"), |_| panic!("started again"), Vec::new());
+        let places = Places { ocf_path: vec![directory.path().to_owned()], ..Places::default() };
+        let (socket, never, mut lines) = (directory.path().join("socket"), |_| panic!("started again"), Vec::new());
         let mut log = |line| lines.push(line);
         let guarding = supervise(ours, &socket, places, &never, &mut log);
         tokio::time::timeout(Duration::from_secs(50), guarding).await.unwrap().unwrap();

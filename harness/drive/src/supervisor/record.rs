@@ -27,7 +27,7 @@ struct Header {
     incomplete: bool,
 }
 
-/// That file.
+/// The file in which a node records its active resources and its watchdog.
 pub struct Record {
     path: PathBuf,
     header: Header,
@@ -166,8 +166,8 @@ mod tests {
         let agent = r#"{"standard":"Ocf","provider":"p","type_name":"A"}"#;
         let active = format!(r#"{{"Active":["db",{{"agent":{agent},"parameters":{{"a":"b"}},"promoted":true}}]}}"#);
         let text = [&header.replace("BOOT", &boot_id()), r#"{"WatchdogFencing":true}"#, &active, ""].join("\n");
-        let folder = tempfile::tempdir().unwrap();
-        let socket = folder.path().join("s");
+        let directory = tempfile::tempdir().unwrap();
+        let socket = directory.path().join("s");
         fs::write(path_of(&socket), format!("{text}{}", r#"{"Inactive":"web"}"#)).unwrap();
         Record::read(&socket, true).rewrite().unwrap();
         assert_eq!(fs::read_to_string(path_of(&socket)).unwrap(), text);
@@ -175,8 +175,8 @@ mod tests {
 
     #[test]
     fn only_running_resources_outlast_a_clean_exit() {
-        let folder = tempfile::tempdir().unwrap();
-        let socket = folder.path().join("s");
+        let directory = tempfile::tempdir().unwrap();
+        let socket = directory.path().join("s");
         let agent = agents::standard::AgentName::ocf("test", "A");
         let active = serde_json::json!({"Active": ["db", {"agent": agent, "parameters": {}, "promoted": false}]});
         for (message, left) in [(serde_json::from_value(active).unwrap(), 1), (Message::Inactive("db".into()), 0)] {
@@ -192,8 +192,8 @@ mod tests {
 
     #[test]
     fn a_record_counts_until_the_next_boot_and_only_if_it_is_whole() {
-        let folder = tempfile::tempdir().unwrap();
-        let (socket, device, timeout) = (folder.path().join("s"), Path::new("dog"), Duration::from_secs(5));
+        let directory = tempfile::tempdir().unwrap();
+        let (socket, device, timeout) = (directory.path().join("s"), Path::new("dog"), Duration::from_secs(5));
         let found = |restarted| {
             let record = Record::read(&socket, restarted);
             (record.state.resources().count(), record.is_complete(), record.running_watchdog(device))

@@ -33,7 +33,7 @@ impl Sbd {
         })
     }
 
-    /// Its timeout, if other nodes can rely on it.
+    /// The timeout of sbd, if other nodes can rely on it.
     pub fn reliable_timeout(&self) -> Option<Duration> {
         self.settings.watchdog.as_ref().map(|(_, timeout)| *timeout)
     }

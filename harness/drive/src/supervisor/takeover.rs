@@ -33,7 +33,7 @@ pub fn ask(state: &Path) -> bool {
 pub struct TakeoverSocket(Option<UnixListener>);
 
 impl TakeoverSocket {
-    /// For a node that was not started by a supervisor: it cannot be asked.
+    /// No socket, for a node that was not started by a supervisor.
     pub fn none(state: &Path) -> TakeoverSocket {
         // A node that was killed may have left its socket.
         let _ = std::fs::remove_file(socket_path(state));
@@ -44,8 +44,8 @@ impl TakeoverSocket {
     /// node just cannot be asked.
     pub fn open(state: &Path) -> TakeoverSocket {
         let path = socket_path(state);
-        let folder = path.parent().expect("it lies in a folder");
-        let _ = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder);
+        let directory = path.parent().expect("it lies in a directory");
+        let _ = std::fs::DirBuilder::new().recursive(true).mode(0o700).create(directory);
         let _ = std::fs::remove_file(&path);
         TakeoverSocket(UnixListener::bind(&path).ok())
     }
@@ -71,8 +71,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_takeover_completes_when_the_old_process_exits() {
-        let folder = tempfile::tempdir().unwrap();
-        let state = folder.path().to_owned();
+        let directory = tempfile::tempdir().unwrap();
+        let state = directory.path().to_owned();
         let ask_there = || {
             let state = state.clone();
             tokio::task::spawn_blocking(move || ask(&state))

@@ -43,7 +43,7 @@ impl Feeding {
         self.device.as_ref()
     }
 
-    /// Its timeout, if other nodes can [rely](Watchdog::outlives_node) on it.
+    /// The watchdog's timeout, if other nodes can [rely](Watchdog::outlives_node) on it.
     pub fn reliable_timeout(&self) -> Option<Duration> {
         self.armed.as_ref().map(|(_, timeout)| *timeout)
     }

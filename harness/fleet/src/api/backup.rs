@@ -39,7 +39,7 @@ pub enum BackupError {
     #[error("a backup is restored into a directory: give the Config a .state_dir(...)")]
     NoStateDir,
     /// The state directory is not empty. A restore never overwrites state.
-    #[error("{}: it has a state already. Move the directory away, and restore again", .0.display())]
+    #[error("{}: it already contains state. Move the directory away, and restore again", .0.display())]
     NotEmpty(PathBuf),
     /// The configuration is invalid.
     #[error(transparent)]

@@ -12,13 +12,13 @@ pub enum News {
     /// An event.
     #[non_exhaustive]
     Event {
-        /// Its topic.
+        /// The event's topic.
         topic: String,
-        /// Its payload.
+        /// The event's payload.
         payload: Bytes,
         /// The member that published it.
         from: String,
-        /// Its position in the total order of changes.
+        /// The event's position in the total order of changes.
         at: Position,
     },
     /// Events between two positions were missed, because this member was disconnected or the reader was 16 MiB behind.

@@ -117,7 +117,7 @@ impl<T: DeserializeOwned> DeadLetter<T> {
         decode(&self.stored.payload)
     }
 
-    /// As [`Attempt::id`].
+    /// The job's ID, as in [`Attempt::id`].
     pub fn id(&self) -> Position {
         self.stored.id
     }

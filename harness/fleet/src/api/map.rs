@@ -18,11 +18,11 @@ pub struct Map {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Change {
-    /// Its key.
+    /// The changed key.
     pub key: Bytes,
     /// The new entry, or `None` if it was deleted.
     pub entry: Option<Entry>,
-    /// Its position in the total order of changes.
+    /// The change's position in the total order of changes.
     pub at: Position,
     /// Whether changes were skipped because the reader was 16 MiB behind. The latest value of every entry is still
     /// delivered.

@@ -36,7 +36,7 @@ impl fmt::Debug for Shard {
 }
 
 impl Shard {
-    /// Its number, from 0.
+    /// The shard's number, from 0.
     pub fn index(&self) -> u16 {
         self.index
     }
@@ -47,7 +47,7 @@ impl Shard {
         self.lock.token()
     }
 
-    /// Its lease, with [`remaining`](Lock::remaining), [`confirm`](Lock::confirm) and the like.
+    /// The shard's lease, with [`remaining`](Lock::remaining), [`confirm`](Lock::confirm) and the like.
     pub fn lease(&self) -> &Lock {
         &self.lock
     }

@@ -28,7 +28,7 @@ impl<V> Clone for TypedMap<V> {
 pub struct Versioned<V> {
     /// The value.
     pub value: V,
-    /// Its version, for [`TypedMap::replace`].
+    /// The value's version, for [`TypedMap::replace`].
     pub version: Position,
 }
 
@@ -47,18 +47,18 @@ pub struct TypedWatch<V> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct TypedChange<V> {
-    /// Its key.
+    /// The changed key.
     pub key: String,
     /// The new value; `None` if it was deleted.
     pub value: Result<Option<V>, CodecError>,
-    /// Its position in the total order of changes.
+    /// The change's position in the total order of changes.
     pub at: Position,
     /// Whether changes were skipped because the reader was too far behind.
     pub lagged: bool,
 }
 
 impl<V: DeserializeOwned> TypedWatch<V> {
-    /// As [`Watch::next`].
+    /// Waits for the next change, like [`Watch::next`].
     #[track_caller]
     #[expect(clippy::should_implement_trait, reason = "it is asynchronous")]
     pub fn next(&mut self) -> impl Future<Output = Option<TypedChange<V>>> {

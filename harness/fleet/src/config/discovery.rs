@@ -36,7 +36,7 @@ impl InitialAddresses {
                 Ok(found) => break found,
                 Err(error) if Instant::now() >= until => return Err(error),
                 Err(error) if logged.as_ref() == Some(&error) => {}
-                Err(error) => config.emit(Level::Warn, &format!("{}; waiting for that", logged.insert(error))),
+                Err(error) => config.emit(Level::Warn, &format!("{}; retrying", logged.insert(error))),
             }
             sleep(RETRY_INTERVAL).await;
         };
@@ -66,14 +66,14 @@ async fn own(config: &Config, endpoints: &[Endpoint]) -> Result<(Vec<SocketAddr>
         if config.shared_host {
             // Binding claims the address, so several members on one machine each get a different one.
             let free = found.iter().find_map(|address| Some((vec![*address], Some(TcpListener::bind(address).ok()?))));
-            return free.ok_or_else(|| wrong(endpoint, "it leads to no free address of this machine".to_owned()));
+            return free.ok_or_else(|| wrong(endpoint, "it resolves to no free address of this machine".to_owned()));
         }
         own.push(found.iter().copied().find(is_local).unwrap_or(found[0]));
     }
     // One working link is enough to start. Only host names are retried: a wrong IP address stays wrong.
     match endpoints.iter().zip(&own).find(|(endpoint, _)| endpoint.address().is_none()) {
         Some((named, at)) if !own.iter().any(is_local) => {
-            Err(wrong(named, format!("it leads to {}, which is not this machine", at.ip())))
+            Err(wrong(named, format!("it resolves to {}, which is not this machine", at.ip())))
         }
         _ => Ok((own, None)),
     }

@@ -37,7 +37,7 @@ pub enum ChangeError {
     #[error(transparent)]
     Config(#[from] ConfigError),
     /// There is no member with this name.
-    #[error("'{name}' is none of the members {members}")]
+    #[error("'{name}' is not one of the members {members}")]
     NoMember {
         /// The name.
         name: String,
@@ -45,19 +45,19 @@ pub enum ChangeError {
         members: String,
     },
     /// The change was refused, for example for lack of quorum.
-    #[error("the fleet stays as it is: {0}")]
+    #[error("the fleet was not changed: {0}")]
     Refused(Refusal),
     /// The outcome is unknown. The change is safe to retry.
-    #[error("nobody can say whether it was changed: do it again, which does no harm")]
+    #[error("the outcome of the change is unknown: it is safe to retry")]
     Unknown,
     /// The member was removed, but may still hold a lease.
     #[error(
-        "'{0}' is removed, but may be at work until the others are reached again: more than half of them are needed to \
+        "'{0}' is removed, but may be active until the others are reached again: more than half of them are needed to \
          tell that it has stopped"
     )]
     AtWork(String),
     /// The secret cannot be changed, for example because the fleet was started without one.
-    #[error("the secret stays as it is: {0}")]
+    #[error("the secret was not changed: {0}")]
     Secret(String),
 }
 
@@ -220,7 +220,7 @@ impl Core {
             let is_removed = self.services.get(key).is_none_or(|entry| entry.value.is_empty());
             if addresses.is_empty() && is_removed {
                 (self.log)(
-                    "this member was removed from the fleet, and leaves; add_member at another one lets it in again",
+                    "this member was removed from the fleet, and leaves; add_member on another member readmits it",
                 );
                 self.leave(None);
             }
@@ -286,7 +286,7 @@ impl Core {
         }
         if alone && let Some(from) = lists.callers().next() {
             (self.log)(&format!(
-                "this process lists nobody but itself, and {from} counts it to a fleet: it leaves before there are two \
+                "this process lists only itself, but {from} lists it in a fleet: it leaves before there are two \
                  leaders. Start it with all members, or at another port"
             ));
             self.leave(None);
@@ -387,7 +387,7 @@ impl Core {
     fn change_secret(&mut self, secret: Vec<u8>, answer: oneshot::Sender<Result<(), ChangeError>>) {
         let mut roster = (**self.roster.borrow()).clone();
         if roster.config.secret.replace(secret).is_none() {
-            let text = "the fleet began without one. End all members, and start them with a secret";
+            let text = "the fleet was started without one. Stop all members, and start them with a secret";
             return drop(answer.send(Err(ChangeError::Secret(text.to_owned()))));
         }
         if self.upstream.is_some() {

@@ -73,16 +73,16 @@ pub enum ConfigError {
     #[error("the fleet has no members: name all its processes with .members([(\"n1\", \"10.0.0.1\"), ...])")]
     NoMembers,
     /// There are more members than a ring supports.
-    #[error("{0} members are too many: {max} is the most. Let three or five decide, and make the others \
+    #[error("{0} members are too many: the maximum is {max}. Let three or five vote, and make the others \
         read_only", max = MAX_MEMBERS)]
     TooManyMembers(usize),
     /// This process is not in the member list.
     #[error(
-        "this process is called '{name}', which is none of the members {members}: give Config::new one of these names, \
-         or list it in every process"
+        "this process is called '{name}', which is not one of the members {members}: give Config::new one of these \
+         names, or list it in every process"
     )]
     NotListed {
-        /// Its name.
+        /// The process's name.
         name: String,
         /// The names in the list.
         members: String,
@@ -97,11 +97,11 @@ pub enum ConfigError {
     #[error("two members are called '{0}': give each its own name")]
     Twice(String),
     /// Two names hash to the same node ID.
-    #[error("the names '{0}' and '{1}' come to the same member number: change one of them a little")]
+    #[error("the names '{0}' and '{1}' hash to the same member number: rename one of them")]
     Collision(String, String),
     /// An address cannot be parsed.
     #[error(
-        "'{text}' is no address for {member}: write an IP address or a host name, with a port if it is a special one, \
+        "'{text}' is not a valid address for {member}: write an IP address or a host name, optionally with a port, \
          like 10.0.0.1 or 127.0.0.1:7001"
     )]
     Address {
@@ -118,7 +118,7 @@ pub enum ConfigError {
     SameAddress {
         /// One of them.
         first: String,
-        /// The other.
+        /// The second member.
         second: String,
         /// The address.
         address: String,
@@ -129,7 +129,7 @@ pub enum ConfigError {
     Links {
         /// The member.
         member: String,
-        /// Its number of links.
+        /// The member's number of links.
         found: usize,
         /// The first member's number of links.
         expected: usize,
@@ -139,12 +139,12 @@ pub enum ConfigError {
     Families(usize),
     /// There are non-loopback addresses, but no secret.
     #[error(
-        "the members speak over a network, and have no secret: anybody there could join. Give all the same \
+        "the members use a network, but have no secret: anybody there could join. Give all the same \
          .secret(...); `openssl rand -hex 32` makes one"
     )]
     NoSecret,
     /// The secret is too short.
-    #[error("a secret of {0} bytes can be guessed: {min} is the least; `openssl rand -hex 32` makes a good \
+    #[error("a secret of {0} bytes can be guessed: the minimum is {min}; `openssl rand -hex 32` makes a good \
         one", min = MIN_SECRET_LEN)]
     Secret(usize),
     /// `Placement` requires a state directory.
@@ -155,14 +155,14 @@ pub enum ConfigError {
     NoStateDir,
     /// The failure detection timeout, [`Config::suspect_after`], is out of range.
     #[error(
-        "suspect_after is {0:?}: between {min:?} and {max:?} is possible",
+        "suspect_after is {0:?}: it must be between {min:?} and {max:?}",
         min = SUSPECT_AFTER.start(),
         max = SUSPECT_AFTER.end()
     )]
     Silence(Duration),
     /// [`Config::clock_drift`] is out of range.
     #[error(
-        "clock_drift is {0}: it is a part of the rate, between {min} and {max}; 0.001 is a thousandth",
+        "clock_drift is {0}: it must be a fraction, between {min} and {max}; 0.001 is a thousandth",
         min = DRIFT.start(),
         max = DRIFT.end()
     )]
@@ -200,7 +200,7 @@ pub enum ConfigError {
 /// assert!(config.check().is_ok());
 ///
 /// let alone = Config::new("n4").members([("n1", "127.0.0.1:7001"), ("n2", "127.0.0.1:7002")]);
-/// assert!(alone.check().unwrap_err().to_string().contains("'n4', which is none of the members n1, n2"));
+/// assert!(alone.check().unwrap_err().to_string().contains("'n4', which is not one of the members n1, n2"));
 /// ```
 #[derive(Clone)]
 pub struct Config {
@@ -550,7 +550,7 @@ mod tests {
         assert_error(&three().members([("n1", "127.0.0.1:99999")]), "like 10.0.0.1");
         assert_error(&three().members([("n1", "127.0.0.1:1"), ("n1", "127.0.0.1:2")]), "its own name");
         assert_error(&three().members([("n 1", "127.0.0.1")]), "letters");
-        assert_error(&three().secret("guess me"), "16 is the least");
+        assert_error(&three().secret("guess me"), "the minimum is 16");
         assert_error(&three().suspect_after(Duration::from_millis(1)), "200ms");
         assert_error(&three().clock_drift(f64::NAN), "thousandth");
         let uneven = [("n1", vec!["10.0.0.1", "10.1.0.1"]), ("n2", vec!["10.0.0.2"])];

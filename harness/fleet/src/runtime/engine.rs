@@ -541,7 +541,7 @@ impl Core {
                 self.monitor(self.clock.now());
             }
             Event::Malformed { from, error } => self.warn_rate_limited("malformed", |core| {
-                format!("what {} sends cannot be used: {error}", core.roster.borrow().name(from))
+                format!("cannot use a message from {}: {error}", core.roster.borrow().name(from))
             }),
             Event::Standing(request) => {
                 self.receivers.remove(&request);

@@ -1,8 +1,8 @@
 //! When a read is answered. It shows only committed data, and waits while the member has none.
 //!
 //! Another member may acknowledge a write a moment before this one learns of its commit. So a read also waits for the
-//! delivered changes that concern it, while they are likely to be committed. The holder of a lock waits for those before
-//! its grant however long that takes, so it sees what the last holder wrote.
+//! delivered changes that concern it, while they are likely to be committed. The holder of a lock waits for those
+//! before its grant however long that takes, so it sees what the last holder wrote.
 
 use super::engine::{Command, Core};
 use crate::{Fleet, Position, Primary, STARTUP_TIMEOUT, Services};
@@ -84,8 +84,8 @@ impl Core {
 }
 
 impl Fleet {
-    /// Reads maps or queues, however long that takes. A member that has ended reads its last replica, and returns `None`
-    /// if it has none. `is_changing` says whether uncommitted changes may concern the read.
+    /// Reads maps or queues, however long that takes. A member that has ended reads its last replica, and returns
+    /// `None` if it has none. `is_changing` says whether uncommitted changes may concern the read.
     pub(crate) async fn read_data<T: Send + 'static>(
         &self,
         is_changing: impl FnOnce(&Services) -> bool + Send + 'static,

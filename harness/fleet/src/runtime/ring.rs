@@ -304,7 +304,7 @@ pub(crate) fn reconfigure(
 ) {
     member.with_links(now, |links| links.set_ports(ports));
     if let Err(error) = member.reconfigure(now, config) {
-        log(&format!("the fleet stays as it was: {error}"));
+        log(&format!("the fleet was not reconfigured: {error}"));
     }
 }
 
@@ -360,7 +360,7 @@ impl Driver for Loop {
             && !self.shared.behind.is_full();
         if std::mem::replace(&mut self.listening, listening) && !listening {
             (self.log)(
-                "this member cannot keep up: a state's apply or read takes too long. It is back when that has ended",
+                "this member cannot keep up: a state's apply or read takes too long. It rejoins when that returns",
             );
         }
         if listening { Attention::All } else { Attention::Nothing }

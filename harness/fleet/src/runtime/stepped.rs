@@ -28,7 +28,7 @@ const IDLE_ROUNDS: u32 = 2;
 
 /// The parameters of one incarnation of a member.
 pub struct Start {
-    /// Its name.
+    /// The member's name.
     pub name: String,
     /// The addresses of all members.
     pub addresses: BTreeMap<String, Vec<SocketAddr>>,
@@ -40,7 +40,7 @@ pub struct Start {
     pub seed: [u8; 32],
     /// What its state directory holds, if it has one.
     pub stored: Option<Bytes>,
-    /// Its last commit record, encoded for the location 0.
+    /// The member's last commit record, encoded for the location 0.
     pub commit: Option<Bytes>,
     /// Whether to run the link layer with its pings, as real members do, or send plain datagrams.
     pub links: bool,
@@ -101,14 +101,6 @@ struct Running {
 }
 
 impl Stepped {
-    /// Starts a member.
-    ///
-    /// # Errors
-    /// As [`Fleet::join`].
-    pub fn new(start: Start, now: Duration) -> Result<(Stepped, Fleet), JoinError> {
-        Self::with_version(start, 0, now)
-    }
-
     /// Starts a member with a [`Config::state_version`].
     ///
     /// # Errors

@@ -161,7 +161,7 @@ impl Fleet {
         }
     }
 
-    /// Like [`replicated`](Fleet::replicated), for a state that may block indefinitely.
+    /// Registers a [replicated](Fleet::replicated) state that may block indefinitely.
     ///
     /// It runs on its own thread, and delays only its own commands and reads on this member. Its last snapshot and
     /// unapplied commands are kept in memory. It [stops](crate::Trouble::Stopped) if those commands exceed the
@@ -187,8 +187,8 @@ impl Fleet {
         self.register_task(name, state, start).await
     }
 
-    /// Like [`replicated_slow`](Fleet::replicated_slow), for an async state. It runs as a task on the caller's tokio
-    /// runtime.
+    /// Registers an async state, like [`replicated_slow`](Fleet::replicated_slow). It runs as a task on the caller's
+    /// tokio runtime.
     ///
     /// # Errors
     /// As `replicated_slow`.
@@ -219,7 +219,7 @@ impl Fleet {
                 Ok(Some(())) => return Ok(replicated),
                 _ => "it has panicked",
             },
-            Some(None) => "this member has one of that name already",
+            Some(None) => "this member already has a state of that name",
             None => "this member has left",
         };
         if let Some(stopped) = replicated.stopped().await {

@@ -17,22 +17,22 @@ const OVERHEAD: usize = 96;
 /// It must be deterministic: the same commands produce the same state and replies on every member. After
 /// [`restore`](Self::restore), the commands since that snapshot are replayed.
 pub trait AsyncState: Send + 'static {
-    /// See [`State::apply`]. Commands are applied one at a time.
+    /// Applies a command, like [`State::apply`]. Commands are applied one at a time.
     ///
     /// # Errors
     /// The command is rejected. The state must be unchanged.
     fn apply(&mut self, command: Bytes, context: &Context) -> impl Future<Output = Result<Bytes, Bytes>> + Send;
 
-    /// As [`State::snapshot`].
+    /// Takes a snapshot, like [`State::snapshot`].
     fn snapshot(&self) -> Snapshot;
 
-    /// As [`State::restore`].
+    /// Restores a snapshot, like [`State::restore`].
     ///
     /// # Errors
     /// The bytes are not a valid snapshot of this state.
     fn restore(&mut self, snapshot: Bytes) -> Result<(), String>;
 
-    /// As [`State::checksum`].
+    /// A checksum of the state, like [`State::checksum`].
     fn checksum(&self) -> Option<u64> {
         None
     }

@@ -23,7 +23,7 @@ pub enum Why {
         name: String,
         /// The holder, which may be this member. For a shared lock, the first holder.
         by: String,
-        /// Its token.
+        /// The holder's token.
         token: Token,
         /// How long its lease lasts without renewal.
         lease: Duration,
@@ -57,16 +57,20 @@ impl fmt::Display for Why {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Why::Fleet(view) => view.fmt(f),
-            Why::Regrouping => f.write_str("a member has come or gone, and the others are regrouping"),
+            Why::Regrouping => f.write_str("a member has joined or left, and the others are regrouping"),
             Why::Held { name, by, token, lease, .. } => write!(
                 f,
                 "{by} holds '{name}' under token {token}, until it hands over or fails to renew its lease of {lease:?}"
             ),
             Why::Lapsing { name, by: Some(by), left } => {
-                write!(f, "{by} held '{name}' and is gone: its lease is over in {} ms", left.as_millis())
+                write!(f, "{by} held '{name}' and is gone: its lease expires in {} ms", left.as_millis())
             }
             Why::Lapsing { name, by: None, left } => {
-                write!(f, "the fleet has just begun: any earlier lease of '{name}' is over in {} ms", left.as_millis())
+                write!(
+                    f,
+                    "the fleet has just started: any earlier lease of '{name}' expires in {} ms",
+                    left.as_millis()
+                )
             }
             Why::Free { name, .. } => write!(f, "nobody holds '{name}'"),
             Why::Refused(refusal) => refusal.fmt(f),

@@ -25,7 +25,7 @@ pub enum Trouble {
     Moved {
         /// The host name.
         host: String,
-        /// Where it listens.
+        /// The address at which this member listens.
         at: SocketAddr,
     },
     /// This member's state directory cannot be written.
@@ -37,7 +37,7 @@ pub enum Trouble {
     /// This read-only member cannot replicate from a voting member.
     #[non_exhaustive]
     Unfed {
-        /// That member.
+        /// The other member.
         member: String,
         /// Why not.
         reason: String,
@@ -59,9 +59,9 @@ pub enum Trouble {
     /// Another member's state directory belongs to a different fleet. Neither member accepts the other's state.
     #[non_exhaustive]
     Foreign {
-        /// That member.
+        /// The other member.
         member: String,
-        /// Its fleet.
+        /// The other member's fleet.
         theirs: ClusterId,
         /// This member's fleet, if it has a state.
         ours: Option<ClusterId>,
@@ -69,24 +69,24 @@ pub enum Trouble {
     /// A replicated state has stopped on this member, which has released its leases.
     #[non_exhaustive]
     Stopped {
-        /// Its name.
+        /// The state's name.
         state: String,
-        /// Why.
+        /// The reason.
         fault: StateFault,
     },
     /// This member's replica of a state, or just its snapshot encoding, has diverged from that of others.
     #[non_exhaustive]
     Differs {
-        /// Its name.
+        /// The state's name.
         state: String,
-        /// The others.
+        /// The members whose state differs.
         members: Vec<String>,
     },
     /// A typed state holds a value that serde cannot read back unchanged. It keeps working, and its commands are kept
     /// instead of a snapshot. It stops when they take 256 MiB.
     #[non_exhaustive]
     NoSnapshot {
-        /// Its name.
+        /// The state's name.
         state: String,
         /// What is wrong with the value.
         reason: String,
@@ -98,12 +98,12 @@ impl fmt::Display for Trouble {
         match self {
             Self::Unresolved { member, host, reason } => write!(f, "{member} is not found at '{host}' yet: {reason}"),
             Self::Moved { host, at } => {
-                write!(f, "this member listens at {at}, and '{host}' leads elsewhere: restart it")
+                write!(f, "this member listens at {at}, and '{host}' resolves to another address: restart it")
             }
             Self::Disk { reason } => {
                 write!(f, "the state_dir cannot be written, so changes need a majority of other disks: {reason}")
             }
-            Self::Unfed { member, reason } => write!(f, "{member} cannot be followed ({reason})"),
+            Self::Unfed { member, reason } => write!(f, "cannot replicate from {member} ({reason})"),
             Self::DiskHangs { file } => {
                 write!(f, "{}: the disk does not answer, so changes need a majority of other disks", file.display())
             }

@@ -136,7 +136,7 @@ impl Core {
                 true => self
                     .config
                     .emit(Level::Warn, &format!("{me} pauses '{election}': its lease was not renewed in time")),
-                false => self.config.emit(Level::Info, &format!("{me} goes on with '{election}'")),
+                false => self.config.emit(Level::Info, &format!("{me} resumes '{election}'")),
             }
             self.measure_leadership(election, !expired);
         }
@@ -214,7 +214,7 @@ impl Core {
             }
             _ => {
                 self.warn_rate_limited("unknown", |core| {
-                    format!("nobody can say whether a change was made; {}", core.shared.view())
+                    format!("the outcome of a change is unknown; {}", core.shared.view())
                 });
                 "unknown"
             }

@@ -108,8 +108,8 @@ fn setting(difference: &Difference) -> &'static str {
 /// Explains why writes are refused, and what to do.
 fn awaited(names: &[String]) -> String {
     format!(
-        "leases are granted, but nothing is kept yet: no state directory here remembers anything, and {} may remember \
-         more. Start what is missing; if it will not come, call go_on_without_majority",
+        "leases are granted, but writes are refused: the state directories here are empty, and {} may hold \
+         data. Start the missing members; if they are lost for good, call go_on_without_majority",
         names.join(", ")
     )
 }
@@ -215,7 +215,7 @@ mod tests {
         let mut view = View { members: vec!["n1".into(), "n2".into()], standing: Primary::Yes, ..View::default() };
         assert_eq!(view.to_string(), "here: n1, n2; they can act");
         view.awaited = vec!["n3".into()];
-        assert!(view.to_string().contains("n3 may remember more. Start"), "{view}");
+        assert!(view.to_string().contains("n3 may hold data. Start"), "{view}");
         view.standing = Primary::NoMajority { present: 1, needed: 2 };
         assert!(view.to_string().contains("2 members are needed, and 1 of them"), "{view}");
     }

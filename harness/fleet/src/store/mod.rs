@@ -209,7 +209,7 @@ impl Store {
             return Err(StoreError::Foreign { path: path.to_owned(), found, configured: cluster.to_owned() });
         }
         let ring = text(RING)?.map_or(Ok(0), |text| text.parse()).map_err(|_| {
-            let text = "no number: the member could enter a ring twice. Check the clock of this machine, and delete \
+            let text = "not a number: the member could reuse a ring id. Check the clock of this machine, and delete \
                 the file";
             StoreError::at(&path.join(RING))(io::Error::new(io::ErrorKind::InvalidData, text))
         })?;

@@ -72,7 +72,7 @@ impl Frame {
 }
 
 pub(crate) fn protocol_error() -> io::Error {
-    io::Error::other("what answers there is no member of a fleet, or one of a later release")
+    io::Error::other("the peer is not a fleet member, or runs a later release")
 }
 
 /// One direction of a connection.

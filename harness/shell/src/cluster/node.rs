@@ -10,17 +10,17 @@ use agents::process::{Places, descriptors};
 use clap::{Parser, ValueEnum};
 use harness_drive::control::{DEFAULT_SOCKET, socket_path};
 use harness_drive::desk::Desk;
-use harness_drive::guard::room::{self, Room};
-use harness_drive::guard::{Feeding, Guard, Record, Sbd, step_aside};
 use harness_drive::keys;
 use harness_drive::node::{
     Adapters, Beside, Clock, Disk, DiskError, DriveError, Inputs, Journal, Listener, OnReset, Rollback, Shelf,
-    TakeoverError, check_takeover, drive_guarded,
+    TakeoverError, check_takeover, drive_supervised,
 };
 use harness_drive::notify::Manager;
 use harness_drive::priority;
 use harness_drive::remote::{Key, KeyError};
 use harness_drive::ring::RingError;
+use harness_drive::supervisor::takeover::{self, TakeoverSocket};
+use harness_drive::supervisor::{Feeding, Record, Sbd, Supervision, step_aside};
 use harness_drive::transport::{Transport, check_addresses, random};
 use harness_node::timeline::{Kind, Line};
 use harness_node::{Node, NodeConfig, RECORDS, empty_cib};
@@ -385,21 +385,21 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
         },
     };
     let (started_by, takeover) = match arguments.guard {
-        Some(_) => (Some(other_process()?), Room::open(&arguments.state_dir)),
-        None => (None, Room::none(&arguments.state_dir)),
+        Some(_) => (Some(other_process()?), TakeoverSocket::open(&arguments.state_dir)),
+        None => (None, TakeoverSocket::none(&arguments.state_dir)),
     };
     Ok(runtime.block_on(async {
-        let mut guard = Guard::open(started_by, ports, record, Arc::new(launch_supervisor));
-        (guard.watchdog, guard.sbd) = (watchdog, sbd);
+        let mut supervision = Supervision::open(started_by, ports, record, Arc::new(launch_supervisor));
+        (supervision.watchdog, supervision.sbd) = (watchdog, sbd);
         let end = tokio::select! {
-            end = drive_guarded(node, adapters, &mut guard, beside) => end,
+            end = drive_supervised(node, adapters, &mut supervision, beside) => end,
             _caller = takeover.wanted() => {
-                guard.make_room().await;
+                supervision.make_room().await;
                 println!("another start of this node replaces it, and takes over its services");
                 return Ok(());
             }
         };
-        guard.close().await;
+        supervision.close().await;
         if end.is_ok() {
             book.borrow_mut().note(Level::Notice, "Corosync Cluster Engine exiting normally");
         }
@@ -448,7 +448,7 @@ fn inputs_folder(arguments: &Arguments) -> PathBuf {
 fn inputs(arguments: &Arguments) -> Option<Inputs> {
     let folder = inputs_folder(arguments);
     let opened = Inputs::open(&folder);
-    opened.inspect_err(|error| eprintln!("node: {}: {error}: inputs of decisions are not saved", folder.display())).ok()
+    opened.inspect_err(|error| eprintln!("node: {}: {error}: scheduler inputs are not saved", folder.display())).ok()
 }
 
 /// Returns a callback that logs events.
@@ -489,7 +489,7 @@ fn open_disk(path: &Path) -> Result<Disk, DiskError> {
         match Disk::open(path) {
             Err(DiskError::InUse(_)) if looks > 0 => {
                 looks -= 1;
-                if !asked && room::ask(path) {
+                if !asked && takeover::ask(path) {
                     // That process releases the lock only when it has ended.
                     (looks, asked) = (250, true);
                 }
@@ -568,7 +568,13 @@ fn supervise(arguments: &Arguments) -> Result<(), Problem> {
     let name = arguments.name.clone().or_else(|| nix::unistd::gethostname().ok()?.into_string().ok());
     let mut say = |text| log(&Line { time: Duration::ZERO, node: name.clone(), kind: Kind::Fault, text });
     let relaunch = |connection| other_role("returned", connection).spawn();
-    Ok(runtime.block_on(harness_drive::guard::supervise(other_process()?, &socket, places, &relaunch, &mut say))?)
+    Ok(runtime.block_on(harness_drive::supervisor::supervise(
+        other_process()?,
+        &socket,
+        places,
+        &relaunch,
+        &mut say,
+    ))?)
 }
 
 pub(super) fn listener(path: PathBuf) -> Result<Listener, Problem> {

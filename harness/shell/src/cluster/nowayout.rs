@@ -2,8 +2,8 @@
 //! process keeps feeding the watchdog until the next node takes it over or the machine shuts down.
 
 use crate::signals;
-use harness_drive::guard::room::{self, Room};
 use harness_drive::node::Clock;
+use harness_drive::supervisor::takeover::{self, TakeoverSocket};
 use harness_drive::watchdog::Watchdog;
 use std::io::{self, ErrorKind, Write};
 use std::os::fd::IntoRawFd;
@@ -22,7 +22,7 @@ pub(super) fn open(device: &Path, timeout: Duration, state: &Path) -> io::Result
     let launched = (device.to_owned(), state.to_owned());
     let launch = move || launch(&launched.0, timeout, &launched.1);
     let opened = match Watchdog::open(device, timeout) {
-        Err(error) if error.kind() == ErrorKind::ResourceBusy && room::ask(&place(state)) => {
+        Err(error) if error.kind() == ErrorKind::ResourceBusy && takeover::ask(&place(state)) => {
             Watchdog::open(device, timeout)
         }
         opened => opened,
@@ -58,7 +58,7 @@ pub(super) fn keep(device: &Path, timeout: Duration, state: &Path) -> io::Result
     signals::hold()?;
     let mut end = signals::ends(1)?;
     io::copy(&mut io::stdin(), &mut io::sink())?;
-    let takeover = Room::open(&place(state));
+    let takeover = TakeoverSocket::open(&place(state));
     let mut watchdog = match Watchdog::open(device, timeout) {
         // The next node was faster.
         Err(error) if error.kind() == ErrorKind::ResourceBusy => return Ok(()),

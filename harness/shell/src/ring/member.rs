@@ -9,11 +9,11 @@ use bytes::Bytes;
 use clap::Parser;
 use harness_drive::control::{Answer, Event, Question, Reply, Request, Server, socket_path};
 use harness_drive::desk::Desk;
+use harness_drive::event_loop::Attention;
 use harness_drive::ipc;
 use harness_drive::node::{DeviceSlot, Reader, Rereading, line_of};
 use harness_drive::priority;
 use harness_drive::ring::{RingDriver, RingError};
-use harness_drive::turn::Attention;
 use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::os::fd::AsFd;
@@ -251,7 +251,7 @@ pub(super) fn drive(frame: Frame) -> Result<End, Box<dyn std::error::Error>> {
         if let Some(read) = reloads.ended() {
             reload(read, &mut handler, &mut driver, &mut session);
             if let Err(error) = device.reconfigure(driver.now(), handler.config(), driver.member()) {
-                session.complain(&format!("the quorum device stays as it was: {error}"));
+                session.complain(&format!("the quorum device was not reconfigured: {error}"));
             }
         }
         std::mem::take(&mut session.phases).into_iter().for_each(|(by, said)| driver.crypto_phase(by, said));

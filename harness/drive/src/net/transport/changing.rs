@@ -89,8 +89,8 @@ impl Transport {
 
 fn other_packets(config: &Config) -> RingError {
     RingError::Config(format!(
-        "with transport {}, the second link and encryption cannot come or go while the ring runs: stop all nodes, and \
-         start them with the new file",
+        "with transport {}, the second link and encryption cannot be added or removed while the ring runs: stop all \
+         nodes, and start them with the new file",
         config.totem.transport.name()
     ))
 }

@@ -36,7 +36,7 @@ pub fn host() -> Host {
     host_called(name)
 }
 
-/// The same under another name.
+/// This [`host`] under another name.
 pub fn host_called(name: impl Into<String>) -> Host {
     let mut host = Host::new(name, []);
     host.addresses = addresses().into_iter().map(|(_, address)| address).collect();
@@ -209,7 +209,7 @@ impl Transport {
         Self::open_shared(config, false)
     }
 
-    /// The same, if another process may keep the ports open until this one has them.
+    /// Opens the sockets, although another process may keep the ports open until this one has them.
     ///
     /// # Errors
     /// As [`open`](Transport::open).
@@ -292,7 +292,7 @@ impl Transport {
             None => Liveness::open(&own, self.held).map(|liveness| self.liveness = Some(liveness)),
         };
         if let Err(error) = offered {
-            self.note(format!("members that end are noticed later, because the system refuses TCP: {error}"));
+            self.note(format!("failed members are detected later, because TCP is unavailable: {error}"));
         }
     }
 
@@ -419,7 +419,7 @@ impl Transport {
             let moved = self.zones.moved(*link, sockets.own());
             let why = match sockets.broken() {
                 Some(error) => format!("it has failed: {error}"),
-                None if anew || moved.is_some() => "its interface is a new one".to_owned(),
+                None if anew || moved.is_some() => "its interface was recreated".to_owned(),
                 None if self.lost.contains(link) => "it was missing".to_owned(),
                 None => continue,
             };

@@ -19,7 +19,7 @@ const NAMED_USER: u16 = 2;
 const OWNING_GROUP: u16 = 4;
 const NAMED_GROUP: u16 = 8;
 
-/// Who may use a file or folder. The fields mean the same as in [`File`](super::files::File).
+/// Who may use a file or directory. The fields mean the same as in [`File`](super::files::File).
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Access {
     pub(crate) mode: u32,
@@ -40,14 +40,14 @@ pub(crate) struct AclEntry {
 impl Access {
     pub(super) fn of(path: &Path) -> io::Result<Access> {
         let (found, acl) = (fs::metadata(path)?, read_acl(path)?);
-        // A folder keeps its sticky and set-group-ID bits.
+        // A directory keeps its sticky and set-group-ID bits.
         let mode = mode_without(&acl, found.mode() & if found.is_dir() { 0o3777 } else { 0o777 });
         Ok(Access { mode, user: user_name(found.uid()), group: group_name(found.gid()), acl })
     }
 
-    /// Gives these permissions to a file or folder that only its owner can use so far.
+    /// Gives these permissions to a file or directory that only its owner can use so far.
     pub(super) fn apply(&self, file: &fs::File) -> io::Result<()> {
-        // It may have inherited the default ACL of its folder.
+        // It may have inherited the default ACL of its directory.
         match fremovexattr(file, ATTRIBUTE) {
             Ok(()) | Err(Errno::NODATA | Errno::NOTSUP) => {}
             Err(error) => return Err(error.into()),
@@ -61,12 +61,12 @@ impl Access {
             .map_err(|error| io::Error::other(format!("cannot set the ACL: {error}")))
     }
 
-    /// Whether some users cannot enter this folder.
+    /// Whether some users cannot enter this directory.
     pub(super) fn is_closed(&self) -> bool {
         self.mode & 0o001 == 0
     }
 
-    /// Whether this folder keeps out all users that `other` does. Its owner does not count.
+    /// Whether this directory keeps out all users that `other` does. Its owner does not count.
     pub(super) fn is_as_closed_as(&self, other: &Access) -> bool {
         let same_group = self.mode & 0o010 == 0 || self.group == other.group;
         self.mode & !other.mode & 0o011 == 0 && same_group && (self.acl.is_empty() || self.acl == other.acl)

@@ -22,7 +22,7 @@ pub(super) fn with_path(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
 }
 
-/// The permissions of the folders around a file, the innermost first.
+/// The permissions of the directories around a file, the innermost first.
 fn folders_around(path: &Path) -> io::Result<Vec<Access>> {
     std::path::absolute(path)?.ancestors().skip(1).map(Access::of).collect()
 }
@@ -35,20 +35,20 @@ fn folder_of(path: &Path) -> io::Result<&Path> {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct File {
-    /// What is in it.
+    /// The content.
     pub content: Content,
-    /// Its permissions. With an ACL, those that are safe without it: release 0.3.0 takes only these.
+    /// The permission bits. With an ACL, those that are safe without it: release 0.3.0 takes only these.
     pub mode: u32,
-    /// Its owner: the name, or the number if there is none.
+    /// The owner: the name, or the number if there is none.
     pub user: String,
-    /// Its group, likewise.
+    /// The group: the name, or the number if there is none.
     pub group: String,
-    /// Whether a folder around it is closed to other users. Then so is one that has to be made for it.
+    /// Whether a directory around it is closed to other users. Then so is one that has to be made for it.
     pub enclosed: bool,
     /// Its access ACL; empty if it has only a mode.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) acl: Vec<AclEntry>,
-    /// The folders around it, the innermost first. Release 0.3.0 sends none.
+    /// The directories around it, the innermost first. Release 0.3.0 sends none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) folders: Vec<Access>,
 }
@@ -81,7 +81,7 @@ impl File {
         let read = || {
             let found = fs::metadata(path)?;
             if !found.is_file() {
-                return Err(io::Error::other("not an ordinary file"));
+                return Err(io::Error::other("not a regular file"));
             }
             let mut content = Vec::new();
             if fs::File::open(path)?.take(MAX_FILE_SIZE + 1).read_to_end(&mut content)? as u64 > MAX_FILE_SIZE {
@@ -95,12 +95,12 @@ impl File {
         read().map_err(|error| with_path(path, &error))
     }
 
-    /// Whether not every user of its machine may read it.
+    /// Whether some users of its machine may not read the file.
     pub fn is_private(&self) -> bool {
         self.mode & 0o004 == 0 || self.enclosed
     }
 
-    /// Whether it has an ACL besides its mode.
+    /// Whether the file has an ACL besides its mode.
     pub fn has_acl(&self) -> bool {
         !self.acl.is_empty()
     }
@@ -110,7 +110,7 @@ impl File {
         File { mode: self.mode & 0o700, acl: Vec::new(), ..self }
     }
 
-    /// Writes a file of another machine, and makes missing folders. Returns a remark if it had to get fewer
+    /// Writes a file of another machine, and makes missing directories. Returns a remark if it had to get fewer
     /// permissions.
     pub(super) fn install(self, path: &Path) -> io::Result<Option<String>> {
         let exposed = self.make_folders(path).and_then(|()| self.is_exposed_at(path));
@@ -118,11 +118,11 @@ impl File {
             return self.write(path).map(|()| None);
         }
         let remark =
-            format!("only {} may read the copy: its folders are open to more users than the original's", self.user);
+            format!("only {} may read the copy: its directories are open to more users than the original's", self.user);
         self.for_owner().write(path).map(|()| Some(remark))
     }
 
-    /// Makes the missing folders around `path` with the permissions that they have around the original.
+    /// Makes the missing directories around `path` with the permissions that they have around the original.
     fn make_folders(&self, path: &Path) -> io::Result<()> {
         let folder = folder_of(path)?;
         let missing: Vec<_> = folder.ancestors().zip(&self.folders).take_while(|(path, _)| !path.exists()).collect();
@@ -131,11 +131,11 @@ impl File {
             let made = rustix::fs::open(path, OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())?;
             access.apply(&made.into()).inspect_err(|_| drop(fs::remove_dir(path)))?;
         }
-        // Release 0.3.0 does not describe the folders.
+        // Release 0.3.0 does not describe the directories.
         fs::DirBuilder::new().recursive(true).mode(if self.enclosed { 0o700 } else { 0o755 }).create(folder)
     }
 
-    /// Whether a folder keeps users from the original who could read it at `path`.
+    /// Whether a directory keeps users from the original who could read it at `path`.
     fn is_exposed_at(&self, path: &Path) -> io::Result<bool> {
         if !self.enclosed || (self.mode & 0o044 == 0 && !self.has_acl()) {
             return Ok(false);
@@ -152,7 +152,7 @@ impl File {
     pub(super) fn write(&self, path: &Path) -> io::Result<()> {
         let write = || {
             if fs::metadata(path).is_ok_and(|found| !found.is_file()) {
-                return Err(io::Error::other("not an ordinary file"));
+                return Err(io::Error::other("not a regular file"));
             }
             folder_of(path)?;
             let new = Replacement::new(path, 0o600)?;

@@ -13,9 +13,9 @@ type Check = Box<dyn Fn(&[u8]) -> Result<Reread, String> + Send>;
 
 /// The `corosync.conf` of a node that accepts pushes.
 pub struct ConfFile {
-    /// Its absolute path.
+    /// The file's absolute path.
     pub path: PathBuf,
-    /// Its content when the node started.
+    /// The file's content when the node started.
     pub text: Vec<u8>,
     /// Reads a text as a reload would if it were in the file.
     pub check: Check,

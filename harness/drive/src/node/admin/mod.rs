@@ -58,7 +58,7 @@ impl Driver<'_> {
             // It can write any file, so the permissions of the cluster's own user are not enough.
             _ if ask.caller.user.is_some_and(|user| user != "root") => "Permission denied: only root may do this",
             (_, Err(error)) => &error.to_string(),
-            (None, _) => "this node is part of another program, and has no corosync.conf of its own",
+            (None, _) => "this node is embedded in another program, and has no corosync.conf of its own",
             (Some(admin), Ok(request)) => {
                 let _ = admin.0.try_send(Input::Call(nodes, request, ask.reply));
                 return None;

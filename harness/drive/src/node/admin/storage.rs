@@ -71,7 +71,7 @@ impl Storage for FileStorage {
 pub struct Rollback(FileStorage);
 
 impl Rollback {
-    /// For the `corosync.conf` at this path.
+    /// The rollback of the `corosync.conf` at this path.
     pub fn of(conf: &Path) -> Rollback {
         Rollback(FileStorage::new(conf))
     }

@@ -25,7 +25,7 @@ use thiserror::Error;
 pub(super) const LAYOUT: u32 = 1;
 /// Its first entry.
 pub(super) const ABOUT: &str = "about.json";
-/// The folder of the state files.
+/// The directory of the state files.
 pub(super) const STATE: &str = "state/";
 /// Its last entry.
 pub(super) const SUMS: &str = "SHA256SUMS";

@@ -26,7 +26,7 @@ pub(crate) fn describe(directory: &Path, error: &io::Error) -> String {
         Some(Errno::ROFS) => "the kernel may have found errors (dmesg), so check the disk, then mount it writable",
         Some(Errno::IO | Errno::NXIO) => "the disk fails (dmesg), so replace it",
         Some(Errno::STALE) => "mount it again",
-        _ => "fix this, and the node tries again by itself",
+        _ => "fix this, and the node retries automatically",
     };
     format!("{}: {said}: {advice}", directory.display())
 }

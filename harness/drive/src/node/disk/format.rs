@@ -1,13 +1,14 @@
 //! The format of a state directory, and how to change it.
 //!
 //! - Format 1 (commit 4bdb6c3 and later): files side by side; `lock` is one of them.
-//! - Format 2 (after the cluster has confirmed its upgrade): the same files, but `lock` is a folder with the `lock`,
+//! - Format 2 (after the cluster has confirmed its upgrade): the same files, but `lock` is a directory with the `lock`,
 //!   the number of the `format`, and the `release` that chose it.
 //!
-//! A node that knows only format 1 takes every unknown file for one of the CIB, and ignores folders. So a directory of
-//! format 1 may get new folders, but no new files. Such a node opens `lock` as a file, so it refuses a directory of
-//! format 2. A single renaming changes one format into the other, and the locked file is the same before and after.
-//! Later formats keep the folder `lock`, so that every release from format 2 on can say which format it does not know.
+//! A node that knows only format 1 takes every unknown file for one of the CIB, and ignores directories. So a directory
+//! of format 1 may get new directories, but no new files. Such a node opens `lock` as a file, so it refuses a directory
+//! of format 2. A single renaming changes one format into the other, and the locked file is the same before and after.
+//! Later formats keep the directory `lock`, so that every release from format 2 on can say which format it does not
+//! know.
 
 use super::{DiskError, LOCK};
 use rustix::fs::{CWD, RenameFlags, renameat_with};
@@ -25,7 +26,7 @@ pub(super) const FORMAT: &str = "format";
 pub(super) const NEXT_FORMAT: &str = "format.new";
 /// Holds the release that chose the format.
 const RELEASE: &str = "release";
-/// The folder that is to replace `lock`.
+/// The directory that is to replace `lock`.
 const NEXT: &str = "lock.new";
 /// The same, if that name may be in use.
 const OTHER: &str = "lock.other";
@@ -109,7 +110,7 @@ impl Format {
 /// earlier releases.
 const STEPS: [fn(Format, &Path) -> io::Result<()>; 4] = [complete, replace, sync, |_, directory| tidy(directory)];
 
-/// Completes the new folder with the locked file, and makes it durable.
+/// Completes the new directory with the locked file, and makes it durable.
 fn complete(from: Format, directory: &Path) -> io::Result<()> {
     let number = from.place(directory, NEXT_FORMAT);
     let folder = number.parent().expect("it lies in a folder");
@@ -138,8 +139,8 @@ pub(super) fn exchange(one: &Path, other: &Path) -> io::Result<bool> {
     }
 }
 
-/// For file systems that cannot exchange two names: `lock` becomes a link to the folder, which old releases refuse as
-/// well.
+/// For file systems that cannot exchange two names: `lock` becomes a link to the directory, which old releases refuse
+/// as well.
 fn replace_by_link(directory: &Path) -> io::Result<()> {
     let link = directory.join(OTHER);
     remove(&link)?;
@@ -166,7 +167,7 @@ fn return_to_first(directory: &Path) -> io::Result<()> {
 /// Removes leftovers of a change of format. The directory must be locked.
 pub(super) fn tidy(directory: &Path) -> io::Result<()> {
     remove(&directory.join(OTHER))?;
-    // On file systems that cannot exchange names, `lock` is a link to this folder.
+    // On file systems that cannot exchange names, `lock` is a link to this directory.
     if directory.join(LOCK).is_symlink() { Ok(()) } else { remove(&directory.join(NEXT)) }
 }
 
@@ -184,7 +185,7 @@ pub(super) fn write(path: &Path, text: &str) -> io::Result<()> {
     file.sync_all()
 }
 
-/// Removes a file, a link or a folder, if it is there.
+/// Removes a file, a link or a directory, if it is there.
 pub(super) fn remove(path: &Path) -> io::Result<()> {
     let removed = match fs::symlink_metadata(path) {
         Ok(found) if found.is_dir() => fs::remove_dir_all(path),

@@ -1,5 +1,5 @@
-//! A current copy of the configuration in the folder where Pacemaker keeps `cib.xml`, for programs that read that file
-//! or put a saved one back.
+//! A current copy of the configuration in the directory where Pacemaker keeps `cib.xml`, for programs that read that
+//! file or put a saved one back.
 //!
 //! The state directory has a note with the digest of the copy. A file with another digest was put there by somebody
 //! else, and becomes the node's configuration at its next start. A thread of its own writes the copy, so no change
@@ -24,9 +24,9 @@ use std::time::Duration;
 const NOTES: &str = "mirror";
 /// The digest of the copy. While the copy is replaced: the old and the new one, a line each.
 const NOTE: &str = "sha256";
-/// The path of the folder, while the state depends on the copy there: see [`super::Disk::require_mirror`].
+/// The path of the directory, while the state depends on the copy there: see [`super::Disk::require_mirror`].
 const REQUIRED: &str = "required";
-/// The configuration that the node had before it took one from the folder.
+/// The configuration that the node had before it took one from the directory.
 const REPLACED: &str = "replaced.xml";
 /// The least time between two copies, so that a burst of changes has the disk to itself.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -44,8 +44,8 @@ pub(super) struct Mirror {
 }
 
 impl Mirror {
-    /// Takes a configuration that was put into the folder, and starts to copy. `log` gets what an administrator should
-    /// know.
+    /// Takes a configuration that was put into the directory, and starts to copy. `log` gets what an administrator
+    /// should know.
     pub(super) fn start(paths: Paths, is_required: bool, log: impl Fn(&str) + Send + 'static) -> io::Result<Mirror> {
         let file = paths.folder.join(FILE).display().to_string();
         let log = move |text: &str| log(&format!("{file}: {text}"));
@@ -78,7 +78,7 @@ impl Drop for Mirror {
     }
 }
 
-/// The state directory, and the folder of the copy.
+/// The state directory, and the directory of the copy.
 pub(super) struct Paths {
     pub(super) state: PathBuf,
     pub(super) folder: PathBuf,
@@ -134,7 +134,7 @@ impl Paths {
         self.folder.join(SIGNATURE).exists()
     }
 
-    /// Reads what is needed to choose between the node's own file and one that was found in the folder.
+    /// Reads what is needed to choose between the node's own file and one that was found in the directory.
     pub(super) fn candidates(&self, found: Vec<u8>) -> io::Result<Candidates> {
         let (own, note) = (content(&self.state.join(FILE))?, content(&self.state.join(NOTES).join(NOTE))?);
         let has_written = note.map(|note| String::from_utf8_lossy(&note).contains(&digest(&found)));
@@ -146,7 +146,7 @@ impl Paths {
         put(&self.state.join(NOTES), NOTE, lines.concat().as_bytes())
     }
 
-    /// Makes a file that somebody has put into the folder the node's configuration. Returns whether there was one.
+    /// Makes a file that somebody has put into the directory the node's configuration. Returns whether there was one.
     fn take(&self) -> io::Result<bool> {
         let Some(found) = content(&self.folder.join(FILE))? else { return Ok(false) };
         let candidates = self.candidates(found)?;
@@ -178,7 +178,7 @@ impl Paths {
             put(&self.folder, &kept, old)?;
             log(&format!("this node did not write the file; it is kept beside it as {kept}"));
         } else if !old.is_empty() && old != new {
-            // The current copy matters more, and reports what is wrong with the folder.
+            // The current copy matters more, and reports what is wrong with the directory.
             let _ = self.archive();
         }
         // Both digests first: after a crash, neither file may be mistaken for a restore and replace a newer CIB.
@@ -223,7 +223,7 @@ pub(super) fn content(path: &Path) -> io::Result<Option<Vec<u8>>> {
     }
 }
 
-/// Replaces a file at once and durably. Only the owner of its folder can read it.
+/// Replaces a file at once and durably. Only the owner of its directory can read it.
 pub(super) fn put(folder: &Path, name: &str, content: &[u8]) -> io::Result<()> {
     folder.parent().map_or(Ok(()), fs::create_dir_all)?;
     fs::DirBuilder::new().recursive(true).mode(0o750).create(folder)?;

@@ -60,7 +60,7 @@ pub enum DiskError {
     Newer {
         /// The directory.
         path: PathBuf,
-        /// Its format.
+        /// The directory's format.
         format: u32,
         /// The release that wrote it, if known.
         release: Option<String>,
@@ -213,7 +213,7 @@ impl Disk {
         &self.path
     }
 
-    /// The number of its format.
+    /// The number of the directory's format.
     pub fn format(&self) -> u32 {
         self.format.0
     }

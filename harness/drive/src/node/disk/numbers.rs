@@ -1,9 +1,9 @@
 //! Files with one number each, which a node can write on a full disk.
 //!
 //! A node may enter a new ring only when its number is durable, so a full disk must not keep it from writing that.
-//! Therefore each of these files has a second one in the folder `spare`. A new number is written over the old content
-//! of that one, in the block that it has already, and then the two change their names at once. After a crash at any
-//! moment the file has the old number or the new one.
+//! Therefore each of these files has a second one in the directory `spare`. A new number is written over the old
+//! content of that one, in the block that it has already, and then the two change their names at once. After a crash at
+//! any moment the file has the old number or the new one.
 
 use super::{INCARNATION_FILE, format, write_over};
 use std::fs::{self, File};
@@ -11,7 +11,7 @@ use std::io::{self, ErrorKind};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
-/// The folder of the second files. Nodes of all releases ignore folders.
+/// The directory of the second files. Nodes of all releases ignore directories.
 const SPARE: &str = "spare";
 /// The names of the files.
 const NUMBERS: [&str; 3] = ["ringid", "ev_tracking", INCARNATION_FILE];

@@ -1,8 +1,8 @@
 //! Replaces the files of a state directory with those of a backup.
 //!
-//! The archive is unpacked into a folder of the directory and checked before anything changes. Then its files are put
+//! The archive is unpacked into a subdirectory and checked before anything changes. Then its files are put
 //! in place one by one, in such an order that after every step a node of any release finds the old or the new
-//! configuration. A second folder keeps the previous files until everything is done; they are put back if something
+//! configuration. A second directory keeps the previous files until everything is done; they are put back if something
 //! fails.
 
 use super::backup::{ABOUT, About, Digested, LAYOUT, STATE, SUMS, version};
@@ -16,9 +16,9 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use thiserror::Error;
 
-/// The folder of unpacked files.
+/// The directory of unpacked files.
 const UNPACKED: &str = "restore.new";
-/// The folder of previous files.
+/// The directory of previous files.
 const PREVIOUS: &str = "restore.previous";
 /// The largest size of the description and of the digests.
 const TEXT: u64 = 4 << 20;
@@ -37,10 +37,10 @@ pub enum RestoreError {
     /// The archive cannot be read to its end.
     #[error("the backup cannot be read: {0}")]
     Read(#[source] io::Error),
-    /// It was not made by `metronome backup`, or is damaged.
+    /// The archive was not made by `metronome backup`, or is damaged.
     #[error("this is not a valid backup of a node: {0}")]
     Unsound(String),
-    /// It holds a format that this program does not know.
+    /// The backup holds a format that this program does not know.
     #[error(
         "the backup holds a state directory of format {format}, written by {release}, and this program ({}) reads \
          formats up to {NEWEST}: restore it with that release or a later one",
@@ -161,7 +161,7 @@ fn unpack(archive: impl Read, into: &Path, failed: impl Fn(io::Error) -> Restore
             return unsound(format!("it begins with {name:?} instead of {ABOUT}"));
         }
         if listed.is_some() || sums.contains_key(&name) {
-            return unsound(format!("{name:?} is at the wrong place"));
+            return unsound(format!("{name:?} is out of order"));
         }
         let size = entry.size();
         let mut content = Digested::new(entry);
@@ -182,7 +182,7 @@ fn unpack(archive: impl Read, into: &Path, failed: impl Fn(io::Error) -> Restore
         }
         let (read, sum) = content.finish();
         if read != size {
-            return unsound(format!("it ends within {name:?}"));
+            return unsound(format!("it is truncated in {name:?}"));
         }
         sums.insert(name, sum);
     }
@@ -323,7 +323,7 @@ fn files(directory: &Path) -> io::Result<BTreeSet<String>> {
     Ok(files)
 }
 
-/// Links the present files into a folder.
+/// Links the present files into a directory.
 fn keep(directory: &Path, present: &BTreeSet<String>) -> io::Result<()> {
     let previous = directory.join(PREVIOUS);
     remove(&previous)?;

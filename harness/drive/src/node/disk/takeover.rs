@@ -30,12 +30,12 @@ pub enum TakeoverError {
     LongKey {
         /// The key file.
         path: String,
-        /// Its size in bytes.
+        /// The key's size in bytes.
         length: u64,
         /// The remote nodes, guests and bundles.
         resources: Vec<String>,
     },
-    /// It is invalid, or a file cannot be read or written.
+    /// The configuration is invalid, or a file cannot be read or written.
     #[error("Pacemaker's cib.xml cannot be taken over: {0}")]
     Io(#[from] io::Error),
 }
@@ -66,8 +66,8 @@ pub fn check_takeover(
 }
 
 impl Disk {
-    /// Takes over `cib.xml` in `folder`, if this node has no configuration yet, and Pacemaker has written that file in a
-    /// cluster of this name that has this node. Returns whether it did. Call it before [`Disk::mirror_in`].
+    /// Takes over `cib.xml` in `folder`, if this node has no configuration yet, and Pacemaker has written that file in
+    /// a cluster of this name that has this node. Returns whether it did. Call it before [`Disk::mirror_in`].
     ///
     /// # Errors
     /// See [`TakeoverError`].

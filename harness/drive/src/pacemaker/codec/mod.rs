@@ -66,7 +66,7 @@ impl Service {
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct View {
-    /// Its name, quorum and coordinator.
+    /// The node's name, quorum and coordinator.
     pub report: NodeReport,
     /// The names of all nodes.
     pub names: BTreeMap<u32, String>,
@@ -169,13 +169,13 @@ pub struct Session {
 }
 
 impl Session {
-    /// For the process `pid`, which has connected to `service`.
+    /// A session for the process `pid`, which has connected to `service`.
     pub fn new(service: Service, pid: u32) -> Session {
         let (framing, cib, fencer, outputs) = Default::default();
         Session { service, pid, is_forwarded: false, framing, cib, fencer, pending: None, events: 0, outputs }
     }
 
-    /// For a client on a remote host, whose messages have no frames [PP-18.6].
+    /// A session for a client on a remote host, whose messages have no frames [PP-18.6].
     pub fn forwarded(service: Service) -> Session {
         Session { is_forwarded: true, ..Session::new(service, 0) }
     }
