@@ -5,6 +5,7 @@ use std::path::Path;
 use cib_core::rules::{parse_boolean, parse_milliseconds};
 use cib_core::xml::Document;
 
+use super::error::{Result, fail};
 use super::session::Session;
 use super::shadow;
 use super::status::{injected, ptest};
@@ -36,112 +37,92 @@ impl EditedStatus {
 }
 
 /// The status to experiment with. At first it is that of the CIB.
-fn open(session: &mut Session) -> Option<&mut EditedStatus> {
-    if session.played.is_none() {
-        let cib = session.read_cib()?;
-        session.played = Some(EditedStatus { cib, origin: "live".to_owned(), changes: Vec::new() });
-    }
-    session.played.as_mut()
+fn open(session: &mut Session) -> Result<&mut EditedStatus> {
+    let played = match session.played.take() {
+        Some(played) => played,
+        None => EditedStatus { cib: session.read_cib()?, origin: "live".to_owned(), changes: Vec::new() },
+    };
+    Ok(session.played.insert(played))
 }
 
 /// Changes the status as the simulator does for these options.
-fn inject(session: &mut Session, words: &[&str], change: String) -> bool {
-    let Some(cib) = open(session).map(|played| played.cib.clone()) else { return false };
-    match injected(&cib, words) {
-        Ok(cib) => {
-            if let Some(played) = &mut session.played {
-                played.cib = cib;
-                played.changes.push(change);
-            }
-            true
-        }
-        Err(text) => session.fail(&text),
-    }
+fn inject(session: &mut Session, words: &[&str], change: String) -> Result {
+    let played = open(session)?;
+    played.cib = injected(&played.cib, words)?;
+    played.changes.push(change);
+    Ok(())
 }
 
 /// `load FILE|shadow:NAME|live`.
-pub(super) fn load(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn load(session: &mut Session, arguments: &[String]) -> Result {
     let origin = arguments[0].as_str();
-    let read = match origin.strip_prefix("shadow:") {
+    let cib = match origin.strip_prefix("shadow:") {
         _ if origin == "live" => session.store.read_live(),
         Some(name) => read_file(&shadow::file(name)),
         None => read_file(Path::new(origin)),
-    };
-    match read {
-        Ok(cib) => {
-            session.played = Some(EditedStatus { cib, origin: origin.to_owned(), changes: Vec::new() });
-            true
-        }
-        Err(text) => session.fail(&text),
-    }
+    }?;
+    session.played = Some(EditedStatus { cib, origin: origin.to_owned(), changes: Vec::new() });
+    Ok(())
 }
 
 /// `save [FILE|shadow:NAME]`: replaces the status in that CIB, or in the one that it was loaded from. A new file also
 /// gets the configuration.
-pub(super) fn save(session: &mut Session, arguments: &[String]) -> bool {
-    let Some(played) = open(session).cloned() else { return false };
+pub(super) fn save(session: &mut Session, arguments: &[String]) -> Result {
+    let played = open(session)?;
     if arguments.is_empty() && played.origin == "live" {
-        return session.fail("Expected a file: the live status cannot be written");
+        return fail("Expected a file: the live status cannot be written");
     }
     let target = arguments.first().unwrap_or(&played.origin);
     let path = target.strip_prefix("shadow:").map_or_else(|| target.into(), shadow::file);
     let mut cib = read_file(&path).unwrap_or_else(|_| played.cib.clone());
     played.put_into(&mut cib);
-    match write_file(&path, &cib) {
-        Ok(()) => true,
-        Err(text) => session.fail(&text),
-    }
+    Ok(write_file(&path, &cib)?)
 }
 
 /// `origin`.
-pub(super) fn origin(session: &mut Session, _arguments: &[String]) -> bool {
+pub(super) fn origin(session: &mut Session, _arguments: &[String]) -> Result {
     println!("{}", session.played.as_ref().map_or("live", |played| played.origin.as_str()));
-    true
+    Ok(())
 }
 
 /// `show [changed]`: nodes and resources, or the changes.
-pub(super) fn show(session: &mut Session, arguments: &[String]) -> bool {
-    let Some(played) = open(session).cloned() else { return false };
+pub(super) fn show(session: &mut Session, arguments: &[String]) -> Result {
+    let played = open(session)?;
     match arguments.first().map(String::as_str) {
         Some("changed") => played.changes.iter().for_each(|change| println!("{change}")),
-        Some(other) => return session.fail(&format!("Expected 'changed' (found {other})")),
-        None => match status_text(&played.cib) {
-            Ok(text) => print!("{text}"),
-            Err(text) => return session.fail(&text),
-        },
+        Some(other) => return fail(format!("Expected 'changed' (found {other})")),
+        None => print!("{}", status_text(&played.cib)?),
     }
-    true
+    Ok(())
 }
 
 /// `quorum BOOL`.
-pub(super) fn quorum(session: &mut Session, arguments: &[String]) -> bool {
-    let Some(value) = parse_boolean(&arguments[0]) else {
-        return session.fail(&format!("Not a boolean: {}", arguments[0]));
-    };
-    let Some(played) = open(session) else { return false };
+pub(super) fn quorum(session: &mut Session, arguments: &[String]) -> Result {
+    let value = parse_boolean(&arguments[0]).ok_or_else(|| format!("Not a boolean: {}", arguments[0]))?;
+    let played = open(session)?;
     let root = played.cib.root();
     played.cib.set_attr(root, "have-quorum", if value { "1" } else { "0" });
     played.changes.push(format!("quorum:{value}"));
-    true
+    Ok(())
 }
 
 /// `node NODE online|offline|unclean`.
-pub(super) fn node(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn node(session: &mut Session, arguments: &[String]) -> Result {
     let (name, state) = (arguments[0].as_str(), arguments[1].as_str());
     let option = match state {
         "online" => "--node-up",
         "offline" => "--node-down",
         "unclean" => "--node-fail",
-        _ => return session.fail("Expected one of online|offline|unclean"),
+        _ => return fail("Expected one of online|offline|unclean"),
     };
     inject(session, &[option, name], format!("node:{name}:{state}"))
 }
 
 /// `ticket TICKET grant|revoke|activate|standby`.
-pub(super) fn ticket(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn ticket(session: &mut Session, arguments: &[String]) -> Result {
     let (name, change) = (arguments[0].as_str(), arguments[1].as_str());
     if !["grant", "revoke", "activate", "standby"].contains(&change) {
-        return session.fail("Expected one of grant|revoke|activate|standby");
+        return fail("Expected one of grant|revoke|activate|standby");
     }
     inject(session, &[&format!("--ticket-{change}"), name], format!("ticket:{name}:{change}"))
 }
@@ -191,7 +172,7 @@ fn set_status(cib: &mut Document, node: &str, key: &str, status: i32) {
 
 /// `op OPERATION RESOURCE EXIT_CODE [STATUS] [NODE]`. The last three are told apart by their form, because the examples
 /// in crm(8) have them in another order.
-pub(super) fn op(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn op(session: &mut Session, arguments: &[String]) -> Result {
     let (operation, resource, mut words) = (&arguments[0], &arguments[1], super::configure::words(&arguments[2..]));
     let result = |word: &str| match word {
         "generic" => Some(1),
@@ -199,28 +180,30 @@ pub(super) fn op(session: &mut Session, arguments: &[String]) -> bool {
     };
     let Some(code) = words.iter().position(|word| result(word).is_some()).and_then(|at| result(words.remove(at)))
     else {
-        return session.fail(&format!("Expected a result: a number or one of {}", RESULTS.join(" ")));
+        return fail(format!("Expected a result: a number or one of {}", RESULTS.join(" ")));
     };
     let status = (-1..).zip(STATUSES).find(|(_, name)| words.contains(name)).map(|(status, _)| status);
-    let Some(cib) = open(session).map(|played| played.cib.clone()) else { return false };
-    let Some((task, interval)) = task_of(&cib, resource, operation) else {
-        return session.fail(&format!("{operation}: the interval must be a number of seconds"));
+    let cib = &open(session)?.cib;
+    let Some((task, interval)) = task_of(cib, resource, operation) else {
+        return fail(format!("{operation}: the interval must be a number of seconds"));
     };
     let node = words.iter().find(|word| !STATUSES.contains(word)).map(|&word| word.to_owned());
-    let places = cib_core::crmsh::Running::new(&cib).places(resource);
+    let places = cib_core::crmsh::Running::new(cib).places(resource);
     let Some(node) = node.or_else(|| places.first().map(|(node, _)| node.clone())) else {
-        return session.fail(&format!("{resource} runs nowhere: name a node"));
+        return fail(format!("{resource} runs nowhere: name a node"));
     };
     let key = format!("{resource}_{task}_{interval}");
     let injection = format!("{key}@{node}={code}");
-    let done = inject(session, &["--op-inject", &injection], format!("op:{injection}"));
-    if let (true, Some(status), Some(played)) = (done, status, &mut session.played) {
-        set_status(&mut played.cib, &node, &key, status);
+    inject(session, &["--op-inject", &injection], format!("op:{injection}"))?;
+    if let Some(status) = status {
+        set_status(&mut open(session)?.cib, &node, &key, status);
     }
-    done
+    Ok(())
 }
 
 /// `run`, `simulate`: show what the cluster would do.
-pub(super) fn simulate(session: &mut Session, arguments: &[String]) -> bool {
-    open(session).is_some() && session.open_copy().is_some() && ptest(session, arguments)
+pub(super) fn simulate(session: &mut Session, arguments: &[String]) -> Result {
+    open(session)?;
+    session.open_copy()?;
+    ptest(session, arguments)
 }

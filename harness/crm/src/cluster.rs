@@ -2,23 +2,11 @@
 //! nodes [SH-15.4].
 
 use super::corosync::nodes_of_file;
+use super::error::{Result, exit_ok, fail};
 use super::others::absent;
 use super::session::Session;
 use harness_shell::internal::Service;
 use harness_shell::setup::{self};
-
-/// Why a command of this level has failed.
-#[derive(Debug, thiserror::Error)]
-enum ClusterError {
-    #[error(transparent)]
-    Setup(#[from] harness_shell::internal::SetupError),
-    #[error("{option} needs a value")]
-    MissingValue { option: String },
-    #[error("{option} is not part of this program: `metronome setup --help` shows what is")]
-    UnknownOption { option: String },
-    #[error("-c NODE names one node of the cluster")]
-    NotOneNode,
-}
 
 /// The default name of a cluster.
 const UNNAMED: &str = "hacluster";
@@ -35,7 +23,7 @@ struct Words {
 }
 
 /// Reads the options. An option that does not exist here is an error that names it.
-fn read(arguments: &[String]) -> Result<Words, ClusterError> {
+fn read(arguments: &[String]) -> Result<Words, String> {
     let mut found = Words::default();
     let mut words = arguments.iter();
     while let Some(word) = words.next() {
@@ -43,12 +31,8 @@ fn read(arguments: &[String]) -> Result<Words, ClusterError> {
             Some((option, value)) if option.starts_with("--") => (option, Some(value.to_owned())),
             _ => (word.as_str(), None),
         };
-        let mut value = || {
-            joined
-                .clone()
-                .or_else(|| words.next().cloned())
-                .ok_or_else(|| ClusterError::MissingValue { option: option.to_owned() })
-        };
+        let mut value =
+            || joined.clone().or_else(|| words.next().cloned()).ok_or_else(|| format!("{option} needs a value"));
         match option {
             "-y" | "--yes" => found.yes = true,
             "-F" | "--force" => found.force = true,
@@ -60,7 +44,7 @@ fn read(arguments: &[String]) -> Result<Words, ClusterError> {
                 found.nodes.extend(value()?.split_whitespace().map(str::to_owned));
             }
             _ if option.starts_with('-') => {
-                return Err(ClusterError::UnknownOption { option: option.to_owned() });
+                return Err(format!("{option} is not part of this program: see `metronome setup --help`"));
             }
             _ => found.nodes.push(word.clone()),
         }
@@ -68,27 +52,21 @@ fn read(arguments: &[String]) -> Result<Words, ClusterError> {
     Ok(found)
 }
 
-fn run_setup(words: &[&str], machines: Vec<String>) -> bool {
+fn run_setup(words: &[&str], machines: Vec<String>) -> Result {
     let words: Vec<String> = words.iter().map(|word| (*word).to_owned()).chain(machines).collect();
-    setup::setup(&words) == std::process::ExitCode::SUCCESS
+    exit_ok(setup::setup(&words))
 }
 
 /// `init [-n NAME] [-i INTERFACE]... [-N NODE]...`: makes a cluster of this machine and the named ones.
-pub(super) fn init(session: &mut Session, arguments: &[String]) -> bool {
-    let words = match read(arguments) {
-        Ok(words) => words,
-        Err(text) => return session.fail(&text),
-    };
+pub(super) fn init(_session: &mut Session, arguments: &[String]) -> Result {
+    let words = read(arguments)?;
     let stages = ["ssh", "csync2", "corosync", "sbd", "cluster", "ocfs2", "vgfs", "admin", "qdevice"];
     if let Some(stage) = words.nodes.iter().find(|word| stages.contains(&word.as_str())) {
-        return session.fail(&format!(
+        return fail(format!(
             "there are no stages here, and so no '{stage}'. Without it, everything that is left is done"
         ));
     }
-    let own = match setup::this_machine(&words.interfaces) {
-        Ok(own) => own,
-        Err(text) => return session.fail(&text),
-    };
+    let own = setup::this_machine(&words.interfaces)?;
     let name = own.split('=').next().unwrap_or_default().to_owned();
     let others = words.nodes.iter().filter(|node| node.split('=').next() != Some(&name)).cloned();
     let machines = std::iter::once(own).chain(others).collect();
@@ -96,57 +74,49 @@ pub(super) fn init(session: &mut Session, arguments: &[String]) -> bool {
 }
 
 /// `join -c NODE [-i INTERFACE]...`: adds this machine to the cluster of that node.
-pub(super) fn join(session: &mut Session, arguments: &[String]) -> bool {
-    let joined = read(arguments).and_then(|words| {
-        let [host] = &words.nodes[..] else { return Err(ClusterError::NotOneNode) };
-        Ok(setup::join_host(host, &setup::this_machine(&words.interfaces)?)?)
-    });
-    joined.map_or_else(|text| session.fail(&text), |()| true)
+pub(super) fn join(_session: &mut Session, arguments: &[String]) -> Result {
+    let words = read(arguments)?;
+    let [host] = &words.nodes[..] else { return fail("name one node of the cluster with -c NODE") };
+    Ok(setup::join_host(host, &setup::this_machine(&words.interfaces)?)?)
 }
 
 /// `add NODE...`: adds machines to this cluster.
-pub(super) fn add(session: &mut Session, arguments: &[String]) -> bool {
-    match read(arguments) {
-        Ok(words) => run_setup(&["--add"], words.nodes),
-        Err(text) => session.fail(&text),
-    }
+pub(super) fn add(_session: &mut Session, arguments: &[String]) -> Result {
+    run_setup(&["--add"], read(arguments)?.nodes)
 }
 
 /// `remove NODE...`: removes machines from it, with everything that the cluster knows of them.
-pub(super) fn remove(session: &mut Session, arguments: &[String]) -> bool {
-    let words = match read(arguments) {
-        Ok(words) if words.nodes.is_empty() => return session.fail("which node?"),
-        Ok(words) => words,
-        Err(text) => return session.fail(&text),
-    };
+pub(super) fn remove(session: &mut Session, arguments: &[String]) -> Result {
+    let words = read(arguments)?;
+    if words.nodes.is_empty() {
+        return fail("name the nodes to remove");
+    }
     let question = format!("Removing {} from the cluster, are you sure", words.nodes.join(" "));
-    if !words.yes && !words.force && !session.ask(&question) {
-        return false;
+    if !words.yes && !words.force {
+        session.confirm(&question)?;
     }
     // Remote hosts and the arbiter leave nothing behind.
     let mut members = nodes_of_file(session);
     members.retain(|member| words.nodes.iter().any(|node| node.eq_ignore_ascii_case(member)));
-    run_setup(&["--remove"], words.nodes.clone())
-        && members.iter().all(|node| super::verbs::run(session, "node", "delete", std::slice::from_ref(node)))
+    run_setup(&["--remove"], words.nodes.clone())?;
+    members.iter().try_for_each(|node| super::verbs::run(session, "node", "delete", std::slice::from_ref(node)))
 }
 
 /// `test-fencing NODE`: switches a node off and on.
-pub(super) fn test_fencing(session: &mut Session, arguments: &[String]) -> bool {
-    let words = match read(arguments) {
-        Ok(words) => words,
-        Err(text) => return session.fail(&text),
-    };
-    let [node] = &words.nodes[..] else { return session.fail("name one node") };
+pub(super) fn test_fencing(session: &mut Session, arguments: &[String]) -> Result {
+    let words = read(arguments)?;
+    let [node] = &words.nodes[..] else { return fail("name one node") };
     if session.store.live().is_none() || session.store.shadow().is_some() {
-        return session.fail("this tests the running cluster, not a file or a shadow CIB");
+        return fail("this tests the running cluster, not a file or a shadow CIB");
     }
-    let sure =
-        words.yes || words.force || session.ask(&format!("This really switches {node} off and on, are you sure"));
-    sure && harness_shell::internal::test_fencing(node).map_or_else(|error| session.fail(&error), |()| true)
+    if !words.yes && !words.force {
+        session.confirm(&format!("This really switches {node} off and on, are you sure"))?;
+    }
+    Ok(harness_shell::internal::test_fencing(node)?)
 }
 
 /// `start`, `stop`, `restart`, `enable` and `disable`, here or on the named nodes.
-pub(super) fn services(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn services(session: &mut Session, arguments: &[String]) -> Result {
     let (service, done) = match session.command {
         "start" => (Service::Start, "started"),
         "stop" => (Service::Stop, "stopped"),
@@ -159,28 +129,28 @@ pub(super) fn services(session: &mut Session, arguments: &[String]) -> bool {
     if arguments.iter().any(|word| word == "--all") {
         nodes = nodes_of_file(session);
         if nodes.is_empty() {
-            return session.fail("corosync.conf lists no nodes: name them instead of --all");
+            return fail("corosync.conf lists no nodes: name them instead of --all");
         }
     } else if let Some(option) = arguments.iter().find(|word| word.starts_with('-')) {
-        return absent(session, &format!("{option} has no meaning here"));
+        return absent(&format!("{option} has no meaning here"));
     } else if nodes.is_empty() {
         nodes.push(here.clone());
     }
-    let mut all = true;
+    let mut result = Ok(());
     for node in nodes {
         match service.act((node != here).then_some(&node)) {
             Ok(()) => session.inform(&format!("Cluster services {done} on {node}")),
-            Err(text) => all = session.fail(&format!("{node}: {text}")),
+            Err(text) => result = session.report(fail(format!("{node}: {text}"))),
         }
     }
-    all
+    result
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn words(line: &str) -> Result<Words, ClusterError> {
+    fn words(line: &str) -> Result<Words, String> {
         read(&line.split(' ').map(str::to_owned).collect::<Vec<_>>())
     }
 
@@ -195,7 +165,7 @@ mod tests {
             ..Words::default()
         };
         assert_eq!(found, expected);
-        assert!(words("-s /dev/sda1").unwrap_err().to_string().starts_with("-s is not part"));
+        assert!(words("-s /dev/sda1").unwrap_err().starts_with("-s is not part"));
         assert!(words("-n").is_err());
     }
 }

@@ -4,6 +4,7 @@ pub(super) use cib_core::cib::settings::cluster_value as property;
 use cib_core::crmsh::{Checked, Keyword, Object, Strictness};
 use cib_core::xml::Document;
 
+use super::error::{Error, Result, ok_if};
 use super::session::Session;
 use harness_client::clock::local_now;
 use harness_client::ignores_majority;
@@ -32,64 +33,65 @@ pub(super) const IGNORED_QUORUM: &str = "no-quorum-policy=ignore with three or m
 
 impl Session {
     /// Commits the working copy. With `replace`, it overwrites changes of others since the copy was read.
-    pub(super) fn commit(&mut self, force: bool, replace: bool) -> bool {
+    pub(super) fn commit(&mut self, force: bool, replace: bool) -> Result {
         if !self.has_changes() {
             self.inform("apparently there is nothing to commit");
             self.inform("try changing something first");
-            return true;
+            return Ok(());
         }
         self.with_copy(|copy| copy.renew_options());
         let primitives = self.copy().objects().iter().any(|object| object.keyword == Keyword::Primitive);
         if primitives {
             let changed = self.copy().select(&["changed"]).objects;
-            if !self.verify(changed) {
-                if force || self.force() {
-                    self.inform("commit forced");
-                } else if !self.ask("Do you still want to commit") {
-                    return false;
-                }
+            if self.verify(changed).is_err() {
+                self.confirm_commit(force)?;
             }
         }
         if !replace {
             return self.write_copy();
         }
-        let (Some(origin), Some(now)) = (self.origin(), self.read_cib()) else { return false };
+        let (origin, now) = (self.origin()?, self.read_cib()?);
         let version =
             |cib: &Document| ["admin_epoch", "epoch"].map(|name| cib.attr(cib.root(), name).map(str::to_owned));
         if version(&origin) != version(&now) {
             self.warn("CIB changed in the meantime: won't touch it!");
-            if force || self.force() {
-                self.inform("commit forced");
-            } else if !self.ask("Do you still want to commit") {
-                return false;
-            }
+            self.confirm_commit(force)?;
         }
         self.write_over(&now)
     }
 
+    /// Asks whether to commit despite a problem, unless the commit is forced.
+    fn confirm_commit(&mut self, force: bool) -> Result {
+        if !force && !self.force() {
+            return self.confirm("Do you still want to commit");
+        }
+        self.inform("commit forced");
+        Ok(())
+    }
+
     /// Writes the changes of the working copy without a check. Changes of others in the meantime stay [SH-10].
-    pub(super) fn write_copy(&mut self) -> bool {
-        let Some(origin) = self.origin() else { return false };
+    pub(super) fn write_copy(&mut self) -> Result {
+        let origin = self.origin()?;
         self.write_over(&origin)
     }
 
     /// Writes the differences between `before` and the working copy.
-    fn write_over(&mut self, before: &Document) -> bool {
+    fn write_over(&mut self, before: &Document) -> Result {
         let mut after = before.clone();
         self.copy().commit(&mut after);
         if let Err(text) = self.store.change(before, &mut after) {
-            eprintln!("{text}");
-            self.error("could not patch cib (rc=78)");
-            return false;
+            self.print_error(Error::Tool(text.to_string()));
+            return Err(Error::general("could not patch cib (rc=78)"));
         }
         if ignores_majority(&after) && !ignores_majority(before) {
             self.warn(IGNORED_QUORUM);
         }
-        self.refresh_copy().is_some() && (!self.options.is_true("core.wait") || super::live::wait(self))
+        self.refresh_copy()?;
+        super::live::wait_if_requested(self)
     }
 
-    /// Checks the structure of everything and the meaning of some objects. Returns whether the copy may be committed.
-    pub(super) fn verify(&mut self, objects: Vec<Object>) -> bool {
+    /// Checks the structure of everything and the meaning of some objects. Fails if the copy should not be committed.
+    pub(super) fn verify(&mut self, objects: Vec<Object>) -> Result {
         self.with_copy(|copy| copy.renew_options());
         let structure = self.verify_structure();
         let meaning = match self.options.get("core.check_frequency") {
@@ -102,7 +104,7 @@ impl Session {
                 self.with_copy(|copy| copy.check(&objects, strictness))
             }
         };
-        structure && meaning < Checked::Errors
+        ok_if(structure && meaning < Checked::Errors)
     }
 
     /// Checks the structure of the whole copy. Returns whether it is valid [SH-9.1].
@@ -134,7 +136,7 @@ impl Session {
             if (i == 0 || verdict == Verdict::Fine) && line.contains("warning:") {
                 self.warn(line);
             } else {
-                self.error(line);
+                self.print_error(Error::general(line));
             }
         }
         verdict == Verdict::Fine

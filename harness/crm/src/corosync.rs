@@ -9,6 +9,7 @@ use std::io::{BufRead, BufReader};
 use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
 
+use super::error::{Result, exit_ok, fail, ok_if};
 use super::others::absent;
 use super::session::Session;
 use harness_shell::internal::conf_text;
@@ -23,15 +24,9 @@ fn path() -> String {
     reading::variable(OTHER_FILE).unwrap_or_else(|| "/etc/corosync/corosync.conf".to_owned())
 }
 
-fn read(session: &mut Session) -> Option<String> {
+fn read() -> Result<String> {
     let path = path();
-    match reading::bytes(&path).and_then(|bytes| conf_text(&bytes)) {
-        Ok(text) => Some(text),
-        Err(error) => {
-            session.fail(&format!("{path}: {error}"));
-            None
-        }
-    }
+    Ok(reading::bytes(&path).and_then(|bytes| conf_text(&bytes)).map_err(|error| format!("{path}: {error}"))?)
 }
 
 /// A line of the file.
@@ -81,7 +76,7 @@ fn values<'t>(text: &'t str, key: &str) -> Vec<&'t str> {
 
 /// The names of all nodes in the file, or the first address of nodes without a name.
 pub(super) fn nodes_of_file(session: &mut Session) -> Vec<String> {
-    let text = read(session).unwrap_or_default();
+    let text = session.report(read()).unwrap_or_default();
     node_names(&text).into_iter().map(str::to_owned).collect()
 }
 
@@ -145,27 +140,26 @@ fn with_value(text: &str, key: &str, value: &str) -> String {
     lines.join("\n") + "\n"
 }
 
-pub(super) fn show(session: &mut Session, _arguments: &[String]) -> bool {
-    let text = read(session);
-    text.iter().for_each(|text| harness_tool::print(text));
-    text.is_some()
+pub(super) fn show(_session: &mut Session, _arguments: &[String]) -> Result {
+    harness_tool::print(&read()?);
+    Ok(())
 }
 
-pub(super) fn get(session: &mut Session, arguments: &[String]) -> bool {
-    let Some(text) = read(session) else { return false };
+pub(super) fn get(_session: &mut Session, arguments: &[String]) -> Result {
+    let text = read()?;
     values(&text, &arguments[0]).iter().for_each(|value| println!("{value}"));
-    true
+    Ok(())
 }
 
-pub(super) fn set(session: &mut Session, arguments: &[String]) -> bool {
-    let [key, value] = arguments else { return false };
+pub(super) fn set(_session: &mut Session, arguments: &[String]) -> Result {
+    let (key, value) = (&arguments[0], &arguments[1]);
     if key.split('.').any(|part| part.is_empty() || part.contains(['{', '}', ':', '#', ' ']))
         || value.contains(['\n', '{', '}'])
     {
-        return session.fail(&format!("'{key}: {value}' cannot stand in corosync.conf"));
+        return fail(format!("'{key}: {value}' cannot stand in corosync.conf"));
     }
-    let Some(text) = read(session) else { return false };
-    write(session, &with_value(&text, key, value))
+    let text = read()?;
+    write(&with_value(&text, key, value))
 }
 
 /// The bytes of a text. Lines that have not changed keep those of the `old` file, whose comments may be in any code
@@ -182,94 +176,85 @@ fn with_old_bytes(text: &str, old: &[u8]) -> Vec<u8> {
     bytes
 }
 
-fn write(session: &mut Session, text: &str) -> bool {
+fn write(text: &str) -> Result {
     let path = path();
     let text = with_old_bytes(text, &std::fs::read(&path).unwrap_or_default());
-    match harness_tool::file::write(&path, text) {
-        Ok(()) => true,
-        Err(error) => session.fail(&format!("{path}: {error}")),
-    }
+    Ok(harness_tool::file::write(&path, text).map_err(|error| format!("{path}: {error}"))?)
 }
 
-pub(super) fn edit(session: &mut Session, _arguments: &[String]) -> bool {
-    let Some(text) = read(session) else { return false };
-    match super::load::in_editor(session, &text, ".conf") {
-        Some(edited) => edited == text || write(session, &edited),
-        None => false,
-    }
+pub(super) fn edit(session: &mut Session, _arguments: &[String]) -> Result {
+    let text = read()?;
+    let edited = super::load::in_editor(session, &text, ".conf")?;
+    if edited == text { Ok(()) } else { write(&edited) }
 }
 
-pub(super) fn log(session: &mut Session, _arguments: &[String]) -> bool {
-    let Some(text) = read(session) else { return false };
+pub(super) fn log(_session: &mut Session, _arguments: &[String]) -> Result {
+    let text = read()?;
     let Some(path) = values(&text, "logging.logfile").first().map(|path| (*path).to_owned()) else {
-        return session
-            .fail("corosync.conf names no logfile: the node's log is that of its service, as `journalctl` shows it");
+        return fail("corosync.conf names no logfile: the node's log is that of its service, as `journalctl` shows it");
     };
-    let file = match std::fs::File::open(&path) {
-        Ok(file) => file,
-        Err(error) => return session.fail(&format!("{path}: {error}")),
-    };
+    let file = std::fs::File::open(&path).map_err(|error| format!("{path}: {error}"))?;
     for line in BufReader::new(file).split(b'\n').map_while(Result::ok) {
         println!("{}", String::from_utf8_lossy(&line));
     }
-    true
+    Ok(())
 }
 
-fn cfgtool(option: &str) -> bool {
-    corosync_cfgtool(&[option.to_owned()]) == ExitCode::SUCCESS
+fn cfgtool(option: &str) -> Result {
+    exit_ok(corosync_cfgtool(&[option.to_owned()]))
 }
 
-pub(super) fn reload(_session: &mut Session, _arguments: &[String]) -> bool {
+pub(super) fn reload(_session: &mut Session, _arguments: &[String]) -> Result {
     cfgtool("-R")
 }
 
 /// `status [ring|quorum|qdevice|qnetd]`.
-pub(super) fn status(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn status(_session: &mut Session, arguments: &[String]) -> Result {
     match arguments.first().map(String::as_str) {
         None | Some("ring") => cfgtool("-s"),
         // Exit code 2 tells scripts that there is no quorum. The command itself has succeeded.
-        Some("quorum") => [0, 2].map(ExitCode::from).contains(&corosync_quorumtool(&["-s".to_owned()])),
-        Some("qdevice" | "qnetd") => absent(session, "`corosync-quorumtool` shows the votes of a quorum device"),
-        Some(other) => session.fail(&format!("Wrong type \"{other}\" to query status: ring, quorum, qdevice or qnetd")),
+        Some("quorum") => ok_if([0, 2].map(ExitCode::from).contains(&corosync_quorumtool(&["-s".to_owned()]))),
+        Some("qdevice" | "qnetd") => absent("`corosync-quorumtool` shows the votes of a quorum device"),
+        Some(other) => fail(format!("Wrong type \"{other}\" to query status: ring, quorum, qdevice or qnetd")),
     }
 }
 
 /// Answers `add-node` and `del-node`.
-pub(super) fn elsewhere(session: &mut Session, _arguments: &[String]) -> bool {
+pub(super) fn elsewhere(_session: &mut Session, _arguments: &[String]) -> Result {
     absent(
-        session,
         "`metronome setup --add` and `--remove` change the list of nodes, and so does `crm corosync edit` with `crm \
          corosync push`",
     )
 }
 
 /// `crm cluster status`.
-pub(super) fn cluster_status(session: &mut Session, _arguments: &[String]) -> bool {
-    let Some(live) = super::live::node(session) else { return super::others::no_cluster(session, &[]) };
+pub(super) fn cluster_status(session: &mut Session, _arguments: &[String]) -> Result {
+    let live = super::live::require_node(session)?;
     let runs = live.status().is_ok();
-    let name = reading::bytes(path()).and_then(|bytes| conf_text(&bytes)).ok();
+    let name = read().ok();
     let name = name.as_deref().and_then(|text| values(text, "totem.cluster_name").first().copied()).unwrap_or_default();
     println!("Name: {name}\n\nServices:");
     for service in ["corosync", "pacemaker"] {
         println!("{service:<16} {}", if runs { "active" } else { "inactive" });
     }
     println!();
-    runs && cfgtool("-s")
+    ok_if(runs)?;
+    cfgtool("-s")
 }
 
 /// `[SECONDS]`: waits until the node that runs here answers.
-pub(super) fn wait_for_startup(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn wait_for_startup(session: &mut Session, arguments: &[String]) -> Result {
     let seconds = arguments.first().map_or("10", String::as_str);
     let Ok(timeout) = seconds.parse().map(Duration::from_secs) else {
-        return session.fail(&format!("'{seconds}' is not a number of seconds"));
+        return fail(format!("'{seconds}' is not a number of seconds"));
     };
-    let Some(live) = super::live::node(session) else { return super::others::no_cluster(session, &[]) };
+    let live = super::live::require_node(session)?;
     let start = Instant::now();
     loop {
         match live.status() {
-            Ok(_) => return true,
+            Ok(_) => return Ok(()),
             Err(error) if start.elapsed() >= timeout => {
-                return session.fail(&format!("not within {seconds} s: {error}"));
+                return fail(format!("not within {seconds} s: {error}"));
             }
             Err(_) => std::thread::sleep(Duration::from_millis(250)),
         }
@@ -277,20 +262,17 @@ pub(super) fn wait_for_startup(session: &mut Session, arguments: &[String]) -> b
 }
 
 /// `run COMMAND`, which is for all nodes. It can reach only this machine.
-pub(super) fn run(session: &mut Session, arguments: &[String]) -> bool {
-    let listed = reading::bytes(path()).and_then(|bytes| conf_text(&bytes)).map_or(0, |text| node_names(&text).len());
+pub(super) fn run(session: &mut Session, arguments: &[String]) -> Result {
+    let listed = read().map_or(0, |text| node_names(&text).len());
     let known = session.store.read_live().map_or(0, |cib| super::node::nodes(&cib).len());
     if arguments.len() > 1 || listed.max(known) > 1 {
-        return absent(session, "it runs no commands on other nodes, and has run nothing; use `ssh` for each node");
+        return absent("it runs no commands on other nodes, and has run nothing; use `ssh` for each node");
     }
-    match Command::new("sh").arg("-c").arg(&arguments[0]).status() {
-        Ok(status) => status.success(),
-        Err(error) => session.fail(&error),
-    }
+    ok_if(Command::new("sh").arg("-c").arg(&arguments[0]).status()?.success())
 }
 
-pub(super) fn health(session: &mut Session, _arguments: &[String]) -> bool {
-    absent(session, "`crm status` shows nodes and failures, `crm verify` checks the configuration")
+pub(super) fn health(_session: &mut Session, _arguments: &[String]) -> Result {
+    absent("`crm status` shows nodes and failures, `crm verify` checks the configuration")
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! `resource failcount` [SH-12.2].
 
-use super::live::{cleanup, known_node, node, transient};
-use super::others::no_cluster;
+use super::error::{Error, Result, fail};
+use super::live::{cleanup, known_node, require_node, transient};
 use super::session::Session;
 use cib_core::cib::{INFINITY, parse_score};
 use cib_core::rules::parse_milliseconds;
@@ -10,26 +10,25 @@ use harness_drive::cluster::{Answer, AttributeRow, Request};
 use policy_core::scheduler::model::base_name;
 
 /// `RESOURCE set|delete|show NODE [VALUE] [OPERATION] [INTERVAL]`. A group or clone stands for its primitives.
-pub(super) fn failcount(session: &mut Session, arguments: &[String]) -> bool {
-    let [resource, verb, of, rest @ ..] = arguments else { return false };
+pub(super) fn failcount(session: &mut Session, arguments: &[String]) -> Result {
+    let (resource, verb, of, rest) = (&arguments[0], &arguments[1], &arguments[2], &arguments[3..]);
     let path = session.path().to_owned();
-    let Some(copy) = session.open_copy() else { return false };
-    if copy.find_resource(resource).is_none() {
+    if session.open_copy()?.find_resource(resource).is_none() {
         session.warn(&format!("{path}: Resource {resource} not exists in this cluster"));
-        return false;
+        return Err(Error::Silent);
     }
     if !matches!(verb.as_str(), "set" | "delete" | "show") {
-        return session.fail(&format!("{verb} is not valid command(should be one of ['set', 'delete', 'show'])"));
+        return fail(format!("{verb} is not valid command(should be one of ['set', 'delete', 'show'])"));
     }
-    let Some(of) = known_node(session, of) else { return false };
-    let Some(live) = node(session) else { return no_cluster(session, arguments) };
+    let of = known_node(session, of)?;
+    let live = require_node(session)?;
     if verb == "delete" {
         return cleanup(session, &[resource.clone(), of]);
     }
     let (cib, mut counts) = match (live.read(), live.ask(Request::Attributes { name: None, node: Some(of.clone()) })) {
         (Ok(cib), Ok(Answer::Attributes(rows))) => (cib, rows),
-        (Err(error), _) | (_, Err(error)) => return session.fail(&error),
-        _ => return false,
+        (Err(error), _) | (_, Err(error)) => return fail(error),
+        _ => return Err(Error::Silent),
     };
     let mut primitives: Vec<String> = instances(&cib, &arguments[..1]).into_iter().map(|one| one.id).collect();
     primitives.dedup();
@@ -37,12 +36,11 @@ pub(super) fn failcount(session: &mut Session, arguments: &[String]) -> bool {
         .retain(|row| row.value.is_some() && parts(row).is_some_and(|(id, ..)| primitives.iter().any(|own| own == id)));
     if verb == "show" {
         println!("scope=status  name=fail-count-{resource} value={}", total(&counts));
-        return true;
+        return Ok(());
     }
-    match to_set(&counts, &primitives, rest) {
-        Ok(names) => names.iter().all(|name| transient(session, arguments, &of, name, rest.first().cloned())),
-        Err(Usage(text)) => session.fail(&format!("{text}: failcount RSC set NODE VALUE [OPERATION] [INTERVAL]")),
-    }
+    let names = to_set(&counts, &primitives, rest)
+        .map_err(|Usage(text)| format!("{text}: failcount RSC set NODE VALUE [OPERATION] [INTERVAL]"))?;
+    names.iter().try_for_each(|name| transient(session, &of, name, rest.first().cloned()))
 }
 
 /// Primitive, operation and interval of an attribute that is a fail count.

@@ -1,7 +1,7 @@
 //! `node fence` [SH-13].
 
-use super::live::{known_node, node, transient};
-use super::others::no_cluster;
+use super::error::{Result, fail};
+use super::live::{known_node, require_node, transient};
 use super::session::Session;
 use cib_core::cib::settings::cluster_value;
 use cib_core::crmsh::Configuration;
@@ -19,44 +19,37 @@ const IDLE: Duration = Duration::from_secs(5);
 const POLL: Duration = Duration::from_millis(250);
 
 /// Fences a node, and waits for the result.
-pub(super) fn fence(session: &mut Session, arguments: &[String]) -> bool {
-    let Some(live) = node(session) else { return no_cluster(session, arguments) };
-    let Some(target) = known_node(session, &arguments[0]) else { return false };
-    request(session, &live, &target).unwrap_or_else(|error| session.fail(&error))
-}
-
-fn request(session: &mut Session, live: &NodeClient, target: &str) -> Result<bool, ClientError> {
+pub(super) fn fence(session: &mut Session, arguments: &[String]) -> Result {
+    let live = &require_node(session)?;
+    let target: &str = &known_node(session, &arguments[0])?;
     let cib = live.read()?;
     if cluster_value(&cib, "stonith-enabled").and_then(parse_boolean) == Some(false) {
-        return Ok(session.fail("fencing is disabled (stonith-enabled=false)"));
+        return fail("fencing is disabled (stonith-enabled=false)");
     }
     let question = format!(
         "Fencing {target} will shut down the node and migrate any resources that are running on it! \
          Do you want to fence {target}"
     );
-    if !session.ask(&question) {
-        return Ok(false);
-    }
+    session.confirm(&question)?;
     // The scheduler reads `terminate` only of cluster nodes.
     if Configuration::new(&cib).has_remote_node(target) {
         let action =
             cluster_value(&cib, "stonith-action").filter(|action| *action != "reboot").map_or("reboot", |_| "off");
-        return Ok(match live.ask(Request::Fence { target: target.to_owned(), action: action.to_owned() })? {
-            Answer::Fenced { ok: true, .. } => true,
-            _ => session.fail(&format!("{target} was not fenced: see `stonith_admin --history {target}`")),
-        });
+        return match live.ask(Request::Fence { target: target.to_owned(), action: action.to_owned() })? {
+            Answer::Fenced { ok: true, .. } => Ok(()),
+            _ => fail(format!("{target} was not fenced: see `stonith_admin --history {target}`")),
+        };
     }
     let earlier = fencing_history(live, Some(target))?;
-    if !transient(session, &[], target, "terminate", Some("true".to_owned())) {
-        return Ok(false);
-    }
+    transient(session, target, "terminate", Some("true".to_owned()))?;
     // A node cannot observe its own fencing.
-    Ok(live.name().is_none_or(|own| own == target)
-        || is_fenced(live, target, &earlier)?
-        || session.fail(&format!(
-            "{target} was not fenced: see `crm status`. The request stays until it is, or until \
+    if live.name().is_none_or(|own| own == target) || is_fenced(live, target, &earlier)? {
+        return Ok(());
+    }
+    fail(format!(
+        "{target} was not fenced: see `crm status`. The request stays until it is, or until \
              `crm node status-attr {target} delete terminate`"
-        )))
+    ))
 }
 
 /// Waits for a successful fencing that is not among the `earlier` ones, as long as the coordinator tries.

@@ -1,5 +1,6 @@
 //! Help for the commands: a line for each, and the syntax of those with a language of their own.
 
+use super::error::{Result, fail};
 use super::levels::{Child, Command, LEVELS, level};
 use super::session::Session;
 
@@ -346,12 +347,12 @@ pub(super) fn answer_option(words: &[String]) -> bool {
 }
 
 /// `help`: of this level, of a command in it or a level anywhere, of a command in a level.
-pub(super) fn help(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn help(session: &mut Session, arguments: &[String]) -> Result {
     let here = session.levels.last().copied().unwrap_or_default();
     let (place, topic) = match arguments {
         [] => {
             overview(here);
-            return true;
+            return Ok(());
         }
         [topic] => (here, topic.as_str()),
         [place, topic, ..] => (place.as_str(), topic.as_str()),
@@ -359,14 +360,14 @@ pub(super) fn help(session: &mut Session, arguments: &[String]) -> bool {
     let found = level(place).commands().find(|command| command.name == topic || command.aliases.contains(&topic));
     if let Some(command) = found.filter(|_| level(place).name == place) {
         explain(place, command);
-        return true;
+        return Ok(());
     }
     match LEVELS.iter().find(|level| level.name == topic && !topic.is_empty()) {
         Some(level) => {
             overview(level.name);
-            true
+            Ok(())
         }
-        None => session.fail(&format!("no help for {topic}")),
+        None => fail(format!("no help for {topic}")),
     }
 }
 

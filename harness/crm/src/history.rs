@@ -1,5 +1,6 @@
 //! Level `history`: past events, their causes, and whether the cluster has dealt with them [HC-3].
 
+use super::error::{Error, Result, fail};
 use super::session::Session;
 use super::{graph, status};
 use cib_core::crmsh::Configuration;
@@ -69,48 +70,37 @@ impl HistorySettings {
 }
 
 /// Takes the source from the command line: a report, or else the name of a saved session.
-pub(super) fn choose(shell: &mut Session, source: &str) {
+pub(super) fn choose(shell: &mut Session, source: &str) -> Result {
     shell.past = HistorySettings::of(Some(source.to_owned()));
     if !Path::new(source).exists() && cache().join("sessions").join(format!("{source}.json")).is_file() {
-        session(shell, &["load".to_owned(), source.to_owned()]);
+        session(shell, &["load".to_owned(), source.to_owned()])?;
     }
+    Ok(())
 }
 
 /// The history and its period. Reads it if necessary.
-fn open(session: &mut Session) -> Option<(History, Period)> {
+fn open(session: &mut Session) -> Result<(History, Period)> {
     let period = session.past.period();
-    // The history of a running cluster is read each time, because it grows.
-    if session.past.source.is_none() || session.past.read.is_none() {
-        let read = match &session.past.source {
-            Some(path) => read_report(path),
-            None => match super::live::node(session) {
-                Some(live) => gather(&live, period, &[]),
-                None => {
-                    session.fail("this needs a running cluster, or a report: crm -H REPORT history ...");
-                    return None;
-                }
-            },
-        };
-        match read {
-            Ok(history) => {
-                history.missing.iter().for_each(|missing| eprintln!("WARNING: {missing}"));
-                session.past.read = Some(history);
-            }
-            Err(error) => {
-                session.fail(&error);
-                return None;
-            }
+    let history = match (&session.past.source, &session.past.read) {
+        (Some(_), Some(history)) => return Ok((history.clone(), period)),
+        (Some(path), None) => read_report(path)?,
+        // The history of a running cluster is read each time, because it grows.
+        (None, _) => {
+            let live =
+                session.store.live().ok_or("this needs a running cluster, or a report: crm -H REPORT history ...")?;
+            gather(live, period, &[])?
         }
-    }
-    session.past.read.clone().map(|history| (history, period))
+    };
+    history.missing.iter().for_each(|missing| eprintln!("WARNING: {missing}"));
+    session.past.read = Some(history.clone());
+    Ok((history, period))
 }
 
 /// Prints entries, except for excluded ones.
-fn show<'e>(session: &mut Session, entries: impl Iterator<Item = &'e Entry>) -> bool {
+fn show<'e>(session: &mut Session, entries: impl Iterator<Item = &'e Entry>) {
     let exclude: Vec<Regex> = session.past.exclude.iter().filter_map(|one| history::regex(one).ok()).collect();
     let lines = entries.map(line).filter(|line| !exclude.iter().any(|one| one.is_match(line)));
     harness_tool::print(&lines.collect::<String>());
-    true
 }
 
 /// Whether an entry matters to an administrator who was away.
@@ -119,8 +109,8 @@ fn is_news(entry: &Entry) -> bool {
     entry.severity < Severity::Detail && !planned
 }
 
-pub(super) fn info(session: &mut Session, _arguments: &[String]) -> bool {
-    let Some((history, period)) = open(session) else { return false };
+pub(super) fn info(session: &mut Session, _arguments: &[String]) -> Result {
+    let (history, period) = open(session)?;
     let all = transitions(&history, period);
     let times: Vec<i64> = history.parts.iter().flat_map(|part| &part.entries).map(|entry| entry.time).collect();
     let time = |at: Option<i64>, else_at: Option<&i64>| at.or(else_at.copied()).map_or("--".to_owned(), day_and_time);
@@ -142,7 +132,7 @@ pub(super) fn info(session: &mut Session, _arguments: &[String]) -> bool {
     groups.iter().for_each(|(title, _, ids)| println!("{title}: {}", ids.join(" ")));
     println!("Transitions: {more}{shown}");
     println!("{}", outcome(&history, period, &all));
-    true
+    Ok(())
 }
 
 /// A line that says whether the cluster is idle.
@@ -190,7 +180,7 @@ fn recovered(history: &History, period: Period) -> String {
 }
 
 /// `latest`: waits until the cluster is idle, then describes the last decision that had an effect.
-pub(super) fn latest(session: &mut Session, _arguments: &[String]) -> bool {
+pub(super) fn latest(session: &mut Session, _arguments: &[String]) -> Result {
     let begin = Instant::now();
     let live = super::live::node(session).filter(|_| session.past.source.is_none());
     while live.as_ref().and_then(|live| live.status().ok()).is_some_and(|status| !status.idle)
@@ -198,17 +188,18 @@ pub(super) fn latest(session: &mut Session, _arguments: &[String]) -> bool {
     {
         std::thread::sleep(Duration::from_millis(500));
     }
-    let Some((history, period)) = open(session) else { return false };
+    let (history, period) = open(session)?;
     let all = transitions(&history, period);
     let Some(last) = all.iter().rposition(|one| !one.is_empty() && !one.tags.is_empty()).or(all.len().checked_sub(1))
     else {
-        return session.fail("nothing was decided in this period");
+        return fail("nothing was decided in this period");
     };
-    tell(session, &history, period, &all, last, is_news)
+    tell(session, &history, period, &all, last, is_news);
+    Ok(())
 }
 
-pub(super) fn events(session: &mut Session, _arguments: &[String]) -> bool {
-    let Some((history, period)) = open(session) else { return false };
+pub(super) fn events(session: &mut Session, _arguments: &[String]) -> Result {
+    let (history, period) = open(session)?;
     let all = transitions(&history, period);
     let detailed = session.past.detailed;
     let told = history.entries(period).into_iter().filter(|entry| detailed || is_news(entry));
@@ -216,7 +207,7 @@ pub(super) fn events(session: &mut Session, _arguments: &[String]) -> bool {
         told.filter_map(|entry| if detailed { Some(entry.clone()) } else { in_short(entry, &history, &all) }).collect();
     show(session, told.iter());
     println!("{}", outcome(&history, period, &all));
-    true
+    Ok(())
 }
 
 /// Shortens the text of a decision; `None` if the decision had no effect.
@@ -248,25 +239,26 @@ fn in_short(entry: &Entry, history: &History, all: &[Transition]) -> Option<Entr
     Some(short)
 }
 
-pub(super) fn log(session: &mut Session, arguments: &[String]) -> bool {
-    let Some((history, period)) = open(session) else { return false };
+pub(super) fn log(session: &mut Session, arguments: &[String]) -> Result {
+    let (history, period) = open(session)?;
     if let Some(unknown) = arguments.iter().find(|name| !history.parts.iter().any(|part| part.node == **name)) {
-        return session.fail(&format!("there is nothing from a node '{unknown}'"));
+        return fail(format!("there is nothing from a node '{unknown}'"));
     }
     let entries = history.entries(period).into_iter();
-    show(session, entries.filter(|entry| arguments.is_empty() || arguments.contains(&entry.node)))
+    show(session, entries.filter(|entry| arguments.is_empty() || arguments.contains(&entry.node)));
+    Ok(())
 }
 
 /// Matches whole names, which may be given as regular expressions.
-fn matcher(session: &mut Session, words: &[String]) -> Option<Regex> {
+fn matcher(words: &[String]) -> Result<Regex> {
     let all = words.iter().map(|word| format!("(?:{word})")).collect::<Vec<_>>().join("|");
     let regex = history::regex(&format!("^(?:{all})(?::[0-9]+)?$"));
-    regex.map_err(|_| session.fail(&format!("'{}' is neither a name nor a regular expression", words.join(" ")))).ok()
+    regex.or_else(|_| fail(format!("'{}' is neither a name nor a regular expression", words.join(" "))))
 }
 
-pub(super) fn node(session: &mut Session, arguments: &[String]) -> bool {
-    let Some(names) = matcher(session, arguments) else { return false };
-    let Some((history, period)) = open(session) else { return false };
+pub(super) fn node(session: &mut Session, arguments: &[String]) -> Result {
+    let names = matcher(arguments)?;
+    let (history, period) = open(session)?;
     let of_nodes = |entry: &&Entry| match entry.kind {
         Kind::Node | Kind::Fencing => entry.target.as_ref().is_some_and(|node| names.is_match(node)),
         Kind::Engine | Kind::Quorum | Kind::Coordinator | Kind::Ring => {
@@ -278,7 +270,8 @@ pub(super) fn node(session: &mut Session, arguments: &[String]) -> bool {
         }
         _ => false,
     };
-    show(session, history.entries(period).into_iter().filter(of_nodes))
+    show(session, history.entries(period).into_iter().filter(of_nodes));
+    Ok(())
 }
 
 /// Replaces groups and clones by their members.
@@ -297,9 +290,9 @@ fn members(history: &History, words: &[String]) -> Vec<String> {
     all
 }
 
-pub(super) fn resource(session: &mut Session, arguments: &[String]) -> bool {
-    let Some((history, period)) = open(session) else { return false };
-    let Some(ids) = matcher(session, &members(&history, arguments)) else { return false };
+pub(super) fn resource(session: &mut Session, arguments: &[String]) -> Result {
+    let (history, period) = open(session)?;
+    let ids = matcher(&members(&history, arguments))?;
     let detailed = session.past.detailed;
     let about = |entry: &&Entry| {
         let told = detailed || entry.severity < Severity::Detail;
@@ -309,19 +302,17 @@ pub(super) fn resource(session: &mut Session, arguments: &[String]) -> bool {
         });
         changed || (told && entry.resource.as_ref().is_some_and(|id| ids.is_match(id)))
     };
-    show(session, history.entries(period).into_iter().filter(about))
+    show(session, history.entries(period).into_iter().filter(about));
+    Ok(())
 }
 
 // --- transitions -----------------------------------------------------------------------------------------------------
 
 /// Finds a transition by the number of its file, an index (0 is the last, -1 the one before), a name, or part of a
 /// path.
-fn find(session: &mut Session, all: &[Transition], word: Option<&str>) -> Option<usize> {
+fn find(all: &[Transition], word: Option<&str>) -> Result<usize> {
     let Some(word) = word else {
-        return all.len().checked_sub(1).or_else(|| {
-            session.fail("nothing was decided in this period");
-            None
-        });
+        return Ok(all.len().checked_sub(1).ok_or("nothing was decided in this period")?);
     };
     let path = |one: &Transition| one.input.as_ref().map_or_else(|| one.name(), place);
     let names = |one: &Transition| {
@@ -344,19 +335,15 @@ fn find(session: &mut Session, all: &[Transition], word: Option<&str>) -> Option
         found.retain(plain);
     }
     match (index, &found[..]) {
-        (Some(index), _) => Some(index),
-        (None, []) => {
-            session.error(&format!("PE file {word} not found"));
-            None
-        }
-        (None, [one]) => Some(*one),
+        (Some(index), _) => Ok(index),
+        (None, []) => Err(Error::General(format!("PE file {word} not found"))),
+        (None, [one]) => Ok(*one),
         // If a node has several files with this name, the newest counts. If several nodes have one, the node has to be
         // named.
-        (None, [.., last]) if found.iter().all(|&at| all[at].node == all[*last].node) => Some(*last),
+        (None, [.., last]) if found.iter().all(|&at| all[at].node == all[*last].node) => Ok(*last),
         (None, _) => {
             let names: Vec<String> = found.iter().map(|&at| format!("{}/{}", all[at].node, all[at].name())).collect();
-            session.error(&format!("PE file {word} ambiguous: {}", names.join(", ")));
-            None
+            Err(Error::General(format!("PE file {word} ambiguous: {}", names.join(", "))))
         }
     }
 }
@@ -398,8 +385,8 @@ fn ended(one: &Transition) -> String {
     end.map_or_else(|| "--:--:--".to_owned(), time_of_day)
 }
 
-pub(super) fn transitions_shown(session: &mut Session, _arguments: &[String]) -> bool {
-    let Some((history, period)) = open(session) else { return false };
+pub(super) fn transitions_shown(session: &mut Session, _arguments: &[String]) -> Result {
+    let (history, period) = open(session)?;
     println!("{:<32}{:<16}{:<16}Tags", "Time", "Name", "Node");
     for one in transitions(&history, period) {
         let end = ended(&one);
@@ -407,13 +394,13 @@ pub(super) fn transitions_shown(session: &mut Session, _arguments: &[String]) ->
             format!("{} - {end}: {:<15} {:<15} {}", day_and_time(one.start), one.name(), one.node, one.tags.join(" "));
         println!("{}", text.trim_end());
     }
-    true
+    Ok(())
 }
 
-pub(super) fn peinputs(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn peinputs(session: &mut Session, arguments: &[String]) -> Result {
     let verbose = arguments.last().is_some_and(|word| word == "v");
     let words = &arguments[..arguments.len() - usize::from(verbose)];
-    let Some((history, period)) = open(session) else { return false };
+    let (history, period) = open(session)?;
     let all = transitions(&history, period);
     let mut wanted = Vec::new();
     for word in words {
@@ -423,8 +410,7 @@ pub(super) fn peinputs(session: &mut Session, arguments: &[String]) -> bool {
             let number = |one: &Transition| one.name().rsplit('-').next().and_then(|number| number.parse::<u32>().ok());
             wanted.extend((0..all.len()).filter(|&at| number(&all[at]).is_some_and(|n| (from..=to).contains(&n))));
         } else {
-            let Some(found) = find(session, &all, Some(word)) else { return false };
-            wanted.push(found);
+            wanted.push(find(&all, Some(word))?);
         }
     }
     if words.is_empty() {
@@ -434,12 +420,9 @@ pub(super) fn peinputs(session: &mut Session, arguments: &[String]) -> bool {
         wanted.into_iter().filter_map(|at| Some((&all[at], all[at].input.as_ref()?))).collect();
     if !verbose {
         for (_, input) in chosen {
-            match file_of(&history, input) {
-                Ok(path) => println!("{}", path.display()),
-                Err(error) => return session.fail(&error),
-            }
+            println!("{}", file_of(&history, input)?.display());
         }
-        return true;
+        return Ok(());
     }
     println!(
         "{:<10} {:<8} {:<9} {:<13} {:<10} {:<10} {:<11} Tags",
@@ -462,12 +445,12 @@ pub(super) fn peinputs(session: &mut Session, arguments: &[String]) -> bool {
         );
         println!("{}", text.trim_end());
     }
-    true
+    Ok(())
 }
 
 /// `transition [PE] [nograph] [v...] [scores] [actions] [utilization]`, and its commands `log`, `tags`, `save`,
 /// `showdot`.
-pub(super) fn transition(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn transition(session: &mut Session, arguments: &[String]) -> Result {
     let (command, words) = match arguments.first().map(String::as_str) {
         Some(command @ ("log" | "tags" | "save" | "showdot")) => (command, &arguments[1..]),
         _ => ("", arguments),
@@ -478,62 +461,49 @@ pub(super) fn transition(session: &mut Session, arguments: &[String]) -> bool {
     };
     let (options, names): (Vec<&String>, Vec<&String>) = words.iter().partition(is_option);
     if names.len() > 1 + usize::from(command == "save") {
-        return session.fail(&format!("Expected one transition, not '{}'", words.join(" ")));
+        return fail(format!("Expected one transition, not '{}'", words.join(" ")));
     }
-    let Some((history, period)) = open(session) else { return false };
+    let (history, period) = open(session)?;
     let all = transitions(&history, period);
-    let Some(at) = find(session, &all, names.first().map(|name| name.as_str())) else { return false };
+    let at = find(&all, names.first().map(|name| name.as_str()))?;
     let one = &all[at];
-    match command {
-        "log" => return show(session, during(&history, period, &all, at).into_iter()),
-        "tags" => {
-            println!("{}", one.tags.join(" "));
-            return true;
-        }
-        _ => {}
-    }
-    let Some(input) = &one.input else {
-        return session.fail(&format!("the input of {} was not kept: see pe-input-series-max", one.name()));
-    };
-    let text = match history.input(input) {
-        Ok(text) => text,
-        Err(error) => return session.fail(&error),
+    let input = || -> Result<_> {
+        let Some(input) = &one.input else {
+            return fail(format!("the input of {} was not kept: see pe-input-series-max", one.name()));
+        };
+        Ok((input, history.input(input)?))
     };
     match command {
+        "log" => show(session, during(&history, period, &all, at).into_iter()),
+        "tags" => println!("{}", one.tags.join(" ")),
+        "showdot" => harness_tool::print(&status::graph_of(&input()?.1)?),
         "save" => {
-            let name = names.get(1).map_or_else(|| input.name.clone(), |name| (*name).clone());
-            if name.contains('/') {
-                return session.fail(&format!("'{name}' is not a valid name for a shadow"));
-            }
-            let path = super::shadow::file(&name);
-            if path.exists() && !session.force() {
-                return session.fail(&format!("the shadow {name} is there already: name another one, or use crm -F"));
-            }
-            if let Err(error) = harness_tool::file::write_configuration(&path, text) {
-                return session.fail(&format!("{}: {error}", path.display()));
-            }
+            let (input, text) = input()?;
+            let name = names.get(1).copied().unwrap_or(&input.name);
+            save_shadow(name, text, session.force())?;
             session.inform(&format!("transition {} saved to shadow {name}", place(input)));
-            true
         }
-        "showdot" => match status::graph_of(&text) {
-            Ok(dot) => {
-                harness_tool::print(&dot);
-                true
-            }
-            Err(error) => session.fail(&error),
-        },
         _ => {
+            let (input, text) = input()?;
             session.inform(&format!("running ptest with {}", place(input)));
             let has = |word: &str| options.iter().any(|option| *option == word);
-            match status::played(&text, has("scores"), has("utilization"), has("actions")) {
-                Ok(text) => harness_tool::print(&text),
-                Err(error) => return session.fail(&error),
-            }
-            println!();
+            println!("{}", status::played(&text, has("scores"), has("utilization"), has("actions"))?);
             let detailed = session.past.detailed;
-            tell(session, &history, period, &all, at, |entry| detailed || entry.severity < Severity::Detail)
+            tell(session, &history, period, &all, at, |entry| detailed || entry.severity < Severity::Detail);
         }
     }
+    Ok(())
+}
+
+fn save_shadow(name: &str, text: String, force: bool) -> Result {
+    if name.contains('/') {
+        return fail(format!("'{name}' is not a valid name for a shadow"));
+    }
+    let path = super::shadow::file(name);
+    if path.exists() && !force {
+        return fail(format!("the shadow {name} is there already: name another one, or use crm -F"));
+    }
+    Ok(harness_tool::file::write_configuration(&path, text).map_err(|error| format!("{}: {error}", path.display()))?)
 }
 
 /// Describes a decision: its causes and result, and what happened in the meantime.
@@ -544,7 +514,7 @@ fn tell(
     all: &[Transition],
     at: usize,
     wanted: impl Fn(&Entry) -> bool,
-) -> bool {
+) {
     let one = &all[at];
     let end = ended(one);
     let mut text = format!("Transition {}:{} ({} - {end}):\n", one.node, one.name(), time_of_day(one.start));
@@ -568,138 +538,121 @@ fn tell(
     let told: Vec<Entry> = told.filter_map(short).collect();
     show(session, told.iter());
     println!("{}", outcome(history, period, all));
-    true
 }
 
 // --- states ----------------------------------------------------------------------------------------------------------
 
 /// The CIB that a word means: `live`, or the input of a transition.
-pub(super) fn state(session: &mut Session, word: &str) -> Option<Document> {
+pub(super) fn state(session: &mut Session, word: &str) -> Result<Document> {
     if word == "live" {
         return session.read_cib();
     }
     let (history, period) = open(session)?;
     let all = transitions(&history, period);
-    let at = find(session, &all, Some(word))?;
-    let Some(input) = &all[at].input else {
-        session.fail(&format!("the input of {} was not kept", all[at].name()));
-        return None;
-    };
-    let text = history.input(input).map_err(|error| session.fail(&error)).ok()?;
-    Document::parse_with(&text, &Limits::file()).map_err(|error| session.fail(&error)).ok()
+    let at = find(&all, Some(word))?;
+    let input = all[at].input.as_ref().ok_or_else(|| format!("the input of {} was not kept", all[at].name()))?;
+    Ok(Document::parse_with(&history.input(input)?, &Limits::file())?)
 }
 
-fn shown(session: &mut Session, word: &str, as_status: bool) -> Option<String> {
+fn shown(session: &mut Session, word: &str, as_status: bool) -> Result<String> {
     let cib = state(session, word)?;
-    if !as_status {
-        return Some(configuration_text(&cib));
-    }
-    status_text(&cib).map_err(|error| session.fail(&error)).ok()
+    Ok(if as_status { status_text(&cib)? } else { configuration_text(&cib) })
 }
 
-pub(super) fn show_state(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn show_state(session: &mut Session, arguments: &[String]) -> Result {
     let as_status = match arguments.get(1).map(String::as_str) {
         None => false,
         Some("status") => true,
-        Some(word) => return session.fail(&format!("Expected 'status' (was '{word}')")),
+        Some(word) => return fail(format!("Expected 'status' (was '{word}')")),
     };
-    let text = shown(session, &arguments[0], as_status);
-    text.iter().for_each(|text| harness_tool::print(text));
-    text.is_some()
+    harness_tool::print(&shown(session, &arguments[0], as_status)?);
+    Ok(())
 }
 
-pub(super) fn diff(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn diff(session: &mut Session, arguments: &[String]) -> Result {
     let word = |word: &str| arguments[2..].iter().any(|known| known == word);
-    let Some(before) = shown(session, &arguments[0], word("status")) else { return false };
-    let Some(after) = shown(session, &arguments[1], word("status")) else { return false };
+    let before = shown(session, &arguments[0], word("status"))?;
+    let after = shown(session, &arguments[1], word("status"))?;
     harness_tool::print(&unified(&arguments[0], &arguments[1], &before, &after));
-    true
+    Ok(())
 }
 
-pub(super) fn graph_of(session: &mut Session, arguments: &[String]) -> bool {
-    let Some(cib) = state(session, &arguments[0]) else { return false };
+pub(super) fn graph_of(session: &mut Session, arguments: &[String]) -> Result {
+    let cib = state(session, &arguments[0])?;
     super::configure::write_graph(session, graph::dot(&Configuration::new(&cib)), &arguments[1..])
 }
 
 // --- settings --------------------------------------------------------------------------------------------------------
 
-pub(super) fn source(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn source(session: &mut Session, arguments: &[String]) -> Result {
     match arguments.first() {
         None => println!("{}", session.past.source.as_deref().unwrap_or("live")),
         Some(source) => {
             let past = HistorySettings::of(Some(source.clone()));
-            if let Some(path) = &past.source
-                && let Err(error) = read_report(path)
-            {
-                return session.fail(&error);
+            if let Some(path) = &past.source {
+                read_report(path)?;
             }
             session.past = past;
         }
     }
-    true
+    Ok(())
 }
 
-pub(super) fn limit(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn limit(session: &mut Session, arguments: &[String]) -> Result {
     let now = Zoned::now();
-    let mut times = Vec::new();
-    for word in arguments {
-        match parse_time(word, &now) {
-            Ok(time) => times.push(time),
-            Err(error) => return session.fail(&error),
-        }
-    }
+    let times = arguments.iter().map(|word| parse_time(word, &now)).collect::<Result<Vec<_>, _>>()?;
     if let [from, to] = times[..]
         && from >= to
     {
-        return session.fail("The start time must be before the finish time");
+        return fail("The start time must be before the finish time");
     }
     session.past.period = Period { from: times.first().copied(), to: times.get(1).copied() };
-    true
+    Ok(())
 }
 
-pub(super) fn exclude(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn exclude(session: &mut Session, arguments: &[String]) -> Result {
     match arguments.first().map(String::as_str) {
         None => session.past.exclude.iter().for_each(|one| println!("{one}")),
         Some("clear") => session.past.exclude.clear(),
-        Some(one) if history::regex(one).is_err() => return session.fail(&format!("'{one}' is no regular expression")),
+        Some(one) if history::regex(one).is_err() => return fail(format!("'{one}' is no regular expression")),
         Some(one) => session.past.exclude.push(one.to_owned()),
     }
-    true
+    Ok(())
 }
 
-pub(super) fn detail(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn detail(session: &mut Session, arguments: &[String]) -> Result {
     match arguments[0].as_str() {
         "0" => session.past.detailed = false,
         "1" => session.past.detailed = true,
-        other => return session.fail(&format!("Expected '0' or '1' (was '{other}')")),
+        other => return fail(format!("Expected '0' or '1' (was '{other}')")),
     }
-    true
+    Ok(())
 }
 
-pub(super) fn refresh(session: &mut Session, _arguments: &[String]) -> bool {
+pub(super) fn refresh(session: &mut Session, _arguments: &[String]) -> Result {
     println!("Refreshing log data...");
     session.past.read = None;
-    let Some((history, period)) = open(session) else { return false };
+    let (history, period) = open(session)?;
     let events = history.entries(period).into_iter().filter(|entry| is_news(entry)).count();
     println!("{} transitions, {events} events.", transitions(&history, period).len());
-    true
+    Ok(())
 }
 
-pub(super) fn set_nodes(session: &mut Session, _arguments: &[String]) -> bool {
+pub(super) fn set_nodes(session: &mut Session, _arguments: &[String]) -> Result {
     session.inform(match session.past.source {
         Some(_) => "setting nodes not necessary for existing reports, proceeding anyway",
         None => "setting nodes not necessary: the cluster knows its nodes",
     });
-    true
+    Ok(())
 }
 
 /// `session [save NAME|load NAME|delete NAME|pack [NAME]|update|list]`. The history of a running cluster is saved with
 /// a session, because nodes delete old entries.
-pub(super) fn session(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn session(session: &mut Session, arguments: &[String]) -> Result {
     let folder = cache().join("sessions");
     let name = arguments.get(1).cloned().or_else(|| session.past.name.clone());
     if let Some(name) = name.as_ref().filter(|name| name.is_empty() || name.starts_with('.') || name.contains('/')) {
-        return session.fail(&format!("'{name}' is not a valid name for a session"));
+        return fail(format!("'{name}' is not a valid name for a session"));
     }
     let command = arguments.first().map(String::as_str);
     match (command, name) {
@@ -713,32 +666,27 @@ pub(super) fn session(session: &mut Session, arguments: &[String]) -> bool {
         }
         (Some("pack"), name) => {
             let name = name.unwrap_or_else(|| Zoned::now().strftime("history-%Y%m%d-%H%M%S").to_string());
-            return keep(session, PathBuf::from(name), false).is_some();
+            keep(session, PathBuf::from(name), false)?;
         }
         (Some("save" | "update"), Some(name)) => {
-            if let Err(error) = std::fs::create_dir_all(&folder) {
-                return session.fail(&format!("{}: {error}", folder.display()));
-            }
+            std::fs::create_dir_all(&folder).map_err(|error| format!("{}: {error}", folder.display()))?;
             let data = folder.join(&name);
             if session.past.source.as_ref().is_none_or(|source| Path::new(source) == data) {
                 session.past.source = None;
-                if keep(session, data.clone(), true).is_none() {
-                    return false;
-                }
+                keep(session, data.clone(), true)?;
             }
             let source = session.past.source.clone().unwrap_or_else(|| data.display().to_string());
             let Period { from, to } = session.past.period;
             let saved = Saved { source: Some(source), from, to, exclude: session.past.exclude.clone() };
             let text = serde_json::to_string(&saved).expect("texts and numbers");
-            if let Err(error) = harness_tool::file::write_configuration(folder.join(format!("{name}.json")), text) {
-                return session.fail(&format!("{name}: {error}"));
-            }
+            harness_tool::file::write_configuration(folder.join(format!("{name}.json")), text)
+                .map_err(|error| format!("{name}: {error}"))?;
             session.past.name = Some(name);
         }
         (Some("load"), Some(name)) => {
             let text = reading::text(folder.join(format!("{name}.json")));
             let Some(saved) = text.ok().and_then(|text| serde_json::from_str::<Saved>(&text).ok()) else {
-                return session.fail(&format!("there is no session '{name}'"));
+                return fail(format!("there is no session '{name}'"));
             };
             let period = Period { from: saved.from, to: saved.to };
             session.past = HistorySettings {
@@ -749,37 +697,25 @@ pub(super) fn session(session: &mut Session, arguments: &[String]) -> bool {
             };
         }
         (Some("delete"), Some(name)) => {
-            if let Err(error) = std::fs::remove_file(folder.join(format!("{name}.json"))) {
-                return session.fail(&format!("{name}: {error}"));
-            }
+            std::fs::remove_file(folder.join(format!("{name}.json"))).map_err(|error| format!("{name}: {error}"))?;
             let _ = std::fs::remove_dir_all(folder.join(&name));
         }
-        (Some("save" | "update" | "load" | "delete"), None) => return session.fail("Expected a name"),
+        (Some("save" | "update" | "load" | "delete"), None) => return fail("Expected a name"),
         (Some(other), _) => {
-            return session.fail(&format!("Expected save, load, delete, pack, update or list (was '{other}')"));
+            return fail(format!("Expected save, load, delete, pack, update or list (was '{other}')"));
         }
     }
-    true
+    Ok(())
 }
 
 /// Writes the history of a session as a report: an archive for other people, or a folder for later use here.
-fn keep(session: &mut Session, dest: PathBuf, as_directory: bool) -> Option<()> {
+fn keep(session: &mut Session, dest: PathBuf, as_directory: bool) -> Result {
     let (history, period) = open(session)?;
     if let Some(folder) = dest.parent().filter(|folder| !folder.as_os_str().is_empty()) {
         let _ = std::fs::create_dir_all(folder);
     }
     let by = "crm history session".to_owned();
-    match harness_shell::internal::write_report(
-        &history,
-        &ReportOptions { period, by, dest, as_directory, replace: true, ..ReportOptions::default() },
-    ) {
-        Ok(said) => {
-            session.inform(said.trim_end());
-            Some(())
-        }
-        Err(error) => {
-            session.fail(&error);
-            None
-        }
-    }
+    let options = ReportOptions { period, by, dest, as_directory, replace: true, ..ReportOptions::default() };
+    session.inform(harness_shell::internal::write_report(&history, &options)?.trim_end());
+    Ok(())
 }

@@ -1,13 +1,14 @@
 //! The levels of the shell with their commands, and how a word is matched with a command [SH-16.2].
 
+use super::error::Result;
 use super::session::Session;
 use super::{
     cibstatus, cluster, configure, corosync, failcount, fence, help, history, live, load, monitor, node, options,
     others, report, resource, roles, run_agent, shadow, status, ticket, trace, verbs,
 };
 
-/// Runs a command. Returns whether it succeeded.
-pub(super) type Run = fn(&mut Session, &[String]) -> bool;
+/// Runs a command.
+pub(super) type Run = fn(&mut Session, &[String]) -> Result;
 
 /// A command of a level.
 pub(super) struct Command {

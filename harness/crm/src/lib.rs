@@ -13,6 +13,7 @@ mod commit;
 mod complete;
 mod configure;
 mod corosync;
+mod error;
 mod external_agent;
 mod failcount;
 mod fence;
@@ -44,6 +45,7 @@ use std::io::{BufRead, IsTerminal};
 use std::path::Path;
 use std::process::ExitCode;
 
+use error::Error;
 pub use help::TEXTS;
 use invocation::Invocation;
 pub use invocation::described;
@@ -91,7 +93,7 @@ pub fn crm(args: &[String]) -> ExitCode {
     session.at_terminal = invocation.file.is_none() && std::io::stdin().is_terminal();
     session.socket.clone_from(&invocation.socket);
     if let Some(source) = &invocation.history {
-        history::choose(&mut session, source);
+        history::choose(&mut session, source).unwrap_or_else(|error| session.print_error(error));
     }
     if invocation.wait {
         session.set_option("core.wait", "yes");
@@ -114,7 +116,7 @@ pub fn crm(args: &[String]) -> ExitCode {
         Some(path) => match reading::text(path) {
             Ok(text) => session.run_batch(&text),
             Err(error) => {
-                eprintln!("ERROR: could not open {path}: {error}");
+                session.print_error(Error::General(format!("could not open {path}: {error}")));
                 return ExitCode::from(2);
             }
         },
@@ -136,9 +138,7 @@ fn requoted(word: &str) -> String {
 fn batch_from_stdin(session: &mut Session) {
     match reading::text("-") {
         Ok(text) => session.run_batch(&text),
-        Err(error) => {
-            session.fail(&format!("standard input: {error}"));
-        }
+        Err(error) => session.print_error(Error::Command(format!("standard input: {error}"))),
     }
 }
 

@@ -12,6 +12,7 @@ use policy_core::Options;
 use policy_core::display::report::{Monitor, Report, Scope, monitor_of, one_line};
 use policy_core::scheduler::model::Model;
 
+use super::error::{Result, fail};
 use super::external_agent::ExternalAgent;
 use super::session::Session;
 use harness_client::clock::local_now;
@@ -404,7 +405,7 @@ fn look(args: &Arguments, around: &Surroundings, output: &mut Output) -> Result<
 }
 
 /// `crm status`: its words mean options of `crm_mon`. Without any, it shows inactive resources, too.
-pub(super) fn status(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn status(session: &mut Session, arguments: &[String]) -> Result {
     let mut words = Vec::new();
     for word in arguments {
         words.push(match word.as_str() {
@@ -430,7 +431,7 @@ pub(super) fn status(session: &mut Session, arguments: &[String]) -> bool {
         words.push("-r");
     }
     let words: Vec<String> = words.into_iter().map(str::to_owned).collect();
-    let Some(cib) = session.read_state() else { return false };
+    let cib = session.read_state()?;
     let live = session.store.live().filter(|_| session.store.shadow().is_none());
     let mut additions = String::new();
     let finished = match TOOL.begin(&words) {
@@ -451,11 +452,11 @@ pub(super) fn status(session: &mut Session, arguments: &[String]) -> bool {
     };
     if finished.code != 0 {
         let text = finished.stderr.trim_end().trim_start_matches("crm_mon: ");
-        return session.fail(&format!("crm_mon (rc={}): {text}", finished.code));
+        return fail(format!("crm_mon (rc={}): {text}", finished.code));
     }
     eprint!("{}", finished.stderr);
     println!("{}{additions}", finished.stdout);
-    true
+    Ok(())
 }
 
 #[cfg(test)]

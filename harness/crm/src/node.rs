@@ -4,6 +4,7 @@ use cib_core::cib::pairs;
 use cib_core::crmsh::node_name;
 use cib_core::xml::{Document, Style, XmlNode};
 
+use super::error::{Error, Result, fail};
 use super::session::Session;
 use super::verbs::{on_cib, write};
 
@@ -27,8 +28,8 @@ fn state(cib: &Document, node: XmlNode) -> Option<XmlNode> {
     states.find(|state| cib.id(*state) == cib.id(node) || cib.attr(*state, "uname") == cib.attr(node, "uname"))
 }
 
-pub(super) fn show(session: &mut Session, arguments: &[String]) -> bool {
-    let Some(cib) = session.read_cib() else { return false };
+pub(super) fn show(session: &mut Session, arguments: &[String]) -> Result {
+    let cib = session.read_cib()?;
     let mut all = nodes(&cib);
     all.sort_by_key(|node| cib.attr(*node, "uname"));
     for node in all {
@@ -55,36 +56,34 @@ pub(super) fn show(session: &mut Session, arguments: &[String]) -> bool {
             println!("\t{}", pairs.collect::<Vec<_>>().join(" "));
         }
     }
-    true
+    Ok(())
 }
 
 /// The XML entries of the nodes, as older releases show them.
-pub(super) fn status(session: &mut Session, arguments: &[String]) -> bool {
-    let Some(cib) = session.read_cib() else { return false };
+pub(super) fn status(session: &mut Session, arguments: &[String]) -> Result {
+    let cib = session.read_cib()?;
     let wanted = |node: &XmlNode| arguments.first().is_none_or(|name| cib.attr(*node, "uname") == Some(name));
     for node in nodes(&cib).into_iter().filter(wanted) {
         print!("{}", cib.write_node(node, Style::Pretty));
     }
-    true
+    Ok(())
 }
 
 /// Prints the addresses of remote nodes, and the names of the others.
-pub(super) fn server(session: &mut Session, arguments: &[String]) -> bool {
-    let Some(cib) = session.read_cib() else { return false };
+pub(super) fn server(session: &mut Session, arguments: &[String]) -> Result {
+    let cib = session.read_cib()?;
     let listed = nodes(&cib).into_iter().filter_map(|node| cib.attr(node, "uname")).map(str::to_owned).collect();
-    let Some(names) = (if arguments.is_empty() { Some(listed) } else { named(session, &cib, arguments) }) else {
-        return false;
-    };
+    let names = if arguments.is_empty() { listed } else { named(session, &cib, arguments)? };
     for name in names {
         let connection = super::resource::find(&cib, &name).filter(|&it| cib.attr(it, "type") == Some("remote"));
         let pair = connection.and_then(|it| pairs::named(&cib, it, "instance_attributes", "server").first().copied());
         println!("{}", pair.and_then(|pair| cib.attr(pair, "value")).unwrap_or(&name));
     }
-    true
+    Ok(())
 }
 
 /// `NODE set|delete|show NAME [VALUE]` for a transient attribute.
-pub(super) fn status_attribute(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn status_attribute(session: &mut Session, arguments: &[String]) -> Result {
     let changes = match arguments {
         [_, word, _, _] => word == "set",
         [_, word, _] => word == "delete",
@@ -93,35 +92,24 @@ pub(super) fn status_attribute(session: &mut Session, arguments: &[String]) -> b
     if !changes || session.store.source().node().is_none() {
         return on_cib(session, arguments);
     }
-    let Some(cib) = session.read_cib() else { return false };
+    let cib = session.read_cib()?;
     let Some(name) = name_of(&cib, &arguments[0]) else {
-        eprintln!("crm_attribute: Could not map name={} to a UUID", arguments[0]);
-        return false;
+        return Err(Error::Tool(format!("crm_attribute: Could not map name={} to a UUID", arguments[0])));
     };
-    super::live::transient(session, arguments, &name, &arguments[2], arguments.get(3).cloned())
+    super::live::transient(session, &name, &arguments[2], arguments.get(3).cloned())
 }
 
-/// The names of the nodes that the words stand for. Prints an error if one does not exist.
-fn named(session: &mut Session, cib: &Document, words: &[String]) -> Option<Vec<String>> {
+/// The names of the nodes that the words stand for. Fails if one does not exist.
+fn named(session: &mut Session, cib: &Document, words: &[String]) -> Result<Vec<String>> {
     if words.iter().any(|word| word == "--all") {
-        return Some(nodes(cib).into_iter().filter_map(|node| cib.attr(node, "uname")).map(str::to_owned).collect());
+        return Ok(nodes(cib).into_iter().filter_map(|node| cib.attr(node, "uname")).map(str::to_owned).collect());
     }
     let here = || vec![super::live::local_name(session)];
     let names = if words.is_empty() { here() } else { words.to_vec() };
-    let mut found = Vec::new();
-    for name in names {
-        match name_of(cib, &name) {
-            Some(node) => found.push(node),
-            None => {
-                session.fail(&format!("Node \"{name}\" is not a cluster node"));
-                return None;
-            }
-        }
-    }
-    Some(found)
+    names.iter().map(|name| Ok(name_of(cib, name).ok_or(format!("Node \"{name}\" is not a cluster node"))?)).collect()
 }
 
-pub(super) fn standby(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn standby(session: &mut Session, arguments: &[String]) -> Result {
     if arguments.iter().any(|word| word == "reboot") {
         let words: Vec<String> = arguments.iter().filter(|word| *word != "reboot").cloned().collect();
         return standby_until_reboot(session, &words);
@@ -130,16 +118,16 @@ pub(super) fn standby(session: &mut Session, arguments: &[String]) -> bool {
 }
 
 /// Sets standby as a transient attribute, and removes a permanent one, which would outlast it.
-fn standby_until_reboot(session: &mut Session, words: &[String]) -> bool {
+fn standby_until_reboot(session: &mut Session, words: &[String]) -> Result {
     if session.store.source().node().is_none() {
-        return session.fail("an attribute until reboot needs a running cluster");
+        return fail("an attribute until reboot needs a running cluster");
     }
-    let Some(mut cib) = session.read_cib() else { return false };
-    let Some(names) = named(session, &cib, words) else { return false };
+    let mut cib = session.read_cib()?;
+    let names = named(session, &cib, words)?;
     let found: Vec<XmlNode> = names.iter().filter_map(|name| find(&cib, name)).collect();
     for node in found {
         pairs::named(&cib, node, "instance_attributes", "standby").into_iter().for_each(|pair| cib.remove(pair));
     }
-    names.iter().all(|name| super::live::transient(session, words, name, "standby", Some("on".to_owned())))
-        && write(session, &mut cib)
+    names.iter().try_for_each(|name| super::live::transient(session, name, "standby", Some("on".to_owned())))?;
+    write(session, &mut cib)
 }

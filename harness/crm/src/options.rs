@@ -6,6 +6,7 @@ use harness_tool::reading;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use super::error::Result;
 use super::session::Session;
 
 /// Why an option cannot be set.
@@ -158,37 +159,35 @@ impl Options {
 }
 
 /// Writes values to the user's file.
-fn store(session: &mut Session, values: &[(&str, Option<&str>)]) -> bool {
+fn store(session: &mut Session, values: &[(&str, Option<&str>)]) -> Result {
     let Some(path) = user_file().filter(|_| harness_client::clock::calendar().is_none()) else {
         session.warn("options are not saved in a simulation, or without HOME");
-        return true;
+        return Ok(());
     };
     let old = if path.exists() { reading::text(&path) } else { Ok(String::new()) };
     let written = old.and_then(|old| {
         path.parent().map_or(Ok(()), std::fs::create_dir_all)?;
         harness_tool::file::write(&path, with_values(&old, values))
     });
-    written.map_or_else(|error| session.fail(&format!("{}: {error}", path.display())), |()| true)
+    Ok(written.map_err(|error| format!("{}: {error}", path.display()))?)
 }
 
 /// Sets an option. From the command line it is also saved, because the session ends at once.
-fn change(session: &mut Session, name: &str, value: &str) -> bool {
-    match session.options.set(name, value) {
-        Ok(()) => !session.is_one_shot() || store(session, &[(full_name(name).unwrap_or(name), Some(value))]),
-        Err(text) => session.fail(&text),
-    }
+fn change(session: &mut Session, name: &str, value: &str) -> Result {
+    session.options.set(name, value)?;
+    if session.is_one_shot() { store(session, &[(full_name(name).unwrap_or(name), Some(value))]) } else { Ok(()) }
 }
 
-pub(super) fn set(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn set(session: &mut Session, arguments: &[String]) -> Result {
     change(session, &arguments[0], &arguments[1])
 }
 
 /// Sets the option that has the name of the running command.
-pub(super) fn set_by_name(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn set_by_name(session: &mut Session, arguments: &[String]) -> Result {
     change(session, if session.command == "output" { "color.style" } else { session.command }, &arguments[0])
 }
 
-pub(super) fn show(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn show(session: &mut Session, arguments: &[String]) -> Result {
     let wanted = arguments.first().map(String::as_str).filter(|name| *name != "all");
     for (name, _, _) in KNOWN {
         let short = name.split_once('.').map_or(name, |(_, short)| short);
@@ -197,16 +196,16 @@ pub(super) fn show(session: &mut Session, arguments: &[String]) -> bool {
         }
     }
     println!();
-    true
+    Ok(())
 }
 
-pub(super) fn reset(session: &mut Session, _arguments: &[String]) -> bool {
+pub(super) fn reset(session: &mut Session, _arguments: &[String]) -> Result {
     session.options = Options::default();
-    !session.is_one_shot() || store(session, &KNOWN.map(|(name, ..)| (name, None)))
+    if session.is_one_shot() { store(session, &KNOWN.map(|(name, ..)| (name, None))) } else { Ok(()) }
 }
 
 /// Saves the options of this session, and removes those that it has reset.
-pub(super) fn save(session: &mut Session, _arguments: &[String]) -> bool {
+pub(super) fn save(session: &mut Session, _arguments: &[String]) -> Result {
     let Options { stored, own } = &session.options;
     let changed = KNOWN.iter().map(|known| known.0).filter(|name| own.contains_key(name) || !stored.contains_key(name));
     let values: Vec<(&str, Option<String>)> = changed.map(|name| (name, own.get(name).cloned())).collect();

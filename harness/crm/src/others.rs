@@ -3,19 +3,15 @@
 use agents::standard::AgentName;
 use cib_core::crmsh::Keyword;
 
+use super::error::{Error, Result, fail};
 use super::levels::level;
 use super::session::Session;
 use super::{configure, verbs};
 use harness_shell::resource_agents;
 
-/// Answers a command that needs a running cluster when the session works on a file.
-pub(super) fn no_cluster(session: &mut Session, _arguments: &[String]) -> bool {
-    session.fail("this needs a running cluster")
-}
-
 /// Answers a command of crmsh that does not exist here. `instead` names another way.
-pub(super) fn absent(session: &mut Session, instead: &str) -> bool {
-    session.fail(&format!("not part of this program: {instead}"))
+pub(super) fn absent(instead: &str) -> Result {
+    fail(format!("not part of this program: {instead}"))
 }
 
 /// Commands of crmsh that do not exist here: level, names, and another way.
@@ -47,54 +43,49 @@ pub(super) fn elsewhere(level: &str, word: &str) -> Option<String> {
     Some(format!("not part of this program: {}", found.2))
 }
 
-pub(super) fn test_resources(session: &mut Session, _arguments: &[String]) -> bool {
+pub(super) fn test_resources(_session: &mut Session, _arguments: &[String]) -> Result {
     absent(
-        session,
         "`crm configure validate-all RESOURCE` lets an agent check its parameters, `crm maintenance action` runs its \
          actions",
     )
 }
 
 /// Prints an empty list.
-pub(super) fn nothing(_session: &mut Session, _arguments: &[String]) -> bool {
-    true
+pub(super) fn nothing(_session: &mut Session, _arguments: &[String]) -> Result {
+    Ok(())
 }
 
-pub(super) fn up(session: &mut Session, _arguments: &[String]) -> bool {
+pub(super) fn up(session: &mut Session, _arguments: &[String]) -> Result {
     let depth = session.levels.len().saturating_sub(1);
     session.leave_to(depth)
 }
 
-pub(super) fn quit(session: &mut Session, _arguments: &[String]) -> bool {
-    let done = session.leave_to(0);
+pub(super) fn quit(session: &mut Session, _arguments: &[String]) -> Result {
     session.end();
-    done
+    session.leave_to(0)
 }
 
-pub(super) fn cd(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn cd(session: &mut Session, arguments: &[String]) -> Result {
     let path = arguments.first().map_or("..", String::as_str);
-    let mut done = true;
+    let mut result = Ok(());
     for part in path.split('/') {
-        match part {
-            "" | "." => {}
-            ".." => done &= up(session, &[]),
+        let step = match part {
+            "" | "." => continue,
+            ".." => up(session, &[]),
             name => {
                 let here = level(session.levels.last().copied().unwrap_or_default());
-                match here.levels.iter().find(|known| **known == name) {
-                    Some(found) => done &= session.enter(found),
-                    None => {
-                        let place = if here.name.is_empty() { "root" } else { here.name };
-                        return session.fail(&format!("{path} not found in {place}"));
-                    }
-                }
+                let place = if here.name.is_empty() { "root" } else { here.name };
+                let found = here.levels.iter().find(|known| **known == name);
+                session.enter(found.ok_or_else(|| format!("{path} not found in {place}"))?)
             }
-        }
+        };
+        result = session.report(step).and(result);
     }
-    done
+    result
 }
 
 /// Prints the names of commands and levels in three columns, filled from top to bottom.
-pub(super) fn ls(session: &mut Session, _arguments: &[String]) -> bool {
+pub(super) fn ls(session: &mut Session, _arguments: &[String]) -> Result {
     let here = level(session.levels.last().copied().unwrap_or_default());
     let mut names: Vec<&str> = here.commands().map(|command| command.name).chain(here.levels.iter().copied()).collect();
     // crmsh knows the first one without listing it. The others exist only in its older releases.
@@ -110,82 +101,65 @@ pub(super) fn ls(session: &mut Session, _arguments: &[String]) -> bool {
         let line: Vec<String> = names.iter().skip(row).step_by(rows).map(|name| format!("{name:width$} ")).collect();
         println!("{}", line.concat());
     }
-    true
+    Ok(())
 }
 
 /// `verify [scores]`.
-pub(super) fn verify(session: &mut Session, arguments: &[String]) -> bool {
-    let shown = !arguments.iter().any(|word| word == "scores") || super::status::scores(session, &[]);
-    session.open_copy().is_some() && configure::verify(session, &[]) && shown
+pub(super) fn verify(session: &mut Session, arguments: &[String]) -> Result {
+    let shown =
+        if arguments.iter().any(|word| word == "scores") { super::status::scores(session, &[]) } else { Ok(()) };
+    let shown = session.report(shown);
+    session.open_copy()?;
+    configure::verify(session, &[]).and(shown)
 }
 
-pub(super) fn ra_classes(_session: &mut Session, _arguments: &[String]) -> bool {
+pub(super) fn ra_classes(_session: &mut Session, _arguments: &[String]) -> Result {
     print!("{}", resource_agents::classes(&harness_client::resource_agents::places()));
-    true
+    Ok(())
 }
 
-pub(super) fn ra_list(session: &mut Session, arguments: &[String]) -> bool {
-    match resource_agents::list(
-        &harness_client::resource_agents::places(),
-        &arguments[0],
-        arguments.get(1).map(String::as_str),
-    ) {
-        Ok(text) => {
-            print!("{text}");
-            true
-        }
-        Err(text) => {
-            session.error(&text);
-            false
-        }
-    }
+pub(super) fn ra_list(_session: &mut Session, arguments: &[String]) -> Result {
+    let places = harness_client::resource_agents::places();
+    let text = resource_agents::list(&places, &arguments[0], arguments.get(1).map(String::as_str));
+    print!("{}", text.map_err(Error::general)?);
+    Ok(())
 }
 
-pub(super) fn ra_providers(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn ra_providers(_session: &mut Session, arguments: &[String]) -> Result {
     if let Some(class) = arguments.get(1).filter(|class| *class != "ocf") {
-        session.error(&format!("no providers for class {class}"));
-        return false;
+        return Err(Error::General(format!("no providers for class {class}")));
     }
     print!("{}", resource_agents::providers(&harness_client::resource_agents::places(), &arguments[0], "ocf"));
-    true
+    Ok(())
 }
 
 /// `info [CLASS:[PROVIDER:]]AGENT`, or the old form `info AGENT CLASS [PROVIDER]`.
-pub(super) fn ra_info(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn ra_info(_session: &mut Session, arguments: &[String]) -> Result {
     let places = harness_client::resource_agents::places();
     let agent = match arguments {
         [name, class, rest @ ..] => AgentName::new(class, rest.first().map(String::as_str), name),
         _ => resource_agents::resolve(&places, &arguments[0]),
     };
-    match resource_agents::describe(&places, &agent) {
-        Ok(text) => {
-            println!("{}", text.trim_end_matches('\n'));
-            true
-        }
-        Err(error) => {
-            session.error(&error);
-            false
-        }
-    }
+    println!("{}", resource_agents::describe(&places, &agent).map_err(Error::general)?.trim_end_matches('\n'));
+    Ok(())
 }
 
-pub(super) fn maintenance_on(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn maintenance_on(session: &mut Session, arguments: &[String]) -> Result {
     set_maintenance(session, arguments, "true")
 }
 
-pub(super) fn maintenance_off(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn maintenance_off(session: &mut Session, arguments: &[String]) -> Result {
     set_maintenance(session, arguments, "false")
 }
 
-fn set_maintenance(session: &mut Session, arguments: &[String], value: &str) -> bool {
+fn set_maintenance(session: &mut Session, arguments: &[String], value: &str) -> Result {
     if let Some(resource) = arguments.first() {
         let words = [resource, "set", "maintenance", value].map(str::to_owned);
         return verbs::run(session, "resource", "meta", &words);
     }
-    let Some(copy) = session.open_copy() else { return false };
-    let done = copy.execute_words(&["property".to_owned(), format!("maintenance-mode={value}")]);
-    session.flush();
-    done && session.write_copy()
+    session.open_copy()?;
+    session.change_copy(|copy| copy.execute_words(&["property".to_owned(), format!("maintenance-mode={value}")]))?;
+    session.write_copy()
 }
 
 /// The first of `NAME-1`, `NAME-2`, … that is not used yet.
@@ -194,27 +168,27 @@ fn numbered(session: &mut Session, name: &str) -> String {
     (1..).map(|n| format!("{name}-{n}")).find(|id| copy.find(id).is_none()).unwrap_or_default()
 }
 
-pub(super) fn assist_template(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn assist_template(session: &mut Session, arguments: &[String]) -> Result {
     let copy = session.copy();
     let mut primitives = Vec::new();
     for id in arguments {
         match copy.find(id) {
             Some(object) if object.keyword == Keyword::Primitive => primitives.push(object),
-            _ => return session.fail(&format!("Primitive not found: {id}")),
+            _ => return fail(format!("Primitive not found: {id}")),
         }
     }
-    let Some(first) = primitives.first() else { return session.fail("Expected primitive") };
+    let Some(first) = primitives.first() else { return fail("Expected primitive") };
     let doc = copy.document();
     let agent_of = |node| ["class", "provider", "type"].map(|name| doc.attr(node, name));
     if primitives.iter().any(|it| doc.attr(it.node, "template").is_some() || agent_of(it.node) != agent_of(first.node))
     {
-        return session.fail("the primitives must have the same agent, and no template yet");
+        return fail("the primitives must have the same agent, and no template yet");
     }
     let attr = |name: &str| doc.attr(first.node, name).unwrap_or_default().to_owned();
     let (class, provider, kind) = (attr("class"), attr("provider"), attr("type"));
     let id = numbered(session, &format!("template-{}", kind.to_lowercase()));
     let agent = [class, provider, kind].into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(":");
-    let made = session.with_copy(|copy| {
+    session.change_copy(|copy| {
         let made = copy.execute_words(&["rsc_template".to_owned(), id.clone(), agent]);
         copy.with_document(|doc| {
             for object in &primitives {
@@ -225,20 +199,17 @@ pub(super) fn assist_template(session: &mut Session, arguments: &[String]) -> bo
             }
         });
         made
-    });
-    if made {
-        let path = session.path().to_owned();
-        session.inform(&format!("{path}: Template created: {id}"));
-    }
-    made
+    })?;
+    session.inform_with_path(&format!("Template created: {id}"));
+    Ok(())
 }
 
-pub(super) fn weak_bond(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn weak_bond(session: &mut Session, arguments: &[String]) -> Result {
     if arguments.len() < 2 {
-        return session.fail("Need at least two arguments");
+        return fail("Need at least two arguments");
     }
     if let Some(missing) = arguments.iter().find(|id| session.copy().find_resource(id).is_none()) {
-        return session.fail(&format!("Object not found: {missing}"));
+        return fail(format!("Object not found: {missing}"));
     }
     let constraint = numbered(session, "place-constraint");
     let dummy = numbered(session, "place-dummy");
@@ -247,7 +218,7 @@ pub(super) fn weak_bond(session: &mut Session, arguments: &[String]) -> bool {
     println!("   * Colocation constraint, ID: {constraint}");
     println!("   * Dummy resource, ID: {dummy}");
     let words = |text: String| text.split(' ').map(str::to_owned).collect::<Vec<_>>();
-    session.with_copy(|copy| {
+    session.change_copy(|copy| {
         copy.execute_words(&words(format!("primitive {dummy} ocf:heartbeat:Dummy")))
             && copy.execute_words(&words(format!("colocation {constraint} inf: ( {} ) {dummy}", arguments.join(" "))))
     })

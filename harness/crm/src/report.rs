@@ -1,11 +1,11 @@
 //! `report`: collects everything in one file that is needed to find out what went wrong.
 
+use super::error::{Result, exit_ok};
 use super::session::Session;
 use harness_tool::reading;
-use std::process::ExitCode;
 
 /// `report`: from all nodes, by `crm_report`; if the session works on a file, only from that.
-pub(super) fn report(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn report(session: &mut Session, arguments: &[String]) -> Result {
     if super::live::node(session).is_none() {
         return of_file(session, arguments);
     }
@@ -13,12 +13,12 @@ pub(super) fn report(session: &mut Session, arguments: &[String]) -> bool {
     if let Some(socket) = &session.socket {
         words.splice(0..0, ["--socket".to_owned(), socket.clone()]);
     }
-    harness_shell::history::crm_report(&words) == ExitCode::SUCCESS
+    exit_ok(harness_shell::history::crm_report(&words))
 }
 
 /// `report [FILE]`.
-fn of_file(session: &mut Session, arguments: &[String]) -> bool {
-    let Some(cib) = session.read_cib() else { return false };
+fn of_file(session: &mut Session, arguments: &[String]) -> Result {
+    let cib = session.read_cib()?;
     let now = jiff::Zoned::now();
     // After the translation, every letter but these has a value.
     let words = harness_shell::internal::translated(arguments);
@@ -26,10 +26,7 @@ fn of_file(session: &mut Session, arguments: &[String]) -> bool {
     let is_name = |&(at, word): &(usize, &String)| !word.starts_with('-') && !words[..at].last().is_some_and(has_value);
     let name = words.iter().enumerate().find(is_name).map(|(_, word)| word.clone());
     let path = name.unwrap_or_else(|| now.strftime("crm-report-%Y%m%d-%H%M%S").to_string()) + ".txt";
-    if session.open_copy().is_none() {
-        return false;
-    }
-    let copy = session.copy();
+    let copy = session.open_copy()?;
     let all = copy.select(&[]);
     // Secrets are left out, whatever the user's settings for the display are.
     let hidden = ["passw*", "*secret*", "*_key", "auth*"].map(str::to_owned).to_vec();
@@ -50,11 +47,7 @@ fn of_file(session: &mut Session, arguments: &[String]) -> bool {
         host.trim(),
         now.strftime("%Y-%m-%d %H:%M:%S %z"),
     );
-    match harness_tool::file::write_configuration(&path, text) {
-        Ok(()) => {
-            session.inform(&format!("The report is saved in {path}; the node's log is not in it"));
-            true
-        }
-        Err(error) => session.fail(&format!("could not write {path}: {error}")),
-    }
+    harness_tool::file::write_configuration(&path, text).map_err(|error| format!("could not write {path}: {error}"))?;
+    session.inform(&format!("The report is saved in {path}; the node's log is not in it"));
+    Ok(())
 }

@@ -3,41 +3,46 @@
 use cib_core::crmsh::Running;
 use cib_core::xml::{Document, XmlNode};
 
+use super::error::{Error, Result, exit_ok, fail};
 use super::session::Session;
 
 /// Runs `crm_resource` on a copy of a CIB, and prints its output. `action` replaces that of `--validate`.
-pub(super) fn crm_resource(cib: &Document, words: &[&str], action: Option<&str>) -> bool {
-    harness_shell::internal::crm_resource_on(cib, words, action).exit() == std::process::ExitCode::SUCCESS
+pub(super) fn crm_resource(cib: &Document, words: &[&str], action: Option<&str>) -> Result {
+    exit_ok(harness_shell::internal::crm_resource_on(cib, words, action).exit())
 }
 
-pub(super) fn status(session: &mut Session, arguments: &[String]) -> bool {
+/// The error of `crm_resource` for an unknown resource.
+pub(super) fn not_found(id: &str) -> Error {
+    Error::Tool(format!("crm_resource: Resource '{id}' not found\nError performing operation: No such object"))
+}
+
+pub(super) fn status(session: &mut Session, arguments: &[String]) -> Result {
     if !arguments.is_empty() {
         return locate(session, arguments);
     }
-    let Some(lines) = super::status::resource_lines(session) else { return false };
+    let lines = super::status::resource_lines(session)?;
     if lines.is_empty() {
         println!("NO resources configured");
-        return true;
+        return Ok(());
     }
     println!("Full List of Resources:");
     for line in lines {
         println!("{line}");
     }
-    true
+    Ok(())
 }
 
-pub(super) fn locate(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn locate(session: &mut Session, arguments: &[String]) -> Result {
     if arguments.is_empty() {
-        return session.fail("Expected at least one resource as argument");
+        return fail("Expected at least one resource as argument");
     }
-    let Some(cib) = session.read_cib() else { return false };
+    let cib = session.read_cib()?;
     let running = Running::new(&cib);
-    let mut known = true;
+    let mut result = Ok(());
     for id in arguments {
         let places = running.places(id);
         if places.is_empty() && find(&cib, id).is_none() {
-            eprintln!("crm_resource: Resource '{id}' not found\nError performing operation: No such object");
-            known = false;
+            result = session.report(Err(not_found(id)));
         } else if places.is_empty() {
             eprintln!("resource {id} is NOT running");
         }
@@ -45,7 +50,7 @@ pub(super) fn locate(session: &mut Session, arguments: &[String]) -> bool {
             println!("resource {id} is running on: {node}{}", if promoted { " Promoted" } else { " " });
         }
     }
-    known
+    result
 }
 
 /// The element of a resource.
@@ -56,21 +61,17 @@ pub(super) fn find(cib: &Document, id: &str) -> Option<XmlNode> {
 }
 
 /// `RESOURCE [NODE]`: explains why a resource runs where it does, or does not run.
-pub(super) fn why(session: &mut Session, arguments: &[String]) -> bool {
-    let Some(cib) = session.read_cib() else { return false };
+pub(super) fn why(session: &mut Session, arguments: &[String]) -> Result {
+    let cib = session.read_cib()?;
     let node = arguments.get(1).map(String::as_str);
-    match harness_shell::internal::sentences(cib, &arguments[0], node, harness_client::clock::local_now()) {
-        Ok(text) => {
-            print!("{text}");
-            true
-        }
-        Err((_, text)) => session.fail(&text),
-    }
+    let text = harness_shell::internal::sentences(cib, &arguments[0], node, harness_client::clock::local_now());
+    print!("{}", text.map_err(|(_, reason)| reason)?);
+    Ok(())
 }
 
 /// `[RESOURCE] [NODE]`: shows the operations on each node.
-pub(super) fn operations(session: &mut Session, arguments: &[String]) -> bool {
-    let Some(cib) = session.read_cib() else { return false };
+pub(super) fn operations(session: &mut Session, arguments: &[String]) -> Result {
+    let cib = session.read_cib()?;
     let wanted = |at: usize, name: &str| arguments.get(at).is_none_or(|wanted| wanted == name);
     let running = Running::new(&cib);
     let states =
@@ -106,26 +107,24 @@ pub(super) fn operations(session: &mut Session, arguments: &[String]) -> bool {
             }
         }
     }
-    true
+    Ok(())
 }
 
 /// Shows the locations and colocations of a resource or its outermost container.
-pub(super) fn constraints(session: &mut Session, arguments: &[String]) -> bool {
-    session.read_cib().is_some_and(|cib| crm_resource(&cib, &["--constraints", "--resource", &arguments[0]], None))
+pub(super) fn constraints(session: &mut Session, arguments: &[String]) -> Result {
+    crm_resource(&session.read_cib()?, &["--constraints", "--resource", &arguments[0]], None)
 }
 
 /// `RESOURCE set|stash|unstash|delete|show|check NAME [VALUE]`, by `cibsecret`.
-pub(super) fn secret(session: &mut Session, arguments: &[String]) -> bool {
-    if session.store.source().node().is_none() {
-        return super::others::no_cluster(session, arguments);
-    }
+pub(super) fn secret(session: &mut Session, arguments: &[String]) -> Result {
+    session.store.source().node().ok_or(super::live::NO_CLUSTER)?;
     let verb = match arguments[1].as_str() {
         "show" => "get",
         verb @ ("set" | "stash" | "unstash" | "delete" | "check") => verb,
-        _ => return session.fail("Expected one of set|stash|unstash|delete|show|check"),
+        _ => return fail("Expected one of set|stash|unstash|delete|show|check"),
     };
     let mut words: Vec<String> = session.socket.iter().map(|path| format!("--socket={path}")).collect();
     words.extend(["--", verb, &arguments[0]].map(str::to_owned));
     words.extend_from_slice(&arguments[2..]);
-    harness_shell::resources::cibsecret(&words) == std::process::ExitCode::SUCCESS
+    exit_ok(harness_shell::resources::cibsecret(&words))
 }

@@ -7,6 +7,7 @@ use cib_core::xml::Document;
 use harness_shell::resource_agents;
 
 use super::commit::property;
+use super::error::{Result, fail};
 use super::others::absent;
 use super::resource::{crm_resource, find};
 use super::session::Session;
@@ -28,19 +29,19 @@ fn first_instance(cib: &Document, id: &str) -> String {
 }
 
 /// `maintenance action RESOURCE ACTION`, which is only allowed in maintenance mode.
-pub(super) fn maintenance_action(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn maintenance_action(session: &mut Session, arguments: &[String]) -> Result {
     let (given, action) = (arguments[0].as_str(), arguments[1].as_str());
-    let Some(cib) = session.read_cib() else { return false };
+    let cib = session.read_cib()?;
     let id = given.rsplit_once(':').filter(|_| find(&cib, given).is_none()).map_or(given, |(id, _)| id);
     if find(&cib, id).is_none() {
-        return session.fail(&format!("Resource not found: {id}"));
+        return fail(format!("Resource not found: {id}"));
     }
     let is_cluster_in_maintenance = is_true(property(&cib, "maintenance-mode"));
     if !is_cluster_in_maintenance && !has_flag(&cib, id, "maintenance") {
-        return session.fail("Not in maintenance mode.");
+        return fail("Not in maintenance mode.");
     }
     if arguments.len() > 2 {
-        return absent(session, "it runs agents only on this machine; use `ssh` for the others");
+        return absent("it runs agents only on this machine; use `ssh` for the others");
     }
     let here = super::live::local_name(session);
     // The status is not updated in maintenance mode, so it must never prevent a stop.
@@ -53,7 +54,7 @@ pub(super) fn maintenance_action(session: &mut Session, arguments: &[String]) ->
         let seen = format!("the cluster has last seen {id} running on {others}");
         // Earlier releases allow it while the whole cluster is in maintenance mode.
         if may_start && !is_cluster_in_maintenance && !session.has_force_option() {
-            return session.fail(&format!("{seen}: make sure that it may run here, and use `crm --force`"));
+            return fail(format!("{seen}: make sure that it may run here, and use `crm --force`"));
         }
         session.warn(&format!("this acts only on {here}; {seen}"));
     }
@@ -63,7 +64,7 @@ pub(super) fn maintenance_action(session: &mut Session, arguments: &[String]) ->
         _ => ("--validate".to_owned(), Some(action)),
     };
     if other.is_none() && given == id && has_flag(&cib, id, "globally-unique") {
-        return session.fail(&format!("{id} has several instances: name one, as in PRIMITIVE:0"));
+        return fail(format!("{id} has several instances: name one, as in PRIMITIVE:0"));
     }
     let instance = if given == id { first_instance(&cib, id) } else { given.to_owned() };
     let words: Vec<&str> =
@@ -75,7 +76,7 @@ pub(super) fn maintenance_action(session: &mut Session, arguments: &[String]) ->
 }
 
 /// Runs an agent with the parameters that rules give it on this node.
-fn run_here(session: &Session, cib: &Document, words: &[&str], action: Option<&str>) -> bool {
+fn run_here(session: &Session, cib: &Document, words: &[&str], action: Option<&str>) -> Result {
     let here = super::live::local_name(session);
     let is_here = |node| cib.attr(node, "uname").is_some_and(|name| name.eq_ignore_ascii_case(&here));
     let node: &[&str] = if super::node::nodes(cib).into_iter().any(is_here) { &["--node", &here] } else { &[] };
@@ -83,25 +84,23 @@ fn run_here(session: &Session, cib: &Document, words: &[&str], action: Option<&s
 }
 
 /// `configure validate-all RESOURCE`, with the changes that are not committed.
-pub(super) fn validate_all(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn validate_all(session: &mut Session, arguments: &[String]) -> Result {
     let id = &arguments[0];
-    match session.copy().find(id) {
-        None => session.fail(&format!("Not found: {id}")),
-        Some(object) if object.keyword != Keyword::Primitive => session.fail(&format!("Not a primitive: {id}")),
-        Some(_) => session.edited_cib().is_some_and(|cib| {
-            run_here(session, &cib, &["--validate", "--resource", &first_instance(&cib, id)], Some("validate-all"))
-        }),
+    if session.copy().find(id).ok_or_else(|| format!("Not found: {id}"))?.keyword != Keyword::Primitive {
+        return fail(format!("Not a primitive: {id}"));
     }
+    let cib = session.edited_cib()?;
+    run_here(session, &cib, &["--validate", "--resource", &first_instance(&cib, id)], Some("validate-all"))
 }
 
 /// `ra validate AGENT [NAME=VALUE…]`.
-pub(super) fn ra_validate(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn ra_validate(_session: &mut Session, arguments: &[String]) -> Result {
     let agent = resource_agents::resolve(&harness_client::resource_agents::places(), &arguments[0]);
     let mut words = vec!["--validate", "--class", agent.standard.as_str(), "--agent", &agent.type_name];
     words.extend(agent.provider.iter().flat_map(|provider| ["--provider", provider]));
     for word in &arguments[1..] {
         if !word.contains('=') {
-            return session.fail(&format!("{word}: expected NAME=VALUE"));
+            return fail(format!("{word}: expected NAME=VALUE"));
         }
         words.extend(["--option", word]);
     }

@@ -1,6 +1,5 @@
 //! A session of the shell: its levels, the working copy, and how lines are run [SH-16.2, SH-16.3].
 
-use std::fmt::Display;
 use std::process::ExitCode;
 
 use cib_core::crmsh::{Configuration, Level as Gravity, Line, Message, Running, logical_lines};
@@ -8,6 +7,7 @@ use cib_core::xml::Document;
 
 use super::cibstatus::EditedStatus;
 use super::complete::Completion;
+use super::error::{Error, Result, fail, ok_if};
 use super::history::HistorySettings;
 use super::levels::{Child, Command, level};
 use super::options::Options;
@@ -73,7 +73,7 @@ impl Session {
 
     pub(super) fn set_option(&mut self, name: &str, value: &str) {
         if let Err(text) = self.options.set(name, value) {
-            self.error(&text);
+            self.print_error(Error::general(text));
         }
     }
 
@@ -118,14 +118,16 @@ impl Session {
         format!("crm({}/{}){}# ", self.store.name(), host.trim(), self.levels.join(" "))
     }
 
-    pub(super) fn error(&mut self, text: &(impl Display + ?Sized)) {
-        eprintln!("ERROR: {text}");
+    pub(super) fn print_error(&self, error: Error) {
+        error.print(&self.current);
     }
 
-    /// Prints an error of the running command, with its path. Returns false.
-    pub(super) fn fail(&mut self, text: &(impl Display + ?Sized)) -> bool {
-        eprintln!("ERROR: {}: {text}", self.current);
-        false
+    /// Prints the error of a step now, for callers that continue after it. The result that is returned is silent.
+    pub(super) fn report<T>(&self, result: Result<T>) -> Result<T> {
+        result.map_err(|error| {
+            self.print_error(error);
+            Error::Silent
+        })
     }
 
     pub(super) fn warn(&mut self, text: &str) {
@@ -134,6 +136,11 @@ impl Session {
 
     pub(super) fn inform(&mut self, text: &str) {
         println!("INFO: {text}");
+    }
+
+    /// Prints a message with the path of the running command.
+    pub(super) fn inform_with_path(&self, text: &str) {
+        println!("INFO: {}: {text}", self.current);
     }
 
     pub(super) fn path(&self) -> &str {
@@ -147,6 +154,11 @@ impl Session {
             return true;
         }
         !self.no && self.at_terminal && super::read_answer(question)
+    }
+
+    /// Asks the user, and fails unless the answer is yes.
+    pub(super) fn confirm(&mut self, question: &str) -> Result {
+        ok_if(self.ask(question))
     }
 
     /// Runs lines from a file. They continue after an error.
@@ -168,40 +180,31 @@ impl Session {
         self.written = true;
     }
 
-    /// Runs a line. Returns whether it succeeded.
-    pub(super) fn run_line(&mut self, text: &str) -> bool {
+    /// Runs a line, and prints its error.
+    pub(super) fn run_line(&mut self, text: &str) {
         let line = Line::typed(text);
         if line.text.is_empty() || line.is_comment() {
-            return true;
+            return;
         }
-        let depth = self.levels.len();
-        let done = match line.tokens() {
-            Ok(tokens) => {
-                let remark = line.remark().filter(|_| self.written).unwrap_or(line.text.len());
-                let remarks = tokens.iter().filter(|token| token.offset >= remark).count();
-                self.run_words(tokens.into_iter().map(|token| token.text).collect(), remarks, depth)
-            }
-            Err(error) => {
-                eprintln!("ERROR: {}: {error}", self.current);
-                false
-            }
-        };
-        self.failed |= !done;
-        done
+        let result = self.run_words(&line);
+        self.failed |= self.report(result).is_err();
     }
 
-    /// Runs words, of which the last `remarks` may be a comment.
-    fn run_words(&mut self, words: Vec<String>, remarks: usize, depth: usize) -> bool {
-        let mut words = words.into_iter();
+    /// Enters the levels that a line names, and runs its command.
+    fn run_words(&mut self, line: &Line) -> Result {
+        let depth = self.levels.len();
+        let tokens = line.tokens()?;
+        let remark = line.remark().filter(|_| self.written).unwrap_or(line.text.len());
+        // The number of words at the end that may be a comment.
+        let remarks = tokens.iter().filter(|token| token.offset >= remark).count();
+        let mut words = tokens.into_iter().map(|token| token.text).collect::<Vec<_>>().into_iter();
         while words.len() > remarks || words.as_slice().first().is_some_and(|word| !word.starts_with('#')) {
             let Some(word) = words.next() else { break };
             let here = level(self.levels.last().copied().unwrap_or_default());
             let Some(child) = here.find(&word) else {
                 self.current = self.path_of(&word);
                 let elsewhere = super::others::elsewhere(here.name, &word.replace('-', "_"));
-                let done = self.fail(elsewhere.as_deref().unwrap_or("No such command"));
-                self.leave_to(depth);
-                return done;
+                return self.return_to(depth, fail(elsewhere.as_deref().unwrap_or("No such command")));
             };
             self.tell_alias(&word, &child);
             match child {
@@ -209,9 +212,8 @@ impl Session {
                     let only_shows = name == "configure" && words.as_slice().first().is_some_and(|word| word == "show");
                     let entered =
                         if only_shows && !self.has_changes() { self.enter_to_show() } else { self.enter(name) };
-                    if !entered {
-                        self.leave_to(depth);
-                        return false;
+                    if entered.is_err() {
+                        return self.return_to(depth, entered);
                     }
                 }
                 Child::Command { command, .. } => {
@@ -221,12 +223,18 @@ impl Session {
                         arguments.truncate(text);
                     }
                     let moves = matches!(command.name, "up" | "cd" | "quit");
-                    let done = self.run_command(command, &arguments);
-                    return (moves || self.leave_to(depth)) && done;
+                    let result = self.run_command(command, &arguments);
+                    return if moves { result } else { self.return_to(depth, result) };
                 }
             }
         }
-        true
+        Ok(())
+    }
+
+    /// Leaves the levels that a line has entered. That may commit, so the error of the line is printed first.
+    fn return_to(&mut self, depth: usize, result: Result) -> Result {
+        let result = self.report(result);
+        self.leave_to(depth).and(result)
     }
 
     fn path_of(&self, name: &str) -> String {
@@ -244,7 +252,7 @@ impl Session {
         self.inform(&format!("\"{word}\" is accepted as \"{name}\""));
     }
 
-    fn run_command(&mut self, command: &'static Command, arguments: &[String]) -> bool {
+    fn run_command(&mut self, command: &'static Command, arguments: &[String]) -> Result {
         self.current = self.path_of(command.name);
         self.command = command.name;
         let given = arguments.len();
@@ -258,91 +266,86 @@ impl Session {
         } else {
             ("at most", command.most)
         };
-        self.fail(&format!("Expected ({}), takes {bound} {number} arguments ({given} given)", command.arguments))
+        fail(format!("Expected ({}), takes {bound} {number} arguments ({given} given)", command.arguments))
     }
 
     /// Enters a level.
-    pub(super) fn enter(&mut self, name: &'static str) -> bool {
-        if name == "configure" && self.open_copy().is_none() {
-            return false;
+    pub(super) fn enter(&mut self, name: &'static str) -> Result {
+        if name == "configure" {
+            self.open_copy()?;
         }
         self.levels.push(name);
-        true
+        Ok(())
     }
 
     /// Enters `configure` for one `show`, after which it is left again.
-    fn enter_to_show(&mut self) -> bool {
-        let Ok(cib) = self.store.read_configuration().inspect_err(|text| self.error(text)) else { return false };
+    fn enter_to_show(&mut self) -> Result {
+        let cib = self.store.read_configuration().map_err(Error::general)?;
         self.make_copy(&cib);
         self.origin = None;
         self.levels.push("configure");
-        true
+        Ok(())
     }
 
-    /// Leaves levels until `depth` are left.
-    pub(super) fn leave_to(&mut self, depth: usize) -> bool {
-        let mut fine = true;
+    /// Leaves levels until `depth` are left. Errors are printed at once.
+    pub(super) fn leave_to(&mut self, depth: usize) -> Result {
+        let mut result = Ok(());
         while self.levels.len() > depth {
             if self.levels.pop() == Some("configure") {
-                fine &= self.leave_configure();
+                result = self.leave_configure();
             }
         }
-        fine
+        result
     }
 
     /// Leaves every level, as at the end of the session.
     pub(super) fn leave_all(&mut self) {
-        let fine = self.leave_to(0);
-        self.failed |= !fine;
+        self.failed |= self.leave_to(0).is_err();
         super::shadow::remove_temporary(self);
     }
 
     /// Commits pending changes. At a terminal the user is asked first.
-    fn leave_configure(&mut self) -> bool {
-        if !self.copy.as_ref().is_some_and(Configuration::has_changed) {
-            return true;
+    fn leave_configure(&mut self) -> Result {
+        if !self.has_changes() {
+            return Ok(());
         }
         if self.interactive && !self.ask("There are changes pending. Do you want to commit them") {
             self.copy = None;
-            return true;
+            return Ok(());
         }
-        let done = self.commit(false, false);
-        if !done && self.refresh_copy().is_none() {
+        let Err(error) = self.commit(false, false) else { return Ok(()) };
+        self.print_error(error);
+        if let Err(error) = self.refresh_copy() {
+            self.print_error(error);
             self.copy = None;
         }
-        done
+        Err(Error::Silent)
     }
 
     /// The CIB as it is now.
-    pub(super) fn read_cib(&mut self) -> Option<Document> {
-        match self.store.read() {
-            Ok(cib) => Some(cib),
-            Err(text) => {
-                self.error(&text);
-                None
-            }
-        }
+    pub(super) fn read_cib(&self) -> Result<Document> {
+        self.store.read().map_err(Error::general)
     }
 
-    /// The CIB, only to show the state of the cluster; reports a failure.
-    pub(super) fn read_state(&mut self) -> Option<Document> {
-        self.store.read_state().inspect_err(|text| self.error(text)).ok()
+    /// The CIB, only to show the state of the cluster.
+    pub(super) fn read_state(&self) -> Result<Document> {
+        self.store.read_state().map_err(Error::general)
     }
 
     /// The working copy. It is read again unless it has changes.
-    pub(super) fn open_copy(&mut self) -> Option<&mut Configuration<'static>> {
-        if !self.copy.as_ref().is_some_and(Configuration::has_changed) {
+    pub(super) fn open_copy(&mut self) -> Result<&mut Configuration<'static>> {
+        if !self.has_changes() {
             self.refresh_copy()?;
         }
-        self.copy.as_mut()
+        Ok(self.copy())
     }
 
     /// Reads the working copy again, and drops its changes.
-    pub(super) fn refresh_copy(&mut self) -> Option<()> {
+    pub(super) fn refresh_copy(&mut self) -> Result {
         let cib = self.read_cib()?;
         self.make_copy(&cib);
         self.origin = Some(cib);
-        Some(())
+        Ok(())
     }
 
     fn make_copy(&mut self, cib: &Document) {
@@ -364,16 +367,16 @@ impl Session {
     }
 
     /// Drops the working copy, because the session now works on another CIB. Level `configure` always has one.
-    pub(super) fn replace_copy(&mut self) -> bool {
+    pub(super) fn replace_copy(&mut self) -> Result {
         self.copy = None;
-        !self.levels.contains(&"configure") || self.refresh_copy().is_some()
+        if self.levels.contains(&"configure") { self.refresh_copy() } else { Ok(()) }
     }
 
     /// The CIB as it would be after a commit.
-    pub(super) fn edited_cib(&mut self) -> Option<Document> {
+    pub(super) fn edited_cib(&mut self) -> Result<Document> {
         let mut cib = self.read_cib()?;
         self.copy().clone().commit(&mut cib);
-        Some(cib)
+        Ok(cib)
     }
 
     /// The working copy that is open.
@@ -402,22 +405,14 @@ impl Session {
     }
 
     /// The CIB from which the working copy was made.
-    pub(super) fn origin(&mut self) -> Option<Document> {
-        if self.origin.is_none() {
-            self.origin = self.read_cib();
-        }
-        self.origin.clone()
+    pub(super) fn origin(&mut self) -> Result<Document> {
+        let origin = self.origin.take().map_or_else(|| self.read_cib(), Ok)?;
+        Ok(self.origin.insert(origin).clone())
     }
 
     /// Whether the working copy has changes that are not committed.
     pub(super) fn has_changes(&self) -> bool {
         self.copy.as_ref().is_some_and(Configuration::has_changed)
-    }
-
-    /// Prints the messages of the working copy.
-    pub(super) fn flush(&mut self) {
-        let messages = self.copy.as_mut().map(Configuration::take_messages).unwrap_or_default();
-        self.print(messages);
     }
 
     pub(super) fn print(&mut self, messages: Vec<Message>) {
@@ -433,7 +428,13 @@ impl Session {
     /// Changes the working copy and prints its messages.
     pub(super) fn with_copy<T>(&mut self, change: impl FnOnce(&mut Configuration<'static>) -> T) -> T {
         let result = change(self.copy());
-        self.flush();
+        let messages = self.copy().take_messages();
+        self.print(messages);
         result
+    }
+
+    /// Makes a change to the working copy that may be refused, and prints its messages.
+    pub(super) fn change_copy(&mut self, change: impl FnOnce(&mut Configuration<'static>) -> bool) -> Result {
+        ok_if(self.with_copy(change))
     }
 }

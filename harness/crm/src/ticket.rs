@@ -3,6 +3,7 @@
 use cib_core::cib::{CallOptions, Operation, Request};
 use cib_core::xml::{Document, XmlNode};
 
+use super::error::{Error, Result, fail};
 use super::session::Session;
 use super::store::StoreError;
 use super::verbs::write;
@@ -27,8 +28,8 @@ fn make(cib: &mut Document, id: &str) -> XmlNode {
 
 /// Sets an attribute in a running cluster. Unlike a difference of documents, this request takes effect without quorum,
 /// and is sent even if the node has the value already, which other nodes may lack [CB-14.11].
-fn withdraw(session: &mut Session, id: &str, name: &str, value: &str) -> bool {
-    let Some(node) = session.store.source().node() else { return false };
+fn withdraw(session: &mut Session, id: &str, name: &str, value: &str) -> Result {
+    let node = super::live::require_node(session)?;
     let mut status = Document::new("status");
     let tickets = status.append(status.root(), "tickets");
     let ticket = status.append(tickets, "ticket_state");
@@ -37,20 +38,17 @@ fn withdraw(session: &mut Session, id: &str, name: &str, value: &str) -> bool {
     let request = Request { client: Some("crm".to_owned()), ..Request::new(Operation::Modify) };
     let response = node.perform(&request.section("status").options(CallOptions::MAY_CREATE).input(status));
     match response.map_err(Unavailable::from).and_then(|response| response.result.map_err(Unavailable::Refused)) {
-        Ok(()) => !session.options.is_true("core.wait") || super::live::wait(session),
-        Err(error) => {
-            eprintln!("{}", StoreError::Change { error });
-            false
-        }
+        Ok(()) => super::live::wait_if_requested(session),
+        Err(error) => Err(Error::Tool(StoreError::Change { error }.to_string())),
     }
 }
 
-pub(super) fn ticket(session: &mut Session, arguments: &[String]) -> bool {
-    let [word, id] = arguments else { return false };
+pub(super) fn ticket(session: &mut Session, arguments: &[String]) -> Result {
+    let (word, id) = (&arguments[0], &arguments[1]);
     if !WORDS.contains(&word.as_str()) {
-        return session.fail(&format!("Expected one of {}", WORDS.join("|")));
+        return fail(format!("Expected one of {}", WORDS.join("|")));
     }
-    let Some(mut cib) = session.read_cib() else { return false };
+    let mut cib = session.read_cib()?;
     let known = find(&cib, id);
     let truth =
         |name| known.and_then(|ticket| cib.attr(ticket, name)).and_then(cib_core::rules::parse_boolean) == Some(true);
@@ -59,12 +57,12 @@ pub(super) fn ticket(session: &mut Session, arguments: &[String]) -> bool {
     match word.as_str() {
         "show" | "time" if known.is_none() => {
             session.inform(&format!("apparently nothing to show for ticket {id}"));
-            return true;
+            return Ok(());
         }
         "show" => {
             let standby = if granted && truth("standby") { ", on standby" } else { "" };
             println!("ticket {id} is {}{standby}", if granted { "granted" } else { "revoked" });
-            return true;
+            return Ok(());
         }
         "time" => {
             match known.and_then(|ticket| cib.attr(ticket, "last-granted")).and_then(|time| time.parse::<i64>().ok()) {
@@ -77,21 +75,19 @@ pub(super) fn ticket(session: &mut Session, arguments: &[String]) -> bool {
                 }
                 None => println!("ticket {id} was never granted"),
             }
-            return true;
+            return Ok(());
         }
         "revoke" if is_running => return withdraw(session, id, "granted", "false"),
         "standby" if is_running => return withdraw(session, id, "standby", "true"),
-        "delete" if known.is_none() => return session.fail(&format!("there is no ticket {id}")),
+        "delete" if known.is_none() => return fail(format!("there is no ticket {id}")),
         "delete" if granted && !session.force() => {
-            return session.fail(&format!("ticket {id} is granted: revoke it first"));
+            return fail(format!("ticket {id} is granted: revoke it first"));
         }
         // If a site grants itself a ticket that another site has, the resources run twice.
-        "grant" if !granted => {
+        "grant" if !granted && session.interactive => {
             let question =
                 format!("Two sites with the ticket run its resources twice. Is {id} revoked everywhere else");
-            if session.interactive && !session.ask(&question) {
-                return false;
-            }
+            session.confirm(&question)?;
         }
         _ => {}
     }

@@ -4,6 +4,7 @@ use cib_core::cib::pairs;
 use cib_core::crmsh::{Keyword, Object};
 use cib_core::xml::{Document, XmlNode};
 
+use super::error::{Result, fail};
 use super::session::Session;
 
 /// The arguments of `trace` and `untrace`.
@@ -34,19 +35,12 @@ impl Request {
     }
 }
 
-fn primitive(session: &mut Session, id: &str) -> Option<Object> {
-    let object = session.open_copy()?.find(id);
-    match object {
-        None => {
-            session.fail(&format!("resource {id} does not exist"));
-            None
-        }
-        Some(object) if object.keyword != Keyword::Primitive => {
-            session.fail(&format!("element {id} is not a primitive resource"));
-            None
-        }
-        found => found,
+fn primitive(session: &mut Session, id: &str) -> Result<Object> {
+    let object = session.open_copy()?.find(id).ok_or_else(|| format!("resource {id} does not exist"))?;
+    if object.keyword != Keyword::Primitive {
+        return fail(format!("element {id} is not a primitive resource"));
     }
+    Ok(object)
 }
 
 fn operations(doc: &Document, node: XmlNode) -> Vec<XmlNode> {
@@ -57,11 +51,11 @@ fn zero(interval: &str) -> bool {
     interval.trim_start_matches('0').trim_start_matches(|c: char| c.is_ascii_alphabetic()).is_empty()
 }
 
-pub(super) fn trace(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn trace(session: &mut Session, arguments: &[String]) -> Result {
     let id = &arguments[0];
     let request = Request::of(&arguments[1..]);
     let pending = session.has_changes();
-    let Some(object) = primitive(session, id) else { return false };
+    let object = primitive(session, id)?;
     let doc = session.copy().document();
     let ops = operations(doc, object.node);
     let named = |name: &str| ops.iter().copied().filter(|op| doc.attr(*op, "name") == Some(name)).collect::<Vec<_>>();
@@ -86,13 +80,13 @@ pub(super) fn trace(session: &mut Session, arguments: &[String]) -> bool {
         (Some(name), Some(interval)) => {
             wanted.extend(named(name).into_iter().filter(|op| doc.attr(*op, "interval") == Some(interval)));
             if wanted.is_empty() {
-                return session.fail(&format!("No {name} operation with interval {interval} configured for {id}"));
+                return fail(format!("No {name} operation with interval {interval} configured for {id}"));
             }
         }
         (Some(name), None) => {
             wanted.extend(named(name));
             if wanted.is_empty() && name == "monitor" {
-                return session.fail(&format!("No monitor operation configured for {id}"));
+                return fail(format!("No monitor operation configured for {id}"));
             }
             if wanted.is_empty() {
                 missing.push(name);
@@ -113,8 +107,8 @@ pub(super) fn trace(session: &mut Session, arguments: &[String]) -> bool {
     });
     let agent = session.copy().document().attr(object.node, "type").unwrap_or_default().to_owned();
     let place = request.operation.as_ref().map(|operation| format!(":{operation}")).unwrap_or_default();
-    if !pending && !session.write_copy() {
-        return false;
+    if !pending {
+        session.write_copy()?;
     }
     let root = folder.unwrap_or("/var/lib/heartbeat");
     session.inform(&format!("Trace for {id}{place} is written to {root}/trace_ra/{agent}"));
@@ -122,7 +116,7 @@ pub(super) fn trace(session: &mut Session, arguments: &[String]) -> bool {
         None | Some("monitor") => session.inform(&format!("Trace set, restart {id} to trace non-monitor operations")),
         Some(operation) => session.inform(&format!("Trace set, restart {id} to trace the {operation} operation")),
     }
-    true
+    Ok(())
 }
 
 fn put_trace(doc: &mut Document, op: XmlNode, folder: Option<&str>) {
@@ -133,32 +127,32 @@ fn put_trace(doc: &mut Document, op: XmlNode, folder: Option<&str>) {
     }
 }
 
-pub(super) fn untrace(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn untrace(session: &mut Session, arguments: &[String]) -> Result {
     let id = &arguments[0];
     let request = Request::of(&arguments[1..]);
     let pending = session.has_changes();
-    let Some(object) = primitive(session, id) else { return false };
+    let object = primitive(session, id)?;
     let doc = session.copy().document();
     let mut ops = operations(doc, object.node);
     if let Some(name) = request.operation.as_deref() {
         ops.retain(|op| doc.attr(*op, "name") == Some(name));
         if ops.is_empty() {
-            return session.fail(&format!("Operation {name} not found in {id}"));
+            return fail(format!("Operation {name} not found in {id}"));
         }
         if let Some(interval) = request.interval.as_deref() {
             ops.retain(|op| doc.attr(*op, "interval") == Some(interval));
             if ops.is_empty() {
-                return session.fail(&format!("Operation {name} with interval {interval} not found in {id}"));
+                return fail(format!("Operation {name} with interval {interval} not found in {id}"));
             }
         }
     }
     session.with_copy(|copy| copy.with_document(|doc| ops.into_iter().for_each(|op| remove_trace(doc, op))));
-    if !pending && !session.write_copy() {
-        return false;
+    if !pending {
+        session.write_copy()?;
     }
     let what = request.operation.map(|name| format!(" for operation {name}")).unwrap_or_default();
     session.inform(&format!("Stop tracing {id}{what}"));
-    true
+    Ok(())
 }
 
 /// Removes the attributes, and elements that become empty.

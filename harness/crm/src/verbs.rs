@@ -4,54 +4,53 @@
 use cib_core::crmsh::{Children, Circumstances, Outcome, Said, command};
 use cib_core::xml::Document;
 
+use super::error::{Error, Result, ok_if};
 use super::session::Session;
 use harness_client::clock::local_now;
 
 /// Carries out the running command of level `resource` or `node` on the CIB.
-pub(super) fn on_cib(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn on_cib(session: &mut Session, arguments: &[String]) -> Result {
     let path = session.path().to_owned();
     let level = path.split('.').rev().nth(1).unwrap_or_default().to_owned();
     run(session, &level, session.command, arguments)
 }
 
 /// Carries out a command on the CIB.
-pub(super) fn run(session: &mut Session, level: &str, verb: &str, arguments: &[String]) -> bool {
-    let Some(mut cib) = session.read_cib() else { return false };
+pub(super) fn run(session: &mut Session, level: &str, verb: &str, arguments: &[String]) -> Result {
+    let mut cib = session.read_cib()?;
     let words: Vec<&str> = [level, verb].into_iter().chain(arguments.iter().map(String::as_str)).collect();
     // The default node is this one.
     let here = (level == "node").then(|| super::live::local_name(session));
     let outcome = carry_out(session, here, |circumstances| command(&mut cib, &words, circumstances));
-    let Some(outcome) = outcome else { return session.fail("No such command") };
-    if outcome.changed && !write(session, &mut cib) {
-        return false;
+    let outcome = outcome.ok_or("No such command")?;
+    if outcome.changed {
+        write(session, &mut cib)?;
     }
     tell(session, outcome.said);
-    outcome.done
+    ok_if(outcome.done)
 }
 
 /// Carries out the running command of level `resource` on the working copy, and commits that unless it has other
 /// changes.
-pub(super) fn on_copy(session: &mut Session, arguments: &[String]) -> bool {
+pub(super) fn on_copy(session: &mut Session, arguments: &[String]) -> Result {
     run_on_copy(session, session.command, arguments)
 }
 
-pub(super) fn run_on_copy(session: &mut Session, verb: &str, arguments: &[String]) -> bool {
+pub(super) fn run_on_copy(session: &mut Session, verb: &str, arguments: &[String]) -> Result {
     let pending = session.has_changes();
-    if session.open_copy().is_none() {
-        return false;
-    }
+    session.open_copy()?;
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let mut copy = session.take_copy();
     let outcome = carry_out(session, None, |circumstances| copy.resource_command(verb, &words, circumstances));
     session.put_copy(copy);
     let Outcome { done, said, .. } = outcome.unwrap_or_default();
     tell(session, said);
-    if done && pending {
-        let path = session.path().to_owned();
-        session.inform(&format!("{path}: Currently editing the CIB, changes will not be committed"));
-        return true;
+    ok_if(done)?;
+    if pending {
+        session.inform_with_path("Currently editing the CIB, changes will not be committed");
+        return Ok(());
     }
-    done && session.write_copy()
+    session.write_copy()
 }
 
 fn carry_out<T>(session: &mut Session, here: Option<String>, run: impl FnOnce(&mut Circumstances<'_>) -> T) -> T {
@@ -82,12 +81,7 @@ fn tell(session: &mut Session, said: Vec<Said>) {
 }
 
 /// Writes a CIB that was read just now.
-pub(super) fn write(session: &mut Session, cib: &mut Document) -> bool {
-    match session.store.write(cib) {
-        Ok(()) => !session.options.is_true("core.wait") || super::live::wait(session),
-        Err(text) => {
-            eprintln!("{text}");
-            false
-        }
-    }
+pub(super) fn write(session: &mut Session, cib: &mut Document) -> Result {
+    session.store.write(cib).map_err(|error| Error::Tool(error.to_string()))?;
+    super::live::wait_if_requested(session)
 }

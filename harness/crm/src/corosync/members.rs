@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use crate::error::{Result, fail};
 use crate::session::Session;
 use harness_client::playground::current::ensure_outside;
 use harness_drive::control::socket_path;
@@ -10,17 +11,10 @@ use harness_shell::internal::difference::unified;
 use harness_shell::internal::{Members, conf_text};
 use harness_tool::reading;
 
-type Outcome = Result<(), Box<dyn std::error::Error>>;
-
-fn with_members(session: &mut Session, act: impl FnOnce(&mut Members, bool) -> Outcome) -> bool {
-    if crate::live::node(session).is_none() {
-        return crate::others::no_cluster(session, &[]);
-    }
-    let socket = session.socket.as_ref().map_or_else(socket_path, PathBuf::from);
-    match Members::reach(&socket).map_err(Into::into).and_then(|mut members| act(&mut members, session.force())) {
-        Ok(()) => true,
-        Err(error) => session.fail(&error),
-    }
+/// Connects to the members through the local node.
+fn connect(session: &Session) -> Result<Members> {
+    crate::live::require_node(session)?;
+    Ok(Members::reach(&session.socket.as_ref().map_or_else(socket_path, PathBuf::from))?)
 }
 
 /// Whether an option is among the arguments, and the others.
@@ -30,58 +24,55 @@ fn option(arguments: &[String], name: &str) -> (bool, Vec<String>) {
 }
 
 /// `push [--back] [NODE...]`.
-pub(crate) fn push(session: &mut Session, arguments: &[String]) -> bool {
+pub(crate) fn push(session: &mut Session, arguments: &[String]) -> Result {
     let (back, rest) = option(arguments, "--back");
     let (forced, nodes) = option(&rest, "--force");
-    with_members(session, |members, force| {
-        let (_, own) = members.here()?;
-        let path = match back {
-            true => format!("{}.previous", own.display()).into(),
-            false => reading::variable(super::OTHER_FILE).map_or(own, PathBuf::from),
-        };
-        let conf = reading::bytes(&path).map_err(|error| format!("{}: {error}", path.display()))?;
-        println!("{}", members.push_to(&conf, &nodes, force || forced)?);
-        Ok(())
-    })
+    let mut members = connect(session)?;
+    let (_, own) = members.here()?;
+    let path = match back {
+        true => format!("{}.previous", own.display()).into(),
+        false => reading::variable(super::OTHER_FILE).map_or(own, PathBuf::from),
+    };
+    let conf = reading::bytes(&path).map_err(|error| format!("{}: {error}", path.display()))?;
+    println!("{}", members.push_to(&conf, &nodes, session.force() || forced)?);
+    Ok(())
 }
 
 /// `pull NODE`.
-pub(crate) fn pull(session: &mut Session, arguments: &[String]) -> bool {
-    with_members(session, |members, force| {
-        let round = members.fetch(None, arguments)?;
-        let here = [round.here.clone()];
-        let (files, missing) = files(round);
-        for (_, conf) in files {
-            println!("{}", members.push_to(&conf.bytes, &here, force)?);
-        }
-        missing
-    })
+pub(crate) fn pull(session: &mut Session, arguments: &[String]) -> Result {
+    let mut members = connect(session)?;
+    let round = members.fetch(None, arguments)?;
+    let here = [round.here.clone()];
+    let (files, missing) = files(round);
+    for (_, conf) in files {
+        println!("{}", members.push_to(&conf.bytes, &here, session.force())?);
+    }
+    missing
 }
 
 /// `copy FILE [NODE...]`.
-pub(crate) fn copy(session: &mut Session, arguments: &[String]) -> bool {
-    with_members(session, |members, force| {
-        ensure_outside()?;
-        println!("{}", members.copy(Path::new(&arguments[0]), &arguments[1..], force)?);
-        Ok(())
-    })
+pub(crate) fn copy(session: &mut Session, arguments: &[String]) -> Result {
+    let mut members = connect(session)?;
+    ensure_outside()?;
+    println!("{}", members.copy(Path::new(&arguments[0]), &arguments[1..], session.force())?);
+    Ok(())
 }
 
 /// `crm corosync diff [--checksum] [NODE...]`.
-pub(crate) fn diff(session: &mut Session, arguments: &[String]) -> bool {
+pub(crate) fn diff(session: &mut Session, arguments: &[String]) -> Result {
     let (sums, nodes) = option(arguments, "--checksum");
-    with_members(session, |members, _| compare(members, None, &nodes, sums))
+    compare(connect(session)?, None, &nodes, sums)
 }
 
 /// `crm cluster diff [--checksum] FILE [NODE...]`.
-pub(crate) fn diff_file(session: &mut Session, arguments: &[String]) -> bool {
+pub(crate) fn diff_file(session: &mut Session, arguments: &[String]) -> Result {
     let (sums, words) = option(arguments, "--checksum");
-    let Some((path, nodes)) = words.split_first() else { return session.fail("Expected a file") };
-    with_members(session, |members, _| compare(members, Some(Path::new(path)), nodes, sums))
+    let Some((path, nodes)) = words.split_first() else { return fail("Expected a file") };
+    compare(connect(session)?, Some(Path::new(path)), nodes, sums)
 }
 
 /// The files that have come, by node and this one's first; and why the others have not.
-fn files(round: Responses) -> (Vec<(String, Content)>, Outcome) {
+fn files(round: Responses) -> (Vec<(String, Content)>, Result) {
     let mut missing: Vec<String> = round.absent.iter().map(|node| format!("{node} is not in the ring")).collect();
     missing.extend(round.older.iter().map(|node| format!("{node} runs an older release, or a ring alone")));
     let mut files = Vec::new();
@@ -96,7 +87,7 @@ fn files(round: Responses) -> (Vec<(String, Content)>, Outcome) {
 }
 
 /// Prints how the files differ from the first. A single node is compared with this one.
-fn compare(members: &mut Members, path: Option<&Path>, nodes: &[String], sums: bool) -> Outcome {
+fn compare(mut members: Members, path: Option<&Path>, nodes: &[String], sums: bool) -> Result {
     let mut nodes = nodes.to_vec();
     if nodes.len() == 1 {
         nodes.push(members.here()?.0);
