@@ -2,7 +2,7 @@
 //! `crm` shares with them. This may change in any release.
 
 pub use crate::attributes::crm_attribute::TOOL as CRM_ATTRIBUTE;
-pub use crate::attributes::front_ends::{FAILCOUNT, MASTER, STANDBY};
+pub use crate::attributes::wrappers::{FAILCOUNT, MASTER, STANDBY};
 pub use crate::cib_tools::cibadmin::TOOL as CIBADMIN;
 pub use crate::cib_tools::crm_diff::TOOL as CRM_DIFF;
 pub use crate::cib_tools::crm_rule::TOOL as CRM_RULE;
@@ -31,12 +31,12 @@ pub use crate::ring::cmapctl::OPTIONS as CMAPCTL;
 pub use crate::ring::conf::text as conf_text;
 pub use crate::ring::corosync::OPTIONS as COROSYNC;
 pub use crate::ring::cpgtool::OPTIONS as CPGTOOL;
+pub use crate::ring::distribution::{Members, Spread, Unspread};
 pub use crate::ring::keygen::OPTIONS as KEYGEN;
 pub use crate::ring::member::Arguments as RingArguments;
 pub use crate::ring::notifyd::OPTIONS as NOTIFYD;
 pub use crate::ring::qnetd::OPTIONS as QNETD;
 pub use crate::ring::quorumtool::OPTIONS as QUORUMTOOL;
-pub use crate::ring::spread::{Members, Spread, Unspread};
 pub use crate::scheduler::why::Arguments as Why;
 pub use crate::scheduler::why::sentences;
 pub use crate::setup::certificates::Arguments as CertificatesArguments;

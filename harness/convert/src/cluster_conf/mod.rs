@@ -3,7 +3,7 @@
 mod fencing;
 mod resource;
 mod service;
-mod unread;
+mod unconverted;
 
 use cib_core::xml::{Document, XmlNode};
 
@@ -33,7 +33,7 @@ pub(super) fn convert(doc: &Document, has_cib: bool) -> Conversion {
     let ring = ring(doc, &mut notes);
     ring.note(&mut notes);
     rest(doc, &mut notes);
-    unread::note(doc, &mut notes);
+    unconverted::note(doc, &mut notes);
     let mut resources = None;
     if fencing::is_pacemaker(doc) {
         if service::has_services(doc) {

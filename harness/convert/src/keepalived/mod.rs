@@ -3,7 +3,7 @@
 mod checks;
 mod grammar;
 mod instance;
-mod unread;
+mod unconverted;
 mod virtual_server;
 
 pub(super) use grammar::Include;
@@ -49,7 +49,7 @@ pub(super) fn convert(inputs: &[Input<'_>], include: &Include<'_>) -> Result<Con
     let mut cluster = Cluster::new(MOVE_BACK);
     let director = virtual_server::write(&configs, &mut notes);
     services(&configs, &instances, &ring, director.is_some(), &mut cluster, &mut notes);
-    unread::top(&configs, &mut notes);
+    unconverted::top(&configs, &mut notes);
     cluster.fencing(false, &mut notes);
     let resources = Some(write::resources(cluster));
     Ok(Conversion { ring: Some(ring), resources, director, notes })
@@ -194,7 +194,7 @@ fn addresses(instance: &Instance<'_>, cluster: &mut Cluster, notes: &mut Notes) 
     let mut members = Vec::new();
     for block in ["virtual_ipaddress", "virtual_ipaddress_excluded"] {
         for statement in instance.block(block) {
-            unread::options(statement, notes);
+            unconverted::options(statement, notes);
             let address = address(&statement.words, device);
             let id = format!("ip-{}", address.ip);
             members.push(cluster.add(Primitive::new(&id, "ocf:heartbeat:IPaddr2", address.params(), 10)));
@@ -203,7 +203,7 @@ fn addresses(instance: &Instance<'_>, cluster: &mut Cluster, notes: &mut Notes) 
     for statement in instance.block("virtual_routes") {
         match route(&statement.words) {
             Some((id, params)) => {
-                unread::options(statement, notes);
+                unconverted::options(statement, notes);
                 members.push(cluster.add(Primitive::new(&id, "ocf:heartbeat:Route", params, 30)));
             }
             None => notes.lost("virtual_routes", format!("{}: {}", instance.name, statement.words.join(" "))),

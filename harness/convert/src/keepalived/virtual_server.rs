@@ -5,7 +5,7 @@ use std::net::{IpAddr, Ipv4Addr};
 
 use super::super::model::{Notes, among};
 use super::grammar::Statement;
-use super::{NodeConfig, unread};
+use super::{NodeConfig, unconverted};
 
 /// The maximum number of addresses in a range.
 const RANGE: u32 = 1024;
@@ -192,7 +192,7 @@ fn check(reals: &[&Statement], notes: &mut Notes) -> Vec<String> {
     };
     for real in reals {
         for (at, other) in real.block.iter().filter(is_check).enumerate() {
-            unread::check(other, notes);
+            unconverted::check(other, notes);
             if at > 0 {
                 notes.lost(other.name(), format!("{}: ldirectord makes only one check", real.rest()));
             } else if other != check {

@@ -3,9 +3,9 @@
 #![allow(deprecated, reason = "these tools show what single passes of the scheduler find")]
 
 pub(crate) mod crm_attribute;
-pub(crate) mod front_ends;
 mod option_list;
 mod places;
+pub(crate) mod wrappers;
 
 pub use crm_attribute::crm_attribute;
-pub use front_ends::{crm_failcount, crm_master, crm_standby};
+pub use wrappers::{crm_failcount, crm_master, crm_standby};

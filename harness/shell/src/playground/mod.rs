@@ -12,14 +12,14 @@
 //! If one of these processes is killed, its parent or child notices: each machine reads a pipe from the site, and the
 //! site reads one from the front.
 
+mod background;
 mod error;
-mod front;
+mod foreground;
 mod machine;
 mod network;
 mod plan;
 mod processes;
 mod service;
-mod site;
 
 use clap::{Parser, ValueEnum};
 use error::Error;
@@ -33,7 +33,7 @@ use std::process::ExitCode;
 /// It needs no privileges, changes nothing on this machine, and is removed when it ends: with `quit`, Ctrl-C, or its
 /// terminal. Arguments are a command for the running playground: `metronome playground kill n2`.
 #[derive(Parser)]
-#[command(name = "metronome playground", after_help = front::WORDS)]
+#[command(name = "metronome playground", after_help = foreground::WORDS)]
 pub struct Arguments {
     /// What to do in the playground that runs.
     #[arg(value_name = "WORD")]
@@ -76,8 +76,8 @@ pub fn playground(args: &[String], open: OpenConsole) -> ExitCode {
     };
     let done = match arguments.part {
         Some(part) => play(part, &arguments),
-        None if arguments.words.is_empty() => front::run(arguments.seconds, open),
-        None => front::one(arguments.at.as_deref(), &arguments.words),
+        None if arguments.words.is_empty() => foreground::run(arguments.seconds, open),
+        None => foreground::one(arguments.at.as_deref(), &arguments.words),
     };
     done.unwrap_or_else(|text| {
         eprintln!("playground: {text}");
@@ -90,10 +90,10 @@ fn play(part: Part, arguments: &Arguments) -> Result<ExitCode, Error> {
     let place = Folder::at(folder).ok_or_else(|| Error::NotFound { path: folder.to_owned() })?;
     let words: Vec<&str> = arguments.words.iter().map(String::as_str).collect();
     let done = match (part, &words[..]) {
-        (Part::Site, []) => site::run(place),
+        (Part::Site, []) => background::run(place),
         (Part::Machine, [name]) => machine::boot(&place, name),
         (Part::Service, [name, machine]) => service::run(&place, name, machine),
-        (Part::Switch, [action, machine]) => return front::switch(&place, action, machine),
+        (Part::Switch, [action, machine]) => return foreground::switch(&place, action, machine),
         _ => return Err(Error::InvalidPart),
     };
     done.map(|()| ExitCode::SUCCESS).map_err(Error::from)

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use totem_core::config::CsError;
 use totem_core::member::DIFFERENCES;
 
-use super::getopt::{self, Word};
+use crate::command_line::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
 use harness_drive::control::{Answer, Client, LinkReport, MapName, NodeRow, Request, TypedValue, socket_path};
 

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use totem_core::config::{CsError, Value, ValueError};
 use totem_core::groups::escape;
 
-use super::getopt::{self, Word};
+use crate::command_line::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
 use harness_drive::control::{Answer, Client, Event, MapName, Request, TypedValue, from_hex, socket_path, to_hex};
 

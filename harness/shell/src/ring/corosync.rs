@@ -1,9 +1,9 @@
 //! `corosync`: runs a ring member in the place of Corosync, with its name, options and local sockets [QG-14].
 
 use super::conf::{self, Conf, Refused};
-use super::getopt::{self, Word};
 use super::logger::{Logger, Terminal};
 use super::member::{End, Frame, drive, listen};
+use crate::command_line::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
 use harness_drive::control::{Client, socket_path};
 use harness_drive::ring::RingError;

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use totem_core::groups::escape;
 
-use super::getopt::{self, Word};
+use crate::command_line::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
 use harness_drive::control::{Answer, GroupRow, Request, from_hex};
 use totem_core::config::CsError;

@@ -4,7 +4,7 @@ use std::io::{Read, Write};
 use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::process::ExitCode;
 
-use super::getopt::{self, Word};
+use crate::command_line::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
 use harness_client::playground::current;
 use harness_drive::control::socket_path;

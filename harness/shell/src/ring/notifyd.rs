@@ -2,7 +2,7 @@
 
 use std::process::ExitCode;
 
-use super::getopt::{self, Word};
+use crate::command_line::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
 use crate::signals;
 use harness_drive::control::{Answer, Event, MapName, QuorumReport, Request};

@@ -3,7 +3,7 @@
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::process::ExitCode;
 
-use super::getopt::{self, Word};
+use crate::command_line::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
 use crate::signals;
 use crate::startup::Cause;

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 
 use totem_core::config::CsError;
 
-use super::getopt::{self, Word};
+use crate::command_line::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
 use harness_drive::control::{Answer, Client, Event, QuorumReport, QuorumRow, Request, socket_path};
 

@@ -6,7 +6,7 @@ use super::machines::{Located, Machine, locate};
 use super::secrets::Secrets;
 use super::service::{self, ARBITER};
 use super::task::Task;
-use super::{Problem, firewall, look_up, text};
+use super::{Problem, corosync_conf, firewall, look_up};
 use harness_drive::certificates::OF_ARBITER;
 use harness_drive::certificates::authority::{Authority, USUAL_DAYS, save};
 use harness_drive::control::{Answer, Client, Request, socket_path};
@@ -50,7 +50,7 @@ pub(super) fn add(cluster: &mut Cluster, machine: &Machine) -> Result<(), Proble
     certify(cluster, &arbiter)?;
     if !is(cluster, machine) {
         let old = DeviceSettings::read(&cluster.config)?;
-        change_in_steps(cluster, text::with_arbiter(&cluster.text, address, cluster.nodes.len()))?;
+        change_in_steps(cluster, corosync_conf::with_arbiter(&cluster.text, address, cluster.nodes.len()))?;
         // The last vote of the old arbiter counts for this long, and would pass for that of the new one.
         std::thread::sleep(old.map_or(Duration::ZERO, |old| old.timeout));
     }
@@ -75,8 +75,8 @@ fn change_in_steps(cluster: &mut Cluster, new: String) -> Result<(), Problem> {
         // A single node needs no steps, and `expected_votes` would be refused there.
         options.map(|options| options.device.filter(|_| nodes > 1).map_or(0, |device| device.votes))
     };
-    let down = (0..=votes(&cluster.config)?).rev().map(|votes| text::with_device_votes(&old, votes, nodes));
-    let up = (1..=votes(&check(&new, &host())?)?).map(|votes| text::with_device_votes(&new, votes, nodes));
+    let down = (0..=votes(&cluster.config)?).rev().map(|votes| corosync_conf::with_device_votes(&old, votes, nodes));
+    let up = (1..=votes(&check(&new, &host())?)?).map(|votes| corosync_conf::with_device_votes(&new, votes, nodes));
     for step in down.chain(up).chain([new.clone()]) {
         if step != cluster.text
             && let Err(error) = cluster.change(step, false)
@@ -135,7 +135,7 @@ pub(super) fn remove(cluster: &mut Cluster, machines: &[Machine]) -> Result<(), 
         return Err(format!("the arbiter is {host}, not {}", other.name).into());
     }
     cluster.all_online()?;
-    change_in_steps(cluster, text::without_arbiter(&cluster.text, cluster.nodes.len()))?;
+    change_in_steps(cluster, corosync_conf::without_arbiter(&cluster.text, cluster.nodes.len()))?;
     println!(
         "The cluster has no arbiter. If no other one uses {host}: `systemctl disable --now metronome-arbiter` there."
     );

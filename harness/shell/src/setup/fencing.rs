@@ -2,7 +2,7 @@
 
 use super::cluster::{Cluster, crm, within};
 use super::fence_test::TESTED;
-use super::questions::{ask, ask_password};
+use super::prompts::{ask, ask_password};
 use super::{Problem, cib, hosts};
 use agents::process::run_once;
 use agents::standard::{AgentName, Call, Exit, Parameters, RunId, Standard};

@@ -1,7 +1,7 @@
 //! The files that make a machine a member of a cluster: `corosync.conf`, the key, and the node's state.
 
 use super::secrets::Secrets;
-use super::{SetupError, text};
+use super::{SetupError, corosync_conf};
 use crate::cluster::in_place;
 use crate::cluster::node::CIB_FOLDER;
 use crate::ring::conf;
@@ -181,7 +181,9 @@ impl Paths {
         let installed = match &old {
             (None, None) if !self.remembers() => Installed::New,
             (None, Some(key)) if *key == bundle.key && !self.remembers() => Installed::New,
-            (Some(text), Some(key)) if *key == bundle.key && text::cluster_name(text) == wanted.totem.cluster_name => {
+            (Some(text), Some(key))
+                if *key == bundle.key && corosync_conf::cluster_name(text) == wanted.totem.cluster_name =>
+            {
                 if *text == bundle.configuration {
                     return Ok(Installed::Unchanged);
                 }
@@ -207,7 +209,7 @@ impl Paths {
     }
 
     fn other_cluster(&self, (text, _key): &(Option<String>, Option<Vec<u8>>)) -> SetupError {
-        let name = text.as_deref().and_then(text::cluster_name);
+        let name = text.as_deref().and_then(corosync_conf::cluster_name);
         let what = match (text, name) {
             (Some(_), Some(name)) => format!("{} is of another cluster, '{name}'", self.configuration.display()),
             (Some(_), None) => format!("{} is of another cluster", self.configuration.display()),
@@ -261,7 +263,7 @@ mod tests {
     }
 
     fn bundle(cluster: &str, key: u8) -> Bundle {
-        let configuration = text::fresh(cluster, &[machine("n1", 1), machine("n2", 2)]);
+        let configuration = corosync_conf::fresh(cluster, &[machine("n1", 1), machine("n2", 2)]);
         Bundle { configuration, key: vec![key; 256], ..Bundle::default() }
     }
 
@@ -321,11 +323,11 @@ mod tests {
         let (place, host) = (place(folder.path()), Host::new("n2", []));
         let first = bundle("web", 1);
         place.install_on(&first, &host).unwrap();
-        let configuration = text::with_node(&first.configuration, &machine("n3", 3), 3, 3);
+        let configuration = corosync_conf::with_node(&first.configuration, &machine("n3", 3), 3, 3);
         let next = Bundle { configuration, before: Some(first.configuration.clone()), ..first };
         assert_eq!(place.install_on(&next, &host).unwrap(), Installed::Changed);
         assert_eq!(place.install_on(&next, &host).unwrap(), Installed::Unchanged);
-        let unknown = text::with_node(&next.configuration, &machine("n4", 4), 4, 4);
+        let unknown = corosync_conf::with_node(&next.configuration, &machine("n4", 4), 4, 4);
         let other = Bundle { configuration: unknown, ..next };
         assert!(
             place.install_on(&other, &host).unwrap_err().to_string().contains("differs from that of the other nodes")

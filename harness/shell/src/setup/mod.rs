@@ -4,6 +4,7 @@ mod arbiter;
 pub(crate) mod certificates;
 mod cib;
 mod cluster;
+mod corosync_conf;
 pub(crate) mod error;
 pub(crate) mod fence_test;
 mod fencing;
@@ -12,12 +13,11 @@ mod firewall;
 mod hosts;
 mod machines;
 mod nodes;
-mod questions;
+mod prompts;
 pub(crate) mod reminders;
 mod secrets;
 pub(crate) mod service;
 mod task;
-mod text;
 mod transport;
 
 use clap::Parser;
@@ -264,7 +264,7 @@ fn plan(arguments: &Arguments, place: &Paths, name: &str) -> Result<String, Prob
         return Err(format!("a cluster's name has letters, digits, '.', '_' and '-', not '{name}'").into());
     }
     if let Some(text) = place.text()?
-        && text::cluster_name(&text).as_deref() == Some(name)
+        && corosync_conf::cluster_name(&text).as_deref() == Some(name)
     {
         let present = machines_of(&check(&text, &host())?);
         if is_made_of(&present, &arguments.machines) {
@@ -281,7 +281,7 @@ fn plan(arguments: &Arguments, place: &Paths, name: &str) -> Result<String, Prob
     }
     let machines = locate(&arguments.machines, &host(), &look_up)?;
     machines.iter().for_each(|machine| println!("{machine}"));
-    Ok(text::fresh(name, &machines))
+    Ok(corosync_conf::fresh(name, &machines))
 }
 
 fn create(arguments: &Arguments, place: &Paths, name: &str) -> Result<bool, Problem> {

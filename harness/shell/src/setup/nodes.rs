@@ -4,7 +4,7 @@ use super::cluster::{Cluster, within};
 use super::files::{Bundle, check};
 use super::machines::{Located, Machine, is_called, locate};
 use super::transport::{self, Transport};
-use super::{Arguments, Problem, arrived, cib, conclude, look_up, machines_of, text};
+use super::{Arguments, Problem, arrived, cib, conclude, corosync_conf, look_up, machines_of};
 use cib_core::xml::Document;
 use harness_client::NodeClient;
 use harness_drive::transport::host;
@@ -63,11 +63,11 @@ fn list(cluster: &mut Cluster, machine: &Machine, force: bool) -> Result<(Locate
     println!("{node}");
     let text = match known {
         Some(known) if known == node => return Ok((node, false)),
-        Some(_) => text::with_addresses(&cluster.text, &node),
+        Some(_) => corosync_conf::with_addresses(&cluster.text, &node),
         None => {
             let listed: Vec<u32> = cluster.config.nodes.iter().map(|node| node.id).collect();
             let id = id_for(&node.name, &listed, &NodeClient::at(None).read().unwrap_or_else(|_| Document::new("cib")));
-            text::with_node(&cluster.text, &node, id, all.len())
+            corosync_conf::with_node(&cluster.text, &node, id, all.len())
         }
     };
     if !machines_of(&check(&text, &host())?).contains(&node) {
@@ -98,7 +98,7 @@ pub(super) fn remove(machines: &[Machine], cluster: &mut Cluster) -> Result<(), 
     gone.sort_by_cached_key(runs);
     for node in gone {
         let (name, left) = (&node.name, cluster.nodes.len() - 1);
-        let text = text::without_node(&cluster.text, name, left);
+        let text = corosync_conf::without_node(&cluster.text, name, left);
         if check(&text, &host())?.nodes.len() != left {
             return Err(UNUSUAL.into());
         }

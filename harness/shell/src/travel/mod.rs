@@ -6,7 +6,7 @@
 mod error;
 mod forecast;
 mod replay;
-mod saved;
+mod saved_inputs;
 
 use crate::difference::unified;
 use crate::texts::status_text;
@@ -169,7 +169,7 @@ fn open(arguments: &Arguments) -> Result<Cursor, TravelError> {
         }
         source => {
             let source = source.as_deref().filter(|source| *source != "live");
-            let (saved, at) = saved::Saved::open(source)?;
+            let (saved, at) = saved_inputs::Saved::open(source)?;
             (Box::new(saved), at)
         }
     };

@@ -1,7 +1,7 @@
 //! Makes the cluster forget failures and histories, and probe resources again [TR-8].
 
 use super::super::state::Failure;
-use super::{Call, Subject, places};
+use super::{Call, Subject, locate};
 use crate::source::Source;
 use cib_core::rules::parse_interval;
 use harness_client::{ClientError, NodeClient};
@@ -181,7 +181,7 @@ fn of_resource(call: &mut Call<'_>, subject: &Subject, refresh: bool) -> Result<
     lines.iter().for_each(|line| call.output.info(line));
     // Explains why a resource stays stopped, if it does.
     if well && !call.output.is_quiet() && !call.output.is_xml() {
-        places::tell(call, m, whole, None, None);
+        locate::tell(call, m, whole, None, None);
     }
     call.tell_replies(replies);
     Ok(())

@@ -6,11 +6,11 @@ mod constraints;
 mod delete;
 mod digests;
 mod listings;
+mod locate;
 mod moves;
 pub(super) mod option_lists;
 mod options;
 mod parameters;
-mod places;
 mod restart;
 mod run;
 mod wait;
@@ -149,10 +149,10 @@ impl Call<'_> {
             "list-all-operations" => listings::operations(self, &subject, true),
             "query-xml" => listings::configuration(self, &subject, true),
             "query-xml-raw" => listings::configuration(self, &subject, false),
-            "locate" => places::locate(self, &subject),
+            "locate" => locate::locate(self, &subject),
             "constraints" => constraints::show(self, &mut subject, args.has("recursive")),
             "stack" => constraints::show(self, &mut subject, true),
-            "why" => places::why(self, &subject),
+            "why" => locate::why(self, &subject),
             "digests" => digests::show(self, &mut subject),
             "get-parameter" | "get-property" => parameters::get(self, &mut subject, value),
             "set-parameter" | "set-property" => parameters::set(self, &mut subject, value),

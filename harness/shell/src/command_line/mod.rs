@@ -1,5 +1,7 @@
 //! Command lines as tables: the options of a tool, how they are read [TR-1.4], and its help [TR-2.4].
 
+pub(crate) mod getopt;
+
 use super::cib_tools::tool::{Arguments, Finished, Surroundings};
 use super::output::{Form, Output};
 use clap::{Arg, ArgAction};

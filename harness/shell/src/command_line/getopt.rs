@@ -4,7 +4,7 @@ use crate::command_line::{Opt, Takes, argument, listed};
 
 /// An option, or a word that is none.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Word {
+pub(crate) enum Word {
     Option(char),
     Valued(char, String),
     Plain(String),
@@ -12,7 +12,7 @@ pub(super) enum Word {
 
 /// An error in the command line, in the words of the C library.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct GetoptError(pub(super) String);
+pub(crate) struct GetoptError(pub(super) String);
 
 /// A tool whose options all have a letter.
 pub struct Tool {
@@ -23,9 +23,9 @@ pub struct Tool {
     /// The words after the options in the help.
     pub parameters: &'static str,
     /// The options. The name is empty if there is only a letter.
-    pub(super) options: &'static [Opt],
+    pub(crate) options: &'static [Opt],
     /// Lines at the end of the help.
-    pub(super) notes: &'static str,
+    pub(crate) notes: &'static str,
 }
 
 impl Tool {
@@ -35,7 +35,7 @@ impl Tool {
     }
 
     /// The help.
-    pub(super) fn usage(&self) -> String {
+    pub(crate) fn usage(&self) -> String {
         format!("usage: {}\n\n{}\n\n{}{}", self.synopsis(), self.about, listed(self.options), self.notes)
     }
 
@@ -51,7 +51,7 @@ impl Tool {
 }
 
 /// Reads the arguments of a tool.
-pub(super) fn words(tool: &Tool, args: &[String]) -> Result<Vec<Word>, GetoptError> {
+pub(crate) fn words(tool: &Tool, args: &[String]) -> Result<Vec<Word>, GetoptError> {
     let mut out = Vec::new();
     let mut args = args.iter();
     let (tool, options) = (tool.name, tool.options);
