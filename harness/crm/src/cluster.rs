@@ -3,8 +3,8 @@
 
 use super::corosync::nodes_of_file;
 use super::error::{Result, exit_ok, fail};
-use super::others::absent;
 use super::session::Session;
+use super::unsupported::absent;
 use harness_shell::internal::Service;
 use harness_shell::setup::{self};
 

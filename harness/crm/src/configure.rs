@@ -123,6 +123,15 @@ pub(super) fn verify(session: &mut Session, _arguments: &[String]) -> Result {
     session.verify(all)
 }
 
+/// `verify [scores]` of the top level.
+pub(super) fn verify_at_root(session: &mut Session, arguments: &[String]) -> Result {
+    let shown =
+        if arguments.iter().any(|word| word == "scores") { super::status::scores(session, &[]) } else { Ok(()) };
+    let shown = session.report(shown);
+    session.open_copy()?;
+    verify(session, &[]).and(shown)
+}
+
 pub(super) fn schema(session: &mut Session, arguments: &[String]) -> Result {
     let current = session.copy().dialect().schema;
     let Some(wanted) = arguments.first() else {
@@ -183,7 +192,7 @@ pub(super) fn get_property(session: &mut Session, arguments: &[String]) -> Resul
 
 pub(super) fn graph(session: &mut Session, arguments: &[String]) -> Result {
     if arguments.first().is_some_and(|word| word == "exportsettings") {
-        return super::others::absent("`graph dot FILE` writes the graph, and `dot` has options for its look");
+        return super::unsupported::absent("`graph dot FILE` writes the graph, and `dot` has options for its look");
     }
     let picture = super::graph::dot(session.copy());
     write_graph(session, picture, arguments)

@@ -10,8 +10,8 @@ use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
 
 use super::error::{Result, exit_ok, fail, ok_if};
-use super::others::absent;
 use super::session::Session;
+use super::unsupported::absent;
 use harness_shell::internal::conf_text;
 use harness_shell::ring::{corosync_cfgtool, corosync_quorumtool};
 use harness_tool::reading;

@@ -3,8 +3,9 @@
 use super::error::Result;
 use super::session::Session;
 use super::{
-    cibstatus, cluster, configure, corosync, failcount, fence, help, history, live, load, monitor, node, options,
-    others, report, resource, roles, run_agent, shadow, status, ticket, trace, verbs,
+    assist, cibstatus, cluster, configure, corosync, failcount, fence, help, history, live, load, maintenance, monitor,
+    navigation, node, options, ra, report, resource, roles, run_agent, shadow, status, ticket, trace, unsupported,
+    verbs,
 };
 
 /// Runs a command.
@@ -63,11 +64,11 @@ const fn setting(name: &'static str) -> Command {
 
 /// Commands of every level.
 pub(super) const COMMON: &[Command] = &[
-    command("cd", &[], "[optarg]", 0, 1, others::cd),
+    command("cd", &[], "[optarg]", 0, 1, navigation::cd),
     command("help", &["?", "-h", "--help"], "[topic] [subtopic]", 0, ANY, help::help),
-    command("ls", &[], "", 0, 0, others::ls),
-    command("quit", &["bye", "exit"], "", 0, 0, others::quit),
-    command("up", &["end", "back"], "", 0, 0, others::up),
+    command("ls", &[], "", 0, 0, navigation::ls),
+    command("quit", &["bye", "exit"], "", 0, 0, navigation::quit),
+    command("up", &["end", "back"], "", 0, 0, navigation::up),
 ];
 
 pub(super) const LEVELS: &[Level] = &[
@@ -76,7 +77,7 @@ pub(super) const LEVELS: &[Level] = &[
         commands: &[
             command("report", &[], "[args ...]", 0, ANY, report::report),
             command("status", &[], "[args ...]", 0, ANY, monitor::status),
-            command("verify", &[], "[args ...]", 0, ANY, others::verify),
+            command("verify", &[], "[args ...]", 0, ANY, configure::verify_at_root),
         ],
         levels: &[
             "cib",
@@ -129,12 +130,12 @@ pub(super) const LEVELS: &[Level] = &[
             command("get_property", &["get-property"], "[args ...]", 0, ANY, configure::get_property),
             command("graph", &[], "[args ...]", 0, ANY, configure::graph),
             command("load", &[], "[args ...]", 0, ANY, load::load),
-            command("meta", &[], "agent", 1, 1, others::ra_info),
+            command("meta", &[], "agent", 1, 1, ra::info),
             command("modgroup", &[], "group_id subcmd prim_id [args ...]", 3, ANY, configure::modgroup),
             command("ptest", &["simulate"], "[args ...]", 0, ANY, status::ptest),
             command("refresh", &[], "", 0, 0, configure::refresh),
             command("rename", &[], "old_id new_id", 2, 2, configure::rename),
-            command("rsctest", &[], "[args ...]", 0, ANY, others::test_resources),
+            command("rsctest", &[], "[args ...]", 0, ANY, unsupported::test_resources),
             command("save", &[], "[args ...]", 0, ANY, load::save),
             command("schema", &[], "[schema_st]", 0, 1, configure::schema),
             command("set", &[], "path value", 2, 2, configure::set),
@@ -220,10 +221,10 @@ pub(super) const LEVELS: &[Level] = &[
     Level {
         name: "ra",
         commands: &[
-            command("classes", &[], "", 0, 0, others::ra_classes),
-            command("info", &["meta"], "[args ...]", 1, ANY, others::ra_info),
-            command("list", &[], "class_ [provider_]", 1, 2, others::ra_list),
-            command("providers", &[], "ra_type [ra_class]", 1, 2, others::ra_providers),
+            command("classes", &[], "", 0, 0, ra::classes),
+            command("info", &["meta"], "[args ...]", 1, ANY, ra::info),
+            command("list", &[], "class_ [provider_]", 1, 2, ra::list),
+            command("providers", &[], "ra_type [ra_class]", 1, 2, ra::providers),
             command("validate", &[], "agentname [args ...]", 1, ANY, run_agent::ra_validate),
         ],
         levels: &[],
@@ -247,20 +248,20 @@ pub(super) const LEVELS: &[Level] = &[
         name: "maintenance",
         commands: &[
             command("action", &[], "rsc action [ssh]", 2, 3, run_agent::maintenance_action),
-            command("off", &[], "[rsc]", 0, 1, others::maintenance_off),
-            command("on", &[], "[rsc]", 0, 1, others::maintenance_on),
+            command("off", &[], "[rsc]", 0, 1, maintenance::off),
+            command("on", &[], "[rsc]", 0, 1, maintenance::on),
         ],
         levels: &[],
     },
     Level {
         name: "assist",
         commands: &[
-            command("template", &[], "[args ...]", 0, ANY, others::assist_template),
-            command("weak-bond", &["weak_bond"], "[args ...]", 0, ANY, others::weak_bond),
+            command("template", &[], "[args ...]", 0, ANY, assist::template),
+            command("weak-bond", &["weak_bond"], "[args ...]", 0, ANY, assist::weak_bond),
         ],
         levels: &[],
     },
-    Level { name: "template", commands: &[command("list", &[], "[what]", 0, 1, others::nothing)], levels: &[] },
+    Level { name: "template", commands: &[command("list", &[], "[what]", 0, 1, unsupported::nothing)], levels: &[] },
     Level {
         name: "cibstatus",
         commands: &[
@@ -343,7 +344,11 @@ pub(super) const LEVELS: &[Level] = &[
         ],
         levels: &[],
     },
-    Level { name: "script", commands: &[command("list", &[], "[args ...]", 0, ANY, others::nothing)], levels: &[] },
+    Level {
+        name: "script",
+        commands: &[command("list", &[], "[args ...]", 0, ANY, unsupported::nothing)],
+        levels: &[],
+    },
 ];
 
 /// The level with this name.

@@ -7,6 +7,7 @@
 //!
 //! This crate is a part of the program `metronome`. To embed the engine, use `harness`.
 
+mod assist;
 mod cibstatus;
 mod cluster;
 mod commit;
@@ -24,10 +25,12 @@ mod invocation;
 mod levels;
 mod live;
 mod load;
+mod maintenance;
 mod monitor;
+mod navigation;
 mod node;
 mod options;
-mod others;
+mod ra;
 mod report;
 mod resource;
 mod roles;
@@ -38,6 +41,7 @@ mod status;
 mod store;
 mod ticket;
 mod trace;
+mod unsupported;
 mod verbs;
 
 use harness_tool::reading;

@@ -43,7 +43,9 @@ pub(super) fn load(session: &mut Session, arguments: &[String]) -> Result {
         session.confirm("This operation will erase all changes. Do you want to proceed")?;
     }
     if path.contains("://") && !std::path::Path::new(path).exists() {
-        return super::others::absent(&format!("it reads no URLs; use `curl URL | crm configure load {method} -`"));
+        return super::unsupported::absent(&format!(
+            "it reads no URLs; use `curl URL | crm configure load {method} -`"
+        ));
     }
     let text = read_text(path, xml)?;
     session.protect_running(false);

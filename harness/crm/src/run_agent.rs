@@ -8,9 +8,9 @@ use harness_shell::resource_agents;
 
 use super::commit::property;
 use super::error::{Result, fail};
-use super::others::absent;
 use super::resource::{crm_resource, find};
 use super::session::Session;
+use super::unsupported::absent;
 
 /// Actions that cannot start a second copy.
 const HARMLESS: [&str; 6] = ["stop", "demote", "monitor", "status", "meta-data", "validate-all"];

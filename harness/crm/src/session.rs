@@ -203,7 +203,7 @@ impl Session {
             let here = level(self.levels.last().copied().unwrap_or_default());
             let Some(child) = here.find(&word) else {
                 self.current = self.path_of(&word);
-                let elsewhere = super::others::elsewhere(here.name, &word.replace('-', "_"));
+                let elsewhere = super::unsupported::elsewhere(here.name, &word.replace('-', "_"));
                 return self.return_to(depth, fail(elsewhere.as_deref().unwrap_or("No such command")));
             };
             self.tell_alias(&word, &child);
