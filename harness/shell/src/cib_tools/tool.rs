@@ -5,7 +5,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use crate::command_line::{self, Known};
+pub use crate::compat::{OptionSpec, Takes};
 use crate::output::{Form, Output};
 use crate::page::is_page;
 use cib_core::cib::Code;
@@ -109,20 +109,6 @@ impl Finished {
     }
 }
 
-/// Whether an option takes a value.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Takes {
-    /// No value.
-    Nothing,
-    /// The rest of the argument, or the next one.
-    Value,
-    /// Only what follows `=`, or the rest of the short form.
-    Optional,
-}
-
-/// One option: its short letter (a blank for none), its long name, whether it takes a value.
-pub type OptionSpec = (char, &'static str, Takes);
-
 /// Options in the order given, by long name, and the other arguments.
 #[derive(Clone, Debug, Default)]
 pub struct Arguments {
@@ -133,11 +119,6 @@ pub struct Arguments {
 }
 
 impl Arguments {
-    /// Reads arguments; an error is the message to print.
-    pub fn parse(args: &[String], known: &[OptionSpec]) -> Result<Arguments, String> {
-        command_line::read(&Listed(known), args, &mut String::new()).map_err(|error| error.to_string())
-    }
-
     /// Whether an option was given.
     pub fn has(&self, name: &str) -> bool {
         self.options.iter().any(|(n, _)| *n == name)
@@ -151,30 +132,6 @@ impl Arguments {
     /// The value of an option; if it was given several times, the last one.
     pub fn value(&self, name: &str) -> Option<&str> {
         self.options.iter().rev().find(|(n, _)| *n == name).and_then(|(_, value)| value.as_deref())
-    }
-}
-
-/// Options without descriptions.
-struct Listed<'a>(&'a [OptionSpec]);
-
-impl Listed<'_> {
-    fn find(&self, test: impl Fn(&OptionSpec) -> bool) -> Option<(&'static str, command_line::Takes)> {
-        let &(_, name, takes) = self.0.iter().find(|option| test(option))?;
-        Some(match takes {
-            Takes::Nothing => (name, command_line::Takes::Nothing),
-            Takes::Value => (name, command_line::Takes::Value),
-            Takes::Optional => (name, command_line::Takes::Joined),
-        })
-    }
-}
-
-impl Known for Listed<'_> {
-    fn by_name(&self, name: &str) -> Option<(&'static str, command_line::Takes)> {
-        self.find(|option| option.1 == name)
-    }
-
-    fn by_letter(&self, letter: char) -> Option<(&'static str, command_line::Takes)> {
-        self.find(|option| option.0 == letter && letter != ' ')
     }
 }
 

@@ -113,6 +113,12 @@ pub struct Arguments {
     guard: Option<Role>,
 }
 
+impl Arguments {
+    fn node_name(&self) -> Option<String> {
+        self.name.clone().or_else(|| nix::unistd::gethostname().ok()?.into_string().ok())
+    }
+}
+
 /// The state of a host after its start.
 #[derive(Clone, Copy, ValueEnum)]
 pub(super) enum StartState {
@@ -173,34 +179,17 @@ pub fn node(args: &[String]) -> ExitCode {
         Err(code) => return code,
     };
     if arguments.check {
-        return match check(&arguments) {
-            Ok(()) => ExitCode::SUCCESS,
-            Err(error) => {
-                eprintln!("node: {error}");
-                ExitCode::FAILURE
-            }
-        };
+        return exit_code("", check(&arguments));
     }
     arguments.guard.map(Role::process_name).into_iter().for_each(name_process);
     descriptors::raise(DESCRIPTORS);
     if arguments.guard == Some(Role::Supervisor) {
-        return match supervise(&arguments) {
-            Ok(()) => ExitCode::SUCCESS,
-            Err(error) => {
-                eprintln!("node: its supervisor: {error}");
-                ExitCode::FAILURE
-            }
-        };
+        return exit_code("its supervisor: ", supervise(&arguments));
     }
     if let (Some(Role::Feeder), Some(device)) = (arguments.guard, &arguments.watchdog) {
         let timeout = Duration::from_secs(arguments.watchdog_timeout);
-        return match nowayout::keep(device, timeout, &arguments.state_dir) {
-            Ok(()) => ExitCode::SUCCESS,
-            Err(error) => {
-                eprintln!("node: nobody feeds the watchdog, and it will reset this machine: {error}");
-                ExitCode::FAILURE
-            }
-        };
+        let result = nowayout::keep(device, timeout, &arguments.state_dir);
+        return exit_code("nobody feeds the watchdog, and it will reset this machine: ", result);
     }
     match run(&arguments) {
         Ok(Ok(())) => ExitCode::SUCCESS,
@@ -213,6 +202,11 @@ pub fn node(args: &[String]) -> ExitCode {
             cause(&error).exit()
         }
     }
+}
+
+/// Prints an error after its context, and returns the exit status.
+fn exit_code(context: &str, result: Result<(), impl std::fmt::Display>) -> ExitCode {
+    result.inspect_err(|error| eprintln!("node: {context}{error}")).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
 }
 
 pub(super) type Problem = Box<dyn std::error::Error>;
@@ -272,49 +266,18 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     let conf = conf::read(&arguments.config, arguments.name.as_deref())?;
     let config = conf.config.clone();
     takes_over(arguments, &config)?;
-    let (mut book, problem) = Logger::open(&config, Terminal::Node, arguments.verbose);
-    conf.remarks.iter().chain(&problem).for_each(|remark| book.warn(remark));
-    let exposed = [keys::ring_exposure(&config), keys::exposure(&arguments.remote_key)];
-    exposed.iter().flatten().for_each(|warning| book.warn(warning));
-    let mut disk = match locked.map_or_else(|| open_disk(&arguments.state_dir), Ok) {
-        Err(DiskError::InUse(_)) if arguments.guard == Some(Role::Returned) => {
-            println!("another start of this node has replaced it, and takes over its services");
-            return Ok(Ok(step_aside(&other_process()?)?));
-        }
-        opened => opened?,
-    };
-    if arguments.guard == Some(Role::Returned) && disk.was_left() {
-        println!("another start of this node has replaced it, and was told to end");
-        return Ok(Ok(step_aside(&other_process()?)?));
-    }
-    if let Some(folder) = cib_folder(arguments) {
-        disk = in_place::follow_removal(disk, &arguments.state_dir, &folder, |text| book.warn(text))?;
-    }
+    let mut logger = open_log(arguments, &conf);
+    let Some(mut disk) = claim_state(arguments, locked, &mut logger)? else { return Ok(Ok(())) };
     let (transport, links) = open_ring(&config)?;
     let ports = if links.is_some() { transport.ports()? } else { Vec::new() };
     let clock = Clock::default();
     let incarnation = disk.begin_life()?;
-    if let Some(folder) = cib_folder(arguments) {
-        let cluster = config.totem.cluster_name.as_deref();
-        if disk.take_over(&folder, cluster, config.local_node().id, arguments.untried_pacemaker)? {
-            println!("{}/cib.xml: the node takes this configuration over from Pacemaker", folder.display());
-        }
-        disk.mirror_in(&folder, |text| eprintln!("node: {text}"))?;
-    }
-    let name = arguments.name.clone().or_else(|| nix::unistd::gethostname().ok()?.into_string().ok());
+    take_over(arguments, &config, &mut disk)?;
+    let name = arguments.node_name();
     let socket = arguments.socket.clone().unwrap_or_else(socket_path);
     let record = Record::read(&socket, arguments.guard == Some(Role::Returned));
-    let watchdog = watchdog(arguments, &config, &record, &mut book)?;
-    if let Some(watchdog) = watchdog.as_ref().and_then(Feeding::device) {
-        println!("the watchdog {watchdog} resets this machine {} s after the node hangs", watchdog.timeout().as_secs());
-        if !watchdog.outlives_node() {
-            book.warn(&format!(
-                "the watchdog {watchdog} stops when the node's process ends, whatever the reason: its driver has no \
-                 \"Magic Close\". So the other nodes do not rely on it (stonith-watchdog-timeout). They can if the \
-                 driver is loaded with nowayout=1"
-            ));
-        }
-    }
+    let watchdog = watchdog(arguments, &config, &record, &mut logger)?;
+    announce_watchdog(watchdog.as_ref(), &mut logger);
     // A node with another socket may be one of several on this machine, and must not answer for the real one.
     let is_main = socket == Path::new(DEFAULT_SOCKET);
     let sbd = is_main.then(Sbd::find).flatten();
@@ -334,36 +297,22 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     let start = if sbd.is_some() && record.is_empty() { Node::held } else { Node::new };
     let mut node = start(node_config, disk.stored()?, clock.now())?;
     node.parts().1.allow_untried_pacemaker(arguments.untried_pacemaker);
-    let own_name = node.name().to_owned();
     let places = places(arguments, &socket)?;
-    priority::of_process(&config).iter().for_each(|refused| book.warn(refused));
-    let file = conf::file(&arguments.config, arguments.name.clone(), conf.clone());
-    let again = conf::reader(arguments.config.clone(), arguments.name.clone(), conf);
+    priority::of_process(&config).iter().for_each(|refused| logger.warn(refused));
+    let again = conf::reader(arguments.config.clone(), arguments.name.clone(), conf.clone());
     let control = Some(listener(socket)?.with_ring_users(&config)?);
     let begins = format!(
         "Corosync Cluster Engine ('Metronome {}'): started and ready to provide service.",
         env!("CARGO_PKG_VERSION")
     );
-    book.note(Level::Notice, &begins);
-    let book = Rc::new(RefCell::new(book));
+    logger.note(Level::Notice, &begins);
+    let logger = Rc::new(RefCell::new(logger));
     let beside = Beside {
         reader: Some(again.clone()),
-        conf: Some(file),
-        ring_log: Some(to_log(&book, Logger::ring)),
-        node_log: Some(to_log(&book, |book, (level, line): &(Level, Line)| book.node(*level, line))),
-        reconfigured: Some(to_log(&book, Logger::reconfigure)),
-        journal: journal(arguments, &own_name, incarnation),
-        shelf: Shelf {
-            journal: Some(arguments.state_dir.join(JOURNAL)),
-            inputs: Some(inputs_folder(arguments)),
-            conf: Some(arguments.config.clone()),
-        },
-        inputs: inputs(arguments),
-        manager: Manager::of_environment(),
+        journal: journal(arguments, node.name(), incarnation),
         hangup: Some(hangup),
-        local_sockets: true,
         pacemaker_sockets: is_main,
-        ..Beside::default()
+        ..beside(arguments, conf, &logger)
     };
     let adapters = Adapters {
         clock,
@@ -374,10 +323,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
         control,
         remote_key: Some(Key::in_file(&arguments.remote_key)),
         log: Box::new(|_| ()),
-        reread: {
-            let again = again.clone();
-            Box::new(move || again().map(|read| read.config))
-        },
+        reread: Box::new(move || again().map(|read| read.config)),
         stop,
         on_reset: match arguments.on_reset {
             Reset::End => OnReset::End,
@@ -401,10 +347,85 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
         };
         supervision.close().await;
         if end.is_ok() {
-            book.borrow_mut().note(Level::Notice, "Corosync Cluster Engine exiting normally");
+            logger.borrow_mut().note(Level::Notice, "Corosync Cluster Engine exiting normally");
         }
         end
     }))
+}
+
+/// Opens the log, and writes the warnings about the configuration and the keys to it.
+fn open_log(arguments: &Arguments, conf: &conf::Conf) -> Logger {
+    let (mut logger, problem) = Logger::open(&conf.config, Terminal::Node, arguments.verbose);
+    conf.remarks.iter().chain(&problem).for_each(|remark| logger.warn(remark));
+    let exposed = [keys::ring_exposure(&conf.config), keys::exposure(&arguments.remote_key)];
+    exposed.iter().flatten().for_each(|warning| logger.warn(warning));
+    logger
+}
+
+/// Opens the state directory, unless it is `locked` already. Returns `None` if another process has replaced this one.
+fn claim_state(arguments: &Arguments, locked: Option<Disk>, logger: &mut Logger) -> Result<Option<Disk>, Problem> {
+    let mut disk = match locked.map_or_else(|| open_disk(&arguments.state_dir), Ok) {
+        Err(DiskError::InUse(_)) if arguments.guard == Some(Role::Returned) => {
+            println!("another start of this node has replaced it, and takes over its services");
+            step_aside(&other_process()?)?;
+            return Ok(None);
+        }
+        opened => opened?,
+    };
+    if arguments.guard == Some(Role::Returned) && disk.was_left() {
+        println!("another start of this node has replaced it, and was told to end");
+        step_aside(&other_process()?)?;
+        return Ok(None);
+    }
+    if let Some(folder) = cib_folder(arguments) {
+        disk = in_place::follow_removal(disk, &arguments.state_dir, &folder, |text| logger.warn(text))?;
+    }
+    Ok(Some(disk))
+}
+
+/// Takes over Pacemaker's `cib.xml` if there is one, and keeps that file current from now on.
+fn take_over(arguments: &Arguments, config: &Config, disk: &mut Disk) -> Result<(), Problem> {
+    if let Some(folder) = cib_folder(arguments) {
+        let cluster = config.totem.cluster_name.as_deref();
+        if disk.take_over(&folder, cluster, config.local_node().id, arguments.untried_pacemaker)? {
+            println!("{}/cib.xml: the node takes this configuration over from Pacemaker", folder.display());
+        }
+        disk.mirror_in(&folder, |text| eprintln!("node: {text}"))?;
+    }
+    Ok(())
+}
+
+/// Logs when the watchdog resets the machine, and whether other nodes can rely on it.
+fn announce_watchdog(watchdog: Option<&Feeding>, logger: &mut Logger) {
+    if let Some(watchdog) = watchdog.and_then(Feeding::device) {
+        println!("the watchdog {watchdog} resets this machine {} s after the node hangs", watchdog.timeout().as_secs());
+        if !watchdog.outlives_node() {
+            logger.warn(&format!(
+                "the watchdog {watchdog} stops when the node's process ends, whatever the reason: its driver has no \
+                 \"Magic Close\". So the other nodes do not rely on it (stonith-watchdog-timeout). They can if the \
+                 driver is loaded with nowayout=1"
+            ));
+        }
+    }
+}
+
+/// The optional parts of a node that follow from its command line: its logs, and the files that it keeps or serves.
+fn beside(arguments: &Arguments, conf: conf::Conf, logger: &Rc<RefCell<Logger>>) -> Beside {
+    Beside {
+        conf: Some(conf::file(&arguments.config, arguments.name.clone(), conf)),
+        ring_log: Some(to_log(logger, Logger::ring)),
+        node_log: Some(to_log(logger, |logger, (level, line): &(Level, Line)| logger.node(*level, line))),
+        reconfigured: Some(to_log(logger, Logger::reconfigure)),
+        shelf: Shelf {
+            journal: Some(arguments.state_dir.join(JOURNAL)),
+            inputs: Some(inputs_folder(arguments)),
+            conf: Some(arguments.config.clone()),
+        },
+        inputs: inputs(arguments),
+        manager: Manager::of_environment(),
+        local_sockets: true,
+        ..Beside::default()
+    }
 }
 
 /// Takes back a `crm corosync push` during which the node has ended. Returns the state directory if it was opened for
@@ -452,14 +473,19 @@ fn inputs(arguments: &Arguments) -> Option<Inputs> {
 }
 
 /// Returns a callback that logs events.
-fn to_log<T: ?Sized + 'static>(book: &Rc<RefCell<Logger>>, take: fn(&mut Logger, &T)) -> Box<dyn FnMut(&T)> {
-    let book = book.clone();
-    Box::new(move |said| take(&mut book.borrow_mut(), said))
+fn to_log<T: ?Sized + 'static>(logger: &Rc<RefCell<Logger>>, take: fn(&mut Logger, &T)) -> Box<dyn FnMut(&T)> {
+    let logger = logger.clone();
+    Box::new(move |said| take(&mut logger.borrow_mut(), said))
 }
 
 /// Opens the watchdog from the command line, or else from `resources {}` in `corosync.conf`. As with Corosync, the
 /// device of the latter may be missing.
-fn watchdog(arguments: &Arguments, config: &Config, record: &Record, book: &mut Logger) -> io::Result<Option<Feeding>> {
+fn watchdog(
+    arguments: &Arguments,
+    config: &Config,
+    record: &Record,
+    logger: &mut Logger,
+) -> io::Result<Option<Feeding>> {
     let open = |path: &Path, timeout| {
         // One that is running keeps the timeout on which the other nodes rely.
         let timeout = record.running_watchdog(path).unwrap_or(timeout);
@@ -474,7 +500,7 @@ fn watchdog(arguments: &Arguments, config: &Config, record: &Record, book: &mut 
     match open(Path::new(&path), settings.watchdog_timeout) {
         Ok(watchdog) => Ok(Some(watchdog)),
         Err(error) => {
-            book.warn(&format!("resources.watchdog_device: this machine has no active watchdog: {error}"));
+            logger.warn(&format!("resources.watchdog_device: this machine has no active watchdog: {error}"));
             Ok(None)
         }
     }
@@ -565,7 +591,7 @@ fn supervise(arguments: &Arguments) -> Result<(), Problem> {
     let _inside = runtime.enter();
     signals::hold()?;
     let mut log = log(true);
-    let name = arguments.name.clone().or_else(|| nix::unistd::gethostname().ok()?.into_string().ok());
+    let name = arguments.node_name();
     let mut say = |text| log(&Line { time: Duration::ZERO, node: name.clone(), kind: Kind::Fault, text });
     let relaunch = |connection| other_role("returned", connection).spawn();
     Ok(runtime.block_on(harness_drive::supervisor::supervise(

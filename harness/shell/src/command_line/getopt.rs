@@ -1,6 +1,6 @@
-//! Reads options as Corosync's tools do, with the same error messages.
+//! The command lines of Corosync's tools: options by letter, and the error messages of getopt(3).
 
-use crate::command_line::{Opt, Takes, argument, listed};
+use super::{Known, Opt, Takes, UsageError, alone, argument, listed};
 
 /// An option, or a word that is none.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -9,10 +9,6 @@ pub(crate) enum Word {
     Valued(char, String),
     Plain(String),
 }
-
-/// An error in the command line, in the words of the C library.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct GetoptError(pub(super) String);
 
 /// A tool whose options all have a letter.
 pub struct Tool {
@@ -50,48 +46,44 @@ impl Tool {
     }
 }
 
-/// Reads the arguments of a tool.
-pub(crate) fn words(tool: &Tool, args: &[String]) -> Result<Vec<Word>, GetoptError> {
-    let mut out = Vec::new();
-    let mut args = args.iter();
-    let (tool, options) = (tool.name, tool.options);
-    while let Some(arg) = args.next() {
-        if arg == "--" {
-            out.extend(args.by_ref().cloned().map(Word::Plain));
-        } else if let Some(name) = arg.strip_prefix("--") {
-            let (name, inline) = name.split_once('=').map_or((name, None), |(n, v)| (n, Some(v.to_owned())));
-            let Some(&Opt(c, _, takes, ..)) = options.iter().find(|o| o.1 == name && !name.is_empty()) else {
-                return Err(GetoptError(format!("{tool}: unrecognized option '--{name}'")));
-            };
-            if takes != Takes::Nothing {
-                let value = inline.or_else(|| args.next().cloned());
-                let value =
-                    value.ok_or_else(|| GetoptError(format!("{tool}: option '--{name}' requires an argument")))?;
-                out.push(Word::Valued(c, value));
-            } else {
-                out.push(Word::Option(c));
-            }
-        } else if arg.len() > 1 && arg.starts_with('-') {
-            for (at, c) in arg[1..].char_indices() {
-                let option = options.iter().find(|option| option.0 == c);
-                let Opt(_, _, takes, ..) =
-                    option.ok_or_else(|| GetoptError(format!("{tool}: invalid option -- '{c}'")))?;
-                if *takes == Takes::Nothing {
-                    out.push(Word::Option(c));
-                    continue;
-                }
-                let rest = &arg[1 + at + c.len_utf8()..];
-                let value = if rest.is_empty() { args.next().cloned() } else { Some(rest.to_owned()) };
-                let value =
-                    value.ok_or_else(|| GetoptError(format!("{tool}: option requires an argument -- '{c}'")))?;
-                out.push(Word::Valued(c, value));
-                break;
-            }
-        } else {
-            out.push(Word::Plain(arg.clone()));
-        }
+/// The parser knows these options by their letters.
+impl Known for Tool {
+    const IS_GETOPT: bool = true;
+
+    fn by_name(&self, name: &str) -> Option<(&'static str, Takes)> {
+        self.by_letter(self.options.iter().find(|option| option.1 == name && !name.is_empty())?.0)
     }
-    Ok(out)
+
+    fn by_letter(&self, letter: char) -> Option<(&'static str, Takes)> {
+        Some((alone(letter)?, self.options.iter().find(|option| option.0 == letter)?.2))
+    }
+}
+
+/// An error in the words of the C library.
+fn message(error: &UsageError) -> String {
+    let is_letter = |word: &str| word.chars().count() == 2;
+    match error {
+        UsageError::UnknownOption { word } if is_letter(word) => format!("invalid option -- '{}'", &word[1..]),
+        UsageError::UnknownOption { word } => {
+            format!("unrecognized option '{}'", word.split('=').next().unwrap_or(word))
+        }
+        UsageError::MissingArgument { word } if is_letter(word) => {
+            format!("option requires an argument -- '{}'", &word[1..])
+        }
+        UsageError::MissingArgument { word } => format!("option '{word}' requires an argument"),
+        other => other.to_string(),
+    }
+}
+
+/// Reads the arguments of a tool: the options in their order, then the other words. An error is the message to print.
+pub(crate) fn words(tool: &Tool, args: &[String]) -> Result<Vec<Word>, String> {
+    let found =
+        super::read(tool, args, &mut String::new()).map_err(|error| format!("{}: {}", tool.name, message(&error)))?;
+    let options = found.options.into_iter().filter_map(|(letter, value)| {
+        let letter = letter.chars().next()?;
+        Some(value.map_or(Word::Option(letter), |value| Word::Valued(letter, value)))
+    });
+    Ok(options.chain(found.rest.into_iter().map(Word::Plain)).collect())
 }
 
 #[cfg(test)]
@@ -111,7 +103,7 @@ mod tests {
         notes: "",
     };
 
-    fn read(args: &[&str]) -> Result<Vec<Word>, GetoptError> {
+    fn read(args: &[&str]) -> Result<Vec<Word>, String> {
         words(&TOOL, &args.iter().map(|a| (*a).to_owned()).collect::<Vec<_>>())
     }
 
@@ -124,13 +116,20 @@ mod tests {
             [Option('s'), Option('b'), v('k', "3"), Option('F'), v('k', "4")]
         );
         assert_eq!(read(&["-k", "", "x"]).unwrap(), [v('k', ""), Plain("x".into())]);
+        assert_eq!(
+            read(&["--force=no", "-", "--", "-s"]).unwrap(),
+            [Option('F'), Plain("-".into()), Plain("-s".into())]
+        );
     }
 
     #[test]
     fn mistakes_are_named() {
-        assert_eq!(read(&["-x"]), Err(GetoptError("tool: invalid option -- 'x'".into())));
-        assert_eq!(read(&["-k"]), Err(GetoptError("tool: option requires an argument -- 'k'".into())));
-        assert_eq!(read(&["--no"]), Err(GetoptError("tool: unrecognized option '--no'".into())));
+        assert_eq!(read(&["-x"]), Err("tool: invalid option -- 'x'".into()));
+        assert_eq!(read(&["-k"]), Err("tool: option requires an argument -- 'k'".into()));
+        assert_eq!(read(&["--no"]), Err("tool: unrecognized option '--no'".into()));
+        assert_eq!(read(&["--no=1"]), read(&["--no"]));
+        assert_eq!(read(&["--kill"]), Err("tool: option '--kill' requires an argument".into()));
+        assert_eq!(read(&["-12"]), Err("tool: invalid option -- '1'".into()));
     }
 
     #[test]

@@ -1,6 +1,9 @@
 //! Command lines as tables: the options of a tool, how they are read [TR-1.4], and its help [TR-2.4].
 
 pub(crate) mod getopt;
+mod parser;
+
+pub(crate) use parser::{Known, read};
 
 use super::cib_tools::tool::{Arguments, Finished, Surroundings};
 use super::output::{Form, Output};
@@ -121,15 +124,6 @@ const WITH_PAGES: [&str; 2] = ["crm_mon", "stonith_admin"];
 const TOPICS: &str = "additional artifact command commands definition fence operation operations output queries \
     required source synthetic xml";
 
-/// Whether a word is not an option. `-` as a file name, scores and numbers are none, either.
-fn is_plain(word: &str) -> bool {
-    let number = |digits: &str| !digits.starts_with('0') && digits.bytes().all(|b| b.is_ascii_digit());
-    match word.strip_prefix('-') {
-        None | Some("" | "INFINITY") => true,
-        Some(rest) => number(rest),
-    }
-}
-
 /// The help for these options, a line for each.
 pub fn listed(options: &[Opt]) -> String {
     listed_as(options, |option| Some(option.0))
@@ -179,22 +173,6 @@ pub fn argument(option: &Opt, letter: Option<char>) -> Arg {
     }
 }
 
-/// The options that are known when a command line is read.
-pub(super) trait Known {
-    /// The name, and whether it takes a value, of the option with this long name.
-    fn by_name(&self, name: &str) -> Option<(&'static str, Takes)>;
-    /// The same, of the option with this letter.
-    fn by_letter(&self, letter: char) -> Option<(&'static str, Takes)>;
-    /// Whether `--help-KEY` is understood.
-    fn has_help_on(&self, _key: &str) -> bool {
-        false
-    }
-    /// Whether a value right after this letter is an old way of writing.
-    fn is_joined(&self, _letter: char) -> bool {
-        false
-    }
-}
-
 impl Known for Tool {
     fn by_name(&self, name: &str) -> Option<(&'static str, Takes)> {
         let name = self.synonyms.iter().find(|(_, old, _)| *old == name).map_or(name, |(_, _, name)| name);
@@ -217,88 +195,6 @@ impl Known for Tool {
     fn is_joined(&self, letter: char) -> bool {
         self.joined.contains(letter)
     }
-}
-
-/// Reads a command line. `notes` gets lines for standard error. An error is the tool's last message.
-pub(super) fn read(known: &impl Known, words: &[String], notes: &mut String) -> Result<Arguments, UsageError> {
-    let mut found = Arguments::default();
-    let mut words = words.iter().peekable();
-    let is_digit =
-        |word: &str| matches!(word.as_bytes(), [b'-', digit] if known.by_letter(char::from(*digit)).is_some());
-    while let Some(word) = words.next() {
-        if word == "--" {
-            found.rest.extend(words.by_ref().cloned());
-        } else if is_plain(word) && !is_digit(word) {
-            found.rest.push(word.clone());
-        } else if let Some(long) = word.strip_prefix("--") {
-            let (name, joined) = long.split_once('=').map_or((long, None), |(n, v)| (n, Some(v.to_owned())));
-            let Some((name, takes)) = known.by_name(name) else {
-                // `--help-GROUP` has the group as its value.
-                let key = name.strip_prefix("help-").filter(|key| joined.is_none() && known.has_help_on(key));
-                let key = key.ok_or_else(|| UsageError::UnknownOption { word: word.to_owned() })?;
-                found.options.push(("help", Some(key.to_owned())));
-                continue;
-            };
-            let value = match (takes, joined) {
-                // Pacemaker's tools ignore the value of a flag, but `--force=no` must not force.
-                (Takes::Nothing, Some(value)) if cib_core::rules::parse_boolean(&value) == Some(false) => {
-                    return Err(UsageError::NegatedFlag { name });
-                }
-                (Takes::Nothing, _) => None,
-                (_, Some(value)) => Some(value),
-                (Takes::Value, None) => {
-                    Some(words.next().ok_or_else(|| UsageError::MissingArgument { word: word.to_owned() })?.clone())
-                }
-                (Takes::Optional, None) => words.next_if(|next| !next.starts_with('-')).cloned(),
-                (Takes::Joined, None) => None,
-            };
-            found.options.push((name, value));
-        } else {
-            read_letters(known, &word[1..], &mut words, &mut found, notes)?;
-        }
-    }
-    Ok(found)
-}
-
-/// Reads the letters after a hyphen. The last one may take a value.
-fn read_letters<'a>(
-    known: &impl Known,
-    letters: &str,
-    words: &mut std::iter::Peekable<impl Iterator<Item = &'a String>>,
-    found: &mut Arguments,
-    notes: &mut String,
-) -> Result<(), UsageError> {
-    let mut rest = letters.chars();
-    while let Some(letter) = rest.next() {
-        let (name, takes) =
-            known.by_letter(letter).ok_or_else(|| UsageError::UnknownOption { word: format!("-{letter}") })?;
-        let joined = rest.as_str();
-        if takes == Takes::Nothing {
-            found.options.push((name, None));
-            continue;
-        }
-        let value = if !joined.is_empty() {
-            if known.is_joined(letter) {
-                let _ = write!(
-                    notes,
-                    "Deprecated argument format '-{letter}{joined}' used.\n\
-                     Please use '-{letter} {joined}' instead.  Support will be removed in a future release.\n"
-                );
-            }
-            Some(joined.to_owned())
-        } else {
-            match takes {
-                Takes::Value => Some(
-                    words.next().ok_or_else(|| UsageError::MissingArgument { word: format!("-{letter}") })?.clone(),
-                ),
-                Takes::Optional => words.next_if(|next| !next.starts_with('-')).cloned(),
-                Takes::Joined | Takes::Nothing => None,
-            }
-        };
-        found.options.push((name, value));
-        break;
-    }
-    Ok(())
 }
 
 impl Tool {

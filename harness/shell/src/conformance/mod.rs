@@ -108,7 +108,7 @@ pub fn examine(corpus: &Path, case: &Case) -> Verdict {
     let with = |arguments: &[&str]| {
         let all: Vec<String> =
             arguments.iter().map(|a| (*a).to_owned()).chain(case.arguments.iter().cloned()).collect();
-        arguments::parse(&all)
+        arguments::try_parse(&all)
     };
     let (shown, quiet) = match (with(&["-S"]), with(&["-D", "dot", "-G", "graph", "-sSQ"]), loaded) {
         (Ok(shown), Ok(quiet), Ok(cib)) => run_pair((&shown, &quiet), cib, notes, crate::scheduler::clock(), 0),

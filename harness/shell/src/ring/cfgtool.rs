@@ -125,8 +125,8 @@ fn node_id(text: &str) -> Option<u32> {
 pub fn corosync_cfgtool(args: &[String]) -> ExitCode {
     let words = match getopt::words(&OPTIONS, args) {
         Ok(words) => words,
-        Err(wrong) => {
-            eprintln!("{}", wrong.0);
+        Err(error) => {
+            eprintln!("{error}");
             return ExitCode::from(1);
         }
     };

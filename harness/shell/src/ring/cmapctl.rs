@@ -116,7 +116,7 @@ struct Invocation {
 pub fn corosync_cmapctl(args: &[String]) -> ExitCode {
     let words = match getopt::words(&OPTIONS, args) {
         Ok(words) => words,
-        Err(wrong) => return fail(wrong.0),
+        Err(error) => return fail(error),
     };
     let mut asked = Invocation {
         action: Action::List,

@@ -2,7 +2,7 @@
 
 use super::conf::{self, Conf, Refused};
 use super::logger::{Logger, Terminal};
-use super::member::{End, Frame, drive, listen};
+use super::member::{End, MemberOptions, drive, listen};
 use crate::command_line::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
 use harness_drive::control::{Client, socket_path};
@@ -48,8 +48,8 @@ const START_TIMEOUT: Duration = Duration::from_secs(60);
 pub fn corosync(args: &[String]) -> ExitCode {
     let words = match getopt::words(&OPTIONS, args) {
         Ok(words) => words,
-        Err(wrong) => {
-            eprint!("{}\n{}", wrong.0, OPTIONS.usage());
+        Err(error) => {
+            eprint!("{error}\n{}", OPTIONS.usage());
             return ExitCode::from(1);
         }
     };
@@ -151,9 +151,9 @@ fn run(path: &Path, conf: &Conf) -> Result<ExitCode, Refused> {
     // This thread is the ring's.
     priority::of_ring(&conf.config);
     let state = conf.config.map.get_str("system.state_dir").unwrap_or(STATE).to_owned();
-    let mut frame = Frame::new(path, conf.clone(), state.into());
-    (frame.signals, frame.log) = (Some(signals), Some(log));
-    let end = drive(frame).map_err(|error| match error.downcast_ref() {
+    let mut options = MemberOptions::new(path, conf.clone(), state.into());
+    (options.signals, options.log) = (Some(signals), Some(log));
+    let end = drive(options).map_err(|error| match error.downcast_ref() {
         Some(RingError::Store { .. }) => Refused { status: 21, ..wrong(&error) },
         _ => wrong(&error),
     })?;

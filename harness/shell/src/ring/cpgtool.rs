@@ -76,8 +76,8 @@ pub(super) fn table(rows: &[GroupRow], display: Display) -> Vec<u8> {
 pub fn corosync_cpgtool(args: &[String]) -> ExitCode {
     let words = match getopt::words(&OPTIONS, args) {
         Ok(words) => words,
-        Err(wrong) => {
-            eprintln!("{}", wrong.0);
+        Err(error) => {
+            eprintln!("{error}");
             return ExitCode::from(1);
         }
     };

@@ -47,8 +47,8 @@ fn reason(error: &std::io::Error) -> String {
 pub fn corosync_keygen(args: &[String]) -> ExitCode {
     let words = match getopt::words(&OPTIONS, args) {
         Ok(words) => words,
-        Err(wrong) => {
-            eprintln!("{}", wrong.0);
+        Err(error) => {
+            eprintln!("{error}");
             println!("Error parsing command line options.");
             return ExitCode::from(1);
         }

@@ -16,7 +16,7 @@ use harness_drive::priority;
 use harness_drive::ring::{RingDriver, RingError};
 use std::collections::VecDeque;
 use std::io::{self, BufRead, BufReader, Read, Write};
-use std::os::fd::AsFd;
+use std::os::fd::{AsFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
@@ -85,7 +85,7 @@ struct Burst {
 }
 
 /// A member with its options.
-pub(super) struct Frame {
+pub(super) struct MemberOptions {
     path: PathBuf,
     conf: Conf,
     state: PathBuf,
@@ -115,14 +115,24 @@ struct Verbosity {
     log: bool,
 }
 
-impl Frame {
+impl MemberOptions {
     /// A member with this configuration, which was read at `path`. It keeps its ring sequence in `state`.
-    pub(super) fn new(path: &Path, conf: Conf, state: PathBuf) -> Frame {
-        Frame { path: path.to_owned(), conf, state, socket: None, end: None, talks: None, signals: None, log: None }
+    pub(super) fn new(path: &Path, conf: Conf, state: PathBuf) -> MemberOptions {
+        MemberOptions {
+            path: path.to_owned(),
+            conf,
+            state,
+            socket: None,
+            end: None,
+            talks: None,
+            signals: None,
+            log: None,
+        }
     }
 }
 
 /// The state of a running member.
+#[derive(Default)]
 struct Session {
     talks: Option<Verbosity>,
     logger: Option<Logger>,
@@ -143,12 +153,12 @@ struct Session {
 fn run(arguments: &Arguments) -> Result<(), Box<dyn std::error::Error>> {
     let conf = conf::read(&arguments.config, None)?;
     conf.remarks.iter().for_each(|remark| eprintln!("ring: {remark}"));
-    drive(Frame {
+    drive(MemberOptions {
         signals: Some(listen()?),
         socket: arguments.socket.clone(),
         end: arguments.seconds.map(|s| Instant::now() + Duration::from_secs(s)),
         talks: Some(Verbosity { quiet: arguments.quiet, log: arguments.log }),
-        ..Frame::new(&arguments.config, conf, arguments.state_dir.clone())
+        ..MemberOptions::new(&arguments.config, conf, arguments.state_dir.clone())
     })
     .map(drop)
 }
@@ -163,83 +173,153 @@ pub(super) fn listen() -> io::Result<UnixStream> {
 
 /// Runs a member until it is to leave. One that takes no requests from standard input is the machine's
 /// [daemon](Daemon).
-pub(super) fn drive(frame: Frame) -> Result<End, Box<dyn std::error::Error>> {
-    let Frame { path, conf, state, socket, end, talks, mut signals, log: logger } = frame;
+pub(super) fn drive(options: MemberOptions) -> Result<End, Box<dyn std::error::Error>> {
+    let MemberOptions { path, conf, state, socket, end, talks, signals, log: logger } = options;
     let config = conf.config.clone();
     // Warnings about the votes are already among the remarks.
     let mut driver = RingDriver::start(&config, &state, &mut Vec::new())?;
-    let mut session = Session {
-        talks,
-        logger,
-        daemon: if talks.is_some() { Daemon::default() } else { Daemon::new() },
-        events: Vec::new(),
-        votes: Vec::new(),
-        received: 0,
-        bytes: 0,
-        bursts: VecDeque::new(),
-        reload: false,
-        reload_all: false,
-        phases: Vec::new(),
-        end: None,
-    };
+    let daemon = if talks.is_some() { Daemon::default() } else { Daemon::new() };
+    let mut session = Session { talks, logger, daemon, ..Session::default() };
     session.say(|| format!("node {}", driver.member().node()));
     let clients = talks.is_none().then(|| session.daemon.open(&config));
     let clients = clients.and_then(|opened| opened.inspect_err(|error| session.complain(&ipc::not_opened(error))).ok());
-    let mut handler = Desk::new(config);
-    let mut server = match Server::open(socket.unwrap_or_else(socket_path)) {
+    let handler = Desk::new(config);
+    let server = match Server::open(socket.unwrap_or_else(socket_path)) {
         Ok(server) => Some(server),
         Err(e) => {
             session.complain(&format!("tools cannot reach this member: {e}"));
             None
         }
     };
-    let mut device = DeviceSlot::open(handler.config())?;
-    let mut reloads = Reloads::new(conf::reader(path, None, conf));
-    let mut input = BufReader::new(std::io::stdin());
-    let (mut input_open, mut served) = (talks.is_some(), Duration::ZERO);
-    while session.end.is_none() && end.is_none_or(|end| Instant::now() < end) {
-        session.work(&mut driver);
-        let wait = match session.bursts.is_empty() {
-            true => Duration::from_millis(200),
-            false => Duration::from_millis(1),
-        };
-        let now = driver.now();
-        let due = device.poll_timeout().into_iter().chain(session.daemon.poll_timeout());
+    let device = DeviceSlot::open(handler.config())?;
+    let reloads = Reloads::new(conf::reader(path, None, conf));
+    let input = talks.map(|_| BufReader::new(io::stdin()));
+    EventLoop { input, reloads, device, server, served: Duration::ZERO, handler, clients, session, driver, signals }
+        .run(end)
+}
+
+/// A member with all its sources of input. The fields are dropped in this order: interfaces first, then the ring.
+struct EventLoop {
+    /// Standard input, while requests can come from it.
+    input: Option<BufReader<io::Stdin>>,
+    reloads: Reloads,
+    device: DeviceSlot,
+    server: Option<Server>,
+    /// When the tools were last served.
+    served: Duration,
+    handler: Desk,
+    clients: Option<OwnedFd>,
+    session: Session,
+    driver: RingDriver,
+    signals: Option<UnixStream>,
+}
+
+/// The sources that are readable.
+struct Ready {
+    input: bool,
+    signals: bool,
+    clients: bool,
+    tools: bool,
+}
+
+impl EventLoop {
+    fn run(mut self, end: Option<Instant>) -> Result<End, Box<dyn std::error::Error>> {
+        while self.session.end.is_none() && end.is_none_or(|end| Instant::now() < end) {
+            self.session.work(&mut self.driver);
+            let now = self.driver.now();
+            let ready = self.poll(now)?;
+            self.session.daemon.work(ready.clients, &mut self.driver, &mut self.handler);
+            if ready.signals {
+                self.read_signal()?;
+            }
+            self.serve_device();
+            self.advance_reload();
+            if ready.tools || self.served + TOOLS <= now {
+                self.serve_tools();
+            }
+            self.session.events.extend(self.handler.events());
+            self.session.events.extend(self.handler.link_events(self.driver.member()));
+            for event in self.session.events.drain(..) {
+                self.server.iter_mut().for_each(|server| server.publish(&event));
+            }
+            if ready.input {
+                self.read_requests()?;
+            }
+            self.driver.carry_out(&mut |output| self.session.dispatch(output, &mut self.handler))?;
+            for line in self.session.daemon.send(&mut self.driver, self.handler.config()) {
+                self.session.log(&Output::Log(line));
+            }
+            std::io::stdout().flush()?;
+        }
+        if self.session.talks.is_none() {
+            if self.session.end == Some(End::Killed) {
+                return Ok(End::Killed);
+            }
+            self.session.daemon = Daemon::default();
+            flush_on_exit(&mut self.driver, &mut self.session)?;
+        }
+        self.driver.shutdown(&mut |output| self.session.tell(output))?;
+        self.session.say(|| "left".to_owned());
+        self.session.main("Corosync Cluster Engine exiting normally");
+        Ok(End::Left)
+    }
+
+    /// Runs the ring until another source is readable or a timer is due.
+    fn poll(&mut self, now: Duration) -> Result<Ready, RingError> {
+        let wait = Duration::from_millis(if self.session.bursts.is_empty() { 200 } else { 1 });
+        let due = self.device.poll_timeout().into_iter().chain(self.session.daemon.poll_timeout());
         let wait = due.map(|at| at.saturating_sub(now)).fold(wait, Duration::min);
-        let (attention, wait) = match session.daemon.keeps_token(&mut driver) {
+        let (attention, wait) = match self.session.daemon.keeps_token(&mut self.driver) {
             Some(timeout) => (Attention::Nothing, wait.min(timeout)),
             None => (Attention::All, wait),
         };
-        let stdin = std::io::stdin();
-        let mut others: Vec<_> = if input_open { vec![stdin.as_fd()] } else { Vec::new() };
-        let signalled = others.len();
-        others.extend(signals.as_ref().map(AsFd::as_fd));
+        let mut others: Vec<_> = self.input.iter().map(|input| input.get_ref().as_fd()).collect();
+        let of_signals = others.len();
+        others.extend(self.signals.as_ref().map(AsFd::as_fd));
         let of_clients = others.len();
-        others.extend(clients.as_ref().map(AsFd::as_fd));
+        others.extend(self.clients.as_ref().map(AsFd::as_fd));
         let of_tools = others.len();
-        others.extend(server.iter().flat_map(Server::fds));
-        others.extend(device.fds());
-        let ready = driver.turns(attention, wait, &others, &mut |output| session.dispatch(output, &mut handler))?;
-        drop(others);
-        session.daemon.work(ready[of_clients..of_tools].contains(&true), &mut driver, &mut handler);
-        if let Some(signals) = signals.as_mut().filter(|_| ready.get(signalled) == Some(&true)) {
+        others.extend(self.server.iter().flat_map(Server::fds));
+        others.extend(self.device.fds());
+        let ready = self
+            .driver
+            .turns(attention, wait, &others, &mut |output| self.session.dispatch(output, &mut self.handler))?;
+        Ok(Ready {
+            input: ready[..of_signals].contains(&true),
+            signals: ready[of_signals..of_clients].contains(&true),
+            clients: ready[of_clients..of_tools].contains(&true),
+            tools: ready[of_tools..].contains(&true),
+        })
+    }
+
+    fn read_signal(&mut self) -> io::Result<()> {
+        if let Some(signals) = &mut self.signals {
             let mut asked = [0];
             signals.read_exact(&mut asked)?;
             if asked == [REREAD] {
-                session.reload_all = true;
+                self.session.reload_all = true;
             } else {
-                session.main("Node was shut down by a signal");
-                session.stop();
+                self.session.main("Node was shut down by a signal");
+                self.session.stop();
             }
         }
-        session.votes.drain(..).for_each(|output| device.note(driver.now(), &output));
-        let aside = session.daemon.has_device().then(|| device.stand_aside()).flatten();
-        for line in aside.into_iter().chain(device.work(driver.now(), driver.member())) {
-            session.main(&format!("quorum device: {line}"));
-            session.say(|| format!("device {line}"));
+        Ok(())
+    }
+
+    fn serve_device(&mut self) {
+        self.session.votes.drain(..).for_each(|output| self.device.note(self.driver.now(), &output));
+        let aside = self.session.daemon.has_device().then(|| self.device.stand_aside()).flatten();
+        for line in aside.into_iter().chain(self.device.work(self.driver.now(), self.driver.member())) {
+            self.session.main(&format!("quorum device: {line}"));
+            self.session.say(|| format!("device {line}"));
         }
+    }
+
+    /// Begins a reload that was requested, and applies one that has been read.
+    fn advance_reload(&mut self) {
+        let EventLoop { reloads, device, handler, session, driver, .. } = self;
         if session.reload_all {
-            let checked = reloads.check(&driver, &mut session);
+            let checked = reloads.check(driver, session);
             session.reload_all = checked == Err(CsError::TryAgain);
             if checked.is_ok() {
                 handler.reply(driver.now(), driver.member(), Question::Request(Request::Reload));
@@ -249,55 +329,42 @@ pub(super) fn drive(frame: Frame) -> Result<End, Box<dyn std::error::Error>> {
             reloads.begin();
         }
         if let Some(read) = reloads.ended() {
-            reload(read, &mut handler, &mut driver, &mut session);
+            reload(read, handler, driver, session);
             if let Err(error) = device.reconfigure(driver.now(), handler.config(), driver.member()) {
                 session.complain(&format!("the quorum device was not reconfigured: {error}"));
             }
         }
         std::mem::take(&mut session.phases).into_iter().for_each(|(by, said)| driver.crypto_phase(by, said));
-        if let Some(server) = server.as_mut().filter(|_| ready[of_tools..].contains(&true) || served + TOOLS <= now) {
-            let now = driver.now();
-            served = now;
-            server.serve_all(|question| match &question {
-                Question::Request(Request::Reload) => match reloads.check(&driver, &mut session) {
-                    Ok(()) => handler.reply(now, driver.member(), question),
-                    Err(why) => Reply::Answer(Answer::Error(why.code())),
-                },
-                _ => handler.reply(now, driver.member(), question),
-            });
-        }
-        session.events.extend(handler.events());
-        session.events.extend(handler.link_events(driver.member()));
-        for event in session.events.drain(..) {
-            server.iter_mut().for_each(|server| server.publish(&event));
-        }
-        if input_open && ready.first() == Some(&true) {
+    }
+
+    fn serve_tools(&mut self) {
+        let Some(server) = &mut self.server else { return };
+        let now = self.driver.now();
+        self.served = now;
+        server.serve_all(|question| match &question {
+            Question::Request(Request::Reload) => match self.reloads.check(&self.driver, &mut self.session) {
+                Ok(()) => self.handler.reply(now, self.driver.member(), question),
+                Err(why) => Reply::Answer(Answer::Error(why.code())),
+            },
+            _ => self.handler.reply(now, self.driver.member(), question),
+        });
+    }
+
+    /// Runs the lines that have arrived on standard input.
+    fn read_requests(&mut self) -> io::Result<()> {
+        while let Some(input) = &mut self.input {
             let mut line = String::new();
-            input_open = input.read_line(&mut line)? > 0;
-            session.request(&mut driver, line.trim());
-            while !input.buffer().is_empty() {
-                let mut line = String::new();
-                input.read_line(&mut line)?;
-                session.request(&mut driver, line.trim());
+            if input.read_line(&mut line)? == 0 {
+                self.input = None;
+                break;
+            }
+            self.session.request(&mut self.driver, line.trim());
+            if input.buffer().is_empty() {
+                break;
             }
         }
-        driver.carry_out(&mut |output| session.dispatch(output, &mut handler))?;
-        for line in session.daemon.send(&mut driver, handler.config()) {
-            session.log(&Output::Log(line));
-        }
-        std::io::stdout().flush()?;
+        Ok(())
     }
-    if talks.is_none() {
-        if session.end == Some(End::Killed) {
-            return Ok(End::Killed);
-        }
-        session.daemon = Daemon::default();
-        flush_on_exit(&mut driver, &mut session)?;
-    }
-    driver.shutdown(&mut |output| session.tell(output))?;
-    session.say(|| "left".to_owned());
-    session.main("Corosync Cluster Engine exiting normally");
-    Ok(End::Left)
 }
 
 /// Flushes the messages that were acknowledged to clients, and announces that this node's vote is withdrawn if the

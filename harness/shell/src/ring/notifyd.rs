@@ -64,8 +64,8 @@ pub(super) fn line(local: &mut LocalNode, event: &Event, address: impl Fn(u32) -
 pub fn corosync_notifyd(args: &[String]) -> ExitCode {
     let words = match getopt::words(&OPTIONS, args) {
         Ok(words) => words,
-        Err(wrong) => {
-            eprint!("{}\n{}", wrong.0, OPTIONS.usage());
+        Err(error) => {
+            eprint!("{error}\n{}", OPTIONS.usage());
             return ExitCode::from(1);
         }
     };

@@ -66,7 +66,7 @@ enum Invocation {
 /// Reads the options. An error is the text for standard error.
 fn read(args: &[String]) -> Result<Invocation, UsageError> {
     let words =
-        getopt::words(&OPTIONS, args).map_err(|w| UsageError::Syntax { message: w.0, usage: OPTIONS.usage() })?;
+        getopt::words(&OPTIONS, args).map_err(|message| UsageError::Syntax { message, usage: OPTIONS.usage() })?;
     let (mut v4, mut v6, mut host, mut port, mut max_clients) = (true, true, None, 5403u16, 0);
     let (mut offered, mut tls) = (true, ArbiterTls::default());
     for word in words {

@@ -172,8 +172,8 @@ fn fail(text: &str) -> ExitCode {
 pub fn corosync_quorumtool(args: &[String]) -> ExitCode {
     let words = match getopt::words(&OPTIONS, args) {
         Ok(words) => words,
-        Err(wrong) => {
-            eprintln!("{}", wrong.0);
+        Err(error) => {
+            eprintln!("{error}");
             print!("{}", OPTIONS.usage());
             return ExitCode::from(1);
         }

@@ -2,6 +2,7 @@
 
 use crate::cib_tools::tool;
 use crate::command_line::{Group, Opt, Takes, Tool, UsageError, read};
+pub use crate::compat::parse;
 use policy_core::display::simulate::Injections;
 
 /// The command line of `crm_simulate`.
@@ -129,14 +130,6 @@ pub const TOOL: Tool = Tool {
 };
 
 /// Reads the command line.
-///
-/// # Errors
-/// What is wrong with the command line.
-pub fn parse(args: &[String]) -> Result<Arguments, String> {
-    try_parse(args).map_err(|error| error.to_string())
-}
-
-/// [`parse`] with a typed error.
 pub(crate) fn try_parse(args: &[String]) -> Result<Arguments, UsageError> {
     taken(&read(&TOOL, args, &mut String::new())?)
 }
