@@ -3,6 +3,7 @@
 use super::error::{Result, fail};
 use super::levels::{Child, Command, LEVELS, level};
 use super::session::Session;
+use harness_tool::help::wrap;
 
 /// Level, command, its arguments, what it does.
 pub const TEXTS: &[(&str, &str, &str, &str)] = &[
@@ -315,14 +316,15 @@ fn overview(place: &str) {
     let common = here.commands().map(|command| command.name).filter(|name| !names.contains(name));
     let width = names.iter().map(|name| name.len()).max().unwrap_or(0).max(10) + 2;
     for name in names.iter().copied().chain(common) {
-        println!("  {name:width$}{}", text(place, name).map_or("", |(_, about)| about));
+        let about = text(place, name).map_or("", |(_, about)| about);
+        println!("{}", wrap(&format!("  {name:width$}{about}")));
     }
     println!("\n'help NAME' shows more about each.");
 }
 
 fn explain(place: &str, command: &Command) {
     let (form, about) = text(place, command.name).unwrap_or((command.arguments, ""));
-    println!("{about}\n\nUsage: {} {form}", command.name);
+    println!("{}", wrap(&format!("{about}\n\nUsage: {} {form}", command.name)));
 }
 
 /// Answers a command line that ends with `--help`, which needs no cluster. Returns whether it was one.

@@ -42,7 +42,7 @@ const SYNOPSIS: &str = "crm [OPTIONS] [LEVEL|COMMAND ARGS...]";
 const ABOUT: &str = "Without a command, crm reads commands from the terminal or standard input.";
 
 fn usage() -> String {
-    format!("Usage: {SYNOPSIS}\n\n{}\n{ABOUT}\n", listed(OPTIONS))
+    harness_tool::help::wrap(&format!("Usage: {SYNOPSIS}\n\n{}\n{ABOUT}\n", listed(OPTIONS)))
 }
 
 /// Describes the shell for manual pages and completion.

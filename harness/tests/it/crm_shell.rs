@@ -185,6 +185,8 @@ fn every_command_answers_to_help() {
     for name in names {
         let output = shell.metronome(&[name, "--help"]);
         assert!(output.status.success() && output.stderr.is_empty() && !output.stdout.is_empty(), "{name}: {output:?}");
+        let help = String::from_utf8_lossy(&output.stdout);
+        assert!(help.lines().all(|line| line.chars().count() <= 80) && !help.contains('\u{1b}'), "{name}: {help}");
     }
 }
 

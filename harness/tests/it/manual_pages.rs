@@ -53,6 +53,12 @@ fn without_effect() -> Vec<(String, String)> {
     all
 }
 
+/// A help text in which each wrapped description is one line again.
+fn unwrapped(help: &[u8]) -> String {
+    const CONTINUED: &str = "\n           ";
+    text(help).split(CONTINUED).map(str::trim_start).collect::<Vec<_>>().join(" ")
+}
+
 /// The line of a help text that has an option, or begins with a command.
 fn described<'h>(help: &'h str, name: &str) -> Option<&'h str> {
     let has = |line: &&str| match name.starts_with('-') {
@@ -65,7 +71,7 @@ fn described<'h>(help: &'h str, name: &str) -> Option<&'h str> {
 
 /// Whether the help of a tool claims that an option or command works.
 fn works(tool: &str, name: &str, helps: &mut BTreeMap<String, String>) -> bool {
-    let mut help = |line: String| helps.entry(line).or_insert_with_key(|line| text(&run(line).stdout)).clone();
+    let mut help = |line: String| helps.entry(line).or_insert_with_key(|line| unwrapped(&run(line).stdout)).clone();
     let about = match (name.starts_with('-'), tool.starts_with("crm ")) {
         // The help of these commands is one line.
         (true, true) => return accepts(tool, name),

@@ -3,6 +3,8 @@
 //! This crate is a part of the program `metronome`. To embed the engine, use `harness`.
 
 pub mod file;
+#[doc(hidden)]
+pub mod help;
 pub mod options;
 pub mod packing;
 #[cfg(unix)]

@@ -39,7 +39,7 @@ pub(super) fn cib(args: &[String]) -> ExitCode {
             ("--resources", Some(_)) => resources = given,
             (_, Some(given)) => runs = given,
             (_, None) => {
-                eprint!("{USAGE}");
+                eprint!("{}", harness_tool::help::wrap(USAGE));
                 return ExitCode::from(64);
             }
         }

@@ -38,7 +38,7 @@ pub(super) fn growth(args: &[String]) -> ExitCode {
         _ => None,
     };
     let Some(times) = times else {
-        eprint!("{USAGE}");
+        eprint!("{}", harness_tool::help::wrap(USAGE));
         return ExitCode::from(if matches!(args[0].as_str(), "--help" | "-h") { 0 } else { 64 });
     };
     let rows = [

@@ -84,11 +84,11 @@ pub fn bench(args: &[String]) -> ExitCode {
         Some("ring") => ring::ring(&args[1..]),
         Some("schedule") => schedule::schedule(&args[1..]),
         Some("--help" | "-h" | "help") => {
-            println!("{USAGE}");
+            println!("{}", harness_tool::help::wrap(USAGE));
             ExitCode::SUCCESS
         }
         _ => {
-            eprintln!("{USAGE}");
+            eprintln!("{}", harness_tool::help::wrap(USAGE));
             ExitCode::from(64)
         }
     }

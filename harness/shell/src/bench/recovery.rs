@@ -40,7 +40,7 @@ const TEN_MINUTES: Duration = Duration::from_secs(600);
 /// `bench recovery`.
 pub(super) fn recovery(args: &[String]) -> ExitCode {
     if let Some(first) = args.first() {
-        eprint!("{USAGE}");
+        eprint!("{}", harness_tool::help::wrap(USAGE));
         return ExitCode::from(if matches!(first.as_str(), "--help" | "-h") { 0 } else { 64 });
     }
     for (what, fault) in faults() {

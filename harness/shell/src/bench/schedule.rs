@@ -42,7 +42,7 @@ struct Times {
 /// `bench schedule`.
 pub(super) fn schedule(args: &[String]) -> ExitCode {
     let Some(wanted) = parse(args) else {
-        eprint!("{USAGE}");
+        eprint!("{}", harness_tool::help::wrap(USAGE));
         return ExitCode::from(64);
     };
     let states: Vec<(&str, State)> =

@@ -1,6 +1,7 @@
 //! The command lines of Corosync's tools: options by letter, and the error messages of getopt(3).
 
 use super::{Known, Opt, Takes, UsageError, alone, argument, listed};
+use harness_tool::help::wrap;
 
 /// An option, or a word that is none.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,7 +33,7 @@ impl Tool {
 
     /// The help.
     pub(crate) fn usage(&self) -> String {
-        format!("usage: {}\n\n{}\n\n{}{}", self.synopsis(), self.about, listed(self.options), self.notes)
+        wrap(&format!("usage: {}\n\n{}\n\n{}{}", self.synopsis(), self.about, listed(self.options), self.notes))
     }
 
     /// Describes the tool for manual pages and completion.

@@ -146,10 +146,7 @@ fn listed_as(options: &[Opt], letter: impl Fn(&Opt) -> Option<char>) -> String {
     let shown: Vec<(String, &str)> =
         options.iter().filter(|option| !option.4.is_empty()).map(|option| (first(option), option.4)).collect();
     let width = shown.iter().map(|(first, _)| first.chars().count()).max().unwrap_or(0) + 2;
-    let line = |(first, about): (String, &str)| {
-        format!("{first:width$}{}\n", about.replace('\n', &format!("\n{:width$}", "")))
-    };
-    shown.into_iter().map(line).collect()
+    shown.into_iter().map(|(first, about)| format!("{first:width$}{about}\n")).collect()
 }
 
 /// The letter of an option that has no name, as text.
@@ -163,7 +160,7 @@ pub fn argument(option: &Opt, letter: Option<char>) -> Arg {
     let &Opt(_, name, takes, value, about) = option;
     let letter = letter.filter(|&letter| letter != ' ');
     let id = if name.is_empty() { letter.and_then(alone).unwrap_or_default() } else { name };
-    let it = Arg::new(id).short(letter).help(about.replace('\n', " ")).hide(about.is_empty());
+    let it = Arg::new(id).short(letter).help(about).hide(about.is_empty());
     let it = if name.is_empty() { it } else { it.long(name) };
     match takes {
         Takes::Nothing => it.action(ArgAction::SetTrue),
@@ -259,28 +256,23 @@ impl Tool {
     pub fn help(&self, key: Option<&str>, all: bool) -> String {
         let parameters = if self.parameters.is_empty() { String::new() } else { format!(" {}", self.parameters) };
         let mut text = format!("Usage:\n  {} [OPTION…]{parameters}\n\n{}\n", self.name, self.about);
-        let of = |key, title| Group { key, title, options: &[] };
-        let mut groups = vec![(of("", "Help Options"), HELP), (of("", "Application Options"), APPLICATION)];
-        if all || key.is_some() {
-            groups.push((of(OUTPUT.key, OUTPUT.title), OUTPUT.options));
-            groups.extend(WITH_PAGES.contains(&self.name).then(|| (of(OUTPUT.key, "Web Pages"), PAGE)));
-        }
-        let own = self.groups.iter().filter(|group| all || key.is_some() || group.key.is_empty());
-        groups.extend(own.map(|group| (of(group.key, group.title), group.options)));
-        let groups = groups.into_iter().filter(|(group, _)| key.is_none_or(|key| group.key == key));
-        for (group, options) in groups {
-            let _ = write!(text, "\n{}:\n", group.title);
-            text.push_str(&listed_as(options, |option| self.letter(option)));
+        let mut groups = vec![("", "Help Options", HELP), ("", "Application Options", APPLICATION)];
+        groups.push((OUTPUT.key, OUTPUT.title, OUTPUT.options));
+        groups.extend(WITH_PAGES.contains(&self.name).then_some((OUTPUT.key, "HTML Options", PAGE)));
+        groups.extend(self.groups.iter().map(|group| (group.key, group.title, group.options)));
+        groups.retain(|&(own, ..)| key.map_or(all || own.is_empty(), |key| own == key));
+        for (_, title, options) in groups {
+            let _ = write!(text, "\n{title}:\n{}", listed_as(options, |option| self.letter(option)));
         }
         if key.is_none() {
-            let others = || self.groups.iter().filter(|group| !all && !group.key.is_empty());
-            for group in others() {
-                let _ = write!(text, "\n`{} --help-{}` tells of: {}", self.name, group.key, group.title.to_lowercase());
+            let others = self.groups.iter().filter(|group| !all && !group.key.is_empty());
+            let others: String = others.map(|group| format!("  --help-{:<12}  {}\n", group.key, group.title)).collect();
+            if !others.is_empty() {
+                let _ = write!(text, "\nMore Help:\n{others}");
             }
-            text.push_str(if others().next().is_none() { "" } else { "\n" });
             text.push_str(self.examples);
         }
-        text
+        harness_tool::help::wrap(&text)
     }
 
     /// Warnings about values that seem to come from a web page. They are taken as they are, because programs pass any

@@ -167,7 +167,7 @@ Runs the scheduler corpus in DIR and prints, per output and for all together, ho
 /// `metronome conformance`.
 pub fn command(args: &[String]) -> ExitCode {
     if args.iter().any(|a| a == "--help" || a == "-h") || args.is_empty() {
-        print!("{USAGE}");
+        print!("{}", harness_tool::help::wrap(USAGE));
         return ExitCode::from(if args.is_empty() { 64 } else { 0 });
     }
     let wanted = match parse(args) {

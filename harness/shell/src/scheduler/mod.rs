@@ -191,13 +191,13 @@ Tells which scores, constraints and failures decided where RESOURCE runs, and wh
 pub fn explain(args: &[String]) -> ExitCode {
     let (file, resource, datetime) = match args {
         _ if args.iter().any(|word| word == "--help" || word == "-h") => {
-            print!("{EXPLAIN}");
+            print!("{}", harness_tool::help::wrap(EXPLAIN));
             return ExitCode::SUCCESS;
         }
         [file, resource] => (file, resource, None),
         [file, resource, option, time] if option == "-t" => (file, resource, Some(time.clone())),
         _ => {
-            eprint!("{EXPLAIN}");
+            eprint!("{}", harness_tool::help::wrap(EXPLAIN));
             return ExitCode::from(exit::USAGE);
         }
     };
