@@ -205,7 +205,7 @@ fn listed(file: &Section, notes: &mut Notes) -> Vec<Member> {
         };
         let mut name = node.get("name").map_or(first, str::to_owned);
         if nodes.iter().any(|other| other.name == name) {
-            notes.check("nodes", format!("{name} stands in the nodelist twice: node{place} stands for the other node"));
+            notes.check("nodes", format!("{name} is in the nodelist twice: node{place} stands for the other node"));
             name = format!("node{place}");
             nodes.push(Member { addresses: vec![name.clone()], name, id: place, votes: None });
             continue;
@@ -226,15 +226,18 @@ fn members(file: &Section, interfaces: &[&Section], names: &[String], notes: &mu
     let count =
         links.iter().map(Vec::len).max().unwrap_or(if names.is_empty() { expected.clamp(2, 64) } else { names.len() });
     if names.is_empty() {
-        notes.check("nodes", "the files do not name them: write their names, as uname -n says them, into the nodelist");
+        notes.check(
+            "nodes",
+            "the files do not name them: write their names, as uname -n prints them, into the nodelist",
+        );
     } else if !links.is_empty() && links[0].iter().any(|address| !names.contains(address)) {
         // If a name has the wrong address, the wrong node gets fenced.
         notes.remarks.push(
-            "names and addresses of the nodes in corosync.conf were paired by their order: look at each".to_owned(),
+            "names and addresses of the nodes in corosync.conf were paired by their order: check each pair".to_owned(),
         );
     }
     if links.len() > 1 {
-        notes.check("links", "the addresses of a node on its links were paired by their order: look at each");
+        notes.check("links", "the addresses of a node on its links were paired by their order: check each pair");
     }
     let named = |at: usize| {
         let address = links.first().and_then(|link| link.get(at)).filter(|address| names.contains(address));
@@ -320,7 +323,7 @@ mod tests {
     fn errors_have_a_line() {
         let error = |text: &str| ring(text, &[], &mut Notes::default()).unwrap_err().to_string();
         assert_eq!(error("totem {\nversion: 2\n"), "line 1: the section totem is not closed");
-        assert_eq!(error("}\n"), "line 1: a '}' too many");
+        assert_eq!(error("}\n"), "line 1: unmatched '}'");
         assert_eq!(error("totem {\nversion 2\n}\n"), "line 2: expected 'KEY: VALUE', 'NAME {' or '}'");
     }
 }

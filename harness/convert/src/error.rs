@@ -26,29 +26,29 @@ pub(super) enum Error {
     Crm(#[from] Box<CrmError>),
     #[error(transparent)]
     Pattern(#[from] glob::PatternError),
-    #[error("the braces of an include stand for more than {0} patterns")]
+    #[error("the braces of an include expand to more than {0} patterns")]
     Alternatives(usize),
     #[error(transparent)]
     Corosync(#[from] CorosyncError),
     #[error(transparent)]
     Keepalived(#[from] KeepalivedError),
 
-    #[error("there is nothing in it")]
+    #[error("it contains no settings")]
     Empty,
     #[error("this is a template: fill it in first")]
     Template,
-    #[error("this is the configuration of the OCFS2 file system's own cluster, which is no cluster manager")]
+    #[error("this is the configuration of the OCFS2 file system's own cluster, which is not a cluster manager")]
     Ocfs2,
-    #[error("this is no configuration of keepalived, heartbeat, cman, Corosync or Pacemaker")]
+    #[error("this is not a configuration of keepalived, heartbeat, cman, Corosync or Pacemaker")]
     UnknownFormat,
-    #[error("this is a document about <{0}>, and no configuration of a cluster")]
+    #[error("this is an XML document with the root <{0}>, not a cluster configuration")]
     UnknownRoot(String),
 
     #[error("this is a second {0}: give the files of one cluster, and of one of its nodes")]
     DuplicateKind(&'static str),
-    #[error("there is a file of {0} already")]
+    #[error("a file of {0} was already given")]
     DuplicateNode(String),
-    #[error("NODE=FILE is for files of keepalived, and this is none")]
+    #[error("NODE=FILE is for files of keepalived, and this is not one")]
     NotKeepalived,
     #[error("these are files of different clusters ({}): convert each on its own", .0.join(", "))]
     MixedStacks(Vec<&'static str>),
@@ -59,11 +59,11 @@ pub(super) enum Error {
     Statements(Vec<Message>),
     #[error("there is no configuration in it")]
     NoConfiguration,
-    #[error("the resource {0} has no agent any more: take it out first")]
+    #[error("the resource {0} has no agent any more: remove it first")]
     NoAgent(String),
     #[error("{0}: files include each other in a cycle")]
     IncludeCycle(String),
-    #[error("{} is there already, and is no result of this command: choose another folder", .0.display())]
+    #[error("{} already exists, and was not written by this command: choose another directory", .0.display())]
     WouldOverwrite(PathBuf),
 }
 
@@ -92,9 +92,9 @@ fn numbered(message: &Message) -> String {
 /// A syntax error in `corosync.conf`.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum CorosyncError {
-    #[error("line {line}: more than {DEPTH} sections within each other")]
+    #[error("line {line}: more than {DEPTH} nested sections")]
     TooDeep { line: usize },
-    #[error("line {line}: a '}}' too many")]
+    #[error("line {line}: unmatched '}}'")]
     UnmatchedBrace { line: usize },
     #[error("line {line}: expected 'KEY: VALUE', 'NAME {{' or '}}'")]
     Malformed { line: usize },
@@ -109,7 +109,7 @@ pub(super) enum KeepalivedError {
     TooLarge { lines: usize, bytes: usize },
     #[error("definitions use each other in a cycle")]
     DefinitionCycle,
-    #[error("a definition grows without end")]
+    #[error("a definition expands without limit")]
     DefinitionTooLarge,
     #[error("${{{0}}} has no value: this is a template, fill it in first")]
     Undefined(String),
@@ -119,11 +119,11 @@ pub(super) enum KeepalivedError {
     MalformedList,
     #[error("a quote is not closed")]
     UnclosedQuote,
-    #[error("more than {DEPTH} blocks within each other")]
+    #[error("more than {DEPTH} nested blocks")]
     TooDeep,
     #[error("a block without a name")]
     UnnamedBlock,
-    #[error("a '}}' too many")]
+    #[error("unmatched '}}'")]
     UnmatchedBrace,
     #[error("the block of {0} is not closed")]
     UnclosedBlock(String),

@@ -40,7 +40,7 @@ pub(super) fn convert(names: &[String]) -> Result<Conversion, Error> {
     inputs.checked()
 }
 
-/// The same for contents without files.
+/// Converts the contents of files, without reading any.
 pub(super) fn convert_contents(contents: &[&[u8]]) -> Result<Conversion, Error> {
     let mut inputs = Inputs { without_files: true, ..Inputs::default() };
     for content in contents {
@@ -162,7 +162,7 @@ impl Inputs {
             let node = node.clone().unwrap_or_else(|| {
                 notes
                     .remarks
-                    .push(format!("{file} is taken for the file of node{}: say NODE={file} for its name", at + 1));
+                    .push(format!("{file} is assumed to belong to node{}: use NODE={file} to name the node", at + 1));
                 format!("node{}", at + 1)
             });
             if inputs.iter().any(|other| other.node == node) {
@@ -198,7 +198,10 @@ impl Inputs {
         let name = Path::new(file).file_name().map_or("ldirectord.cf".into(), |name| name.to_string_lossy());
         let params = vec![pair("configfile", format!("/etc/ha.d/{name}"))];
         cluster.add(Primitive::new("ldirectord", "ocf:heartbeat:ldirectord", params, 30));
-        notes.check("ring", "ldirectord.cf says nothing about nodes: convert the files of what started it, too");
+        notes.check(
+            "ring",
+            "ldirectord.cf says nothing about nodes: convert the files of the cluster that started it, too",
+        );
         notes.check("ldirectord", format!("put the file {name} into /etc/ha.d on every node"));
         cluster.fencing(false, &mut notes);
         Ok(Conversion { resources: Some(write::resources(cluster)), notes, ..Conversion::default() })

@@ -32,7 +32,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 /// Converts the configuration of an older cluster: heartbeat (ha.cf, haresources), cman and rgmanager (cluster.conf),
-/// keepalived, Corosync 1 with Pacemaker, and Pacemaker's own configuration of any age.
+/// keepalived, Corosync 1 with Pacemaker, and Pacemaker's own configuration of any version.
 ///
 /// Writes corosync.conf, cluster.crm for 'crm configure load', and notes.txt on everything that will be different; for
 /// virtual servers ldirectord.cf. Nothing is installed or started, and the old files stay as they are. Without --to it
@@ -49,7 +49,7 @@ pub struct Args {
     /// The old files, in any order; for keepalived the file of each node as NODE=FILE
     #[arg(required = true, value_name = "FILE")]
     files: Vec<String>,
-    /// The output folder; it is created if missing
+    /// The output directory; it is created if missing
     #[arg(long, value_name = "DIR")]
     to: Option<PathBuf>,
     /// Simulate the result: start each service on its preferred node, then fail each node once

@@ -1,4 +1,4 @@
-//! Writes the result to a folder, or prints it without secrets.
+//! Writes the result to a directory, or prints it without secrets.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -7,7 +7,7 @@ use super::error::Error;
 use super::model::Conversion;
 use super::write;
 
-/// The first line of `notes.txt`. A folder with this file may be written to again.
+/// The first line of `notes.txt`. A directory with this file may be written to again.
 const MARK: &str = "# What will be different, by 'metronome convert': read it before the first start.";
 
 /// Folders of systemd units.
@@ -69,10 +69,10 @@ fn missing_units(conversion: &Conversion) -> Vec<String> {
     units.into_iter().filter(|unit| !is_there(unit)).map(str::to_owned).collect()
 }
 
-/// Writes the files into a folder. Only their owner can read files that may have passwords.
+/// Writes the files into a directory. Only their owner can read files that may have passwords.
 ///
 /// # Errors
-/// The folder holds other files of these names, or the system refused; the message says which file.
+/// The directory holds other files of these names, or the system refused; the message says which file.
 pub(super) fn store(folder: &Path, texts: &[Text], inputs: &[String]) -> Result<(), Error> {
     std::fs::create_dir_all(folder).map_err(|error| Error::from(error).in_file(folder))?;
     let real = |path: &Path| std::fs::canonicalize(path).ok();
@@ -111,8 +111,8 @@ pub(super) fn print_summary(folder: &Path, texts: &[Text], conversion: &Conversi
     let notes = write::without_secrets(&write::notes(&conversion.notes));
     let mut out = format!("Written to {}: {}\n\n{notes}", folder.display(), names.join(", "));
     out.push_str(
-        "\nNext: look at the notes (notes.txt has them, and lists every other setting that was left out), \
-        stop the old cluster and disable it and its services at boot,\n",
+        "\nNext: read the notes (notes.txt has them, and lists every other setting that was left out), stop the old \
+         cluster and disable it and its services at boot,\n",
     );
     if conversion.ring.is_some() {
         out.push_str("copy corosync.conf and the new key to /etc/corosync on every node, start the new cluster");

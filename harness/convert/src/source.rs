@@ -254,7 +254,7 @@ mod tests {
         assert!(kind("cluster:\n\tnode_count = 2\nnode:\n\tip_port = 7777\n").contains("OCFS2"));
         assert!(kind("vrrp_instance {{ name }} {\n}\n").contains("template"));
         assert!(kind("<web-app/>").contains("<web-app>"));
-        assert!(kind("hello\n").contains("no configuration") && kind("# only\n").contains("nothing"));
+        assert!(kind("hello\n").contains("not a configuration") && kind("# only\n").contains("no settings"));
     }
 
     #[test]

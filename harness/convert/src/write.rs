@@ -96,7 +96,7 @@ impl Sections {
         if let Some(file) = logging.file {
             self.key("to_logfile", word(file));
             if file {
-                // The folder of the old file may not exist [OS-2.7].
+                // The directory of the old file may not exist [OS-2.7].
                 self.key("logfile", "/var/log/corosync/corosync.log");
             }
         }

@@ -190,7 +190,7 @@ pub(super) fn op(session: &mut Session, arguments: &[String]) -> Result {
     let node = words.iter().find(|word| !STATUSES.contains(word)).map(|&word| word.to_owned());
     let places = cib_core::crmsh::Running::new(cib).places(resource);
     let Some(node) = node.or_else(|| places.first().map(|(node, _)| node.clone())) else {
-        return fail(format!("{resource} runs nowhere: name a node"));
+        return fail(format!("{resource} is not running: name a node"));
     };
     let key = format!("{resource}_{task}_{interval}");
     let injection = format!("{key}@{node}={code}");

@@ -62,9 +62,7 @@ pub(super) fn init(_session: &mut Session, arguments: &[String]) -> Result {
     let words = read(arguments)?;
     let stages = ["ssh", "csync2", "corosync", "sbd", "cluster", "ocfs2", "vgfs", "admin", "qdevice"];
     if let Some(stage) = words.nodes.iter().find(|word| stages.contains(&word.as_str())) {
-        return fail(format!(
-            "there are no stages here, and so no '{stage}'. Without it, everything that is left is done"
-        ));
+        return fail(format!("stages such as '{stage}' are not supported: without one, all remaining steps are run"));
     }
     let own = setup::this_machine(&words.interfaces)?;
     let name = own.split('=').next().unwrap_or_default().to_owned();
@@ -132,7 +130,7 @@ pub(super) fn services(session: &mut Session, arguments: &[String]) -> Result {
             return fail("corosync.conf lists no nodes: name them instead of --all");
         }
     } else if let Some(option) = arguments.iter().find(|word| word.starts_with('-')) {
-        return absent(&format!("{option} has no meaning here"));
+        return absent(&format!("{option} is not supported"));
     } else if nodes.is_empty() {
         nodes.push(here.clone());
     }

@@ -192,7 +192,9 @@ pub(super) fn get_property(session: &mut Session, arguments: &[String]) -> Resul
 
 pub(super) fn graph(session: &mut Session, arguments: &[String]) -> Result {
     if arguments.first().is_some_and(|word| word == "exportsettings") {
-        return super::unsupported::absent("`graph dot FILE` writes the graph, and `dot` has options for its look");
+        return super::unsupported::absent(
+            "`graph dot FILE` writes the graph, and `dot` has options for its appearance",
+        );
     }
     let picture = super::graph::dot(session.copy());
     write_graph(session, picture, arguments)
@@ -227,6 +229,6 @@ fn drawn(graph: &str, format: &str) -> std::io::Result<Vec<u8>> {
     match std::process::Command::new("dot").arg(format!("-T{format}")).arg(file.path()).output() {
         Ok(output) if output.status.success() => Ok(output.stdout),
         Ok(output) => Err(std::io::Error::other(String::from_utf8_lossy(&output.stderr).trim())),
-        Err(error) => Err(std::io::Error::other(format!("images need dot, of Graphviz: {error}"))),
+        Err(error) => Err(std::io::Error::other(format!("images need Graphviz's dot: {error}"))),
     }
 }

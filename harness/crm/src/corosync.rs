@@ -156,7 +156,7 @@ pub(super) fn set(_session: &mut Session, arguments: &[String]) -> Result {
     if key.split('.').any(|part| part.is_empty() || part.contains(['{', '}', ':', '#', ' ']))
         || value.contains(['\n', '{', '}'])
     {
-        return fail(format!("'{key}: {value}' cannot stand in corosync.conf"));
+        return fail(format!("'{key}: {value}' is not valid in corosync.conf"));
     }
     let text = read()?;
     write(&with_value(&text, key, value))
@@ -242,7 +242,7 @@ pub(super) fn cluster_status(session: &mut Session, _arguments: &[String]) -> Re
     cfgtool("-s")
 }
 
-/// `[SECONDS]`: waits until the node that runs here answers.
+/// `[SECONDS]`: waits until the local node answers.
 pub(super) fn wait_for_startup(session: &mut Session, arguments: &[String]) -> Result {
     let seconds = arguments.first().map_or("10", String::as_str);
     let Ok(timeout) = seconds.parse().map(Duration::from_secs) else {
@@ -254,7 +254,7 @@ pub(super) fn wait_for_startup(session: &mut Session, arguments: &[String]) -> R
         match live.status() {
             Ok(_) => return Ok(()),
             Err(error) if start.elapsed() >= timeout => {
-                return fail(format!("not within {seconds} s: {error}"));
+                return fail(format!("timed out after {seconds} s: {error}"));
             }
             Err(_) => std::thread::sleep(Duration::from_millis(250)),
         }

@@ -143,12 +143,12 @@ fn outcome(history: &History, period: Period, all: &[Transition]) -> String {
         None => "State: nothing was decided in this period".to_owned(),
         Some(one) => match one.end {
             None if history.live.is_some() && period.to.is_none() => {
-                format!("State: {} goes on since {}", one.name(), day_and_time(one.start))
+                format!("State: {} has been running since {}", one.name(), day_and_time(one.start))
             }
             None => format!("State: the end of {} is not known", one.name()),
             Some(end) if wrong(one) => {
                 format!(
-                    "State: at rest since {}, but not all was done: crm history transition {}{}",
+                    "State: at rest since {}, but some actions were not completed: crm history transition {}{}",
                     day_and_time(end),
                     one.short_name(),
                     recovered(history, period)
@@ -242,7 +242,7 @@ fn in_short(entry: &Entry, history: &History, all: &[Transition]) -> Option<Entr
 pub(super) fn log(session: &mut Session, arguments: &[String]) -> Result {
     let (history, period) = open(session)?;
     if let Some(unknown) = arguments.iter().find(|name| !history.parts.iter().any(|part| part.node == **name)) {
-        return fail(format!("there is nothing from a node '{unknown}'"));
+        return fail(format!("there is no history of node '{unknown}'"));
     }
     let entries = history.entries(period).into_iter();
     show(session, entries.filter(|entry| arguments.is_empty() || arguments.contains(&entry.node)));
@@ -373,7 +373,7 @@ fn file_of(history: &History, input: &Input) -> Result<PathBuf, HistoryError> {
     Ok(path)
 }
 
-/// The folder for the user's saved sessions and fetched files.
+/// The directory for the user's saved sessions and fetched files.
 fn cache() -> PathBuf {
     let home = || PathBuf::from(reading::variable("HOME").unwrap_or_else(|| "/root".to_owned())).join(".cache");
     reading::variable("XDG_CACHE_HOME").map_or_else(home, PathBuf::from).join("crm/history")
@@ -501,7 +501,7 @@ fn save_shadow(name: &str, text: String, force: bool) -> Result {
     }
     let path = super::shadow::file(name);
     if path.exists() && !force {
-        return fail(format!("the shadow {name} is there already: name another one, or use crm -F"));
+        return fail(format!("the shadow {name} already exists: choose another name, or use crm -F"));
     }
     Ok(harness_tool::file::write_configuration(&path, text).map_err(|error| format!("{}: {error}", path.display()))?)
 }
@@ -614,7 +614,7 @@ pub(super) fn exclude(session: &mut Session, arguments: &[String]) -> Result {
     match arguments.first().map(String::as_str) {
         None => session.past.exclude.iter().for_each(|one| println!("{one}")),
         Some("clear") => session.past.exclude.clear(),
-        Some(one) if history::regex(one).is_err() => return fail(format!("'{one}' is no regular expression")),
+        Some(one) if history::regex(one).is_err() => return fail(format!("'{one}' is not a regular expression")),
         Some(one) => session.past.exclude.push(one.to_owned()),
     }
     Ok(())
@@ -708,7 +708,7 @@ pub(super) fn session(session: &mut Session, arguments: &[String]) -> Result {
     Ok(())
 }
 
-/// Writes the history of a session as a report: an archive for other people, or a folder for later use here.
+/// Writes the history of a session as a report: an archive for other people, or a directory for later use here.
 fn keep(session: &mut Session, dest: PathBuf, as_directory: bool) -> Result {
     let (history, period) = open(session)?;
     if let Some(folder) = dest.parent().filter(|folder| !folder.as_os_str().is_empty()) {

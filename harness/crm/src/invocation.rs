@@ -18,17 +18,23 @@ const OPTIONS: &[Opt] = &[
         "cib",
         Takes::Value,
         "CIB",
-        "work on a shadow copy, or on the CIB in a file, instead of that of the node that runs here",
+        "work on a shadow copy, or on the CIB in a file, instead of that of the local node",
     ),
-    Opt(' ', "socket", Takes::Value, "PATH", "where that node listens; $METRONOME_SOCKET if not given"),
-    Opt('H', "history", Takes::Value, "REPORT", "the source for `history`: a report, its folder or archive, or 'live'"),
+    Opt(' ', "socket", Takes::Value, "PATH", "the node's socket; $METRONOME_SOCKET if not given"),
+    Opt(
+        'H',
+        "history",
+        Takes::Value,
+        "REPORT",
+        "the source for `history`: a report, its directory or archive, or 'live'",
+    ),
     Opt('D', "display", Takes::Value, "STYLE", "has no effect: the output is always plain"),
     Opt('F', "force", Takes::Nothing, "", "answer yes to all questions, commit in spite of errors"),
     Opt('n', "no", Takes::Nothing, "", "answer no to all questions"),
     Opt('w', "wait", Takes::Nothing, "", "wait for the cluster after each command"),
     Opt('o', "opt", Takes::Value, "S.N=V", "an option for this run"),
     Opt(' ', "version", Takes::Nothing, "", "the version"),
-    Opt('h', "help", Takes::Nothing, "", "this text"),
+    Opt('h', "help", Takes::Nothing, "", "show this help"),
 ];
 /// Options that the help leaves out. All but the first have no effect.
 const HIDDEN: &[Opt] = &[

@@ -135,7 +135,7 @@ pub(super) fn filter(session: &mut Session, arguments: &[String]) -> Result {
     let _ = writer?.join();
     let output = output?;
     if !output.status.success() {
-        return fail(format!("the filter ended with {}: nothing is changed", output.status));
+        return fail(format!("the filter failed with {}: nothing is changed", output.status));
     }
     let filtered = String::from_utf8_lossy(&output.stdout);
     if filtered == text { Ok(()) } else { put_back(session, &filtered, selection.objects, xml) }
@@ -177,7 +177,7 @@ pub(super) fn in_editor(session: &mut Session, text: &str, suffix: &str) -> Resu
     let path = file.into_temp_path();
     let status = Command::new("sh").arg("-c").arg(format!("{editor} \"$0\"")).arg(&path).status()?;
     if !status.success() {
-        return fail(format!("{editor} ended with {status}: nothing is changed"));
+        return fail(format!("{editor} failed with {status}: nothing is changed"));
     }
     Ok(reading::text(&path)?)
 }

@@ -29,9 +29,8 @@ const SECTIONS: &str = "failcounts, failures, fencing, fencing-failed, fencing-p
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_mon",
-    about: "Shows the state of a cluster as its CIB has it: that of the node that runs here, of the shadow copy that \
-        CIB_shadow names, or of the file\n\
-        that CIB_file names. On a terminal it shows it anew until it is interrupted",
+    about: "Shows the status of a cluster from the CIB of the local node, the shadow copy in CIB_shadow, or the file \
+        in CIB_file. On a terminal it refreshes until it is interrupted",
     parameters: "",
     groups: &[
         Group {
@@ -39,19 +38,19 @@ pub const TOOL: Tool = Tool {
             title: "Mode Options",
             options: &[
                 Opt('1', "one-shot", Takes::Nothing, "", "show it once"),
-                Opt('i', "interval", Takes::Value, "TIME", "show it again after this time (5s)"),
+                Opt('i', "interval", Takes::Value, "TIME", "refresh at this interval (5s)"),
                 Opt('d', "daemonize", Takes::Nothing, "", "in the background, for --output-to or --external-agent"),
                 Opt('x', "xml-file", Takes::Value, "FILE", "the CIB"),
                 Opt('E', "external-agent", Takes::Value, "FILE", "run this program for each result of an operation"),
-                Opt('e', "external-recipient", Takes::Value, "TEXT", "its CRM_notify_recipient"),
-                Opt('W', "watch-fencing", Takes::Nothing, "", "run it for each fencing, too"),
                 Opt(
-                    'p',
-                    "pid-file",
+                    'e',
+                    "external-recipient",
                     Takes::Value,
-                    "FILE",
-                    "the file for the process id of the process in the background",
+                    "TEXT",
+                    "passed to the external agent as CRM_notify_recipient",
                 ),
+                Opt('W', "watch-fencing", Takes::Nothing, "", "run the external agent for each fencing, too"),
+                Opt('p', "pid-file", Takes::Value, "FILE", "the PID file for --daemonize"),
             ],
         },
         Group {
@@ -63,11 +62,11 @@ pub const TOOL: Tool = Tool {
                     "include",
                     Takes::Value,
                     "LIST",
-                    "more sections: all, attributes, bans[:PREFIX], counts, dc, default, failcounts,\n\
-                     failures, fencing, fencing-failed, fencing-pending, fencing-succeeded, maint-mode, nodes,\n\
-                     none, operations, options, resources, stack, summary, tickets, times",
+                    "sections to add: all, attributes, bans[:PREFIX], counts, dc, default, failcounts, failures, \
+                     fencing, fencing-failed, fencing-pending, fencing-succeeded, maint-mode, nodes, none, \
+                     operations, options, resources, stack, summary, tickets, times",
                 ),
-                Opt('U', "exclude", Takes::Value, "LIST", "fewer sections"),
+                Opt('U', "exclude", Takes::Value, "LIST", "sections to leave out"),
                 Opt(' ', "node", Takes::Value, "NODE", "only of this node, or of those with this tag"),
                 Opt(' ', "resource", Takes::Value, "ID", "only of this resource, or of those with this tag"),
                 Opt('n', "group-by-node", Takes::Nothing, "", "resources below the nodes where they run"),
@@ -81,8 +80,7 @@ pub const TOOL: Tool = Tool {
                     "fence-history",
                     Takes::Joined,
                     "LEVEL",
-                    "what was fenced: 0 nothing, 1 what failed or is pending (as without it),\n\
-                     2 all, the latest of each kind, 3 all",
+                    "fencing history: 0 none, 1 failed and pending (default), 2 also the latest successes, 3 all",
                 ),
                 Opt(
                     'L',
@@ -104,7 +102,7 @@ pub const TOOL: Tool = Tool {
             key: "deprecated",
             title: "Older Options",
             options: &[
-                Opt('X', "as-xml", Takes::Nothing, "", "XML in its older frame"),
+                Opt('X', "as-xml", Takes::Nothing, "", "XML in the legacy format"),
                 Opt('s', "simple-status", Takes::Nothing, "", "one line, for monitoring systems"),
                 Opt('w', "web-cgi", Takes::Nothing, "", "the same as --output-as=html --html-cgi"),
                 Opt('N', "disable-ncurses", Takes::Nothing, "", "the same as --output-as=text"),
@@ -121,7 +119,7 @@ pub const TOOL: Tool = Tool {
     synonyms: &[(' ', "xml-legacy", "as-xml")],
     joined: "",
     examples: "\nExamples:\n\n  crm_mon -1r                   everything that is configured, once\n  crm_mon -1 \
-        --resource=web     one resource\n  crm_mon --output-as=xml       everything there is to know, for programs\n",
+        --resource=web     one resource\n  crm_mon --output-as=xml       the full status, for programs\n",
 };
 
 /// The name of the root element before all tools used the same.
@@ -355,7 +353,7 @@ fn daemonize(words: &[String], pid_file: Option<&str>) -> ExitCode {
     match noted {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("crm_mon: the process in the background could not be started: {error}");
+            eprintln!("crm_mon: the background process could not be started: {error}");
             ExitCode::from(71)
         }
     }

@@ -95,7 +95,7 @@ pub(super) fn new(session: &mut Session, arguments: &[String]) -> Result {
     }
     check_name(session, &name)?;
     if exists(&name) && !(has("force") || session.force()) {
-        return fail(format!("failed to create {name}: there is such a shadow CIB already (use force)"));
+        return fail(format!("failed to create {name}: this shadow CIB already exists (use force)"));
     }
     store(&name, &if has("empty") { empty() } else { live(session)? })?;
     session.inform_with_path(&format!("{} shadow CIB created", shown.unwrap_or(&name)));

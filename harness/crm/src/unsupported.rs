@@ -18,16 +18,11 @@ const ELSEWHERE: &[(&str, &[&str], &str)] = &[
     ("cluster", &["geo_init", "geo_join", "geo_init_arbitrator"], "set up `booth` with its own tools"),
     ("cluster", &["crash_test"], "`crm cluster test-fencing` tests a node, `metronome rehearse` all failures"),
     ("options", &["colorscheme"], "it prints no colours, so leave this command out"),
-    (
-        "script",
-        &["show", "verify", "run", "json"],
-        "a text for `crm configure load update` does what such a script configures",
-    ),
+    ("script", &["show", "verify", "run", "json"], "write the configuration to a file for `crm configure load update`"),
     (
         "template",
         &["new", "load", "edit", "delete", "show", "apply"],
-        "`crm configure rsc_template` makes what several resources have in common, `crm configure load update` reads a \
-         text",
+        "`crm configure rsc_template` defines shared settings, `crm configure load update` reads a file",
     ),
 ];
 

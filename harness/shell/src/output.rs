@@ -195,7 +195,7 @@ impl Output {
         self.finish(code)
     }
 
-    /// Ends.
+    /// Returns the output with this exit code.
     pub fn finish(mut self, code: u8) -> Finished {
         match self.form {
             Form::None => Finished { code, ..Finished::default() },

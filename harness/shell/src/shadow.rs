@@ -13,7 +13,7 @@ use nix::unistd::{Uid, User};
 use crate::cib_tools::tool::{Surroundings, Unreadable};
 use crate::source::{Source, Unavailable, write_cib};
 
-/// The folder for shadows of root, and of the user that Pacemaker's programs run as.
+/// The directory for shadows of root, and of the user that Pacemaker's programs run as.
 const CONFIGURATION: &str = "/var/lib/pacemaker/cib";
 const CLUSTER_USER: &str = "hacluster";
 
@@ -37,8 +37,8 @@ pub enum Part {
 }
 
 impl Shadow {
-    /// The shadow of this name. Pacemaker, crmsh and earlier Metronome releases keep them in different folders, so an
-    /// existing file takes precedence.
+    /// The shadow of this name. Pacemaker, crmsh and earlier Metronome releases keep them in different directories, so
+    /// an existing file takes precedence.
     pub fn named(around: &Surroundings, name: &str) -> Shadow {
         let files: Vec<PathBuf> = folders(around).iter().map(|folder| folder.join(format!("shadow.{name}"))).collect();
         let file = files.iter().find(|file| around.directory.join(file).exists()).or(files.first());
@@ -55,7 +55,7 @@ impl Shadow {
             .collect()
     }
 
-    /// Its file, as the user would name it.
+    /// The shadow's file, as the user would name it.
     pub fn file(&self) -> &Path {
         &self.file
     }
@@ -74,12 +74,12 @@ impl Shadow {
         Source::file(&self.around, self.file.to_string_lossy())
     }
 
-    /// Its content, valid or not.
+    /// Reads the shadow's content, valid or not.
     pub fn read(&self) -> Result<Document, Unreadable> {
         self.around.document(&self.file.to_string_lossy())
     }
 
-    /// Gives it this content. Only its owner can use a new file or folder.
+    /// Gives it this content. Only its owner can use a new file or directory.
     pub fn store(&self, cib: &Document) -> io::Result<()> {
         let path = self.path();
         path.parent().map_or(Ok(()), |folder| std::fs::DirBuilder::new().recursive(true).mode(0o700).create(folder))?;
@@ -114,7 +114,7 @@ fn take_over(cib: &mut Document, shadow: &Document) {
     }
 }
 
-/// The folders for this user's shadow copies. New ones go to the first.
+/// The directories for this user's shadow copies. New ones go to the first.
 fn folders(around: &Surroundings) -> Vec<PathBuf> {
     if let Some(folder) = around.variable("CIB_shadow_dir") {
         return vec![PathBuf::from(folder)];

@@ -48,11 +48,11 @@ pub enum Unavailable {
     /// There is no such file.
     #[error("{file}: there is no such file")]
     Missing { file: String },
-    /// Its content is not a CIB.
+    /// The file's content is not a CIB.
     #[error("{file}: {error}")]
     Unreadable { file: String, error: Unreadable },
     /// It does not follow its schema.
-    #[error("{file}: it does not follow its schema; crm_verify -x {file} shows the mistakes")]
+    #[error("{file}: it does not follow its schema; crm_verify -x {file} shows the errors")]
     Invalid { file: String },
     /// The change could not be written to disk.
     #[error("{file}: {error}")]
@@ -109,7 +109,7 @@ impl Source {
         }
     }
 
-    /// The same, but ignores a shadow that is in use.
+    /// Like [`of`](Self::of), but ignores a shadow that is in use.
     pub fn behind_shadow(around: &Surroundings, socket: Option<&str>) -> Source {
         match around.variable("CIB_file") {
             Some(file) => Source::file(around, file),
@@ -131,7 +131,8 @@ impl Source {
         }))
     }
 
-    /// The same for an editor: a file may break its schema until it is changed, and a missing one holds `first`.
+    /// Adapts the source for an editor: a file may break its schema until it is changed, and a missing one holds
+    /// `first`.
     pub fn beginning_with(mut self, first: Document) -> Source {
         if let Source::File(stored) = &mut self {
             stored.first = Some(first);
@@ -163,7 +164,7 @@ impl Source {
         self.query(CallOptions::NONE)
     }
 
-    /// The same for those who only show the state of the cluster: see [`CallOptions::BRIEF`].
+    /// Reads only what a status display needs: see [`CallOptions::BRIEF`].
     pub fn read_state(&self) -> Result<Document, Unavailable> {
         self.query(CallOptions::BRIEF)
     }
@@ -174,7 +175,7 @@ impl Source {
         ended.output.ok_or(Unavailable::Refused(Code::NoOutput))
     }
 
-    /// The same for those who do not look at the status: a node is not asked for that, by far the largest part.
+    /// Reads the CIB for callers that ignore the status: a node is not asked for that, by far the largest part.
     pub fn read_configuration(&self) -> Result<Document, Unavailable> {
         if self.node().is_none() {
             return self.read();
@@ -288,7 +289,7 @@ impl Stored {
 /// Writes a CIB to a file. It is compressed if the file was, or if its name says so.
 ///
 /// # Errors
-/// An I/O operation failed; the file is as it was.
+/// An I/O operation failed; the file is unchanged.
 pub fn write_cib(path: &Path, cib: &Document) -> io::Result<()> {
     let text = cib.write();
     match Packing::of_file(path) {

@@ -16,21 +16,21 @@ use std::process::ExitCode;
 #[derive(Parser)]
 #[command(name = "metronome console")]
 pub(super) struct Arguments {
-    /// Show what 'crm_report' has collected, an archive or its folder, instead of the cluster.
+    /// Show what 'crm_report' has collected, an archive or its directory, instead of the cluster.
     #[arg(value_name = "REPORT", conflicts_with = "socket")]
     report: Option<PathBuf>,
-    /// Where to answer. An address that other machines reach needs a certificate, its key, and --accounts or
+    /// The address to listen on. An address that other machines reach needs a certificate, its key, and --accounts or
     /// --password-file.
     #[arg(long, value_name = "ADDRESS:PORT", default_value = "127.0.0.1:7630")]
     listen: SocketAddr,
-    /// Where the node listens that runs here; $METRONOME_SOCKET if not given. With several nodes of one cluster, the
-    /// first that answers is asked.
+    /// The socket of the local node; $METRONOME_SOCKET if not given. With several nodes of one cluster, the first that
+    /// answers is asked.
     #[arg(long, value_name = "PATH")]
     socket: Vec<PathBuf>,
     /// For people on other machines: the certificate of the console, PEM.
     #[arg(long, value_name = "FILE")]
     certificate: Option<PathBuf>,
-    /// Its private key, PEM.
+    /// The private key of the certificate, PEM.
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
     /// Who may log in: a line NAME:PASSWORD for each person. Only its owner may read the file.
@@ -58,7 +58,9 @@ impl Arguments {
                 let console = if accounts { console.for_accounts(&certificate, &key) } else { console };
                 Ok(console.for_others(certificate, key, passwords))
             }
-            _ => Err("--certificate, --key and --password-file belong together; --accounts can stand for the last"),
+            _ => {
+                Err("--certificate, --key and --password-file belong together; --accounts can replace --password-file")
+            }
         }
     }
 }
@@ -81,7 +83,7 @@ pub(super) fn console(args: &[String]) -> ExitCode {
         Ok(running) => {
             // What a service prints is kept in a log that others read.
             let url = if accounts { format!("https://{}/", running.address()) } else { running.url() };
-            harness_tool::print(&format!("The console is at {url}\nIt ends with Ctrl-C.\n"));
+            harness_tool::print(&format!("The console is at {url}\nPress Ctrl-C to stop it.\n"));
             running.wait();
             ExitCode::SUCCESS
         }

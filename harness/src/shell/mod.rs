@@ -27,7 +27,7 @@ pub struct Command {
     pub name: &'static str,
     /// One line for `metronome --help`.
     pub about: &'static str,
-    /// Runs it. `args` are the arguments after the subcommand.
+    /// Runs the command. `args` are the arguments after the subcommand.
     pub run: fn(args: &[String]) -> ExitCode,
 }
 

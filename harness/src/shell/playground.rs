@@ -5,7 +5,7 @@ use harness_shell::playground::Page;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-/// `playground`.
+/// `playground`: run a cluster of three nodes on this machine.
 pub fn playground(args: &[String]) -> ExitCode {
     harness_shell::playground::playground(args, console)
 }

@@ -94,7 +94,7 @@ fn a_heartbeat_pair_moves_with_its_secrets_kept() {
     assert!(folder.convert(&["ha.cf", "haresources", "--to", "new"]).status.success());
     std::fs::write(folder.path().join("notes.txt"), "mine").expect("a file");
     let refused = folder.convert(&["ha.cf", "haresources", "--to", "."]);
-    assert!(text(&refused).contains("choose another folder"), "{}", text(&refused));
+    assert!(text(&refused).contains("choose another directory"), "{}", text(&refused));
     assert_eq!((refused.status.code(), folder.read("notes.txt").as_str()), (Some(1), "mine"));
 }
 

@@ -26,8 +26,8 @@ pub fn write(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Result<()
     replace_with(path.as_ref(), Mode::Kept { new: 0o666 }, content.as_ref())
 }
 
-/// The same for a configuration, which may have passwords: only the owner can read a new file. An existing file is
-/// written in place, so a program that holds it open reads the new content, as `pcs` expects of Pacemaker's tools.
+/// Writes a configuration, which may have passwords: only the owner can read a new file. An existing file is written in
+/// place, so a program that holds it open reads the new content, as `pcs` expects of Pacemaker's tools.
 ///
 /// # Errors
 /// An I/O operation failed.
@@ -35,7 +35,7 @@ pub fn write_configuration(path: impl AsRef<Path>, content: impl AsRef<[u8]>) ->
     replace_with(path.as_ref(), Mode::InPlace { new: 0o600 }, content.as_ref())
 }
 
-/// The same for a text without secrets: the user's umask decides who can read a new file.
+/// Like [`write_configuration`], for a text without secrets: the user's umask decides who can read a new file.
 ///
 /// # Errors
 /// An I/O operation failed.
@@ -57,7 +57,7 @@ pub fn write_page(path: impl AsRef<Path>, content: impl AsRef<[u8]>) -> io::Resu
     })
 }
 
-/// The same for a file that only the owner may read, whatever its mode was before. `fill` writes the content.
+/// Atomically replaces a file that only the owner may read, whatever its mode was before. `fill` writes the content.
 ///
 /// # Errors
 /// An I/O operation or `fill` failed.
@@ -102,7 +102,7 @@ fn replace<T, E: From<io::Error>>(
             return fill(&mut writable.truncate(true).open(path)?);
         }
         Ok(old) => {
-            // A user who may replace a file in its folder may still lack the right to write to it, which must count.
+            // A user who may replace a file in its directory may still lack the right to write to it, which must count.
             writable.open(path)?;
             Some(old)
         }
@@ -113,7 +113,7 @@ fn replace<T, E: From<io::Error>>(
     let fresh = if old.is_some() { 0o600 } else { mode.after(None) };
     let new = match (Replacement::new(&path, fresh), &old) {
         (Ok(new), Some(old)) if !alike(new.file(), old, mode)? => return over(&path, mode, fill),
-        // The user owns the file but not its folder.
+        // The user owns the file but not its directory.
         (Err(error), Some(_)) if error.kind() == ErrorKind::PermissionDenied => return over(&path, mode, fill),
         (new, _) => new?,
     };

@@ -35,7 +35,7 @@ pub fn bytes(name: impl AsRef<std::path::Path>) -> io::Result<Vec<u8>> {
     unpacked(bytes)
 }
 
-/// The same for bytes that were read already.
+/// Decompresses bytes that were read already, if they are compressed.
 ///
 /// # Errors
 /// They are compressed and damaged.

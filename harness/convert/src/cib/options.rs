@@ -84,7 +84,7 @@ fn keeps(doc: &mut Document, configuration: XmlNode, name: &str, value: &str, no
             return false;
         }
         "no-quorum-policy" if value == "ignore" => {
-            notes.check(name, "ignore is dangerous: each part of a torn cluster runs everything; take it out");
+            notes.check(name, "ignore is dangerous: each partition of a split cluster runs everything; remove it");
             return true;
         }
         _ => return true,

@@ -37,7 +37,7 @@ pub(super) fn convert(doc: &Document, has_cib: bool) -> Conversion {
     let mut resources = None;
     if fencing::is_pacemaker(doc) {
         if service::has_services(doc) {
-            notes.lost("rm", "Pacemaker did the fencing, so the services of rgmanager are taken to be left over");
+            notes.lost("rm", "Pacemaker did the fencing, so the services of rgmanager are assumed to be obsolete");
         }
         if !has_cib {
             notes.check("cib", "Pacemaker ran on cman: its configuration is in cib.xml");

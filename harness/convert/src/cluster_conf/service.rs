@@ -49,7 +49,7 @@ pub(super) fn add(doc: &Document, ring: &Ring, cluster: &mut Cluster, notes: &mu
         if services.len() > 2 {
             notes.remarks.push(format!(
                 "{} is exclusive: where the other services leave it no node it stops, and so does what depends on it. \
-                 If it is to win, turn its colocations around: -inf: OTHER {}",
+                 To give it precedence, reverse its colocations: -inf: OTHER {}",
                 service.name, service.resource
             ));
         }
@@ -243,7 +243,7 @@ impl Content<'_, '_> {
             |one: &&Primitive| one.agent == "ocf:heartbeat:Filesystem" && directory(one) == directory(primitive);
         if let (true, Some(other)) = (mounts(&primitive), self.cluster.primitives.iter().find(mounts)) {
             let text = format!(
-                "{} is mounted by two services: where both run, the one that stops takes it from the other. Make one \
+                "{} is mounted by two services: where both run, stopping one unmounts it for the other. Make one \
                  clone of it for both",
                 other.id
             );
@@ -306,7 +306,9 @@ impl Domain {
         for entry in doc.children_named(domain, "failoverdomainnode") {
             let named = doc.attr(entry, "name").unwrap_or_default().trim();
             let Some(node) = ring.node(named) else {
-                notes.remarks.push(format!("failover domain {name} names {named}, which is no node: it is left out"));
+                notes
+                    .remarks
+                    .push(format!("failover domain {name} names {named}, which is not a node: it is left out"));
                 continue;
             };
             let priority = doc.attr(entry, "priority").and_then(|priority| priority.trim().parse().ok());

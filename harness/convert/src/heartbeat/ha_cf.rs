@@ -70,7 +70,7 @@ impl HaCf {
             "cluster" => self.ring.name = words().next(),
             "deadtime" => match milliseconds(rest) {
                 Some(dead) => self.ring.dead_after(dead),
-                None => notes.lost(name, format!("'{rest}' is no time")),
+                None => notes.lost(name, format!("'{rest}' is not a time")),
             },
             "bcast" | "udp" => words().for_each(|device| self.interface(device)),
             "mcast" | "mcast6" | "ucast" | "ucast6" => words().take(1).for_each(|device| self.interface(device)),

@@ -64,7 +64,7 @@ fn without_ring(lines: &[haresources::Line], notes: &mut Notes) -> HaCf {
     if names.len() == 1 {
         names.push("node2".to_owned());
     }
-    notes.check("nodes", format!("ha.cf was not given: the nodes are taken to be {}", names.join(" and ")));
+    notes.check("nodes", format!("ha.cf was not given: the nodes are assumed to be {}", names.join(" and ")));
     HaCf::of(Ring::named(names))
 }
 
@@ -76,7 +76,7 @@ fn resources(config: &HaCf, lines: &[haresources::Line], notes: &mut Notes) -> C
         match config.ring.node(&line.node) {
             Some(node) => groups.extend(haresources::group(line, node, &mut cluster, notes)),
             None => notes.remarks.push(format!(
-                "haresources names {}, which is no node of ha.cf: its line had no effect, and is left out",
+                "haresources names {}, which is not a node of ha.cf: its line had no effect, and is left out",
                 line.node
             )),
         }

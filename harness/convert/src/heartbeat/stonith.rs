@@ -36,7 +36,9 @@ pub(super) fn add(devices: &[Device], cluster: &mut Cluster, notes: &mut Notes) 
     for Device { host, kind, values } in devices {
         let Some(names) = parameters(kind) else {
             let text = match &**kind {
-                "ssh" | "external/ssh" | "null" | "meatware" => "is only for tests or by hand: use a real fence device",
+                "ssh" | "external/ssh" | "null" | "meatware" => {
+                    "is only for tests or manual fencing: use a real fence device"
+                }
                 _ => "the order of its parameters is not known: write the device with their names",
             };
             notes.lost("stonith_host", format!("{kind}: {text}"));

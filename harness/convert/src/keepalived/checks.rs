@@ -131,7 +131,7 @@ fn script(
         return;
     };
     if entry.option("weight").map_or(defined.get("weight"), |_| Some(entry)).is_some_and(is_reversed) {
-        return notes.lost("track_script", format!("{name}: its weight is in reverse: write a location rule for it"));
+        return notes.lost("track_script", format!("{name}: its weight is reversed: write a location rule for it"));
     }
     if scripts.any(|other| other.value() == name && other.get("script") != defined.get("script")) {
         notes.remark(format!("vrrp_script {name} differs between the nodes: the first one is used"));

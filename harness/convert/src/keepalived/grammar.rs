@@ -374,7 +374,7 @@ mod tests {
     fn errors_have_a_position() {
         let error = |text: &str| parsed(text, "n").unwrap_err().to_string();
         assert_eq!(error("a {\n b\n"), "k.conf:1: the block of a is not closed");
-        assert_eq!(error("a\n}\n"), "k.conf:2: a '}' too many");
+        assert_eq!(error("a\n}\n"), "k.conf:2: unmatched '}'");
         assert_eq!(error("x \"y\n"), "k.conf:1: a quote is not closed");
         assert_eq!(
             error("\npriority ${PRIO}\n"),

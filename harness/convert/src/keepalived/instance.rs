@@ -124,7 +124,7 @@ fn lost<'s>(owner: &str, statements: impl Iterator<Item = &'s Statement>, notes:
             continue;
         }
         let text = match name {
-            "preempt_delay" => "a better node that returns takes over at once",
+            "preempt_delay" => "a node with a higher priority that returns takes over at once",
             "use_vmac" | "use_ipvlan" | "vmac_xmit_base" => {
                 "the address has the node's own MAC address: neighbours learn the new one by ARP"
             }

@@ -26,7 +26,10 @@ pub(super) fn write(configs: &[NodeConfig], notes: &mut Notes) -> Option<String>
     let (text, first) = texts.first()?;
     of(first, notes);
     if let Some((_, other)) = texts.iter().find(|(other, _)| other != text) {
-        let text = format!("{} has other ones than {}: the result has those of {}", other.node, first.node, first.node);
+        let text = format!(
+            "those of {} differ from those of {}: the result has those of {}",
+            other.node, first.node, first.node
+        );
         notes.check("virtual_server", text);
     }
     Some(text.clone())
@@ -205,7 +208,7 @@ fn check(reals: &[&Statement], notes: &mut Notes) -> Vec<String> {
         }
     }
     if all.iter().any(|other| other.map(Statement::name) != Some(check.name())) {
-        notes.changed("real_server", format!("all of a virtual server are looked at by {}", check.name()));
+        notes.changed("real_server", format!("all real servers of a virtual server are checked by {}", check.name()));
     }
     let lines = match check.name() {
         "TCP_CHECK" => vec!["checktype=connect".to_owned()],
@@ -227,7 +230,7 @@ fn check(reals: &[&Statement], notes: &mut Notes) -> Vec<String> {
             vec!["checktype=external".to_owned(), format!("checkcommand={command}")]
         }
         other => {
-            notes.lost(other, "only asks whether the port answers");
+            notes.lost(other, "only checks whether the port is open");
             vec!["checktype=connect".to_owned()]
         }
     };

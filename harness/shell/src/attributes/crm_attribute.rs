@@ -35,14 +35,14 @@ pub const TOOL: Tool = Tool {
             options: &[
                 Opt('n', "name", Takes::Value, "NAME", "the attribute or option"),
                 Opt('P', "pattern", Takes::Value, "REGEX", "all attributes whose names match"),
-                Opt('i', "id", Takes::Value, "ID", "the one with this id, if several have the same name"),
-                Opt('s', "set-name", Takes::Value, "ID", "in the block with this id"),
+                Opt('i', "id", Takes::Value, "ID", "select by id, if several attributes have the same name"),
+                Opt('s', "set-name", Takes::Value, "ID", "the id of the attribute set"),
                 Opt(
                     'p',
                     "promotion",
                     Takes::Optional,
                     "RESOURCE",
-                    "how much a resource wants to be promoted; that of $OCF_RESOURCE_INSTANCE if none is named",
+                    "the promotion score of a resource (default: $OCF_RESOURCE_INSTANCE)",
                 ),
             ],
         },
@@ -50,18 +50,18 @@ pub const TOOL: Tool = Tool {
             key: "commands",
             title: "Commands",
             options: &[
-                Opt('G', "query", Takes::Nothing, "", "show it (as without a command)"),
-                Opt('v', "update", Takes::Value, "VALUE", "set it; value++ and value+=2 count up"),
-                Opt('D', "delete", Takes::Nothing, "", "delete it"),
+                Opt('G', "query", Takes::Nothing, "", "show the value (default)"),
+                Opt('v', "update", Takes::Value, "VALUE", "set the value; value++ and value+=2 increment it"),
+                Opt('D', "delete", Takes::Nothing, "", "delete the attribute"),
                 Opt('L', "list-options", Takes::Value, "TYPE", "list the options; the only type is cluster"),
-                Opt('a', "all", Takes::Nothing, "", "with --list-options: also those for experts and deprecated ones"),
+                Opt('a', "all", Takes::Nothing, "", "with --list-options: include advanced and deprecated options"),
             ],
         },
         Group {
             key: "additional",
             title: "Additional Options",
             options: &[
-                Opt('d', "default", Takes::Value, "VALUE", "what to show if there is none"),
+                Opt('d', "default", Takes::Value, "VALUE", "the value to show if the attribute is not set"),
                 Opt(
                     'l',
                     "lifetime",
@@ -76,10 +76,16 @@ pub const TOOL: Tool = Tool {
                     "SECTION",
                     "crm_config, nodes, status, rsc_defaults, op_defaults or tickets",
                 ),
-                Opt('N', "node", Takes::Value, "NODE", "of this node; by default of the one that runs here"),
-                Opt('z', "utilization", Takes::Nothing, "", "the capacity of a node"),
-                Opt('W', "wait", Takes::Value, "HOW", "who must have a change of the status: no, local or cluster"),
-                Opt('q', "quiet", Takes::Nothing, "", "the value alone"),
+                Opt('N', "node", Takes::Value, "NODE", "the node (default: the local node)"),
+                Opt('z', "utilization", Takes::Nothing, "", "use the node's utilization attributes"),
+                Opt(
+                    'W',
+                    "wait",
+                    Takes::Value,
+                    "HOW",
+                    "wait until a change of the status has propagated: no, local or cluster",
+                ),
+                Opt('q', "quiet", Takes::Nothing, "", "print only the value"),
                 Opt(' ', "score", Takes::Nothing, "", ""),
                 Opt('!', "inhibit-policy-engine", Takes::Nothing, "", ""),
             ],
@@ -205,7 +211,7 @@ impl<'a> Call<'a> {
             (Some(_), Some(_)) => return failure("Error: --name and --pattern cannot be used at the same time", USAGE),
             (_, Some(pattern)) => {
                 let regex = RegexBuilder::new(pattern).unicode(false).size_limit(1 << 20).build();
-                let wrong = |error| Failure(format!("Error: '{pattern}' is no pattern: {error}"), USAGE);
+                let wrong = |error| Failure(format!("Error: '{pattern}' is not a valid pattern: {error}"), USAGE);
                 Wanted::Matching(regex.map_err(wrong)?)
             }
             (name, None) => Wanted::Named { name, id: self.args.value("id").map(str::to_owned) },
@@ -404,8 +410,10 @@ impl<'a> Call<'a> {
             if let Some(Pair { name, value, .. }) =
                 transient.find(|other| other.name == pair.name && other.value != pair.value)
             {
-                self.output
-                    .note(&format!("warning: {} has {name}={value} until its reboot, which counts first\n", node.name));
+                self.output.note(&format!(
+                    "warning: {} has {name}={value} until its reboot, which takes precedence\n",
+                    node.name
+                ));
             }
         }
         Ok(())

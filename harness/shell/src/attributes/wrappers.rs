@@ -11,9 +11,9 @@ use super::places::{LookupError, Place, node};
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
 use crate::source::Source;
 
-const NODE: Opt = Opt('N', "node", Takes::Value, "NODE", "of this node instead of the one that runs here");
-const QUERY: Opt = Opt('G', "query", Takes::Nothing, "", "show it");
-const QUIET: Opt = Opt('q', "quiet", Takes::Nothing, "", "the value alone");
+const NODE: Opt = Opt('N', "node", Takes::Value, "NODE", "the node (default: the local node)");
+const QUERY: Opt = Opt('G', "query", Takes::Nothing, "", "show the value");
+const QUIET: Opt = Opt('q', "quiet", Takes::Nothing, "", "print only the value");
 const LIFETIME: Opt =
     Opt('l', "lifetime", Takes::Value, "LIFETIME", "reboot: until the node leaves; forever: part of the configuration");
 const ID: Opt = Opt('i', "id", Takes::Value, "ID", "the attribute with this id");
@@ -38,7 +38,7 @@ pub const STANDBY: Tool = Tool {
         options: &[
             QUERY,
             Opt('v', "update", Takes::Value, "VALUE", "on or off"),
-            Opt('D', "delete", Takes::Nothing, "", "delete it: the node takes resources again"),
+            Opt('D', "delete", Takes::Nothing, "", "delete the attribute, which ends standby"),
             NODE,
             LIFETIME,
             ID,
@@ -61,8 +61,8 @@ pub const MASTER: Tool = Tool {
         title: "Commands",
         options: &[
             QUERY,
-            Opt('v', "update", Takes::Value, "SCORE", "set it"),
-            Opt('D', "delete", Takes::Nothing, "", "delete it"),
+            Opt('v', "update", Takes::Value, "SCORE", "set the value"),
+            Opt('D', "delete", Takes::Nothing, "", "delete the attribute"),
             Opt('r', "resource", Takes::Value, "ID", "the resource; $OCF_RESOURCE_INSTANCE if not given"),
             NODE,
             LIFETIME,
@@ -78,17 +78,17 @@ pub const MASTER: Tool = Tool {
 /// The tool's options and help.
 pub const FAILCOUNT: Tool = Tool {
     name: "crm_failcount",
-    about: "Shows how often a resource failed on a node, and lets the cluster forget it",
+    about: "Shows or clears the fail count of a resource on a node",
     parameters: "",
     groups: &[Group {
         key: "commands",
         title: "Commands",
         options: &[
             QUERY,
-            Opt('D', "delete", Takes::Nothing, "", "forget the failures"),
+            Opt('D', "delete", Takes::Nothing, "", "clear the failures"),
             Opt('r', "resource", Takes::Value, "ID", "the resource"),
             Opt('n', "operation", Takes::Value, "NAME", "only failures of this operation"),
-            Opt('I', "interval", Takes::Value, "TIME", "with --operation: of the one with this interval"),
+            Opt('I', "interval", Takes::Value, "TIME", "with --operation: the interval of the operation"),
             NODE,
             QUIET,
             Opt('v', "update", Takes::Value, "0", ""),

@@ -38,7 +38,7 @@ pub(super) fn all(args: &[String]) -> ExitCode {
     if !args.is_empty() {
         eprintln!(
             "Usage: metronome bench all\n\n\
-             Measures for about a minute. The peer side needs the packages pacemaker-cli-utils and corosync."
+             Measures for about a minute.\nThe comparison needs the packages pacemaker-cli-utils and corosync."
         );
         return ExitCode::from(if matches!(args[0].as_str(), "--help" | "-h") { 0 } else { 64 });
     }

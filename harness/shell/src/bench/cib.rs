@@ -12,8 +12,8 @@ use std::time::Duration;
 const USAGE: &str = "\
 Usage: metronome bench cib [--resources N] [--runs N] [--growth]
 
-Processor time of one CIB with status (default: 10000 resources, about 17 MB), the least of some runs (default: 10):
-parse, write, digest, validate; difference to a copy with one change, and applying it; difference to an empty CIB,
+Processor time of one CIB with status (default: 10000 resources, about 17 MB), the best of N runs (default: 10): \
+parse, write, digest, validate; difference to a copy with one change, and applying it; difference to an empty CIB, \
 and applying it.
   --growth   at 1, 2, 4 and 8 times the size (default: from 2500 resources), with the fitted exponent
 ";

@@ -13,7 +13,7 @@ use std::time::Duration;
 const USAGE: &str = "\
 Usage: metronome bench growth [--times N]
 
-Processor time of the first five minutes of simulated clusters, for all their machines and the simulator's checks
+Processor time of the first five minutes of simulated clusters, for all their machines and the simulator's checks \
 together. Each kind of cluster has three sizes; an exponent of 2 means four times the work for twice the size.
   --times N   make all clusters N times as large (at most 5); those with many members stay as they are
 ";

@@ -32,12 +32,12 @@ const USAGE: &str = "Usage: metronome bench COMMAND [OPTIONS]
   all       every comparison with Pacemaker and Corosync, in one table
   cib       reading, comparing, patching and writing a large CIB
   growth    how the work of a whole cluster grows with its members, hosts and resources
-  recovery  recovery beside a slow action, compared with an idle cluster
+  recovery  recovery during a slow action, compared with an idle cluster
   rehearse  all single failures of a generated cluster
-  ring      messages per second and latency of a ring of three, beside real daemons
-  schedule  the scheduler, beside Pacemaker's
+  ring      messages per second and latency of a ring of three, compared with Corosync
+  schedule  the scheduler, compared with Pacemaker's
 
-'metronome bench COMMAND --help' tells more.";
+'metronome bench COMMAND --help' shows the options.";
 
 /// The measurements for manual pages and for completion.
 pub fn described() -> Command {
@@ -49,25 +49,29 @@ pub fn described() -> Command {
     let all = Command::new("all").about("every comparison with Pacemaker and Corosync, in one table");
     let cib = Command::new("cib")
         .about("reading, comparing, patching and writing a large CIB")
-        .arg(value("resources", "N", "how many resources it has"))
-        .arg(value("runs", "N", "the least of so many runs counts"))
+        .arg(value("resources", "N", "the number of resources"))
+        .arg(value("runs", "N", "report the fastest of this many runs"))
         .arg(flag("growth", "at several sizes, with the exponent"));
     let growth = Command::new("growth")
         .about("how the work of a whole cluster grows with its members, hosts and resources")
-        .arg(value("times", "N", "make the clusters so many times as large"));
-    let recovery = Command::new("recovery").about("recovery beside a slow action, compared with an idle cluster");
+        .arg(value("times", "N", "scale the clusters by this factor"));
+    let recovery = Command::new("recovery").about("recovery during a slow action, compared with an idle cluster");
     let schedule = Command::new("schedule")
-        .about("the scheduler, beside Pacemaker's")
+        .about("the scheduler, compared with Pacemaker's")
         .arg(value("nodes", "N", "how many nodes the cluster has"))
         .arg(value("instances", "N", "how many instances of resources"))
-        .arg(value("state", "STATE", "its state").value_parser(["steady", "one-node-lost", "all-stopped"]))
+        .arg(value("state", "STATE", "the state of the cluster").value_parser([
+            "steady",
+            "one-node-lost",
+            "all-stopped",
+        ]))
         .arg(flag("growth", "at several sizes, with the exponent"))
         .arg(value("write", "FILE", "only write the CIB to a file"))
         .arg(flag("peer", "also run Pacemaker's scheduler, if it is installed"));
     let rehearse = rehearse::Arguments::command().name("rehearse");
     let ring = ring::Arguments::command()
         .name("ring")
-        .about("messages per second and latency of a ring of three, beside real daemons");
+        .about("messages per second and latency of a ring of three, compared with Corosync");
     Command::new("bench")
         .long_about("Runs parts of the cluster side by side with Pacemaker and Corosync")
         .subcommands([all, cib, growth, recovery, rehearse, ring, schedule])

@@ -9,7 +9,7 @@ use std::time::Duration;
 const USAGE: &str = "\
 Usage: metronome bench recovery
 
-How long a service is down after its process or its node has died, while an action of an unrelated resource takes ten
+How long a service is down after its process or its node has died, while an action of an unrelated resource takes ten \
 minutes. Virtual time in a simulated cluster of three; means of 20 seeds, and their ratio to an idle cluster.
 ";
 

@@ -319,7 +319,7 @@ fn parse(sender: Child) -> Result<Figures, Box<dyn Error>> {
     let numbers: Vec<f64> = text.split_whitespace().map(str::parse).collect::<Result<_, _>>()?;
     match numbers[..] {
         [messages, seconds, latency_us] => Ok(Figures { messages: messages as u64, seconds, latency_us }),
-        _ => Err(format!("a member ended without figures: {text:?}").into()),
+        _ => Err(format!("a member ended without results: {text:?}").into()),
     }
 }
 

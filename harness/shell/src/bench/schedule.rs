@@ -10,11 +10,11 @@ use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
 
 const USAGE: &str = "\
-Usage: metronome bench schedule [--nodes N] [--instances N] [--state steady|one-node-lost|all-stopped] [--growth]
-                                [--write FILE] [--peer]
+Usage: metronome bench schedule [--nodes N] [--instances N] [--growth] [--peer]
+           [--state steady|one-node-lost|all-stopped] [--write FILE]
 
 Times reading and scheduling of a generated cluster (default: 3x100, 8x500, 16x2000, 32x5000 in all states).
-  --growth   processor time at 1, 2, 4 and 8 times the size, with the fitted exponent, for growing numbers of
+  --growth   processor time at 1, 2, 4 and 8 times the size, with the fitted exponent, for growing numbers of \
              instances, primitives, members of one group, clones, unique instances, constraints and history entries
   --write    only write the generated CIB to FILE
   --peer     also run Pacemaker's 'crm_simulate --profile' on it, if installed

@@ -11,7 +11,7 @@ use policy_core::scheduler::model::{Level, Message};
 pub enum Verdict {
     /// Nothing is wrong.
     Fine,
-    /// It works, but perhaps not as intended.
+    /// The configuration works, but perhaps not as intended.
     Doubtful,
     /// It is wrong.
     Wrong,

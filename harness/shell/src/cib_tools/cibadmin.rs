@@ -20,12 +20,12 @@ use harness_drive::users::groups_of;
 pub const TOOL: Tool = Tool {
     name: "cibadmin",
     about: "Queries and changes the configuration and the status of a cluster: the shadow copy that CIB_shadow names, \
-        or the file that CIB_file\nnames, or else the CIB of the node that runs here",
+        or the file that CIB_file names, or else the CIB of the local node",
     parameters: "",
     groups: &[
         Group {
             key: "",
-            title: "Commands (the last one counts; --query if there is none)",
+            title: "Commands (the last one applies; default: --query)",
             options: &[
                 Opt('Q', "query", Takes::Nothing, "", "print the CIB, or a part of it"),
                 Opt('C', "create", Takes::Nothing, "", "add the elements of the input"),
@@ -38,8 +38,8 @@ pub const TOOL: Tool = Tool {
                 Opt('B', "bump", Takes::Nothing, "", "raise the epoch, so that this copy is the newer one"),
                 Opt('u', "upgrade", Takes::Nothing, "", "raise the schema to the newest; needs --force"),
                 Opt('a', "empty", Takes::Optional, "SCHEMA", "print an empty CIB"),
-                Opt('5', "md5-sum", Takes::Nothing, "", "print the digest of the input as for files"),
-                Opt('6', "md5-sum-versioned", Takes::Nothing, "", "print the digest of the input as for patches"),
+                Opt('5', "md5-sum", Takes::Nothing, "", "print the digest of the input, as used for files"),
+                Opt('6', "md5-sum-versioned", Takes::Nothing, "", "print the digest of the input, as used for patches"),
             ],
         },
         Group {
@@ -53,7 +53,7 @@ pub const TOOL: Tool = Tool {
         },
         Group {
             key: "",
-            title: "Which part, and how",
+            title: "Additional Options",
             options: &[
                 Opt(
                     'o',
@@ -73,8 +73,8 @@ pub const TOOL: Tool = Tool {
                 ),
                 Opt('c', "allow-create", Takes::Nothing, "", "--modify may also create missing elements"),
                 Opt(' ', "score", Takes::Nothing, "", "compute values such as 'name++' and 'name+=5'"),
-                Opt('f', "force", Takes::Nothing, "", "carry out dangerous commands"),
-                Opt('U', "user", Takes::Value, "USER", "with the rights of this user (for root)"),
+                Opt('f', "force", Takes::Nothing, "", "allow dangerous commands"),
+                Opt('U', "user", Takes::Value, "USER", "act with the permissions of this user (root only)"),
                 Opt(
                     'S',
                     "show-access",
@@ -93,9 +93,8 @@ pub const TOOL: Tool = Tool {
     ],
     synonyms: &[(' ', "host", "node")],
     joined: "",
-    examples: "\nExamples:\n\n  cibadmin --query --scope resources       the resources\n  \
-               cibadmin --query > cib.xml               everything, to keep or to look at\n  \
-               cibadmin --delete --xml-text '<rsc_location id=\"old\"/>'\n",
+    examples: "\nExamples:\n\n  cibadmin --query --scope resources       the resources\n  cibadmin --query > \
+        cib.xml               save the whole CIB\n  cibadmin --delete --xml-text '<rsc_location id=\"old\"/>'\n",
 };
 
 const COMMANDS: [&str; 13] = [
@@ -439,7 +438,7 @@ fn failed(mut report: Report, code: Code, request: &Request, cib: impl FnOnce() 
         && let Some(doc) = cib()
         && let Err(error @ XPathError::TooExpensive(_)) = xpath.select(&doc)
     {
-        return report.refuse(&format!("CIB API call failed: the query was given up, its {error}"), Code::Error.exit());
+        return report.refuse(&format!("CIB API call failed: the query was aborted, its {error}"), Code::Error.exit());
     }
     report.failed("CIB API call failed", code)
 }

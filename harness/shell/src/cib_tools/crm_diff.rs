@@ -18,9 +18,9 @@ pub const TOOL: Tool = Tool {
             title: "Input",
             options: &[
                 Opt('o', "original", Takes::Value, "FILE", "the first configuration"),
-                Opt('O', "original-string", Takes::Value, "XML", "the same, from the command line"),
+                Opt('O', "original-string", Takes::Value, "XML", "the first configuration, as a string"),
                 Opt('n', "new", Takes::Value, "FILE", "the configuration to compare it with"),
-                Opt('N', "new-string", Takes::Value, "XML", "the same, from the command line"),
+                Opt('N', "new-string", Takes::Value, "XML", "the second configuration, as a string"),
                 Opt('p', "patch", Takes::Value, "FILE", "a patch to apply to the first configuration"),
                 Opt('s', "stdin", Takes::Nothing, "", "read the configuration to compare with from standard input"),
             ],
@@ -34,8 +34,8 @@ pub const TOOL: Tool = Tool {
                     "cib",
                     Takes::Nothing,
                     "",
-                    "as CIBs are compared: the order of attributes does not matter, and a patch has\n\
-                     a digest and fits one version only",
+                    "compare as CIBs: ignore the order of attributes, and give the patch a digest so that it fits \
+                     only one version",
                 ),
                 Opt('u', "no-version", Takes::Nothing, "", "leave the versions out of the patch"),
             ],

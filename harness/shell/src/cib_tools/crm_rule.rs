@@ -17,13 +17,13 @@ const BAD_DATA: u8 = 65;
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_rule",
-    about: "Tells whether rules of a configuration are in effect",
+    about: "Checks whether rules of a configuration are in effect",
     parameters: "",
     groups: &[
         Group {
             key: "modes",
             title: "Modes",
-            options: &[Opt('c', "check", Takes::Nothing, "", "tell whether a rule is in effect")],
+            options: &[Opt('c', "check", Takes::Nothing, "", "check whether a rule is in effect")],
         },
         Group {
             key: "data",

@@ -16,8 +16,8 @@ use policy_core::scheduler::model::Level;
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_verify",
-    about: "Checks a configuration: whether it is well-formed XML, follows its schema, and what the scheduler says of \
-        it.\nWithout an input it checks the running cluster, or the file that CIB_file names",
+    about: "Checks a configuration: whether it is well-formed XML, follows its schema, and is accepted by the \
+        scheduler.\nWithout an input it checks the running cluster, or the file that CIB_file names",
     parameters: "",
     groups: &[
         Group {
@@ -25,9 +25,9 @@ pub const TOOL: Tool = Tool {
             title: "Data",
             options: &[
                 Opt('L', "live-check", Takes::Nothing, "", "the configuration of the running cluster"),
-                Opt('x', "xml-file", Takes::Value, "FILE", "the one in a file; - is standard input"),
-                Opt('X', "xml-text", Takes::Value, "TEXT", "the one in the given text"),
-                Opt('p', "xml-pipe", Takes::Nothing, "", "the one on standard input"),
+                Opt('x', "xml-file", Takes::Value, "FILE", "the configuration in a file; - is standard input"),
+                Opt('X', "xml-text", Takes::Value, "TEXT", "the configuration in the given text"),
+                Opt('p', "xml-pipe", Takes::Nothing, "", "the configuration on standard input"),
             ],
         },
         Group {
@@ -35,13 +35,13 @@ pub const TOOL: Tool = Tool {
             title: "Additional Options",
             options: &[
                 Opt('S', "save-xml", Takes::Value, "FILE", "write the checked configuration to a file"),
-                Opt('q', "quiet", Takes::Nothing, "", "say less"),
+                Opt('q', "quiet", Takes::Nothing, "", "print less output"),
             ],
         },
     ],
     synonyms: &[(' ', "save-input", "save-xml")],
     joined: "",
-    examples: "\nExamples:\n\n  crm_verify --live-check --verbose     what is wrong in the running cluster\n",
+    examples: "\nExamples:\n\n  crm_verify --live-check --verbose     check the running cluster\n",
 };
 
 const INVALID: u8 = 78;

@@ -19,7 +19,7 @@ pub const TOOL: Tool = Tool {
             key: "commands",
             title: "Commands",
             options: &[
-                Opt('n', "now", Takes::Nothing, "", "the present time"),
+                Opt('n', "now", Takes::Nothing, "", "the current time"),
                 Opt('d', "date", Takes::Value, "DATE", "a date: '2019-09-24 00:30:00 +01:00', '2019-040'"),
                 Opt('p', "period", Takes::Value, "PERIOD", "an interval: '2005-040/2005-043'"),
                 Opt(
@@ -29,13 +29,7 @@ pub const TOOL: Tool = Tool {
                     "DURATION",
                     "a duration, such as P1M; with a date also when it ends",
                 ),
-                Opt(
-                    'E',
-                    "expected",
-                    Takes::Value,
-                    "TEXT",
-                    "end with an error if the resulting date is a different one",
-                ),
+                Opt('E', "expected", Takes::Value, "TEXT", "fail unless the resulting date equals this one"),
             ],
         },
         Group {

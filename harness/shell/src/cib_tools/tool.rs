@@ -69,7 +69,7 @@ pub enum Unreadable {
     /// The file could not be read.
     #[error("{0}")]
     Io(std::io::Error),
-    /// It is not XML.
+    /// The content is not XML.
     #[error("{0}")]
     Xml(XmlError),
 }
@@ -233,7 +233,7 @@ impl Report {
         self.finish(code)
     }
 
-    /// Ends.
+    /// Returns the output with this exit code.
     pub fn finish(self, code: u8) -> Finished {
         self.output.finish(code)
     }

@@ -22,18 +22,18 @@ const NO_CLUSTER: u8 = 102;
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "attrd_updater",
-    about: "Shows, sets and unsets attributes that last until their node leaves, on the node that runs here",
+    about: "Shows, sets and unsets attributes that last until their node leaves, on the local node",
     parameters: "-n NAME",
     groups: &[
         Group {
             key: "commands",
             title: "Commands",
             options: &[
-                Opt('U', "update", Takes::Value, "VALUE", "set it"),
-                Opt('B', "update-both", Takes::Value, "VALUE", "set it and its delay"),
-                Opt('Y', "update-delay", Takes::Nothing, "", "set only its delay"),
-                Opt('Q', "query", Takes::Nothing, "", "show it"),
-                Opt('D', "delete", Takes::Nothing, "", "unset it"),
+                Opt('U', "update", Takes::Value, "VALUE", "set the value"),
+                Opt('B', "update-both", Takes::Value, "VALUE", "set the value and the delay"),
+                Opt('Y', "update-delay", Takes::Nothing, "", "set only the delay"),
+                Opt('Q', "query", Takes::Nothing, "", "show the value"),
+                Opt('D', "delete", Takes::Nothing, "", "delete the attribute"),
                 Opt(
                     'R',
                     "refresh",
@@ -49,21 +49,15 @@ pub const TOOL: Tool = Tool {
             options: &[
                 Opt('n', "name", Takes::Value, "NAME", "the attribute"),
                 Opt('d', "delay", Takes::Value, "TIME", "how long it must stay unchanged before it is written"),
-                Opt('N', "node", Takes::Value, "NODE", "of this node instead of the one that is asked"),
+                Opt('N', "node", Takes::Value, "NODE", "the node (default: the local node)"),
                 Opt('A', "all", Takes::Nothing, "", "of all nodes, with --query"),
                 Opt('p', "private", Takes::Nothing, "", "keep it out of the CIB, with --update"),
                 Opt('q', "quiet", Takes::Nothing, "", ""),
                 Opt('s', "set", Takes::Value, "ID", "the set in the CIB, for a new attribute"),
                 Opt('P', "pattern", Takes::Value, "REGEX", "set or unset all attributes whose names match"),
-                Opt('z', "utilization", Takes::Nothing, "", "a new attribute is a capacity of its node"),
+                Opt('z', "utilization", Takes::Nothing, "", "create a new attribute as a utilization attribute"),
                 Opt('l', "lifetime", Takes::Value, "LIFETIME", ""),
-                Opt(
-                    'W',
-                    "wait",
-                    Takes::Value,
-                    "HOW",
-                    "who must have the change before this ends: no, local or cluster",
-                ),
+                Opt('W', "wait", Takes::Value, "HOW", "wait until the change has propagated: no, local or cluster"),
             ],
         },
     ],
@@ -116,7 +110,7 @@ fn serve(args: &Arguments, around: &Surroundings, live: &NodeClient, output: &mu
     }
     let pattern = args.value("pattern");
     if pattern.is_some() && (args.has("name") || matches!(command, "query" | "update-delay")) {
-        return Err(usage("--pattern takes the place of --name, and only for a change of values"));
+        return Err(usage("--pattern cannot be combined with --name, and only sets or deletes values"));
     }
     let name = pattern.or(args.value("name")).ok_or_else(|| usage("Missing argument for --name"))?;
     let delay_ms = args.value("delay").and_then(delay);

@@ -47,7 +47,7 @@ fn tell(names: &[String], list: &str, item: Option<&str>, what: &str, output: &m
 
 /// The agent that `--agent` names.
 pub(super) fn agent(args: &Arguments) -> Result<&str, Failure> {
-    args.value("agent").ok_or_else(|| Failure::usage("which agent? name it with -a, --agent"))
+    args.value("agent").ok_or_else(|| Failure::usage("no agent given: use -a, --agent"))
 }
 
 /// The parameters from `--option NAME=VALUE` and `--env-option NAME`.
@@ -60,7 +60,7 @@ pub(super) fn parameters(args: &Arguments) -> Result<BTreeMap<String, String>, F
                 let (name, value) = value
                     .split_once('=')
                     .filter(|(name, _)| !name.is_empty())
-                    .ok_or_else(|| Failure::usage(format!("--option wants NAME=VALUE, not '{value}'")))?;
+                    .ok_or_else(|| Failure::usage(format!("--option needs NAME=VALUE, not '{value}'")))?;
                 parameters.insert(name.to_owned(), value.to_owned());
             }
             "env-option" => {

@@ -22,7 +22,7 @@ const NO_CLUSTER: u8 = 102;
 const FAILED: u8 = 1;
 /// There is no such device or agent.
 pub(super) const NO_DEVICE: u8 = 105;
-/// It took too long.
+/// The exit status after a timeout.
 pub(super) const TOO_LATE: u8 = 124;
 /// The default of how long fencing may take, in seconds.
 const TIMEOUT: u64 = 120;
@@ -30,23 +30,23 @@ const TIMEOUT: u64 = 120;
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "stonith_admin",
-    about: "Fences nodes and shows fence devices, through the node that runs here",
+    about: "Fences nodes and shows fence devices, through the local node",
     parameters: "",
     groups: &[
         Group {
             key: "",
             title: "Fence a node",
             options: &[
-                Opt('F', "fence", Takes::Value, "NODE", "turn it off"),
-                Opt('B', "reboot", Takes::Value, "NODE", "reboot it"),
-                Opt('U', "unfence", Takes::Value, "NODE", "turn it on"),
+                Opt('F', "fence", Takes::Value, "NODE", "power the node off"),
+                Opt('B', "reboot", Takes::Value, "NODE", "reboot the node"),
+                Opt('U', "unfence", Takes::Value, "NODE", "power the node on"),
                 Opt(
                     'C',
                     "confirm",
                     Takes::Value,
                     "NODE",
-                    "tell the cluster that NODE is down for certain: it starts elsewhere what ran there. Whoever\n\
-                     says that of a node that still runs has two of everything and loses data",
+                    "confirm that NODE is down, so that its resources are started elsewhere. DANGEROUS: if it still \
+                     runs, services run twice and data is lost",
                 ),
                 Opt('t', "timeout", Takes::Value, "SECONDS", "how long a device may take (120)"),
                 Opt(
@@ -54,7 +54,7 @@ pub const TOOL: Tool = Tool {
                     "delay",
                     Takes::Value,
                     "SECONDS",
-                    "wait first, beside the devices' own delays; -1: no delays at all",
+                    "wait first, in addition to the devices' own delays; -1: no delays at all",
                 ),
                 Opt(
                     ' ',
@@ -94,21 +94,27 @@ pub const TOOL: Tool = Tool {
                     "history",
                     Takes::Value,
                     "NODE",
-                    "the last fencing of each kind of NODE, or of all nodes ('*'); with -V all that are\n\
-                     remembered; with -q only when, in seconds since 1970",
+                    "show the latest fencing of each kind for NODE, or for all nodes ('*'); -V shows all entries, -q \
+                     only the time in seconds since 1970",
                 ),
                 Opt('c', "cleanup", Takes::Nothing, "", "with --history: delete completed ones on all nodes"),
-                Opt('b', "broadcast", Takes::Nothing, "", "with --history: as all nodes know it, which it always is"),
+                Opt(
+                    'b',
+                    "broadcast",
+                    Takes::Nothing,
+                    "",
+                    "with --history: use the history of all nodes (always the case)",
+                ),
                 Opt('h', "last", Takes::Value, "NODE", "when NODE was fenced last"),
-                Opt('n', "as-node-id", Takes::Nothing, "", "with --last: NODE is its number"),
+                Opt('n', "as-node-id", Takes::Nothing, "", "with --last: NODE is a node id"),
             ],
         },
         Group {
             key: "",
-            title: "In addition to the configuration, until this node ends",
+            title: "Temporary Devices and Levels (until this node stops)",
             options: &[
                 Opt('R', "register", Takes::Value, "DEVICE", "add a device, with --agent and its parameters"),
-                Opt('D', "deregister", Takes::Value, "DEVICE", "remove it"),
+                Opt('D', "deregister", Takes::Value, "DEVICE", "remove a device"),
                 Opt(
                     'r',
                     "register-level",
@@ -116,15 +122,15 @@ pub const TOOL: Tool = Tool {
                     "TARGET",
                     "add a fencing level, with --index and --device; TARGET is NAME, @PATTERN or ATTRIBUTE=VALUE",
                 ),
-                Opt('d', "deregister-level", Takes::Value, "TARGET", "remove it, with --index"),
+                Opt('d', "deregister-level", Takes::Value, "TARGET", "remove a fencing level, with --index"),
                 Opt('a', "agent", Takes::Value, "AGENT", "a fence agent"),
-                Opt('o', "option", Takes::Value, "NAME=VALUE", "a parameter for it; can be given several times"),
+                Opt('o', "option", Takes::Value, "NAME=VALUE", "a parameter for the agent; can be given several times"),
                 Opt('e', "env-option", Takes::Value, "NAME", "a parameter whose value is in $OCF_RESKEY_NAME"),
                 Opt('v', "device", Takes::Value, "DEVICE", "a device of a level; can be given several times"),
                 Opt('i', "index", Takes::Value, "N", "the number of a level"),
             ],
         },
-        Group { key: "", title: "How", options: &[Opt('q', "quiet", Takes::Nothing, "", "say less")] },
+        Group { key: "", title: "How", options: &[Opt('q', "quiet", Takes::Nothing, "", "print less output")] },
     ],
     synonyms: &[],
     joined: "",

@@ -12,7 +12,7 @@ use std::io;
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
-/// Without the package, Pacemaker's folder may vanish with Pacemaker while the cluster goes on.
+/// Without the package, Pacemaker's directory may vanish with Pacemaker while the cluster goes on.
 fn is_installed() -> bool {
     fs::read_link("/usr/sbin/pacemakerd").is_ok_and(|target| target.ends_with("metronome"))
 }

@@ -17,7 +17,7 @@ const UNSAFE: u8 = 107;
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_node",
-    about: "Shows the node that runs here, and its cluster",
+    about: "Shows the local node, and its cluster",
     parameters: "",
     groups: &[
         Group {
@@ -25,7 +25,7 @@ pub const TOOL: Tool = Tool {
             title: "Commands",
             options: &[
                 Opt('n', "name", Takes::Nothing, "", "the name of this node"),
-                Opt('i', "cluster-id", Takes::Nothing, "", "its id"),
+                Opt('i', "cluster-id", Takes::Nothing, "", "the id of this node"),
                 Opt(
                     'l',
                     "list",
@@ -41,7 +41,7 @@ pub const TOOL: Tool = Tool {
                     "remove",
                     Takes::Value,
                     "NODE",
-                    "forget a node that has left for good; needs --force. Take it out of corosync.conf first",
+                    "remove a node that has left permanently; needs --force. Remove it from corosync.conf first",
                 ),
             ],
         },
@@ -49,7 +49,7 @@ pub const TOOL: Tool = Tool {
             key: "",
             title: "Additional Options",
             options: &[
-                Opt('f', "force", Takes::Nothing, "", "really remove it"),
+                Opt('f', "force", Takes::Nothing, "", "confirm --remove"),
                 Opt('Q', "quiet", Takes::Nothing, "", ""),
                 Opt('C', "corosync", Takes::Nothing, "", ""),
             ],
@@ -63,7 +63,7 @@ pub const TOOL: Tool = Tool {
 /// Options that are commands. The last one given counts.
 const COMMANDS: &[&str] = &["name", "cluster-id", "list", "partition", "quorum", "name-for-id", "remove"];
 
-/// `crm_node`: show the node that runs here, and its cluster.
+/// `crm_node`: show the local node, and its cluster.
 pub fn crm_node(args: &[String]) -> ExitCode {
     let around = Surroundings::of_process();
     TOOL.run(args, &around, |args, output| {

@@ -39,9 +39,9 @@ use totem_core::quorum::Level;
 
 /// The default state directory.
 const STATE: &str = "/var/lib/metronome";
-/// The default folder for `cib.xml`.
+/// The default directory for `cib.xml`.
 pub(crate) const CIB_FOLDER: &str = "/var/lib/pacemaker/cib";
-/// The folder of the journal in the state directory.
+/// The directory of the journal in the state directory.
 const JOURNAL: &str = "journal";
 /// The limit on open files. A node may be connected to 1,000 remote hosts, beside its agents and local programs.
 const DESCRIPTORS: u64 = 16_384;
@@ -62,12 +62,12 @@ pub struct Arguments {
     /// The directory for the node's state: its copy of the shared configuration, ring and vote numbers.
     #[arg(long, value_name = "DIR", default_value = STATE)]
     state_dir: PathBuf,
-    /// The folder for the scheduler's inputs, from which `crm_simulate -x FILE` repeats a decision; the default is
+    /// The directory for the scheduler's inputs, from which `crm_simulate -x FILE` repeats a decision; the default is
     /// `pengine` in the state directory if that is given, or else /var/lib/pacemaker/pengine.
     #[arg(long, value_name = "DIR")]
     inputs: Option<PathBuf>,
-    /// The folder for a current `cib.xml`, which other programs read and restore; the default is /var/lib/pacemaker/cib
-    /// if the state directory is the usual one or lies in /var/lib/pacemaker, or else none.
+    /// The directory for a current `cib.xml`, which other programs read and restore; the default is
+    /// /var/lib/pacemaker/cib if the state directory is the usual one or lies in /var/lib/pacemaker, or else none.
     #[arg(long, value_name = "DIR")]
     cib_dir: Option<PathBuf>,
     /// Join or take over a cluster of a Pacemaker release that is later than 2.1.5, and not 3.0.0.
@@ -79,19 +79,19 @@ pub struct Arguments {
     /// The node's name; the default is the host's.
     #[arg(long)]
     name: Option<String>,
-    /// The folder of OCF agents, which are in resource.d/PROVIDER/AGENT.
+    /// The directory of OCF agents, which are in resource.d/PROVIDER/AGENT.
     #[arg(long, value_name = "DIR", default_value = "/usr/lib/ocf")]
     agents_root: PathBuf,
-    /// The folder of fence agents.
+    /// The directory of fence agents.
     #[arg(long, value_name = "DIR", default_value = "/usr/sbin")]
     fence_dir: PathBuf,
-    /// The key that it shares with remote hosts (`metronome remote`); not needed if there are none.
+    /// The key shared with remote hosts (`metronome remote`); not needed if there are none.
     #[arg(long, value_name = "FILE", default_value = super::REMOTE_KEY)]
     remote_key: PathBuf,
     /// The socket for tools; the default is $METRONOME_SOCKET or /run/metronome/control.sock.
     #[arg(long, value_name = "PATH")]
     socket: Option<PathBuf>,
-    /// Whether it joins in standby or online; the default is $PCMK_node_start_state, or else its last state.
+    /// Whether the node joins in standby or online; the default is $PCMK_node_start_state, or else its last state.
     #[arg(long, value_enum)]
     start_state: Option<StartState>,
     /// What to do if this machine has to be reset at once.
@@ -101,7 +101,7 @@ pub struct Arguments {
     /// other nodes rely on `stonith-watchdog-timeout` only for nodes that have one.
     #[arg(long, value_name = "DEVICE")]
     watchdog: Option<PathBuf>,
-    /// After how many seconds without feeding the watchdog resets the machine. The cluster's `stonith-watchdog-timeout`
+    /// The time after which the watchdog resets the machine unless it is fed. The cluster's `stonith-watchdog-timeout`
     /// must be at least twice as long.
     #[arg(long, value_name = "SECONDS", default_value_t = 5)]
     watchdog_timeout: u64,
@@ -166,7 +166,7 @@ impl Role {
 
 #[derive(Clone, Copy, ValueEnum)]
 enum Reset {
-    /// End the node with status 100 and leave the machine alone, so that the other nodes have to fence it.
+    /// Exit with status 100 and leave the machine alone, so that the other nodes have to fence it.
     End,
     /// Restart the machine without synchronising disks.
     Reboot,
@@ -189,7 +189,7 @@ pub fn node(args: &[String]) -> ExitCode {
     if let (Some(Role::Feeder), Some(device)) = (arguments.guard, &arguments.watchdog) {
         let timeout = Duration::from_secs(arguments.watchdog_timeout);
         let result = nowayout::keep(device, timeout, &arguments.state_dir);
-        return exit_code("nobody feeds the watchdog, and it will reset this machine: ", result);
+        return exit_code("the watchdog is not being fed, and will reset this machine: ", result);
     }
     match run(&arguments) {
         Ok(Ok(())) => ExitCode::SUCCESS,
@@ -239,7 +239,7 @@ fn check(arguments: &Arguments) -> Result<(), Problem> {
     let takeover = match takes_over(arguments, &conf.config)? {
         true => "can take over Pacemaker's configuration",
         false if file.is_some_and(|file| file.exists()) && !arguments.state_dir.join("cib.xml").exists() => {
-            return Err("Pacemaker's cib.xml is unsigned, lacks this node's id, or has another cluster-name than \
+            return Err("Pacemaker's cib.xml is unsigned, lacks this node's id, or has a different cluster-name than \
                 corosync.conf: the node would start without it"
                 .into());
         }
@@ -373,7 +373,7 @@ fn claim_state(arguments: &Arguments, locked: Option<Disk>, logger: &mut Logger)
         opened => opened?,
     };
     if arguments.guard == Some(Role::Returned) && disk.was_left() {
-        println!("another start of this node has replaced it, and was told to end");
+        println!("another start of this node has replaced it, and was then stopped");
         step_aside(&other_process()?)?;
         return Ok(None);
     }
@@ -435,9 +435,9 @@ fn roll_back(arguments: &Arguments) -> Option<Disk> {
     let disk = open_disk(&arguments.state_dir).ok()?;
     match rollback.recover() {
         Ok(files) => {
-            files.iter().for_each(|file| eprintln!("node: {}: an unconfirmed change was taken back", file.display()))
+            files.iter().for_each(|file| eprintln!("node: {}: an unconfirmed change was rolled back", file.display()))
         }
-        Err(error) => eprintln!("node: cannot take back an unconfirmed change: {error}"),
+        Err(error) => eprintln!("node: cannot roll back an unconfirmed change: {error}"),
     }
     Some(disk)
 }
@@ -449,8 +449,8 @@ fn journal(arguments: &Arguments, node: &str, incarnation: u32) -> Option<Journa
     opened.inspect_err(|error| eprintln!("node: {}: {error}: no journal is kept", folder.display())).ok()
 }
 
-/// The folder for `cib.xml`. A node with a state directory elsewhere may be one of several on this machine, so it
-/// leaves Pacemaker's folder alone.
+/// The directory for `cib.xml`. A node with a state directory elsewhere may be one of several on this machine, so it
+/// leaves Pacemaker's directory alone.
 fn cib_folder(arguments: &Arguments) -> Option<PathBuf> {
     let (state, pacemaker) = (&arguments.state_dir, Path::new("/var/lib/pacemaker"));
     let usual = (state == Path::new(STATE) || state.starts_with(pacemaker)).then(|| CIB_FOLDER.into());
@@ -465,7 +465,7 @@ fn inputs_folder(arguments: &Arguments) -> PathBuf {
     arguments.inputs.clone().unwrap_or_else(beside)
 }
 
-/// Opens the folder for the scheduler's inputs. A node works without it.
+/// Opens the directory for the scheduler's inputs. A node works without it.
 fn inputs(arguments: &Arguments) -> Option<Inputs> {
     let folder = inputs_folder(arguments);
     let opened = Inputs::open(&folder);
@@ -540,7 +540,7 @@ fn open_ring(config: &Config) -> Result<(Transport, Option<Settings>), RingError
     Transport::open_held(config)
 }
 
-/// The folders of agents, and of the tools that they call.
+/// The directories of agents, and of the tools that they call.
 fn places(arguments: &Arguments, socket: &Path) -> Result<Places, Problem> {
     let mut places = Places {
         ocf_root: arguments.agents_root.clone(),

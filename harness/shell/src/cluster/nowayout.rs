@@ -78,8 +78,8 @@ pub(super) fn keep(device: &Path, timeout: Duration, state: &Path) -> io::Result
     if caller.is_none() {
         let left = watchdog.postpone().as_secs();
         say(&format!(
-            "the watchdog {watchdog} cannot be stopped (nowayout), and nobody feeds it any more: it resets this \
-             machine in {left} s"
+            "the watchdog {watchdog} cannot be stopped (nowayout), and is no longer fed: it resets this machine in \
+             {left} s"
         ));
     }
     // The caller opens the watchdog as soon as the connection closes.

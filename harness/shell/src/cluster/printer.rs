@@ -27,7 +27,7 @@ impl Printer {
         Printer::to(io::stdout())
     }
 
-    /// The same for another output that may block.
+    /// Starts a printer for another output that may block.
     pub(crate) fn to(mut out: impl Write + Send + 'static) -> Printer {
         let (lines, waiting) = mpsc::sync_channel::<String>(WAITING);
         let (end, ended) = mpsc::channel();
@@ -48,7 +48,7 @@ impl Printer {
         let Some(lines) = &self.lines else { return };
         let text = match self.lost {
             0 => format!("{line}\n"),
-            lost => format!("({lost} lines are missing here: nobody read them)\n{line}\n"),
+            lost => format!("({lost} lines are missing here: the output was blocked)\n{line}\n"),
         };
         match lines.try_send(text) {
             Ok(()) => self.lost = 0,
@@ -105,6 +105,6 @@ mod tests {
         drop(printer);
         let text = text.lock().unwrap();
         assert!(text.starts_with("0\n1\n2\n"), "{text}");
-        assert!(text.ends_with("lines are missing here: nobody read them)\nlast\n"), "{text}");
+        assert!(text.ends_with("lines are missing here: the output was blocked)\nlast\n"), "{text}");
     }
 }

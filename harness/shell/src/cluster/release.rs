@@ -32,7 +32,7 @@ pub fn release(args: &[String]) -> ExitCode {
             }
             ExitCode::SUCCESS
         }
-        Ok(_) => fail("the node has answered a different question"),
+        Ok(_) => fail("unexpected reply from the node"),
         Err(silent) => fail(silent),
     }
 }

@@ -17,7 +17,7 @@ use std::process::ExitCode;
 ///
 /// In the cluster's configuration it is a resource of the agent ocf:pacemaker:remote, or the meta attribute remote-node
 /// of the resource that contains it. The cluster's nodes (`metronome node`) must have the same key file. After SIGTERM
-/// or SIGINT, its resources move away before it ends. A second signal ends it at once.
+/// or SIGINT, its resources move away before it exits. A second signal stops it at once.
 #[derive(Parser)]
 #[command(name = "metronome remote")]
 pub struct Arguments {
@@ -30,10 +30,10 @@ pub struct Arguments {
     /// The key file, which must be the same as on the cluster's nodes.
     #[arg(long, value_name = "FILE", default_value = super::REMOTE_KEY)]
     key: PathBuf,
-    /// The folder for links to tools that agents use.
+    /// The directory for links to tools that agents use.
     #[arg(long, value_name = "DIR", default_value = "/var/lib/metronome")]
     state_dir: PathBuf,
-    /// The folder of OCF agents, which are in resource.d/PROVIDER/AGENT.
+    /// The directory of OCF agents, which are in resource.d/PROVIDER/AGENT.
     #[arg(long, value_name = "DIR", default_value = "/usr/lib/ocf")]
     agents_root: PathBuf,
     /// Whether it is in standby or online each time the cluster begins to use it; the default is

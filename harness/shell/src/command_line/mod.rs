@@ -70,7 +70,7 @@ pub struct Tool {
 pub struct Group {
     /// `--help-KEY` shows only this group. A group without a key is part of every help.
     pub key: &'static str,
-    /// Its title, without the colon.
+    /// The title, without the colon.
     pub title: &'static str,
     /// The options.
     pub options: &'static [Opt],
@@ -83,7 +83,7 @@ pub enum Takes {
     Nothing,
     /// The text after `=`, the rest of the short form, or the next word.
     Value,
-    /// The same, or no value. The next word is its value unless it looks like an option.
+    /// Like `Value`, but the value may be missing. The next word is its value unless it looks like an option.
     Optional,
     /// The text after `=`, or the rest of the short form, or no value.
     Joined,
@@ -93,12 +93,14 @@ pub enum Takes {
 /// does. The help leaves out options without a description.
 pub struct Opt(pub char, pub &'static str, pub Takes, pub &'static str, pub &'static str);
 
-const HELP: &[Opt] =
-    &[Opt('h', "help", Takes::Nothing, "", "this help"), Opt(' ', "help-all", Takes::Nothing, "", "all options")];
+const HELP: &[Opt] = &[
+    Opt('h', "help", Takes::Nothing, "", "show this help"),
+    Opt(' ', "help-all", Takes::Nothing, "", "show all options"),
+];
 const APPLICATION: &[Opt] = &[
-    Opt('$', "version", Takes::Nothing, "", "the release of this program"),
-    Opt('V', "verbose", Takes::Nothing, "", "say more; can be given several times"),
-    Opt(' ', "socket", Takes::Value, "PATH", "where the node listens; $METRONOME_SOCKET if not given"),
+    Opt('$', "version", Takes::Nothing, "", "show the version"),
+    Opt('V', "verbose", Takes::Nothing, "", "print more details; can be given several times"),
+    Opt(' ', "socket", Takes::Value, "PATH", "the node's socket; $METRONOME_SOCKET if not given"),
 ];
 const OUTPUT: Group = Group {
     key: "output",
@@ -117,7 +119,7 @@ const OUTPUT: Group = Group {
 const PAGE: &[Opt] = &[
     Opt(' ', "html-cgi", Takes::Nothing, "", "with --output-as=html: begin with the header of a CGI program"),
     Opt(' ', "html-stylesheet", Takes::Value, "URI", "the style sheet of the page"),
-    Opt(' ', "html-title", Takes::Value, "TITLE", "its title"),
+    Opt(' ', "html-title", Takes::Value, "TITLE", "the title of the page"),
 ];
 const WITH_PAGES: [&str; 2] = ["crm_mon", "stonith_admin"];
 /// What `--help-KEY` may ask for in Pacemaker's tools. A tool without such a group shows all options.

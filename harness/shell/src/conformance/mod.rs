@@ -1,7 +1,7 @@
 //! Runs a corpus of scheduler cases and reports for each output how many are equal [SM-14].
 //!
-//! A corpus is a folder with `cases.tsv` (name, extra arguments, description) and the folders `xml`, `exp` (graphs),
-//! `dot`, `scores` and `summary`. Each case is run as `crm_simulate -x XML -S` for the summary and as
+//! A corpus is a directory with `cases.tsv` (name, extra arguments, description) and the directories `xml`, `exp`
+//! (graphs), `dot`, `scores` and `summary`. Each case is run as `crm_simulate -x XML -S` for the summary and as
 //! `crm_simulate -x XML -D DOT -G GRAPH -sSQ` for the rest, with its own arguments after these; both share one
 //! schedule.
 
@@ -32,7 +32,7 @@ pub const OUTPUTS: [&str; 4] = ["graph", "dot", "scores", "summary"];
 /// One case.
 #[derive(Clone, Debug)]
 pub struct Case {
-    /// Its name.
+    /// The name of the case.
     pub name: String,
     /// Its own arguments.
     pub arguments: Vec<String>,
@@ -154,7 +154,8 @@ fn parse(args: &[String]) -> Result<Options, UsageError> {
 }
 
 const USAGE: &str = "\
-Usage: metronome conformance DIR [--list] [--diff] [--only CASE,CASE] [--output graph|dot|scores|summary] [--floor N]
+Usage: metronome conformance DIR [--list] [--diff] [--only CASE,CASE]
+           [--output graph|dot|scores|summary] [--floor N]
 
 Runs the scheduler corpus in DIR and prints, per output and for all together, how many cases are equal.
   --list     name the cases that are not equal, with the outputs that differ

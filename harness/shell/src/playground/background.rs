@@ -1,5 +1,5 @@
-//! The playground's background process, which owns the machines, the network and the folder. When its parent exits, it
-//! removes them all.
+//! The playground's background process, which owns the machines, the network and the directory. When its parent exits,
+//! it removes them all.
 
 use super::error::Refusal;
 use super::network::Network;

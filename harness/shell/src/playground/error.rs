@@ -22,23 +22,23 @@ pub(super) enum Error {
     Cib(cib_core::cib::Code),
     #[error("{timeout}: {cause}")]
     NotConfigured { timeout: Box<Error>, cause: Box<Error> },
-    #[error("cannot make a folder for it: {error}")]
+    #[error("cannot create its directory: {error}")]
     Folder { error: io::Error },
-    #[error("the process beneath it has ended ({status}), and everything with it")]
+    #[error("its background process has exited ({status}), which has stopped all nodes")]
     SiteExited { status: std::process::ExitStatus },
-    #[error("no thread can be started: {error}")]
+    #[error("cannot start a thread: {error}")]
     Thread { error: io::Error },
-    #[error("{what}: not there after {seconds} s")]
+    #[error("{what}: timed out after {seconds} s")]
     Timeout { what: &'static str, seconds: u64 },
     #[error("{path}: no playground runs there")]
     NotRunning { path: PathBuf },
-    #[error("none runs: `metronome playground` starts one")]
+    #[error("no playground is running: `metronome playground` starts one")]
     NoneRunning,
-    #[error("several run; say which: {choices}")]
+    #[error("several playgrounds are running; choose one: {choices}")]
     Ambiguous { choices: String },
-    #[error("{verb} what? For instance: {verb} n2")]
+    #[error("{verb} needs an argument, for example: {verb} n2")]
     MissingName { verb: String },
-    #[error("'{line}' means nothing here; `help` lists the words")]
+    #[error("unknown command '{line}'; `help` lists the commands")]
     UnknownCommand { line: String },
     #[error("no node runs: `start n1` starts one")]
     NoNode,
@@ -46,24 +46,24 @@ pub(super) enum Error {
     Spawn { program: PathBuf, error: io::Error },
     #[error("there is no machine {name}")]
     UnknownMachine { name: String },
-    #[error("{path}: no playground is there")]
+    #[error("{path}: not a playground")]
     NotFound { path: PathBuf },
-    #[error("these are no words for a part of a playground")]
+    #[error("invalid arguments for a playground process")]
     InvalidPart,
 }
 
 /// Why a running playground refuses a command. The client receives the message.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Refusal {
-    #[error("{name} has no power: `start {name}` gives it some")]
+    #[error("{name} is powered off: `start {name}` powers it on")]
     PoweredOff { name: String },
     #[error("{name} {what} already")]
     Unchanged { name: String, what: &'static str },
-    #[error("{name} has no power, or its disk is full already")]
+    #[error("{name} is powered off, or its disk is already full")]
     CannotFill { name: String },
     #[error("the disk of {name} is in use, try again: {error}")]
     DiskBusy { name: String, error: io::Error },
-    #[error("there is no machine {name}: {machines} are here")]
+    #[error("there is no machine {name}: the machines are {machines}")]
     UnknownMachine { name: String, machines: String },
     #[error("{name} runs")]
     Running { name: String },
@@ -71,7 +71,7 @@ pub(super) enum Refusal {
     NotFull { name: String },
     #[error("{name} {state} connected")]
     NetworkUnchanged { name: String, state: &'static str },
-    #[error("a power switch knows no {action}")]
+    #[error("the power switch does not support {action}")]
     UnknownAction { action: String },
     #[error("no node runs on {name}")]
     NoNode { name: String },

@@ -19,18 +19,18 @@ const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const SHOP: [&str; 3] = ["address", "web", "database"];
 const SERVICES: &str = include_str!("services.crm");
 
-pub(super) const WORDS: &str = "Words:
-  kill n2       take the power from a machine: the others notice, make sure, and go on
-  kill web      end a service's process (web, address, database): the cluster starts it again
-  cut n2        take its network away; `mend n2` gives it back
+pub(super) const WORDS: &str = "Commands:
+  kill n2       power a machine off: the others fence it and take over
+  kill web      kill a service's process (web, address, database): the cluster starts it again
+  cut n2        disconnect it from the network; `mend n2` reconnects it
   pause n2      freeze it; `slow n2` lets it run a quarter of the time; `resume n2` ends both
   fill n2       leave no space on its disk for the configuration; `free n2` frees it
-  stop n2       shut it down in order
+  stop n2       shut it down cleanly
   start n2      switch it on
-  status        what the cluster says of itself
-  shell [n2]    a shell in which crm, crm_mon and all other tools speak to this cluster
-  help          these words
-  quit          end everything, and leave nothing";
+  status        show the cluster status
+  shell [n2]    a shell in which crm, crm_mon and all other tools use this cluster
+  help          show this list
+  quit          stop and remove the playground";
 
 /// Why a playground ends.
 enum End {
@@ -81,7 +81,7 @@ pub(super) fn run(seconds: Option<u64>, open: OpenConsole) -> Result<ExitCode, E
     match ended {
         Ok(status) if wanted || status.success() => {
             // The terminal may have gone.
-            let _ = writeln!(io::stdout(), "Everything has ended, and nothing is left.");
+            let _ = writeln!(io::stdout(), "The playground was stopped and removed.");
             Ok(ExitCode::SUCCESS)
         }
         Ok(status) => Err(Error::SiteExited { status }),
@@ -122,7 +122,7 @@ fn watch_signals(ends: Sender<End>) -> io::Result<()> {
 
 /// Configures the cluster, prints the welcome text, and then prints events until the playground ends.
 fn present(place: &Folder, begin: Instant, ends: &Sender<End>, open: OpenConsole) -> Result<(), Error> {
-    println!("Three nodes start on this machine...");
+    println!("Starting three nodes on this machine...");
     until("the machines", || protocol::query(place).ok())?;
     let first = NodeClient::at(place.socket(MACHINES[0]).to_str());
     until("a cluster of three nodes", || {
@@ -175,11 +175,10 @@ fn welcome(place: &Folder, snapshot: &Status, console: Option<&Page>, seconds: f
     let socket = place.socket(MACHINES[0]);
     let console = console.map_or_else(String::new, |page| format!("  the web console:  {}\n", page.address));
     format!(
-        "Ready after {seconds:.1} s: a cluster of {} with a small shop.\n\n  who serves it:    {}\n\
-         {console}\nLook at them while you kill things.\n\n\
-         {WORDS}\n\nIn another terminal: `metronome playground shell`, or one of these words behind `metronome \
-         playground`;\nor  export METRONOME_SOCKET={}\n\n\
-         Everything is in {}, and goes when this ends.\n",
+        "Ready after {seconds:.1} s: a cluster of {} with a small shop.\n\n  who serves it:    {}\n{console}\nWatch \
+         them while you inject failures.\n\n{WORDS}\n\nIn another terminal: `metronome playground shell`, or one of \
+         these commands after `metronome playground`;\nor  export METRONOME_SOCKET={}\n\nEverything is in {}, and is \
+         removed on exit.\n",
         MACHINES.join(", "),
         snapshot.web,
         socket.display(),
@@ -322,7 +321,7 @@ fn shell(place: &Folder, name: Option<&str>) -> Result<ExitCode, Error> {
             .ok_or_else(|| Error::UnknownMachine { name: name.to_owned() })?,
     };
     println!(
-        "Tools speak to {} here: try `crm status`, `crm_mon`, `crm node standby {}`. `exit` leaves.",
+        "Tools in this shell connect to {}: try `crm status`, `crm_mon`, `crm node standby {}`. `exit` leaves.",
         machine.name, machine.name
     );
     tool(place, machine, &[])

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! metronome playground     the user interface (front)
-//!  └ site                  owns machines, network and folder; cleans up when the front exits
+//!  └ site                  owns machines, network and directory; cleans up when the front exits
 //!     ├ machine n1         the ancestor of all processes of that machine
 //!     │  └ metronome node, its supervisor, its services
 //!     ├ machine n2
@@ -35,13 +35,13 @@ use std::process::ExitCode;
 #[derive(Parser)]
 #[command(name = "metronome playground", after_help = foreground::WORDS)]
 pub struct Arguments {
-    /// What to do in the playground that runs.
+    /// A command for the running playground.
     #[arg(value_name = "WORD")]
     words: Vec<String>,
     /// Exit after this many seconds.
     #[arg(long = "for", value_name = "SECONDS", conflicts_with = "words")]
     seconds: Option<u64>,
-    /// Which playground, if several run: its folder.
+    /// Which playground, if several run: its directory.
     #[arg(long, value_name = "DIR")]
     at: Option<PathBuf>,
     /// Which part of a playground this process is.
@@ -54,7 +54,7 @@ pub type OpenConsole = fn(nodes: Vec<PathBuf>) -> Option<Page>;
 
 /// A web console that runs until this is dropped.
 pub struct Page {
-    /// Its address for a browser.
+    /// The URL of the page.
     pub address: String,
     /// What keeps it running.
     pub running: Box<dyn std::any::Any>,
@@ -68,7 +68,7 @@ enum Part {
     Switch,
 }
 
-/// `playground`.
+/// `playground`: run a cluster of three nodes on this machine.
 pub fn playground(args: &[String], open: OpenConsole) -> ExitCode {
     let arguments: Arguments = match harness_tool::options::read(args) {
         Ok(arguments) => arguments,

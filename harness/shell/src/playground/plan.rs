@@ -110,11 +110,11 @@ fn quoted(path: &Path) -> String {
 /// Writes everything that the machines need to start.
 ///
 /// # Errors
-/// A write fails, or the path of the folder is too long for a socket.
+/// A write fails, or the path of the directory is too long for a socket.
 pub(super) fn populate(place: &Folder) -> io::Result<()> {
     let longest = place.socket(MACHINES[0]);
     if longest.as_os_str().len() > LONGEST_SOCKET {
-        let text = format!("{}: too long a path for a socket: set TMPDIR to a shorter one", longest.display());
+        let text = format!("{}: the path is too long for a socket: set TMPDIR to a shorter one", longest.display());
         return Err(io::Error::new(ErrorKind::InvalidInput, text));
     }
     let plan = Plan::find()?;

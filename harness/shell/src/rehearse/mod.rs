@@ -15,9 +15,9 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 const EXAMPLES: &str = "Examples:
-  metronome rehearse                                    the running cluster, also of Pacemaker
-  metronome rehearse cib.xml --corosync corosync.conf   files, also those of Pacemaker
-  metronome rehearse web.crm --nodes n1,n2,n3           a configuration that runs nowhere yet
+  metronome rehearse                                    the running cluster (Pacemaker too)
+  metronome rehearse cib.xml --corosync corosync.conf   files (Pacemaker's too)
+  metronome rehearse web.crm --nodes n1,n2,n3           a planned configuration
   metronome rehearse report.tar.bz2 --html out.html     an archive of crm_report, sos or pcs
 
 Exit status 0: no errors, perhaps notes; 1: errors; 2: there is no result.";
@@ -55,10 +55,10 @@ pub struct Arguments {
     /// Write a web page with a matrix of failures by services
     #[arg(long, value_name = "FILE.html")]
     html: Option<PathBuf>,
-    /// Write a scenario for each finding into this folder, for `metronome simulate`
+    /// Write a scenario for each finding into this directory, for `metronome simulate`
     #[arg(long, value_name = "DIR")]
     save: Option<PathBuf>,
-    /// How many runs at once [default: one for each processor]
+    /// The number of parallel runs [default: one for each processor]
     #[arg(long, short, value_name = "N")]
     jobs: Option<usize>,
 }
@@ -69,7 +69,7 @@ enum Error {
     File { path: PathBuf, error: io::Error },
     #[error(transparent)]
     Node(#[from] ClientError),
-    #[error("{0}, and `cibadmin -Q` reaches no Pacemaker: {1}\nRun this as root on a cluster node, or name a file.")]
+    #[error("{0}, and `cibadmin -Q` cannot reach Pacemaker: {1}\nRun this as root on a cluster node, or name a file.")]
     NoCluster(ClientError, String),
     #[error("{0}{hint}", hint = hint(.0))]
     Rehearsal(#[from] RehearsalError),

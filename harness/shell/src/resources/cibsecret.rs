@@ -41,13 +41,10 @@ pub const TOOL: Tool = Tool {
     }],
     synonyms: &[],
     joined: "",
-    examples: "\nSubcommands:\n\n  \
-        set RESOURCE PARAMETER VALUE  make the value a secret, on all nodes\n  \
-        get RESOURCE PARAMETER        show it\n  \
-        check RESOURCE PARAMETER      does the file hold what was set?\n  \
-        stash RESOURCE PARAMETER      make a secret of the value that the configuration has\n  \
-        unstash RESOURCE PARAMETER    put the secret back into the configuration\n  \
-        delete RESOURCE PARAMETER     delete parameter and secret\n  \
+    examples: "\nSubcommands:\n\n  set RESOURCE PARAMETER VALUE  make the value a secret, on all nodes\n  get \
+        RESOURCE PARAMETER        show it\n  check RESOURCE PARAMETER      verify the checksum of the file\n  stash \
+        RESOURCE PARAMETER      turn the configured value into a secret\n  unstash RESOURCE PARAMETER    put the \
+        secret back into the configuration\n  delete RESOURCE PARAMETER     delete parameter and secret\n  \
         sync                          copy all secrets from here to the other nodes\n",
 };
 
@@ -76,7 +73,7 @@ fn run(words: &[String], around: &Surroundings, folder: PathBuf) -> Finished {
 struct Secrets<'a> {
     args: &'a Arguments,
     around: &'a Surroundings,
-    /// The folder for secrets on this node, with a folder for each resource.
+    /// The directory for secrets on this node, with a directory for each resource.
     folder: PathBuf,
     output: Output,
 }

@@ -16,20 +16,14 @@ pub const TOOL: Tool = Tool {
         title: "Codes",
         options: &[
             Opt('X', "exit", Takes::Nothing, "", "the codes are exit codes of tools"),
-            Opt(
-                'r',
-                "rc",
-                Takes::Nothing,
-                "",
-                "the codes are results of the newer kind: negative, or errors of the system",
-            ),
+            Opt('r', "rc", Takes::Nothing, "", "the codes are standard return codes: negative, or system errors"),
             Opt('n', "name", Takes::Nothing, "", "show their names, too"),
-            Opt('l', "list", Takes::Nothing, "", "show all codes that there are"),
+            Opt('l', "list", Takes::Nothing, "", "list all codes"),
         ],
     }],
     synonyms: &[],
     joined: "",
-    examples: "\nExamples:\n\nA tool ended with 105:\n\n  crm_error -X 105\n",
+    examples: "\nExamples:\n\nExplain exit status 105:\n\n  crm_error -X 105\n",
 };
 
 /// `crm_error`.

@@ -28,7 +28,7 @@ const PROMPT: usize = 40;
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_shadow",
-    about: "Makes copies of the cluster's configuration to try changes on, and brings them back",
+    about: "Makes copies of the cluster's configuration to try changes on, and commits them",
     parameters: "",
     groups: &[
         Group {
@@ -36,9 +36,9 @@ pub const TOOL: Tool = Tool {
             title: "Queries",
             options: &[
                 Opt('w', "which", Takes::Nothing, "", "the name of the copy that is in use"),
-                Opt('p', "display", Takes::Nothing, "", "what it holds"),
-                Opt('d', "diff", Takes::Nothing, "", "how it differs from the cluster; ends with 1 if it does"),
-                Opt('F', "file", Takes::Nothing, "", "its file"),
+                Opt('p', "display", Takes::Nothing, "", "show the content of the copy"),
+                Opt('d', "diff", Takes::Nothing, "", "show how it differs from the cluster; exit status 1 if it does"),
+                Opt('F', "file", Takes::Nothing, "", "show the path of the copy"),
             ],
         },
         Group {
@@ -46,7 +46,7 @@ pub const TOOL: Tool = Tool {
             title: "Commands",
             options: &[
                 Opt('c', "create", Takes::Value, "NAME", "make a copy of the cluster's configuration, and use it"),
-                Opt('e', "create-empty", Takes::Value, "NAME", "make an empty one, and use it"),
+                Opt('e', "create-empty", Takes::Value, "NAME", "create an empty configuration, and use it"),
                 Opt('C', "commit", Takes::Value, "NAME", "make the copy the cluster's configuration; needs --force"),
                 Opt('D', "delete", Takes::Value, "NAME", "delete the copy; needs --force"),
                 Opt('E', "edit", Takes::Nothing, "", "edit the copy that is in use, with $EDITOR"),
@@ -58,16 +58,16 @@ pub const TOOL: Tool = Tool {
             key: "additional",
             title: "Additional Options",
             options: &[
-                Opt('f', "force", Takes::Nothing, "", "really overwrite or delete"),
-                Opt('b', "batch", Takes::Nothing, "", "start no shell"),
+                Opt('f', "force", Takes::Nothing, "", "confirm overwriting or deleting"),
+                Opt('b', "batch", Takes::Nothing, "", "do not start a shell"),
                 Opt('a', "all", Takes::Nothing, "", "commit the status, too, not only the configuration"),
-                Opt('v', "validate-with", Takes::Value, "SCHEMA", "the schema of an empty one"),
+                Opt('v', "validate-with", Takes::Value, "SCHEMA", "the schema for --create-empty"),
             ],
         },
     ],
     synonyms: &[],
     joined: "CDcersv",
-    examples: "\nExamples:\n\nTry a change, and make it:\n\n  crm_shadow --create test\n  crm_attribute --name \
+    examples: "\nExamples:\n\nTry a change, and commit it:\n\n  crm_shadow --create test\n  crm_attribute --name \
         no-quorum-policy --update stop\n  crm_simulate --live-check --simulate\n  crm_shadow --diff\n  crm_shadow \
         --commit test --force\n",
 };

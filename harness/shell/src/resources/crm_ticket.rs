@@ -21,7 +21,7 @@ const UNSAFE: u8 = 107;
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_ticket",
-    about: "Shows the tickets that sites hand to each other, grants and revokes them",
+    about: "Shows, grants and revokes the tickets of a multi-site cluster",
     parameters: "",
     groups: &[
         Group {
@@ -29,8 +29,8 @@ pub const TOOL: Tool = Tool {
             title: "Queries",
             options: &[
                 Opt('l', "info", Takes::Nothing, "", "tickets and whether they are granted"),
-                Opt('L', "details", Takes::Nothing, "", "the same with all their attributes"),
-                Opt('w', "raw", Takes::Nothing, "", "their names alone"),
+                Opt('L', "details", Takes::Nothing, "", "tickets with all their attributes"),
+                Opt('w', "raw", Takes::Nothing, "", "only the names of tickets"),
                 Opt('q', "query-xml", Takes::Nothing, "", "their state as it is stored"),
                 Opt('c', "constraints", Takes::Nothing, "", "which resources depend on them"),
                 Opt('G', "get-attr", Takes::Value, "NAME", "one attribute of a ticket"),
@@ -40,10 +40,10 @@ pub const TOOL: Tool = Tool {
             key: "commands",
             title: "Commands",
             options: &[
-                Opt('g', "grant", Takes::Nothing, "", "this site gets the ticket; needs --force"),
-                Opt('r', "revoke", Takes::Nothing, "", "this site loses the ticket; needs --force"),
+                Opt('g', "grant", Takes::Nothing, "", "grant the ticket to this site; needs --force"),
+                Opt('r', "revoke", Takes::Nothing, "", "revoke the ticket from this site; needs --force"),
                 Opt('s', "standby", Takes::Nothing, "", "stop the resources that depend on it, before it is revoked"),
-                Opt('a', "activate", Takes::Nothing, "", "the ticket counts again after --standby"),
+                Opt('a', "activate", Takes::Nothing, "", "reactivate the ticket after --standby"),
             ],
         },
         Group {
@@ -58,7 +58,7 @@ pub const TOOL: Tool = Tool {
                     "set an attribute of a ticket, to the value of --attr-value",
                 ),
                 Opt('D', "delete-attr", Takes::Value, "NAME", "delete an attribute"),
-                Opt('C', "cleanup", Takes::Nothing, "", "forget a ticket: all of its attributes"),
+                Opt('C', "cleanup", Takes::Nothing, "", "delete a ticket with all its attributes"),
             ],
         },
         Group {
@@ -68,7 +68,7 @@ pub const TOOL: Tool = Tool {
                 Opt('t', "ticket", Takes::Value, "ID", "the ticket"),
                 Opt('v', "attr-value", Takes::Value, "VALUE", "the value for --set-attr"),
                 Opt('d', "default", Takes::Value, "VALUE", "the output of --get-attr if there is no value"),
-                Opt('f', "force", Takes::Nothing, "", "really grant, revoke or forget"),
+                Opt('f', "force", Takes::Nothing, "", "confirm granting, revoking or deleting"),
                 Opt('x', "xml-file", Takes::Value, "FILE", ""),
             ],
         },
@@ -76,17 +76,17 @@ pub const TOOL: Tool = Tool {
             key: "deprecated",
             title: "Deprecated Options",
             options: &[
-                Opt('n', "set-name", Takes::Value, "ID", "without effect"),
-                Opt('i', "nvpair", Takes::Value, "ID", "without effect"),
-                Opt('Q', "quiet", Takes::Nothing, "", "without effect"),
+                Opt('n', "set-name", Takes::Value, "ID", "has no effect"),
+                Opt('i', "nvpair", Takes::Value, "ID", "has no effect"),
+                Opt('Q', "quiet", Takes::Nothing, "", "has no effect"),
             ],
         },
     ],
     synonyms: &[],
     joined: "dintvxCDGS",
-    examples: "\nExamples:\n\n\
-        Hand ticketA over to another site, there after here:\n\n  crm_ticket --ticket ticketA --standby\n  \
-        crm_ticket --ticket ticketA --revoke --force\n  crm_ticket --ticket ticketA --grant --force\n",
+    examples: "\nExamples:\n\nHand ticketA over to another site: revoke it here, then grant it there:\n\n  crm_ticket \
+        --ticket ticketA --standby\n  crm_ticket --ticket ticketA --revoke --force\n  crm_ticket --ticket ticketA \
+        --grant --force\n",
 };
 
 /// `crm_ticket`.

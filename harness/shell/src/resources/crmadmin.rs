@@ -24,7 +24,7 @@ pub const TOOL: Tool = Tool {
             key: "command",
             title: "Commands",
             options: &[
-                Opt('S', "status", Takes::Value, "NODE", "what the controller of a node does"),
+                Opt('S', "status", Takes::Value, "NODE", "the state of a node's controller"),
                 Opt('P', "pacemakerd", Takes::Nothing, "", "whether the cluster's services run here"),
                 Opt('H', "health", Takes::Nothing, "", ""),
                 Opt('D', "dc_lookup", Takes::Nothing, "", "which node coordinates the cluster"),
@@ -33,8 +33,7 @@ pub const TOOL: Tool = Tool {
                     "nodes",
                     Takes::Optional,
                     "TYPES",
-                    "the nodes that are configured; only those of some types:\n\
-                     cluster, guest, remote, with commas between them",
+                    "list the configured nodes, optionally of these comma-separated types: cluster, guest, remote",
                 ),
             ],
         },
@@ -45,7 +44,7 @@ pub const TOOL: Tool = Tool {
                 Opt('t', "timeout", Takes::Value, "TIME", "how long to wait for an answer"),
                 Opt('B', "bash-export", Takes::Nothing, "", "nodes as lines for a shell: export NAME=ID"),
                 Opt('i', "ipc-name", Takes::Value, "NAME", "without effect; for older scripts"),
-                Opt('q', "quiet", Takes::Nothing, "", "the answer alone"),
+                Opt('q', "quiet", Takes::Nothing, "", "print only the result"),
             ],
         },
     ],

@@ -9,7 +9,7 @@ use totem_core::config::CsError;
 pub(super) enum ConnectError {
     #[error("{message}")]
     NotRunning { message: String },
-    #[error("{message}\nPermission denied: this is for root, and for users whom uidgid {{}} in corosync.conf names")]
+    #[error("{message}\nPermission denied: this needs root, or a user listed in uidgid {{}} of corosync.conf")]
     Denied { message: String },
 }
 

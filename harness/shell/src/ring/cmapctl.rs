@@ -26,29 +26,29 @@ const TOOL: &str = "corosync-cmapctl";
 /// The tool's options and help.
 pub const OPTIONS: getopt::Tool = getopt::Tool {
     name: TOOL,
-    about: "Shows and changes the keys of a running node: its configuration, what it counts, and its state.\n\
-            Without an option it lists all keys, or those that begin with the words that are given",
+    about: "Shows and changes the keys of a running node: its configuration, its counters, and its state.\nWithout an \
+        option it lists all keys, or those that begin with the given prefixes",
     parameters: "[WORD]...",
     options: &[
         Opt('g', "", Takes::Nothing, "", "the values of these keys"),
         Opt('s', "", Takes::Nothing, "", "set a key: its name, its type, its value"),
         Opt('d', "", Takes::Nothing, "", "delete these keys"),
-        Opt('D', "", Takes::Nothing, "", "delete all keys with this beginning"),
-        Opt('t', "", Takes::Nothing, "", "tell each change of a key"),
-        Opt('T', "", Takes::Nothing, "", "show each change of the keys with this beginning"),
+        Opt('D', "", Takes::Nothing, "", "delete all keys with this prefix"),
+        Opt('t', "", Takes::Nothing, "", "show each change of a key"),
+        Opt('T', "", Takes::Nothing, "", "show each change of the keys with this prefix"),
         Opt(
             'p',
             "",
             Takes::Value,
             "FILE",
-            "set and delete keys from a file: lines of name, type and value;\n\
-             ^NAME deletes a key, ^^NAME all with this beginning",
+            "set and delete keys from a file: lines of name, type and value; ^NAME deletes a key, ^^NAME all with \
+             this prefix",
         ),
-        Opt('C', "", Takes::Value, "WHAT", "set counters back: knet, ipc, totem, schedmiss or all"),
-        Opt('m', "", Takes::Value, "MAP", "icmap (as without it), or stats: counters of links and programs"),
+        Opt('C', "", Takes::Value, "WHAT", "reset counters: knet, ipc, totem, schedmiss or all"),
+        Opt('m', "", Takes::Value, "MAP", "icmap (default), or stats: counters of links and programs"),
         Opt('b', "", Takes::Nothing, "", "show binary values"),
-        Opt('q', "", Takes::Nothing, "", "with -g: the values alone"),
-        Opt('h', "", Takes::Nothing, "", "this help"),
+        Opt('q', "", Takes::Nothing, "", "with -g: print only the values"),
+        Opt('h', "", Takes::Nothing, "", "show this help"),
     ],
     notes: "\nTypes: i8, u8, i16, u16, i32, u32, i64, u64, flt, dbl, str, and bin, whose value is the name of a file \
         (- is standard input)\n",
@@ -166,7 +166,7 @@ pub fn corosync_cmapctl(args: &[String]) -> ExitCode {
     }
     let changes = matches!(asked.action, Action::Set | Action::Delete | Action::DeletePrefix | Action::Load);
     if changes && asked.map == MapName::Stats {
-        return fail("The stats map cannot be changed: -C sets its counters back");
+        return fail("The stats map cannot be changed: -C resets its counters");
     }
     let mut client = match super::access::connect(|error| format!("Failed to initialize the cmap API. Error {error}")) {
         Ok(client) => client,

@@ -1,4 +1,5 @@
-//! Reads `corosync.conf` of this machine, with the folder `uidgid.d` next to it, and looks up accounts and host names.
+//! Reads `corosync.conf` of this machine, with the directory `uidgid.d` next to it, and looks up accounts and host
+//! names.
 
 use crate::startup::Cause;
 use harness_drive::names::{resolve, with_accounts};
@@ -87,7 +88,9 @@ fn check(path: &Path, parsed: Parsed, bytes: Vec<u8>, host: &Host) -> Result<Con
 fn check_votes(config: &Config) -> Result<Option<String>, CheckError> {
     let mut log = Vec::new();
     match config.quorum.provider.as_deref() {
-        None => return Ok(Some("quorum {} has no `provider: corosync_votequorum`, so nobody counts votes".to_owned())),
+        None => {
+            return Ok(Some("quorum {} has no `provider: corosync_votequorum`, so votes are not counted".to_owned()));
+        }
         Some("corosync_votequorum") => Options::at_start(&config.quorum, Roster::of(config), 0, &mut log),
         Some(other) => {
             return Err(CheckError::UnknownProvider { other: other.to_owned() });
@@ -140,7 +143,8 @@ fn unreachable(config: &Config) -> Option<String> {
     let elsewhere = config.nodes.iter().any(|node| node.addresses.values().any(|address| !address.is_loopback()));
     let (link, address) = own.addresses.iter().find(|(_, address)| address.is_loopback()).filter(|_| elsewhere)?;
     let text = config.map.get_str(&format!("nodelist.node.{}.ring{link}_addr", own.position))?;
-    let remark = format!("{text} means {address} on this machine, where no other node can reach it: see /etc/hosts");
+    let remark =
+        format!("{text} resolves to {address} on this machine, where no other node can reach it: see /etc/hosts");
     (text != address.to_string()).then_some(remark)
 }
 
@@ -185,7 +189,7 @@ fn read_files(path: &Path, bytes: &[u8]) -> Result<Parsed, Refused> {
     Ok(parsed)
 }
 
-/// The files of the folder `uidgid.d`, if there is one [QG-8.3].
+/// The files of the directory `uidgid.d`, if there is one [QG-8.3].
 fn accounts_beside(path: &Path) -> Result<Vec<PathBuf>, Refused> {
     let folder = path.parent().unwrap_or(Path::new(".")).join("uidgid.d");
     let entries = match std::fs::read_dir(&folder) {
@@ -207,7 +211,7 @@ pub(crate) fn reader(path: PathBuf, name: Option<String>, started: Conf) -> Read
     Arc::new(move || read().map_err(|refused| refused.text))
 }
 
-/// The same for texts that other members offer for the file.
+/// The file, with a check of the texts that other members offer for it.
 pub(crate) fn file(path: &Path, name: Option<String>, started: Conf) -> ConfFile {
     let (whole, path) = (std::path::absolute(path).unwrap_or_else(|_| path.to_owned()), path.to_owned());
     let text = started.bytes.clone();

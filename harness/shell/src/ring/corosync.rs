@@ -29,7 +29,7 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
         Opt('c', "", Takes::Value, "FILE", "the cluster's configuration (/etc/corosync/corosync.conf)"),
         Opt('t', "", Takes::Nothing, "", "check the configuration and start nothing"),
         Opt('f', "", Takes::Nothing, "", "stay in the foreground"),
-        Opt('v', "", Takes::Nothing, "", "the release of this program"),
+        Opt('v', "", Takes::Nothing, "", "show the version"),
         // This option is for the process in the background.
         Opt('B', "background", Takes::Nothing, "", ""),
     ],
@@ -176,7 +176,7 @@ fn go_to_background(path: &Path) -> ExitCode {
     while begin.elapsed() < START_TIMEOUT {
         if let Ok(Some(status)) = child.try_wait() {
             let status = status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(15);
-            let text = "it ended at once; start it with -f to see why".to_owned();
+            let text = "it exited immediately; start it with -f to see why".to_owned();
             return end(&Refused::new(text, status));
         }
         if Client::connect(&socket_path()).is_ok() {

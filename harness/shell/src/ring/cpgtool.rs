@@ -17,9 +17,9 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
     parameters: "",
     options: &[
         Opt('n', "", Takes::Nothing, "", "only the names of the groups"),
-        Opt('d', "", Takes::Value, "CHARACTER", "this character between the fields, for programs"),
+        Opt('d', "", Takes::Value, "CHARACTER", "the field delimiter, for scripts"),
         Opt('e', "", Takes::Nothing, "", "names as they are, even with bytes that cannot be printed"),
-        Opt('h', "", Takes::Nothing, "", "this help"),
+        Opt('h', "", Takes::Nothing, "", "show this help"),
     ],
     notes: "",
 };

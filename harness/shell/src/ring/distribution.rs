@@ -19,7 +19,7 @@ pub enum Unspread {
     /// No node runs on this machine.
     #[error("this needs a running node on this machine: {0}")]
     NoNode(io::Error),
-    /// These members cannot take part.
+    /// The named members run a release that cannot take part.
     #[error("{}", PushError::Unsupported(vec![.0.clone()]))]
     Older(String),
     /// Why, and how the members were left.
@@ -88,7 +88,7 @@ impl Members {
     fn call(&mut self, nodes: &[String], request: Request) -> Result<Responses, PushError> {
         match self.0.admin(nodes, request) {
             Ok(Some(responses)) => Ok(responses),
-            Ok(None) => Err(io::Error::other("the node of this machine is too busy, or has ended").into()),
+            Ok(None) => Err(io::Error::other("the local node is too busy, or has stopped").into()),
             Err(Unanswered::Older { about }) => {
                 Err(PushError::Unsupported(vec![about.node.unwrap_or_else(|| "this machine".to_owned())]))
             }
@@ -132,7 +132,7 @@ impl Members {
         let file = File::read(&path).map_err(failed)?;
         if file.is_private() && !status.encrypted && !force {
             return Err(failed(format!(
-                "not everybody may read {}, and the ring is not encrypted. With `crm --force` it travels in clear",
+                "{} is not world-readable, and the ring is not encrypted. With `crm --force` it is sent unencrypted",
                 path.display()
             )));
         }
@@ -158,7 +158,7 @@ impl Members {
         self.push_to(conf.as_ref(), &[], force)
     }
 
-    /// The same; but if `nodes` are named, only they check and write it, and nobody reloads.
+    /// Like [`push`](Self::push), but if `nodes` are named, only they check and write it, and nobody reloads.
     ///
     /// # Errors
     /// As [`push`](Self::push).

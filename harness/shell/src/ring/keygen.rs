@@ -16,18 +16,18 @@ const SIZES: std::ops::RangeInclusive<usize> = 128..=4096;
 /// The tool's options and help.
 pub const OPTIONS: getopt::Tool = getopt::Tool {
     name: TOOL,
-    about: "Makes the key that all nodes of a cluster share. Copy the file to the other nodes",
+    about: "Generates the key that all nodes of a cluster share. Copy the file to the other nodes",
     parameters: "",
     options: &[
         Opt('k', "key-file", Takes::Value, "FILE", "the file to write (/etc/corosync/authkey)"),
-        Opt('s', "size", Takes::Value, "BYTES", "its length, 128 to 4096 (256)"),
+        Opt('s', "size", Takes::Value, "BYTES", "the key length, 128 to 4096 (256)"),
         Opt('r', "random-file", Takes::Value, "FILE", "the source of random bytes (/dev/urandom)"),
         // Corosync has it in its help and manual, but refuses it. Here it works as described there.
-        Opt('m', "", Takes::Value, "FILE", "the same"),
+        Opt('m', "", Takes::Value, "FILE", "an alias of -r"),
         Opt('l', "less-secure", Takes::Nothing, "", ""),
         Opt('R', "renew", Takes::Nothing, "", "replace the key on all nodes of the running cluster"),
         Opt('F', "force", Takes::Nothing, "", "with --renew: even if some nodes do not run"),
-        Opt('h', "help", Takes::Nothing, "", "this help"),
+        Opt('h', "help", Takes::Nothing, "", "show this help"),
     ],
     notes: "",
 };

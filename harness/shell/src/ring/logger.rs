@@ -124,7 +124,7 @@ impl Logger {
         }
     }
 
-    /// The same for file and syslog only, if the terminal already has it.
+    /// Logs a line to file and syslog only, if the terminal already has it.
     pub(crate) fn note(&mut self, level: Level, text: &str) {
         let shown = std::mem::replace(&mut self.terminal_format, Terminal::Silent);
         self.main(level, text);
@@ -226,7 +226,7 @@ impl LogFile {
         LogFile { path: path.as_ref().to_owned(), open: None }
     }
 
-    /// Opens the file with this name. If it is gone, the file and its folder are made again.
+    /// Opens the file with this name. If it is gone, the file and its directory are made again.
     fn open(&mut self) -> io::Result<&mut File> {
         let same = |file: &File| {
             let (open, there) = (file.metadata().ok()?, fs::metadata(&self.path).ok()?);
@@ -365,6 +365,6 @@ mod tests {
     fn syslog_lines_are_taken_apart() {
         let (facility, priority, program, text) = parts("local4 5 corosync   [TOTEM ] A new membership").unwrap();
         assert_eq!((facility, priority, program, text), (Facility::LOG_LOCAL4, 5, RING, "  [TOTEM ] A new membership"));
-        assert!(parts("(3 lines are missing here: nobody read them)").is_none());
+        assert!(parts("(3 lines are missing here: the output was blocked)").is_none());
     }
 }

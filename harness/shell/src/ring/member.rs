@@ -45,7 +45,7 @@ pub struct Arguments {
     /// The cluster's configuration.
     #[arg(long, default_value = "/etc/corosync/corosync.conf")]
     config: PathBuf,
-    /// The folder for the ring sequence.
+    /// The directory for the ring sequence.
     #[arg(long, default_value = "/var/lib/corosync")]
     state_dir: PathBuf,
     /// Print only the number of messages.
@@ -408,7 +408,7 @@ impl Reloads {
             drop(tell.send(reader()));
         });
         if let Err(error) = started {
-            drop(refuse.send(Err(format!("no thread can be started to read it: {error}"))));
+            drop(refuse.send(Err(format!("cannot start a thread to read it: {error}"))));
         }
         told
     }

@@ -11,18 +11,18 @@ const TOOL: &str = "corosync-notifyd";
 /// The tool's options and help.
 pub const OPTIONS: getopt::Tool = getopt::Tool {
     name: TOOL,
-    about: "Prints a line whenever a node comes or goes, a link is lost or back, or quorum changes",
+    about: "Prints a line whenever a node joins or leaves, a link fails or recovers, or quorum changes",
     parameters: "",
     options: &[
         Opt('o', "", Takes::Nothing, "", "print events"),
-        Opt('l', "", Takes::Nothing, "", "the same"),
+        Opt('l', "", Takes::Nothing, "", "also prints events"),
         Opt('f', "", Takes::Nothing, "", "stay in the foreground, as it always does"),
         Opt('c', "", Takes::Value, "NAME", ""),
         Opt('m', "", Takes::Value, "ADDRESS", ""),
         Opt('n', "", Takes::Nothing, "", ""),
         Opt('s', "", Takes::Nothing, "", ""),
         Opt('d', "", Takes::Nothing, "", ""),
-        Opt('h', "", Takes::Nothing, "", "this help"),
+        Opt('h', "", Takes::Nothing, "", "show this help"),
     ],
     notes: "\nSNMP traps (-s, -m, -c) and D-Bus signals (-d) are refused.\n",
 };

@@ -33,8 +33,8 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
     about: "Runs an arbiter, which gives its vote to one side when a cluster is split. It stays in the foreground",
     parameters: "",
     options: &[
-        Opt('l', "", Takes::Value, "ADDRESS", "where clusters connect; all addresses of the machine if not given"),
-        Opt('p', "", Takes::Value, "PORT", "the port there (5403)"),
+        Opt('l', "", Takes::Value, "ADDRESS", "the address to listen on; all addresses of the machine if not given"),
+        Opt('p', "", Takes::Value, "PORT", "the port to listen on (5403)"),
         Opt('4', "", Takes::Nothing, "", "IPv4 only"),
         Opt('6', "", Takes::Nothing, "", "IPv6 only"),
         Opt('m', "", Takes::Value, "N", "how many nodes may be connected; 0: any number"),
@@ -42,9 +42,9 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
         Opt('d', "", Takes::Nothing, "", ""),
         Opt('s', "", Takes::Value, "on|off|req", "TLS: offered if there are certificates (on), or required"),
         Opt('c', "", Takes::Value, "on|off", "whether nodes must show their cluster's certificate in TLS (on)"),
-        Opt('S', "", Takes::Value, "nss_db_dir=DIR", "the folder of the certificates (/etc/corosync/qnetd)"),
-        Opt('v', "", Takes::Nothing, "", "the release of this program, and its features"),
-        Opt('h', "", Takes::Nothing, "", "this help"),
+        Opt('S', "", Takes::Value, "nss_db_dir=DIR", "the directory of the certificates (/etc/corosync/qnetd)"),
+        Opt('v', "", Takes::Nothing, "", "show the version and features"),
+        Opt('h', "", Takes::Nothing, "", "show this help"),
     ],
     notes: "",
 };
@@ -139,7 +139,7 @@ pub fn corosync_qnetd(args: &[String]) -> ExitCode {
         if let Some(tls) = &tls
             && let Err(error) = server.offer_tls(tls)
         {
-            let why = format!("no TLS: {error}. `metronome certificates` makes what is needed");
+            let why = format!("no TLS: {error}. `metronome certificates` creates the certificates");
             if tls.required {
                 return Err(std::io::Error::other(why));
             }

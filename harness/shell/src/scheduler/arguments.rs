@@ -11,7 +11,7 @@ use policy_core::display::simulate::Injections;
 pub struct Arguments {
     /// Input file; `-` or none is standard input.
     pub xml_file: Option<String>,
-    /// Use the CIB of the node that runs here as input.
+    /// Use the CIB of the local node as input.
     pub live: bool,
     /// Schedule and show the transition summary.
     pub run: bool,
@@ -27,7 +27,7 @@ pub struct Arguments {
     pub scores: bool,
     /// Show utilization.
     pub utilization: bool,
-    /// Time the scheduling of all files of a folder.
+    /// Time the scheduling of all files of a directory.
     pub profile: Option<String>,
     /// How often each file is scheduled for that.
     pub repeat: u32,
@@ -73,7 +73,7 @@ pub const TOOL: Tool = Tool {
             options: &[
                 Opt('x', "xml-file", Takes::Value, "FILE", "read the CIB from a file; - is standard input"),
                 Opt('p', "xml-pipe", Takes::Nothing, "", "read the CIB from standard input"),
-                Opt('L', "live-check", Takes::Nothing, "", "read the CIB of the node that runs here"),
+                Opt('L', "live-check", Takes::Nothing, "", "read the CIB of the local node"),
             ],
         },
         Group {
@@ -81,13 +81,19 @@ pub const TOOL: Tool = Tool {
             title: "Operation",
             options: &[
                 Opt('R', "run", Takes::Nothing, "", "schedule and show the transition summary"),
-                Opt('S', "simulate", Takes::Nothing, "", "schedule, carry out and show the resulting status"),
+                Opt(
+                    'S',
+                    "simulate",
+                    Takes::Nothing,
+                    "",
+                    "schedule, simulate the transition and show the resulting status",
+                ),
                 Opt('X', "in-place", Takes::Nothing, "", "like --simulate, and write the result to the input file"),
                 Opt('A', "show-attrs", Takes::Nothing, "", "show node attributes"),
                 Opt('c', "show-failcounts", Takes::Nothing, "", "show fail counts and failures"),
                 Opt('s', "show-scores", Takes::Nothing, "", "show assignment scores"),
                 Opt('U', "show-utilization", Takes::Nothing, "", "show utilization"),
-                Opt('P', "profile", Takes::Value, "DIR", "time the scheduling of every CIB in a folder"),
+                Opt('P', "profile", Takes::Value, "DIR", "time the scheduling of every CIB in a directory"),
                 Opt('N', "repeat", Takes::Value, "N", "how often, with --profile"),
                 Opt('j', "pending", Takes::Nothing, "", ""),
             ],
@@ -100,19 +106,19 @@ pub const TOOL: Tool = Tool {
                 Opt('d', "node-down", Takes::Value, "NODE", "take a node offline"),
                 Opt('f', "node-fail", Takes::Value, "NODE", "mark a node as failed"),
                 Opt('i', "op-inject", Takes::Value, "SPEC", "record a result: RESOURCE_TASK_INTERVAL_MS@NODE=RC"),
-                Opt('F', "op-fail", Takes::Value, "SPEC", "let an operation fail while carrying out"),
+                Opt('F', "op-fail", Takes::Value, "SPEC", "make an operation fail during the simulation"),
                 Opt('t', "set-datetime", Takes::Value, "TIME", "effective time (ISO 8601)"),
                 Opt('q', "quorum", Takes::Value, "VALUE", "set quorum"),
                 Opt('w', "watchdog", Takes::Value, "VALUE", "set have-watchdog"),
                 Opt('g', "ticket-grant", Takes::Value, "TICKET", "grant a ticket"),
-                Opt('r', "ticket-revoke", Takes::Value, "TICKET", "revoke it"),
-                Opt('b', "ticket-standby", Takes::Value, "TICKET", "put it into standby"),
-                Opt('e', "ticket-activate", Takes::Value, "TICKET", "end its standby"),
+                Opt('r', "ticket-revoke", Takes::Value, "TICKET", "revoke a ticket"),
+                Opt('b', "ticket-standby", Takes::Value, "TICKET", "put a ticket into standby"),
+                Opt('e', "ticket-activate", Takes::Value, "TICKET", "activate a ticket"),
             ],
         },
         Group {
             key: "",
-            title: "What is written",
+            title: "Files to write",
             options: &[
                 Opt('I', "save-input", Takes::Value, "FILE", "the CIB with the changes to try"),
                 Opt('O', "save-output", Takes::Value, "FILE", "the resulting CIB"),
@@ -120,7 +126,7 @@ pub const TOOL: Tool = Tool {
                 Opt('D', "save-dotfile", Takes::Value, "FILE", "the transition graph as DOT"),
                 Opt(' ', "save-svg", Takes::Value, "FILE", "the transition graph as a picture"),
                 Opt('a', "all-actions", Takes::Nothing, "", "optional actions in the DOT file, too"),
-                Opt('Q', "quiet", Takes::Nothing, "", "less output (XML is whole all the same)"),
+                Opt('Q', "quiet", Takes::Nothing, "", "less output (XML stays complete)"),
             ],
         },
     ],

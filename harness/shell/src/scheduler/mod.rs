@@ -47,7 +47,7 @@ pub fn crm_simulate(args: &[String]) -> ExitCode {
     let text = match &source {
         Some(source) if arguments.in_place && source.is_live() => {
             eprintln!(
-                "crm_simulate: --in-place would give a running cluster a state that it is not in: name a file with -x, \
+                "crm_simulate: --in-place would write a simulated state to the running cluster: name a file with -x, \
                  CIB_file or CIB_shadow"
             );
             return ExitCode::from(exit::USAGE);
@@ -111,7 +111,7 @@ fn send(finished: Finished, arguments: &arguments::Arguments) -> u8 {
     finished.code
 }
 
-/// Times the scheduling of every CIB in a folder [SM-11].
+/// Times the scheduling of every CIB in a directory [SM-11].
 fn profile(folder: &str, repeat: u32) -> ExitCode {
     let Ok(entries) = std::fs::read_dir(folder) else {
         eprintln!("crm_simulate: Could not read directory '{folder}'");
@@ -183,7 +183,7 @@ pub fn conformance(args: &[String]) -> ExitCode {
 const EXPLAIN: &str = "\
 Usage: metronome explain CIB RESOURCE [-t TIME]
 
-Tells which scores, constraints and failures decided where RESOURCE runs, and what is done with it.
+Shows which scores, constraints and failures decided where RESOURCE runs, and its planned actions.
 '-' for CIB is standard input.
 ";
 

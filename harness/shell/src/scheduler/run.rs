@@ -30,7 +30,7 @@ pub mod exit {
     pub const IO: u8 = 74;
     /// The configuration is invalid.
     pub const CONFIG: u8 = 78;
-    /// No such folder.
+    /// No such directory.
     pub const NOSUCH: u8 = 105;
 }
 
@@ -380,7 +380,7 @@ pub fn explain(text: &str, resource: &str, datetime: Option<String>, clock: i64)
     explain_at(text, resource, datetime, DateTime::from_epoch(clock, 0))
 }
 
-/// The same for a given time and offset from UTC.
+/// Like [`explain`], for a given time and offset from UTC.
 ///
 /// # Errors
 /// The exit status and a text.

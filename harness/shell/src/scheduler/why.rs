@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
 
-/// Tell why a resource runs where it does and not elsewhere, or why it is stopped.
+/// Explain why a resource runs where it does and not elsewhere, or why it is stopped.
 #[derive(Parser)]
 #[command(name = "metronome why")]
 pub struct Arguments {
@@ -32,7 +32,7 @@ pub struct Arguments {
     /// coordinator.
     #[arg(long, value_name = "TIME")]
     at: Option<String>,
-    /// The folder of saved inputs.
+    /// The directory of saved inputs.
     #[arg(long, value_name = "DIR", default_value = "/var/lib/pacemaker/pengine")]
     inputs: PathBuf,
 }

@@ -41,10 +41,10 @@ pub(super) fn add(cluster: &mut Cluster, machine: &Machine) -> Result<(), Proble
     let arbiter = locate(std::slice::from_ref(machine), &host(), &look_up)?.remove(0);
     let address = arbiter.addresses[0];
     if cluster.nodes.iter().any(|node| node.addresses.contains(&address)) {
-        return Err(format!("{address} is a node: an arbiter has to outlive the nodes that it decides between").into());
+        return Err(format!("{address} is a node: an arbiter must run on a separate machine").into());
     }
     if cluster.config.quorum.device.is_some() && settings(cluster).is_none() {
-        return Err("this cluster has a quorum device of another kind: take it out of corosync.conf first".into());
+        return Err("this cluster has a quorum device of another kind: remove it from corosync.conf first".into());
     }
     println!("{arbiter}");
     certify(cluster, &arbiter)?;
@@ -57,7 +57,7 @@ pub(super) fn add(cluster: &mut Cluster, machine: &Machine) -> Result<(), Proble
     if !within(VOTE_TIMEOUT, || without_vote().is_some_and(|nodes| nodes.is_empty())) {
         let nodes = without_vote().unwrap_or_default().join(" ");
         return Err(format!(
-            "the arbiter does not vote for {nodes}: is its TCP port {} open for them? Their logs say more",
+            "the arbiter does not vote for {nodes}: is its TCP port {} open for them? See their logs",
             port(cluster)
         )
         .into());
@@ -118,7 +118,7 @@ fn certify(cluster: &Cluster, arbiter: &Located) -> Result<(), Problem> {
     })?;
     cluster.share(&secrets)?;
     if let Some(first) = certificates.iter().min_by_key(|certificate| certificate.end) {
-        println!("All nodes have the new certificates, which last until {}.", first.last_day());
+        println!("All nodes have the new certificates, which are valid until {}.", first.last_day());
     }
     Ok(())
 }
@@ -153,5 +153,5 @@ pub(super) fn arbitrate(cluster: &str) -> Result<(String, Secrets), Problem> {
     } else {
         ARBITER.start()?
     };
-    Ok((format!("the certificates are made; {runs}"), secrets))
+    Ok((format!("the certificates were created; {runs}"), secrets))
 }

@@ -9,21 +9,21 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-/// Make or renew the certificates of an arbiter, and of the clusters that use it.
+/// Create or renew the certificates of an arbiter, and of the clusters that use it.
 ///
 /// Run it on the arbiter's machine. The first run makes the authority that signs them, unless corosync-qnetd-certutil
-/// has made one. A running arbiter takes its new certificate by itself. `metronome setup --add --arbiter` does all this
-/// for you.
+/// has made one. A running arbiter loads its new certificate automatically. `metronome setup --add --arbiter` does all
+/// this for you.
 #[derive(Parser)]
 #[command(name = "metronome certificates")]
 pub struct Arguments {
-    /// The clusters, as in totem.cluster_name. The files for their nodes go to clusters/CLUSTER in the folder.
+    /// The clusters, as in totem.cluster_name. The files for their nodes go to clusters/CLUSTER in the directory.
     #[arg(value_name = "CLUSTER")]
     clusters: Vec<String>,
-    /// How long the certificates last.
+    /// How long the certificates are valid.
     #[arg(long, default_value_t = USUAL_DAYS, value_parser = clap::value_parser!(u16).range(1..))]
     days: u16,
-    /// The arbiter's folder.
+    /// The arbiter's directory.
     #[arg(long, value_name = "DIR", default_value = OF_ARBITER)]
     folder: PathBuf,
 }
@@ -60,5 +60,7 @@ fn make(Arguments { clusters, days, folder }: &Arguments) -> io::Result<()> {
 }
 
 fn show(path: &Path) {
-    in_file(path).iter().for_each(|certificate| println!("{} lasts until {}.", path.display(), certificate.last_day()));
+    in_file(path)
+        .iter()
+        .for_each(|certificate| println!("{} is valid until {}.", path.display(), certificate.last_day()));
 }

@@ -73,7 +73,7 @@ impl Cluster {
                             "{name} does not run and keeps its old corosync.conf: `metronome setup --add --replace \
                              {name}` when it is back"
                         ),
-                        false => println!("{name}: corosync.conf is the new one"),
+                        false => println!("{name}: corosync.conf was updated"),
                     }
                 }
                 spread.remarks.iter().for_each(|remark| println!("{remark}"));
@@ -101,7 +101,7 @@ impl Cluster {
         secrets.install()?;
         if !self.config.totem.is_protected() {
             let all = self.transport.deliver_all(&self.nodes[1..], &self.bundle()?);
-            return if all { Ok(()) } else { Err("not all nodes have got the files".into()) };
+            return if all { Ok(()) } else { Err("not all nodes have received the files".into()) };
         }
         let mut members = Members::reach(&socket_path())?;
         for (path, _) in secrets.files() {

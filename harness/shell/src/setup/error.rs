@@ -38,7 +38,10 @@ pub enum SetupError {
     DuplicateAddress { first: String, second: String, machine: String },
     #[error("{name} has no address for link {link}: every machine has one on every link")]
     MissingLink { name: String, link: usize },
-    #[error("{word} means {loopback} here, where no other machine is: see /etc/hosts, or write {name}=ADDRESS")]
+    #[error(
+        "{word} resolves to {loopback}, which other machines cannot reach: see /etc/hosts, or write \
+        {name}=ADDRESS"
+    )]
     Loopback { word: String, loopback: IpAddr, name: String },
     #[error("the address of {word} is not known: write {name}=ADDRESS, or add it to /etc/hosts")]
     Unresolved { word: String, name: String },
@@ -60,11 +63,11 @@ pub enum SetupError {
     NotListed { name: String, addresses: String },
     #[error("{path} differs from that of the other nodes: --replace moves it aside")]
     ConfigurationDiffers { path: PathBuf },
-    #[error("{what}. It stays as it is; --replace puts it aside")]
+    #[error("{what}. It was not changed; --replace moves it aside")]
     OtherCluster { what: String },
     #[error("this machine is a node of a cluster, and cannot be a remote host, too")]
     IsNode,
-    #[error("{REMOTE_KEY} is another key. It stays as it is; --replace puts it aside")]
+    #[error("{REMOTE_KEY} holds a different key. It was not changed; --replace moves it aside")]
     OtherKey,
     #[error("another node has begun a renewal: run the command there, or else delete {NEXT_KEY} on this host")]
     RenewalInProgress,
@@ -99,17 +102,17 @@ pub enum SetupError {
     Remote { output: String },
     #[error("{name}: {error}")]
     OnMachine { name: String, error: Box<SetupError> },
-    #[error("no answer came")]
+    #[error("no reply")]
     NoAnswer,
-    #[error("ssh finds no program `metronome` on {name}: install it there")]
+    #[error("`metronome` was not found on {name}: install it there")]
     NotInstalled { name: String },
     #[error("it was not set up; see the reason above")]
     RemoteFailed,
     #[error("{own}, TCP port {PORT}: {error}")]
     Listen { own: IpAddr, error: io::Error },
-    #[error("nobody came with the code, which is worth nothing any more")]
+    #[error("the code was not used, and has expired")]
     CodeExpired,
-    #[error("the connection has ended: {error}")]
+    #[error("the connection was closed: {error}")]
     Disconnected { error: io::Error },
     #[error("{files}, but the node has not started: {error}")]
     NotStarted { files: &'static str, error: Box<SetupError> },

@@ -38,7 +38,7 @@ pub fn test_fencing(node: &str) -> Result<(), Problem> {
         return Err(format!("{node} is this machine: test it from another node").into());
     }
     let entry = cib::entry(&before, "node", node).filter(|_| report.online.iter().any(|name| name == node));
-    let entry = entry.ok_or_else(|| format!("{node} is not a node that is online"))?;
+    let entry = entry.ok_or_else(|| format!("{node} is not an online node"))?;
     if !can_spare(before.id(entry))? {
         return Err(format!("without {node} the cluster has no quorum: start the other nodes first").into());
     }
@@ -71,7 +71,7 @@ pub fn test_fencing(node: &str) -> Result<(), Problem> {
 
 fn can_spare(id: Option<&str>) -> Result<bool, Problem> {
     let control::Answer::Quorum(report) = Client::connect(&socket_path())?.ask(control::Request::Quorum)? else {
-        return Err("the node does not show its votes".into());
+        return Err("the node did not report its votes".into());
     };
     let own =
         report.members.iter().find(|member| id == Some(&member.node.to_string())).map_or(0, |member| member.votes);
@@ -84,7 +84,7 @@ fn marked(live: &NodeClient) -> Result<Vec<String>, Problem> {
         Answer::Attributes(rows) => {
             Ok(rows.into_iter().filter(|row| row.value.is_some()).map(|row| row.node).collect())
         }
-        _ => Err("the node does not show its attributes".into()),
+        _ => Err("the node did not report its attributes".into()),
     }
 }
 
@@ -99,7 +99,7 @@ fn reboot(live: &NodeClient, node: &str, online: &[String]) -> Result<(), Proble
     let lost =
         || marked(live).map(|marked| online.iter().filter(|name| !marked.contains(name)).cloned().collect::<Vec<_>>());
     if !within(LEAVE_TIMEOUT, || lost().is_ok_and(|lost| lost.is_empty())) {
-        return Err("nodes are coming and going: try again when the cluster is at rest".into());
+        return Err("the membership is changing: try again when it is stable".into());
     }
     let other = || lost().ok()?.into_iter().find(|name| name != node);
     let joined =
@@ -130,6 +130,6 @@ fn fence(live: &NodeClient, node: &str) -> Result<(), Problem> {
             let why = result.reason.unwrap_or_else(|| "no device has succeeded".to_owned());
             Err(format!("{node} was not fenced: {why}. `crm history node {node}` says more").into())
         }
-        _ => Err("an answer to another question".into()),
+        _ => Err("unexpected reply".into()),
     }
 }

@@ -20,7 +20,7 @@ const STATUS_TIMEOUT: Duration = Duration::from_secs(60);
 pub(super) enum Kind {
     /// By their management boards, such as iLO or iDRAC.
     Ipmi,
-    /// They are virtual machines: by their hosts, over ssh.
+    /// Virtual machines: by their hosts, over ssh.
     Libvirt,
     /// By a message on a shared disk.
     Sbd,
@@ -58,10 +58,12 @@ impl Device {
         };
         let why = match super::transport::runtime()?.block_on(run_once(&call, &places(), STATUS_TIMEOUT)) {
             Exit::Exited { code: 0, .. } => return Ok(()),
-            Exit::Exited { code: 2, .. } => "says that the machine is off: is it that of another one?".to_owned(),
+            Exit::Exited { code: 2, .. } => {
+                "says that the machine is off: does it belong to another machine?".to_owned()
+            }
             Exit::Exited { stderr, .. } => {
                 let last = |word| stderr.lines().rfind(|line| !line.trim().is_empty() && line.contains(word));
-                let line = last("Failed").or(last("")).unwrap_or("it does not say why");
+                let line = last("Failed").or(last("")).unwrap_or("no reason given");
                 format!(
                     "fails: {}. Check your answers, and the firewalls",
                     line.rsplit("Failed: ").next().unwrap_or(line)
@@ -81,7 +83,7 @@ impl Device {
         let (resources, constraints) = (section("resources")?, section("constraints")?);
         let old = cib.find_id(resources, &id);
         if old.is_some_and(|old| cib.attr(old, "class") != Some("stonith")) {
-            return Err(format!("there is a resource {id} that is no fence device").into());
+            return Err(format!("there is a resource {id} that is not a fence device").into());
         }
         let node = cib::entry(cib, "node", &self.machine);
         let tested = node.and_then(|node| cib.descendants(node).find(|&pair| cib.attr(pair, "name") == Some(TESTED)));
@@ -154,7 +156,7 @@ fn slots(machines: &[String]) -> Result<Vec<Device>, Problem> {
     let seconds = |line: &str| {
         line.strip_prefix("Timeout (msgwait)")?.trim_start_matches([' ', '\t', ':']).trim().parse::<u64>().ok()
     };
-    let wait = sbd(&["dump"])?.lines().find_map(seconds).ok_or_else(|| format!("{disk} has no header of sbd"))?;
+    let wait = sbd(&["dump"])?.lines().find_map(seconds).ok_or_else(|| format!("{disk} has no sbd header"))?;
     let (agent, cluster) = ((wait + 10).to_string(), format!("{}s", wait + 30));
     let slot = |machine: &String| {
         // Fencing would succeed although nobody reads the message.

@@ -211,9 +211,9 @@ impl Paths {
     fn other_cluster(&self, (text, _key): &(Option<String>, Option<Vec<u8>>)) -> SetupError {
         let name = text.as_deref().and_then(corosync_conf::cluster_name);
         let what = match (text, name) {
-            (Some(_), Some(name)) => format!("{} is of another cluster, '{name}'", self.configuration.display()),
-            (Some(_), None) => format!("{} is of another cluster", self.configuration.display()),
-            (None, _) if self.remembers() => format!("{} remembers another cluster", self.state.display()),
+            (Some(_), Some(name)) => format!("{} belongs to another cluster, '{name}'", self.configuration.display()),
+            (Some(_), None) => format!("{} belongs to another cluster", self.configuration.display()),
+            (None, _) if self.remembers() => format!("{} holds the state of another cluster", self.state.display()),
             (None, _) => format!("{} is another cluster's key", self.key.display()),
         };
         SetupError::OtherCluster { what }
@@ -298,7 +298,7 @@ mod tests {
         place.install_on(&bundle("old", 1), &host).unwrap();
         let mut new = bundle("web", 2);
         let refused = place.install_on(&new, &host).unwrap_err().to_string();
-        assert!(refused.contains("of another cluster, 'old'"), "{refused}");
+        assert!(refused.contains("belongs to another cluster, 'old'"), "{refused}");
         fs::create_dir_all(folder.path().join("state/cib")).unwrap();
         new.replace = true;
         assert_eq!(place.install_on(&new, &host).unwrap(), Installed::New);
@@ -313,7 +313,7 @@ mod tests {
         let (place, host) = (place(folder.path()), Host::new("n1", []));
         fs::create_dir_all(folder.path().join("state/cib")).unwrap();
         assert!(
-            place.install_on(&bundle("web", 1), &host).unwrap_err().to_string().contains("remembers another cluster")
+            place.install_on(&bundle("web", 1), &host).unwrap_err().to_string().contains("state of another cluster")
         );
     }
 

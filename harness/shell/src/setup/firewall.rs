@@ -53,7 +53,7 @@ fn peer_links() -> Result<Vec<PeerLink>, Problem> {
     let Answer::Links(LinkReport { node: own, nodes, transport, .. }) =
         Client::connect(&socket_path())?.ask(Request::Links)?
     else {
-        return Err("the node does not show its links".into());
+        return Err("the node did not report its links".into());
     };
     let mut all = Vec::new();
     for node in config.nodes.iter().filter(|node| node.id != own) {
@@ -77,7 +77,7 @@ pub(super) fn closed_liveness_ports() -> Result<Vec<String>, Problem> {
         peer_links()?.into_iter().filter(|it| it.has_liveness && it.connected && probe(it.liveness_address()).is_err());
     let line = |it: PeerLink| {
         format!(
-            "TCP port {} of {} ({}) is closed. The cluster works, but notices later when that node ends",
+            "TCP port {} of {} ({}) is closed. The cluster works, but takes longer to notice when that node stops",
             it.liveness_address().port(),
             it.node,
             it.to.ip()

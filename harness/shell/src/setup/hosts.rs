@@ -98,9 +98,9 @@ pub(super) fn remove(cluster: &Cluster, name: &str) -> Result<(), Problem> {
         Ok(())
     })?;
     if let Err(error) = cluster.transport.order(&host, &Task::LeaveAsHost) {
-        eprintln!("{error}. It keeps the key: `metronome setup --renew --remote` makes that worthless");
+        eprintln!("{error}. It keeps the key: `metronome setup --renew --remote` invalidates it");
     }
-    println!("{name} is out of the cluster.");
+    println!("{name} was removed from the cluster.");
     Ok(())
 }
 
@@ -144,7 +144,7 @@ pub(super) fn become_host(key: &[u8], replace: bool) -> Result<String, SetupErro
         put_aside([REMOTE_KEY, NEXT_KEY])?;
     }
     secrets::write(REMOTE_KEY, key)?;
-    Ok(format!("the key is there; {}", REMOTE.start()?))
+    Ok(format!("the key is installed; {}", REMOTE.start()?))
 }
 
 pub(super) fn expect_key(key: &[u8]) -> Result<&'static str, SetupError> {
@@ -162,5 +162,5 @@ pub(super) fn switch_key(key: &[u8]) -> Result<&'static str, SetupError> {
 
 pub(super) fn leave() -> Result<&'static str, SetupError> {
     REMOTE.disable()?;
-    put_aside([REMOTE_KEY, NEXT_KEY]).map(|()| "its service is off, and its key is put aside")
+    put_aside([REMOTE_KEY, NEXT_KEY]).map(|()| "its service is disabled, and its key was moved aside")
 }

@@ -42,7 +42,7 @@ type Problem = Box<dyn std::error::Error>;
 /// How long the nodes may take to find each other before there is a warning.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Make a cluster of machines: write corosync.conf and a key on each of them, and start their nodes.
+/// Create a cluster of machines: write corosync.conf and a key on each of them, and start their nodes.
 ///
 /// Run it as root on one of the machines. It reaches the others by `ssh` as root, or, with --code, by a code that you
 /// type there. If something fails, run it again to do the rest. Files of another cluster are not changed.
@@ -54,11 +54,11 @@ pub struct Arguments {
     /// The name of the new cluster.
     #[arg(long, value_name = "CLUSTER")]
     name: Option<String>,
-    /// Add the machines to the cluster of this one. One that is in it gets its files again, or the addresses that are
+    /// Add the machines to this machine's cluster. An existing member gets its files again, or the addresses that are
     /// given.
     #[arg(long, conflicts_with = "name")]
     add: bool,
-    /// Remove them from it. Their files are kept there under other names.
+    /// Remove the machines from the cluster. Their files are kept there under other names.
     #[arg(long, conflicts_with_all = ["name", "add"])]
     remove: bool,
     /// The machines are remote hosts, which run services without being members.
@@ -70,7 +70,7 @@ pub struct Arguments {
     /// Renew the key of all remote hosts (with --remote), or the certificates for the arbiter (with --arbiter).
     #[arg(long, requires = "part", conflicts_with_all = ["add", "remove", "machines"])]
     renew: bool,
-    /// Set up fencing for the machines, or for all. Asks for what that needs.
+    /// Set up fencing for the machines, or for all. Prompts for the settings.
     #[arg(long, value_name = "KIND", conflicts_with_all = ["name", "add", "remove", "part", "code", "no_start"])]
     fencing: Option<fencing::Kind>,
     /// Instead of using `ssh`, print a code for each of the other machines. It can be used once, within ten minutes.
@@ -303,7 +303,7 @@ fn create(arguments: &Arguments, place: &Paths, name: &str) -> Result<bool, Prob
         others.iter().filter(|other| transport == Transport::Ssh || !online.contains(&other.name)).cloned().collect();
     let all = transport.deliver_all(&others, &bundle);
     if !all {
-        eprintln!("Once that is mended, the same command does what is left.");
+        eprintln!("When that is fixed, run the same command again to finish.");
     }
     let done = all && (!start || arrived(&machines));
     if done && start {
@@ -399,5 +399,5 @@ fn leave(place: &Paths) -> Result<String, SetupError> {
     service::stop()?;
     place.put_aside()?;
     files::put_aside(secrets::Secrets::paths())?;
-    Ok("the node has left, and its files are put aside".to_owned())
+    Ok("the node has left, and its files were moved aside".to_owned())
 }

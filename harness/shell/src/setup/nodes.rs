@@ -18,7 +18,7 @@ const LEAVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Adds the machines one at a time, so that the running nodes stay a majority.
 pub(super) fn add(arguments: &Arguments, cluster: &mut Cluster) -> Result<bool, Problem> {
     if arguments.hand_over && std::io::stdout().is_terminal() {
-        return Err("the key is for a machine, and not for a screen".into());
+        return Err("refusing to print the key to a terminal".into());
     }
     let start = !arguments.no_start;
     let mut reached = Vec::new();
@@ -91,7 +91,7 @@ pub(super) fn remove(machines: &[Machine], cluster: &mut Cluster) -> Result<(), 
     for Machine { name, .. } in machines {
         let node = cluster.node(name).ok_or_else(|| format!("{name} is not a node of this cluster"))?;
         if *node == cluster.nodes[0] || is_called(&host(), name) {
-            return Err(format!("{name} is this machine: another one has to remove it").into());
+            return Err(format!("{name} is this machine: remove it from another node").into());
         }
         gone.push(node.clone());
     }

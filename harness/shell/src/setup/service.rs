@@ -23,7 +23,7 @@ pub(super) const ARBITER: Unit = Unit {
 const PACKAGED: &str = "/usr/sbin/metronome";
 /// How long a node may need to move its resources away: the default of `shutdown-escalation`.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20 * 60);
-/// The folder for a unit that is not from a package.
+/// The directory for a unit that is not from a package.
 const OWN: &str = "/etc/systemd/system";
 
 /// What to tell an administrator if there is no systemd.

@@ -150,7 +150,7 @@ fn hand_out(own: IpAddr, machine: &Located, message: &[u8]) -> Result<TaskResult
         let listener = TcpListener::bind((own, PORT)).await.map_err(|error| SetupError::Listen { own, error })?;
         let code = Code::new(own)?;
         println!("On {name}, within {} minutes:\n\n    metronome setup --join {code}\n", VALID.as_secs() / 60);
-        let stranger = |from| eprintln!("{from} came with a wrong code, and was told nothing");
+        let stranger = |from| eprintln!("{from} used a wrong code, and was refused");
         let (from, hello, mut other) =
             invite(listener, &code, VALID, stranger).await.map_err(|error| match error.kind() {
                 std::io::ErrorKind::TimedOut => SetupError::CodeExpired,
@@ -209,9 +209,9 @@ pub(super) fn take(place: &Paths, bundle: &Bundle) -> Result<String, SetupError>
     use super::files::Installed;
     let installed = place.install(bundle)?;
     let files = match installed {
-        Installed::New => "corosync.conf and the key are there",
-        Installed::Changed => "corosync.conf is the new one",
-        Installed::Unchanged => "corosync.conf and the key were there",
+        Installed::New => "corosync.conf and the key were installed",
+        Installed::Changed => "corosync.conf was updated",
+        Installed::Unchanged => "corosync.conf and the key were already installed",
         Installed::Different => "corosync.conf has settings of its own, which stay",
     };
     if !bundle.start {

@@ -128,7 +128,7 @@ impl Running {
                 None => std::thread::sleep(Duration::from_millis(1)),
             }
         }
-        Err(io::Error::new(ErrorKind::TimedOut, "the command neither asks its node nor ends"))
+        Err(io::Error::new(ErrorKind::TimedOut, "the command has neither sent a request nor exited"))
     }
 
     fn output(&mut self) -> io::Result<Output> {

@@ -17,7 +17,7 @@ use std::process::ExitCode;
 pub struct Arguments {
     /// The file to write.
     file: PathBuf,
-    /// Replace FILE without asking. Otherwise, where no terminal can be asked, only an earlier backup is replaced.
+    /// Replace FILE without asking. Otherwise, without a terminal, only an earlier backup is replaced.
     #[arg(short, long)]
     force: bool,
     /// The node's state directory.
@@ -49,7 +49,7 @@ pub fn backup(args: &[String]) -> ExitCode {
             ExitCode::SUCCESS
         }
         Err(BackupError::Write(error)) => {
-            eprintln!("backup: {file}: {error}; the file is as it was");
+            eprintln!("backup: {file}: {error}; the file is unchanged");
             ExitCode::FAILURE
         }
         Err(error) => {

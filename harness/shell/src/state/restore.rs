@@ -95,7 +95,7 @@ fn summary(restored: &Restored, arguments: &Arguments) -> String {
                 format!("{name}: {kept}, as the directory had it; the backup has {saved}.\n")
             }
             _ => format!(
-                "{name}: goes on at {kept}, as the node may have used numbers after {saved} since the backup.\n"
+                "{name}: continues at {kept}, as the node may have used numbers after {saved} since the backup.\n"
             ),
         };
     };

@@ -34,23 +34,23 @@ pub(super) enum TravelError {
     Read { path: String, error: io::Error },
     #[error("{path}:{error}")]
     Scenario { path: String, error: ScenarioError },
-    #[error("nothing was decided there, or nothing of it was kept")]
+    #[error("no saved transitions were found")]
     Empty,
-    #[error("'{line}' means nothing here; `help` lists the words")]
+    #[error("unknown command '{line}'; `help` lists the commands")]
     UnknownCommand { line: String },
-    #[error("this was the last moment")]
+    #[error("this is the last transition")]
     AtEnd,
-    #[error("this was the first moment")]
+    #[error("this is the first transition")]
     AtStart,
-    #[error("there is no moment {number}: they go from 1 to {last}")]
+    #[error("there is no transition {number}: the range is from 1 to {last}")]
     NoSuchMoment { number: usize, last: usize },
     #[error("this state has no nodes")]
     NoNodes,
-    #[error("try what? For instance: try crm node standby n1")]
+    #[error("try needs a change, for example: try crm node standby n1")]
     MissingChange,
     #[error("'{text}' cannot be tried")]
     NotAnEvent { text: String },
-    #[error("no monitor watches {resource}: nobody would notice")]
+    #[error("{resource} has no monitor, so the failure would not be detected")]
     NotMonitored { resource: String },
     #[error(
         "a saved state has no network, disks and clocks: try crash, stop, boot, standby, online, kill, \

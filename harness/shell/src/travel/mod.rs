@@ -20,14 +20,14 @@ use std::fmt::Write;
 use std::io::{BufRead, IsTerminal};
 use std::process::ExitCode;
 
-const WORDS: &str = "Words:
-  list             the moments that there are
-  next, back       to the next moment, or the one before; an empty line is next
-  go 3, go 02:13   to a moment by its number or its time (in a scenario: go 65s)
-  state            how the cluster was, as its coordinator saw it
-  plan             what it was going to do
-  result           what happened until the next moment, and how the cluster was then
-  try CHANGE       what would have happened with one thing changed at this moment:
+const WORDS: &str = "Commands:
+  list             list the transitions
+  next, back       go to the next or previous transition; an empty line is next
+  go 3, go 02:13   go to a transition by number or time (in a scenario: go 65s)
+  state            show the cluster status, as its coordinator saw it
+  plan             show the planned actions
+  result           show the events until the next transition, and the resulting status
+  try CHANGE       show what would have happened with one change at this point:
                      try crm node standby n1       try crash n2
                      try crm resource stop web     try kill web on n1
   help, quit";
@@ -35,7 +35,7 @@ const WORDS: &str = "Words:
 const EXAMPLES: &str = "Examples:
   metronome travel                                          the running cluster's last day
   metronome travel report.tar.bz2 --at 02:13                a report of `crm_report`, from that time on
-  metronome travel pe-input-12.bz2 try crm node standby n1  one answer
+  metronome travel pe-input-12.bz2 try crm node standby n1  run one command
   metronome travel failover.scenario                        a scenario of the simulator";
 
 /// Step through what happened in a cluster, and see what would have happened otherwise.
@@ -45,10 +45,10 @@ const EXAMPLES: &str = "Examples:
 #[derive(Parser)]
 #[command(name = "metronome travel", after_help = format!("{WORDS}\n\n{EXAMPLES}"))]
 pub struct Arguments {
-    /// A report, a folder with inputs that coordinators kept (pe-input-12.bz2) or one of them, or a scenario; the
-    /// running cluster (live) if not given.
+    /// A report, a directory with saved scheduler inputs (pe-input-12.bz2) or one of them, or a scenario; the running
+    /// cluster (live) if not given.
     source: Option<String>,
-    /// What to do there.
+    /// A single command to run.
     #[arg(value_name = "WORD", trailing_var_arg = true)]
     words: Vec<String>,
     /// Begin at this time.
@@ -121,7 +121,11 @@ fn run_commands(arguments: &Arguments) -> Result<ExitCode, TravelError> {
         tell(&cursor.perform(&arguments.words.join(" "))?);
         return Ok(ExitCode::SUCCESS);
     }
-    tell(&format!("{} moments; `list` shows them, `help` the words\n{}", cursor.run.moments().len(), cursor.arrived()));
+    tell(&format!(
+        "{} transitions; `list` shows them, `help` the commands\n{}",
+        cursor.run.moments().len(),
+        cursor.arrived()
+    ));
     let (mut code, at_terminal) = (ExitCode::SUCCESS, std::io::stdin().is_terminal());
     for line in std::io::stdin().lock().lines() {
         let line = line?;
@@ -245,11 +249,8 @@ impl Cursor {
             false => self.run.end(),
         };
         let (document, how) = match after {
-            Some(document) => (document, "Then it was so:"),
-            None => (
-                forecast::next(&self.run.document(self.at)?)?.after,
-                "Nobody has kept what came of it. It should be so:",
-            ),
+            Some(document) => (document, "Resulting status:"),
+            None => (forecast::next(&self.run.document(self.at)?)?.after, "The result was not saved. Expected status:"),
         };
         let _ = write!(text, "{how}\n\n{}", status_text(&parsed(&document)?)?);
         Ok(text)
@@ -259,7 +260,7 @@ impl Cursor {
 /// The diff between the final states without and with a change.
 fn otherwise(was: &str, would: &str) -> String {
     match unified("without it", "with it", was, would) {
-        lines if lines.is_empty() => "Without it, the end is the same.\n".to_owned(),
+        lines if lines.is_empty() => "Without it, the result is the same.\n".to_owned(),
         lines => lines,
     }
 }

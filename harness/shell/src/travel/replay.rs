@@ -113,7 +113,7 @@ impl Run for Replay {
             .collect();
         let status = simulation.status_text();
         Ok(format!(
-            "With `{}` at {}:\n{lines}{broken}\nIn the end it would be so:\n\n{status}\n{}",
+            "With `{}` at {}:\n{lines}{broken}\nThe resulting status would be:\n\n{status}\n{}",
             describe(change),
             shown(begin).trim_start(),
             super::otherwise(&self.end.1, &status)

@@ -27,7 +27,7 @@ pub(super) struct Saved {
 }
 
 impl Saved {
-    /// Reads a report, a folder of inputs, or the folder of one input, and says where to begin.
+    /// Reads a report, a directory of inputs, or the directory of one input, and says where to begin.
     ///
     /// # Errors
     /// The source is none of these, or cannot be read.
@@ -124,7 +124,7 @@ impl Run for Saved {
             if would.actions.is_empty() { "  nothing to change\n".to_owned() } else { would.actions.concat() };
         let what = describe(change);
         Ok(format!(
-            "With `{what}` at {}:\n{actions}\nIn the end it would be so:\n\n{status}\n{}",
+            "With `{what}` at {}:\n{actions}\nThe resulting status would be:\n\n{status}\n{}",
             self.moments[at].shown,
             super::otherwise(&was, &status)
         ))

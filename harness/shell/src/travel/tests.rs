@@ -37,7 +37,7 @@ fn a_saved_state_tells_its_plan_and_what_a_change_would_have_done() {
     let mut cursor = cursor(&folder.path().join("pe-input-3"));
     assert!(cursor.arrived().starts_with(">   1  ") && cursor.arrived().contains("Start"), "{}", cursor.arrived());
     assert!(cursor.perform("next").unwrap().contains("pe-input-4"));
-    assert_eq!(cursor.perform("next").unwrap_err().to_string(), "this was the last moment");
+    assert_eq!(cursor.perform("next").unwrap_err().to_string(), "this is the last transition");
     assert!(cursor.perform("state").unwrap().contains("web\t(ocf:heartbeat:Dummy):\t Stopped"));
     assert!(cursor.perform("result").unwrap().contains("Started n1"));
     for change in ["crm node standby n1", "node standby n1", "standby n1", "crash n1", "stop n1"] {

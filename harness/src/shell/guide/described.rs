@@ -27,7 +27,7 @@ pub(crate) fn explain() -> clap::Command {
             "Shows the scores, constraints and failures that decided where a resource runs, and its planned actions",
         )
         .arg(word("CIB", "a file with the CIB; - is standard input"))
-        .arg(word("RESOURCE", "its id"))
+        .arg(word("RESOURCE", "the id of the resource"))
         .arg(Arg::new("time").short('t').value_name("TIME").help("as if it were this time"))
 }
 
@@ -59,9 +59,9 @@ pub(crate) fn agents() -> clap::Command {
         clap::Command::new(name).about(about).args(words.iter().map(word))
     };
     clap::Command::new("ra").long_about("Shows the resource agents of this machine, and their meta-data").subcommands([
-        sub("classes", "the classes of agents, and who provides them", &[]),
+        sub("classes", "the classes of agents, and their providers", &[]),
         sub("list", "the agents of a class", &[("CLASS", true), ("PROVIDER", false)]),
-        sub("providers", "who provides an agent", &[("TYPE", true), ("CLASS", false)]),
+        sub("providers", "the providers of an agent", &[("TYPE", true), ("CLASS", false)]),
         sub("info", "the meta-data of an agent", &[("AGENT", true)]),
     ])
 }

@@ -13,12 +13,12 @@ use std::process::ExitCode;
 /// The section for administration commands and daemons.
 const SECTION: &str = "8";
 
-/// Write the manual pages of all commands into a folder: `metronome.8`, and a page for each command. `man -l FILE`
+/// Write the manual pages of all commands into a directory: `metronome.8`, and a page for each command. `man -l FILE`
 /// shows one.
 #[derive(Parser)]
 #[command(name = "metronome manual")]
 pub(crate) struct Arguments {
-    /// The folder; it is created if necessary
+    /// The directory; it is created if necessary
     #[arg(value_name = "DIR")]
     directory: PathBuf,
 }
@@ -89,8 +89,8 @@ fn overview() -> io::Result<Vec<u8>> {
     let program = clap::Command::new("metronome")
         .about("a high-availability cluster engine")
         .long_about(
-            "Runs services on the machines of a cluster and moves them when one fails. One program is everything: the \
-             node, the tools and a simulator. A link to the program that is named like a command runs that command.",
+            "Runs services on the machines of a cluster and moves them when one fails. One program contains the node, \
+             the tools and a simulator. A link to the program that is named like a command runs that command.",
         )
         .override_usage("metronome COMMAND [ARGUMENT]...");
     let mut more = Roff::new();
@@ -100,7 +100,7 @@ fn overview() -> io::Result<Vec<u8>> {
     }
     more.control("SH", ["ENVIRONMENT"]);
     for (name, about) in [
-        ("METRONOME_SOCKET", "the socket of the node that runs here; the default is /run/metronome/control.sock"),
+        ("METRONOME_SOCKET", "the socket of the local node; the default is /run/metronome/control.sock"),
         ("CIB_file", "a file with a configuration to work on instead"),
         ("CIB_shadow", "a shadow copy to work on instead, made by crm_shadow"),
     ] {

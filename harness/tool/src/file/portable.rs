@@ -1,4 +1,4 @@
-//! The functions of `unix.rs` for Windows. There are no modes: a file gets the access rights of its folder, also a
+//! The functions of `unix.rs` for Windows. There are no modes: a file gets the access rights of its directory, also a
 //! private one.
 
 use std::fs::{File, Metadata};

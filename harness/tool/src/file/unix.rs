@@ -23,7 +23,7 @@ pub(super) fn copy_owner(new: &File, old: &Metadata) -> io::Result<()> {
     fchown(new, Some(old.uid()), Some(old.gid()))
 }
 
-/// Whether two files of one folder are known to be the same.
+/// Whether two files of one directory are known to be the same.
 pub(super) fn is_same_file(a: &Metadata, b: &Metadata) -> bool {
     a.ino() == b.ino()
 }

@@ -32,14 +32,19 @@ fn row(name: &str, kind: &'static str, default: &str, about: &str) -> Row {
 fn primitive() -> Vec<Row> {
     [
         ("priority", "score", "0", "When not all resources can run, those with a higher priority do"),
-        ("critical", "boolean", "true", "Whether what this resource follows may have to move for its sake"),
-        ("target-role", "Stopped Started Unpromoted Promoted", "Started", "What the cluster tries to make of it"),
+        ("critical", "boolean", "true", "Whether the resources that it is colocated with may move to keep it running"),
+        (
+            "target-role",
+            "Stopped Started Unpromoted Promoted",
+            "Started",
+            "The role that the cluster tries to keep it in",
+        ),
         ("is-managed", "boolean", "true", "Whether the cluster may start and stop it"),
-        ("maintenance", "boolean", "false", "The cluster neither starts, stops nor watches it"),
+        ("maintenance", "boolean", "false", "The cluster neither starts, stops nor monitors it"),
         ("resource-stickiness", "score", "", "How much it prefers to stay where it is"),
         ("requires", "nothing quorum fencing unfencing", "", "What must hold before it may start"),
-        ("migration-threshold", "score", "INFINITY", "After so many failures on a node it leaves the node"),
-        ("failure-timeout", "duration", "0", "After so long a failure is forgotten; 0 is never"),
+        ("migration-threshold", "score", "INFINITY", "The number of failures on a node after which it moves away"),
+        ("failure-timeout", "duration", "0", "The time after which a failure expires; 0 is never"),
         (
             "multiple-active",
             "block stop_only stop_start stop_unexpected",
@@ -54,7 +59,7 @@ fn primitive() -> Vec<Row> {
             "",
             "Where a bundle's resource keeps its node attributes: host, or its own node",
         ),
-        ("remote-node", "string", "", "The name of the guest node that this resource makes"),
+        ("remote-node", "string", "", "The name of the guest node that this resource provides"),
         ("remote-addr", "string", "", "The address of the guest node; its name if not given"),
         ("remote-port", "port", "3121", "The port on which the guest node listens"),
         ("remote-connect-timeout", "timeout", "60s", "How long to wait for the guest node"),
@@ -69,7 +74,7 @@ pub(crate) fn fencing() -> Vec<Row> {
     let mut rows = vec![
         Row {
             advanced: true,
-            ..row("pcmk_host_argument", "string", "", "The agent's parameter that takes whom to fence")
+            ..row("pcmk_host_argument", "string", "", "The agent's parameter that names the node to fence")
         },
         row("pcmk_host_map", "string", "", "What the device calls the nodes: node1:port1;node2:port2"),
         row("pcmk_host_list", "string", "", "The nodes that the device can fence"),
@@ -79,15 +84,15 @@ pub(crate) fn fencing() -> Vec<Row> {
             "",
             "How to find out which nodes the device can fence",
         ),
-        row("pcmk_delay_max", "duration", "0s", "Wait for a random time of at most so long before fencing"),
-        row("pcmk_delay_base", "string", "0s", "Wait so long before fencing; for single nodes: node1:0s;node2:10s"),
+        row("pcmk_delay_max", "duration", "0s", "The maximum random delay before fencing"),
+        row("pcmk_delay_base", "string", "0s", "The delay before fencing; per node: node1:0s;node2:10s"),
         row("pcmk_action_limit", "integer", "1", "How many actions the device can do at once; -1 is any number"),
     ];
     for action in ["reboot", "off", "on", "list", "monitor", "status"] {
         let options = [
             ("action", "string", action, format!("What to call instead of '{action}'")),
-            ("timeout", "timeout", "60s", format!("How long '{action}' may take, if other than usual")),
-            ("retries", "integer", "2", format!("How often '{action}' is tried within its time")),
+            ("timeout", "timeout", "60s", format!("How long '{action}' may take, instead of the default timeout")),
+            ("retries", "integer", "2", format!("How often '{action}' is tried within its timeout")),
         ];
         let options = options.map(|(option, kind, default, about)| Row {
             advanced: true,

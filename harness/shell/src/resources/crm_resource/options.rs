@@ -78,7 +78,7 @@ pub(super) const COMMANDS: &[Command] = &[
 ];
 
 const QUERIES: &[Opt] = &[
-    Opt('L', "list", Takes::Nothing, "", "all resources and what they do; so does a call without options"),
+    Opt('L', "list", Takes::Nothing, "", "list all resources with their state (default)"),
     Opt('l', "list-raw", Takes::Nothing, "", "the ids of all primitives, with those of instances and parts of bundles"),
     Opt('c', "list-cts", Takes::Nothing, "", ""),
     Opt(
@@ -86,9 +86,9 @@ const QUERIES: &[Opt] = &[
         "list-operations",
         Takes::Nothing,
         "",
-        "what was done since resources were started; -r, -N: of one, on one node",
+        "list operations since the resources were started; filter with -r and -N",
     ),
-    Opt('o', "list-all-operations", Takes::Nothing, "", "everything that is remembered of what was done"),
+    Opt('o', "list-all-operations", Takes::Nothing, "", "list all recorded operations"),
     Opt(
         ' ',
         "list-options",
@@ -96,10 +96,10 @@ const QUERIES: &[Opt] = &[
         "TYPE",
         "options that every resource has: primitive, or fencing for fence devices",
     ),
-    Opt(' ', "list-standards", Takes::Nothing, "", "kinds of agents"),
-    Opt(' ', "list-ocf-providers", Takes::Nothing, "", "who provides OCF agents"),
-    Opt(' ', "list-agents", Takes::Value, "STD[:PROV]", "agents of a kind, or of one provider: ocf:heartbeat"),
-    Opt(' ', "list-ocf-alternatives", Takes::Value, "AGENT", "who provides this OCF agent"),
+    Opt(' ', "list-standards", Takes::Nothing, "", "list the agent standards"),
+    Opt(' ', "list-ocf-providers", Takes::Nothing, "", "list the OCF providers"),
+    Opt(' ', "list-agents", Takes::Value, "STD[:PROV]", "list the agents of a standard or provider: ocf:heartbeat"),
+    Opt(' ', "list-ocf-alternatives", Takes::Value, "AGENT", "list the providers of this OCF agent"),
     Opt(' ', "show-metadata", Takes::Value, "SPEC", "the meta-data of an agent: ocf:heartbeat:IPaddr2"),
     Opt('q', "query-xml", Takes::Nothing, "", "the configuration of a resource, including that of its template"),
     Opt('w', "query-xml-raw", Takes::Nothing, "", "the configuration of a resource as it is written"),
@@ -112,15 +112,15 @@ const QUERIES: &[Opt] = &[
     ),
     Opt('W', "locate", Takes::Nothing, "", "where a resource runs"),
     Opt('A', "stack", Takes::Nothing, "", "its constraints, and those of the resources in them"),
-    Opt('a', "constraints", Takes::Nothing, "", "its constraints on place"),
-    Opt('Y', "why", Takes::Nothing, "", "why resources do not run; -r, -N: one, or on one node"),
+    Opt('a', "constraints", Takes::Nothing, "", "its location and colocation constraints"),
+    Opt('Y', "why", Takes::Nothing, "", "why resources do not run; filter with -r and -N"),
     Opt(' ', "digests", Takes::Nothing, "", "digests of its parameters on a node, whose change restarts it"),
 ];
 
 const ACTIONS: &[Opt] = &[
     Opt(' ', "validate", Takes::Optional, "LEVEL", "have the agent check the parameters"),
-    Opt('C', "cleanup", Takes::Nothing, "", "forget failures, and check the failed resources again"),
-    Opt('R', "refresh", Takes::Nothing, "", "forget the whole history, and check the resources again"),
+    Opt('C', "cleanup", Takes::Nothing, "", "clear failures, and probe the failed resources again"),
+    Opt('R', "refresh", Takes::Nothing, "", "clear the whole history, and probe the resources again"),
     Opt('p', "set-parameter", Takes::Value, "NAME", "set a parameter to the value of -v"),
     Opt('d', "delete-parameter", Takes::Value, "NAME", "delete a parameter"),
 ];
@@ -130,7 +130,7 @@ const PLACES: &[Opt] = &[
     Opt('B', "ban", Takes::Nothing, "", "keep a resource off the node of -N, or off where it runs"),
     Opt('U', "clear", Takes::Nothing, "", "undo --move and --ban"),
     Opt('e', "expired", Takes::Nothing, "", "with --clear: only constraints that have expired"),
-    Opt('u', "lifetime", Takes::Value, "DURATION", "how long --move or --ban counts: PT1H is an hour, P1D a day"),
+    Opt('u', "lifetime", Takes::Value, "DURATION", "how long --move or --ban lasts: PT1H is an hour, P1D a day"),
     Opt(' ', "promoted", Takes::Nothing, "", "--move, --ban, --clear: the promoted role only"),
 ];
 
@@ -139,20 +139,26 @@ const ADVANCED: &[Opt] = &[
     Opt('F', "fail", Takes::Nothing, "", "tell the cluster that a resource has failed on a node"),
     Opt(' ', "restart", Takes::Nothing, "", "stop a resource and all that depends on it, and start them again"),
     Opt(' ', "wait", Takes::Nothing, "", "wait until the cluster has nothing left to do"),
-    Opt(' ', "force-demote", Takes::Nothing, "", "call the agent on this machine, past the cluster, to demote"),
-    Opt(' ', "force-stop", Takes::Nothing, "", "the same to stop"),
-    Opt(' ', "force-start", Takes::Nothing, "", "the same to start"),
-    Opt(' ', "force-promote", Takes::Nothing, "", "the same to promote"),
-    Opt(' ', "force-check", Takes::Optional, "LEVEL", "the same to check whether it runs"),
+    Opt(' ', "force-demote", Takes::Nothing, "", "demote the resource on this machine, bypassing the cluster"),
+    Opt(' ', "force-stop", Takes::Nothing, "", "stop the resource on this machine, bypassing the cluster"),
+    Opt(' ', "force-start", Takes::Nothing, "", "start the resource on this machine, bypassing the cluster"),
+    Opt(' ', "force-promote", Takes::Nothing, "", "promote the resource on this machine, bypassing the cluster"),
+    Opt(' ', "force-check", Takes::Optional, "LEVEL", "check the resource on this machine, bypassing the cluster"),
 ];
 
 const ADDITIONAL: &[Opt] = &[
     Opt('N', "node", Takes::Value, "NAME", "the node"),
     Opt(' ', "recursive", Takes::Nothing, "", "follow colocations: --constraints, and --set-parameter --meta"),
-    Opt(' ', "class", Takes::Value, "STANDARD", "the kind of an agent that no resource uses (--validate, --force-*)"),
-    Opt(' ', "provider", Takes::Value, "PROVIDER", "its provider"),
-    Opt(' ', "agent", Takes::Value, "TYPE", "its name"),
-    Opt(' ', "option", Takes::Value, "NAME=VALUE", "a parameter for it; can be given several times"),
+    Opt(
+        ' ',
+        "class",
+        Takes::Value,
+        "STANDARD",
+        "the standard of an agent that no resource uses (--validate, --force-*)",
+    ),
+    Opt(' ', "provider", Takes::Value, "PROVIDER", "the provider of that agent"),
+    Opt(' ', "agent", Takes::Value, "TYPE", "the name of that agent"),
+    Opt(' ', "option", Takes::Value, "NAME=VALUE", "a parameter for the agent; can be given several times"),
     Opt('t', "resource-type", Takes::Value, "ELEMENT", "with --delete: primitive, group, clone, bundle or template"),
     Opt('v', "parameter-value", Takes::Value, "VALUE", "the value for --set-parameter"),
     Opt('m', "meta", Takes::Nothing, "", "parameters are meta-attributes: what the cluster does with the resource"),
@@ -161,15 +167,15 @@ const ADDITIONAL: &[Opt] = &[
     Opt('s', "set-name", Takes::Value, "ID", "only in the set with this id"),
     Opt('i', "nvpair", Takes::Value, "ID", "only the pair with this id"),
     Opt('n', "operation", Takes::Value, "NAME", "with --cleanup: only failures of this operation"),
-    Opt('I', "interval", Takes::Value, "N", "and of this interval"),
+    Opt('I', "interval", Takes::Value, "N", "with --operation: the interval of the operation"),
     Opt('T', "timeout", Takes::Value, "TIME", "how long --wait, a step of --restart or an agent may take"),
-    Opt(' ', "all", Takes::Nothing, "", "with --list-options: those for experts, too"),
+    Opt(' ', "all", Takes::Nothing, "", "with --list-options: include advanced options"),
     Opt('x', "xml-file", Takes::Value, "FILE", ""),
     Opt('G', "get-property", Takes::Value, "NAME", ""),
     Opt('S', "set-property", Takes::Value, "NAME", ""),
     Opt('r', "resource", Takes::Value, "ID", "the resource"),
-    Opt('Q', "quiet", Takes::Nothing, "", "the answer alone"),
-    Opt('f', "force", Takes::Nothing, "", "do it although it would be refused; the effect depends on the command"),
+    Opt('Q', "quiet", Takes::Nothing, "", "print only the result"),
+    Opt('f', "force", Takes::Nothing, "", "override safety checks; the effect depends on the command"),
 ];
 
 /// The tool's options and help.
@@ -186,10 +192,9 @@ pub const TOOL: Tool = Tool {
     ],
     synonyms: &[('H', "host-uname", "node"), (' ', "master", "promoted")],
     joined: "GHINSTdginpstuvx",
-    examples: "\nExamples:\n\nWhere does web run?\n\n  crm_resource --resource web --locate\n\n\
-        Move it to node2, and let it go again:\n\n  crm_resource --resource web --move --node node2\n  crm_resource \
-        --resource web --clear\n\nForget its failures, once their cause is gone:\n\n  crm_resource --resource web \
-        --cleanup\n",
+    examples: "\nExamples:\n\nWhere does web run?\n\n  crm_resource --resource web --locate\n\nMove it to node2, then \
+        remove the constraint:\n\n  crm_resource --resource web --move --node node2\n  crm_resource --resource web \
+        --clear\n\nClear its failures, once their cause is gone:\n\n  crm_resource --resource web --cleanup\n",
 };
 
 /// Checks the values of options. Returns an error message.
