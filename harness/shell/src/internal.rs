@@ -31,7 +31,7 @@ pub use crate::ring::cmapctl::OPTIONS as CMAPCTL;
 pub use crate::ring::conf::text as conf_text;
 pub use crate::ring::corosync::OPTIONS as COROSYNC;
 pub use crate::ring::cpgtool::OPTIONS as CPGTOOL;
-pub use crate::ring::distribution::{Members, Spread, Unspread};
+pub use crate::ring::distribution::{Distributed, DistributionError, Members};
 pub use crate::ring::keygen::OPTIONS as KEYGEN;
 pub use crate::ring::member::Arguments as RingArguments;
 pub use crate::ring::notifyd::OPTIONS as NOTIFYD;

@@ -15,7 +15,7 @@ const IN_USE: &str = "corosync.conf is in use on";
 /// Why a push or copy has not reached all members.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
-pub enum Unspread {
+pub enum DistributionError {
     /// No node runs on this machine.
     #[error("this needs a running node on this machine: {0}")]
     NoNode(io::Error),
@@ -27,23 +27,23 @@ pub enum Unspread {
     Failed(String),
 }
 
-impl From<PushError> for Unspread {
-    fn from(error: PushError) -> Unspread {
+impl From<PushError> for DistributionError {
+    fn from(error: PushError) -> DistributionError {
         match error {
-            PushError::Unsupported(nodes) => Unspread::Older(nodes.join(", ")),
+            PushError::Unsupported(nodes) => DistributionError::Older(nodes.join(", ")),
             other => failed(other),
         }
     }
 }
 
-fn failed(why: impl ToString) -> Unspread {
-    Unspread::Failed(why.to_string())
+fn failed(why: impl ToString) -> DistributionError {
+    DistributionError::Failed(why.to_string())
 }
 
 /// The result of a push or copy.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-pub struct Spread {
+pub struct Distributed {
     what: String,
     /// The members that have it.
     pub took: Vec<String>,
@@ -53,7 +53,7 @@ pub struct Spread {
     pub remarks: Vec<String>,
 }
 
-impl fmt::Display for Spread {
+impl fmt::Display for Distributed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.remarks.iter().try_for_each(|remark| writeln!(f, "WARNING: {remark}"))?;
         for node in &self.absent {
@@ -76,10 +76,10 @@ impl Members {
     ///
     /// # Errors
     /// None does, or not for this user.
-    pub fn reach(socket: &Path) -> Result<Members, Unspread> {
+    pub fn reach(socket: &Path) -> Result<Members, DistributionError> {
         let mut client = Client::reach(socket).map_err(|error| match error.kind() {
             io::ErrorKind::PermissionDenied => failed("Permission denied: only root may do this"),
-            _ => Unspread::NoNode(error),
+            _ => DistributionError::NoNode(error),
         })?;
         client.set_patience(ROLLBACK_TIMEOUT).map_err(failed)?;
         Ok(Members(client))
@@ -97,7 +97,7 @@ impl Members {
     }
 
     /// What the last reload has not applied, on all members or on this one.
-    pub(super) fn last_reload(&mut self, everywhere: bool) -> Result<Vec<String>, Unspread> {
+    pub(super) fn last_reload(&mut self, everywhere: bool) -> Result<Vec<String>, DistributionError> {
         self.0.set_patience(REMARKS_TIMEOUT).map_err(failed)?;
         let mut all = self.call(&[], Request::Status)?;
         all.by_name.retain(|name, _| everywhere || *name == all.here);
@@ -109,7 +109,7 @@ impl Members {
     ///
     /// # Errors
     /// It does not answer, or refuses.
-    pub fn here(&mut self) -> Result<(String, PathBuf), Unspread> {
+    pub fn here(&mut self) -> Result<(String, PathBuf), DistributionError> {
         Ok(self.call(&[], Request::Status).map(|status| (status.here, status.conf))?)
     }
 
@@ -117,7 +117,7 @@ impl Members {
     ///
     /// # Errors
     /// They cannot be asked. Failures of single nodes are in the result.
-    pub fn fetch(&mut self, path: Option<&Path>, nodes: &[String]) -> Result<Responses, Unspread> {
+    pub fn fetch(&mut self, path: Option<&Path>, nodes: &[String]) -> Result<Responses, DistributionError> {
         let path = path.map(absolute).transpose()?;
         Ok(self.call(nodes, Request::Fetch { path })?)
     }
@@ -126,7 +126,7 @@ impl Members {
     ///
     /// # Errors
     /// It has not arrived everywhere. One that not everybody may read needs an encrypted ring, or `force`.
-    pub fn copy(&mut self, path: &Path, nodes: &[String], force: bool) -> Result<Spread, Unspread> {
+    pub fn copy(&mut self, path: &Path, nodes: &[String], force: bool) -> Result<Distributed, DistributionError> {
         let path = absolute(path)?;
         let status = self.call(nodes, Request::Status)?.require_all(nodes)?;
         let file = File::read(&path).map_err(failed)?;
@@ -146,7 +146,7 @@ impl Members {
                 response.remarks.iter().chain(lost.iter().filter(|_| !response.writes_acls)).cloned().collect()
             });
         }
-        Ok(Spread { what, took, absent: status.absent, remarks })
+        Ok(Distributed { what, took, absent: status.absent, remarks })
     }
 
     /// Lets all running members check a `corosync.conf`, then apply it, and waits until its links and keys work.
@@ -154,7 +154,7 @@ impl Members {
     /// # Errors
     /// A member refuses it, or it does not work: all keep the old one, or go back to it. Without `force` also if it
     /// would cost quorum, or is not safe.
-    pub fn push(&mut self, conf: impl AsRef<[u8]>, force: bool) -> Result<Spread, Unspread> {
+    pub fn push(&mut self, conf: impl AsRef<[u8]>, force: bool) -> Result<Distributed, DistributionError> {
         self.push_to(conf.as_ref(), &[], force)
     }
 
@@ -162,13 +162,17 @@ impl Members {
     ///
     /// # Errors
     /// As [`push`](Self::push).
-    pub fn push_to(&mut self, conf: &[u8], nodes: &[String], force: bool) -> Result<Spread, Unspread> {
+    pub fn push_to(&mut self, conf: &[u8], nodes: &[String], force: bool) -> Result<Distributed, DistributionError> {
         let what = if nodes.is_empty() { IN_USE } else { "corosync.conf waits for `crm corosync reload` on" };
         self.run(Push::conf(change_id()?, conf.to_vec().into(), nodes, force), what)
     }
 
     /// As [`push`](Self::push), if the nodes that the file adds or removes are known to be stopped.
-    pub(crate) fn push_with_stopped_nodes(&mut self, conf: &[u8], force: bool) -> Result<Spread, Unspread> {
+    pub(crate) fn push_with_stopped_nodes(
+        &mut self,
+        conf: &[u8],
+        force: bool,
+    ) -> Result<Distributed, DistributionError> {
         self.run(Push::conf(change_id()?, conf.to_vec().into(), &[], force).assuming_stopped_nodes(), IN_USE)
     }
 
@@ -176,11 +180,11 @@ impl Members {
     ///
     /// # Errors
     /// As [`push`](Self::push). The ring has to be encrypted, and without `force` all nodes have to run.
-    pub fn renew_key(&mut self, key: Vec<u8>, force: bool) -> Result<Spread, Unspread> {
+    pub fn renew_key(&mut self, key: Vec<u8>, force: bool) -> Result<Distributed, DistributionError> {
         self.run(Push::key(change_id()?, key.into(), force), "Only the new key is accepted by")
     }
 
-    fn run(&mut self, mut push: Push, what: &str) -> Result<Spread, Unspread> {
+    fn run(&mut self, mut push: Push, what: &str) -> Result<Distributed, DistributionError> {
         let start = Instant::now();
         loop {
             match push.poll_output() {
@@ -190,7 +194,7 @@ impl Members {
                 }
                 Some(PushOutput::Done(result)) => {
                     let Pushed { nodes, absent, remarks, .. } = result?;
-                    return Ok(Spread { what: what.to_owned(), took: nodes, absent, remarks });
+                    return Ok(Distributed { what: what.to_owned(), took: nodes, absent, remarks });
                 }
                 _ => {
                     thread::sleep(push.poll_timeout().unwrap_or_default().saturating_sub(start.elapsed()));
@@ -201,12 +205,12 @@ impl Members {
     }
 }
 
-fn change_id() -> Result<u64, Unspread> {
+fn change_id() -> Result<u64, DistributionError> {
     Ok(random().map_err(failed)?.first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes)))
 }
 
 /// A path that means the same for every process.
-fn absolute(path: &Path) -> Result<PathBuf, Unspread> {
+fn absolute(path: &Path) -> Result<PathBuf, DistributionError> {
     let absolute = std::path::absolute(path).map_err(failed)?;
     if absolute.to_str().is_some() {
         Ok(absolute)

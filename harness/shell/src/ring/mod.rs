@@ -21,7 +21,7 @@ pub use cfgtool::corosync_cfgtool;
 pub use cmapctl::corosync_cmapctl;
 pub use corosync::corosync;
 pub use cpgtool::corosync_cpgtool;
-pub(crate) use distribution::{Members, Unspread};
+pub(crate) use distribution::{DistributionError, Members};
 pub use keygen::corosync_keygen;
 pub use member::ring;
 pub use notifyd::corosync_notifyd;

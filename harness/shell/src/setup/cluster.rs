@@ -5,7 +5,7 @@ use super::machines::Located;
 use super::secrets::Secrets;
 use super::transport::{self, Transport};
 use super::{Problem, SetupError, machines_of, service};
-use crate::ring::{Members, Unspread};
+use crate::ring::{DistributionError, Members};
 use harness_client::NodeClient;
 use harness_drive::control::socket_path;
 use harness_drive::transport::host;
@@ -78,7 +78,7 @@ impl Cluster {
                 }
                 spread.remarks.iter().for_each(|remark| println!("{remark}"));
             }
-            Err(Unspread::Older(_) | Unspread::NoNode(_)) => self.change_one_by_one(&stay, &text)?,
+            Err(DistributionError::Older(_) | DistributionError::NoNode(_)) => self.change_one_by_one(&stay, &text)?,
             Err(error) => return Err(error.into()),
         }
         (self.text, self.config, self.nodes) = (text, config, nodes);
