@@ -43,94 +43,62 @@
 #[path = "../behaviour/rustdoc.rs"]
 pub mod behaviour;
 
-mod acl_view;
 pub mod admin;
-pub mod agent_writes;
-mod batching;
-mod builder;
-mod changes;
-mod cleanup;
+mod compat;
 mod config;
-mod connections;
-mod decode_cache;
-mod disk_health;
-mod dispatch;
-mod durable;
 mod embedded;
 mod event;
-mod failure_detection;
-pub mod feeder;
-mod fence;
-mod fence_results;
-mod fence_target;
-mod fence_tools;
-mod foreign;
-mod histories;
-mod incarnation;
-mod inputs;
+mod fencing;
 pub mod journal;
-mod metadata_runs;
-mod mismatches;
-mod mutation;
-mod names;
-mod outputs;
 mod ownership;
 #[doc(hidden)]
 pub mod peers;
-mod pump;
-mod records;
 mod remote;
 mod request;
-mod rights;
 mod ring;
-pub mod sbd;
 mod schedule;
-mod screening;
 mod services;
-mod stored;
 #[doc(hidden)]
 pub mod starting_cib;
+mod storage;
 pub mod supervisor;
-pub mod timeline;
 mod tolerated;
-mod translate;
 pub mod upgrade;
-mod watchdog;
 #[doc(hidden)]
 pub mod wire;
-mod work;
 
-pub use builder::{ConfigError, NodeConfigBuilder};
-pub use changes::{CibNews, ConfigurationChange};
-pub use cleanup::Cleanup;
+pub use compat::Mutation;
+pub use config::builder::{ConfigError, NodeConfigBuilder};
 pub use config::{NodeConfig, NodeError};
-pub use decode_cache::Readings;
 pub use embedded::{EmbeddedNode, EmbeddedOutput, MemoryStorage};
-pub use event::{Event, Order};
-pub use fence_tools::{FencingOrder, FencingQuestion, FencingReply};
-pub use inputs::{InputPlace, SavedInput, Series};
-pub use mutation::Mutation;
-pub use outputs::ServicesOutput;
+pub use event::cib_changes::{CibNews, ConfigurationChange};
+pub use event::{Event, Order, timeline};
+pub use fencing::requests::{FencingOrder, FencingQuestion, FencingReply};
 #[doc(hidden)]
 pub use ownership::RefusedOperation;
-pub use records::{LARGEST_PART, RECORDS, RecordPart, RecordQuestion, Wanted};
 pub use remote::FORMAT as REMOTE_FORMAT;
 pub use remote::{
     ConnectionId, Introduction, RemoteEvent, RemoteExecutor, RemoteHostNotice, RemoteHostOutput, RemoteOutput,
 };
+pub use request::cleanup::Cleanup;
+pub use request::records::{LARGEST_PART, RECORDS, RecordPart, RecordQuestion, Wanted};
+pub use schedule::saved_inputs::{InputPlace, SavedInput, Series};
+pub use services::outputs::ServicesOutput;
+pub use wire::decode_cache::Readings;
 // Internals of the remote protocol, for `harness-drive` and the fuzz targets.
-pub use acl_view::Sight;
+pub use fencing::{feeder, sbd};
 #[doc(hidden)]
 pub use remote::pacemaker as pacemaker_remote;
 #[doc(hidden)]
 pub use remote::{hello as remote_hello, is_message_of_host, transcript_in, transcript_message};
-pub use request::{Reply, Request, RequestError};
-pub use rights::Asker;
+pub use request::acl_view::Sight;
+pub use request::permissions::Asker;
+pub use request::{Reply, Request, RequestError, agent_writes};
 pub use ring::{Parcel, RingMember, RingOutput, Wish};
 pub use schedule::Plan;
 pub use services::Services;
-pub use stored::{Persist, Stored};
-pub use work::{Done, Snapshot, Work};
+pub use services::work::{Done, Snapshot, Work};
+pub use storage::{Persist, Stored};
 
 use agents::executor::KillScope;
 use agents::fencer;

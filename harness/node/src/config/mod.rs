@@ -1,8 +1,12 @@
 //! The configuration of a node.
 
-use super::Services;
-use super::stored::Stored;
-use super::{upgrade, wire};
+pub(crate) mod builder;
+mod incarnation;
+pub(crate) mod node_names;
+
+use crate::Services;
+use crate::storage::Stored;
+use crate::{upgrade, wire};
 use policy_core::coordinator::controller::{self, FEATURE_SET, FeatureSet};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -47,7 +51,7 @@ pub struct NodeConfig {
     #[doc(alias = "receive_buffer_size")]
     pub receive_room: Option<usize>,
     /// The driver feeds a watchdog that resets this machine after this time without feeding. It asks
-    /// [`super::Node::may_go_on`] before each feeding.
+    /// [`crate::Node::may_go_on`] before each feeding.
     pub watchdog: Option<Duration>,
     /// The process id that the node shows in process groups.
     pub process_id: u32,
@@ -59,7 +63,7 @@ pub struct NodeConfig {
     /// Supported message formats. Only tests change this, to emulate another release: `1..=1` is Metronome 0.1.0, and
     /// `0..=0` is Pacemaker, which uses only its own protocol and process groups.
     pub formats: RangeInclusive<u32>,
-    /// Reports every message and change of the ring as [`super::Event::Order`].
+    /// Reports every message and change of the ring as [`crate::Event::Order`].
     pub observed: bool,
 }
 
@@ -88,7 +92,7 @@ pub enum NodeError {
     #[error(
         "the state directory belongs to cluster '{stored}', but corosync.conf is of cluster '{configured}'. \
          If the cluster was renamed, delete the last line of cib.xml in that directory. Otherwise {}",
-        super::foreign::REMEDY
+        crate::storage::cluster_identity::REMEDY
     )]
     #[non_exhaustive]
     OtherCluster {
@@ -120,7 +124,7 @@ impl NodeConfig {
     /// The local node of a configuration that was already read; `name` is used if the configuration has none for it.
     pub fn of(totem: Config, name: &str, epoch: Duration) -> Self {
         let local = totem.local_node();
-        let (id, listed) = (local.id, super::names::listed(&totem, local));
+        let (id, listed) = (local.id, crate::config::node_names::listed(&totem, local));
         NodeConfig {
             id,
             name: listed.unwrap_or_else(|| name.to_owned()),
@@ -145,13 +149,13 @@ impl NodeConfig {
     }
 
     /// Checks that the CIB can hold the names of all nodes.
-    pub(super) fn check_names(&self) -> Result<(), NodeError> {
+    pub(crate) fn check_names(&self) -> Result<(), NodeError> {
         let check = |(id, name): (u32, String)| cib_core::xml::check_text(&format!("the name of node {id}"), &name);
         self.names().into_iter().try_for_each(check).map_err(|error| NodeError::Corosync(error.to_string()))
     }
 
     /// The ring member of this node.
-    pub(super) fn member(&self, stored: &Stored, now: Duration) -> Result<Member, NodeError> {
+    pub(crate) fn member(&self, stored: &Stored, now: Duration) -> Result<Member, NodeError> {
         let invalid = |e: &dyn std::fmt::Display| NodeError::Corosync(e.to_string());
         let quorum = self.quorum(stored.tracked_votes())?;
         let identity = Identity {
@@ -179,12 +183,12 @@ impl NodeConfig {
     }
 
     /// Whether this node stands for Pacemaker or the first release in a simulation.
-    pub(super) fn ignores_paths(&self) -> bool {
+    pub(crate) fn ignores_paths(&self) -> bool {
         *self.formats.end() <= 1
     }
 
     /// The message formats this node speaks, and the one that its cluster was confirmed for.
-    pub(super) fn releases(&self, stored: &Stored) -> Result<upgrade::Members, NodeError> {
+    pub(crate) fn releases(&self, stored: &Stored) -> Result<upgrade::Members, NodeError> {
         if self.emulates_pacemaker() {
             return Ok(upgrade::Members::new(self.id, &self.release, &[], &(1..=1), 1));
         }
@@ -195,7 +199,7 @@ impl NodeConfig {
         Ok(upgrade::Members::new(self.id, &self.release, &self.features, &self.formats, confirmed))
     }
 
-    pub(super) fn emulates_pacemaker(&self) -> bool {
+    pub(crate) fn emulates_pacemaker(&self) -> bool {
         *self.formats.end() == upgrade::PACEMAKERS
     }
 
@@ -211,8 +215,8 @@ impl NodeConfig {
     }
 
     /// Ids and names of all listed members. One that has no name yet is named after its id.
-    pub(super) fn names(&self) -> BTreeMap<u32, String> {
-        let name = |n: &totem_core::config::Node| match super::names::listed(&self.totem, n) {
+    pub(crate) fn names(&self) -> BTreeMap<u32, String> {
+        let name = |n: &totem_core::config::Node| match crate::config::node_names::listed(&self.totem, n) {
             Some(name) => name,
             None if n.id == self.id => self.name.clone(),
             None => format!("node{}", n.id),
@@ -221,13 +225,13 @@ impl NodeConfig {
     }
 
     /// All nodes that the cluster can have; empty if every node that joins a multicast group is a member.
-    pub(super) fn whole_cluster(&self) -> Vec<u32> {
+    pub(crate) fn whole_cluster(&self) -> Vec<u32> {
         let open = self.totem.totem.transport == Transport::Udp && self.totem.nodes.len() <= 1;
         if open { Vec::new() } else { self.totem.nodes.iter().map(|node| node.id).collect() }
     }
 
     /// The number of nodes in the cluster, if every quorum is more than half of them.
-    pub(super) fn voters(&self) -> Option<usize> {
+    pub(crate) fn voters(&self) -> Option<usize> {
         let quorum = &self.totem.quorum;
         let fewer = quorum.two_node || quorum.auto_tie_breaker || quorum.last_man_standing || quorum.allow_downscale;
         let nodes = self.whole_cluster().len();
@@ -237,7 +241,7 @@ impl NodeConfig {
     }
 
     /// The identity of its controller.
-    pub(super) fn identity(&self) -> controller::Identity {
+    pub(crate) fn identity(&self) -> controller::Identity {
         controller::Identity {
             epoch: self.epoch,
             feature_set: self.feature_set.clone(),
@@ -250,7 +254,7 @@ impl NodeConfig {
     }
 
     /// An id for this process that is unique in the cluster.
-    pub(super) fn uuid(&self) -> String {
+    pub(crate) fn uuid(&self) -> String {
         let s = self.seed;
         format!(
             "{:08x}-{:04x}-4{:03x}-8{:03x}-{:012x}",

@@ -4,8 +4,8 @@
 //! Such a node uses its host name. The others learn it from the first message of its attribute manager ([CT-8.3]), and
 //! the CIB keeps it. Until then a node is named after its id.
 
-use super::wire::Envelope;
-use super::{NodeConfig, Services};
+use crate::wire::Envelope;
+use crate::{NodeConfig, Services};
 use policy_core::coordinator::attributes::{Message, Request, Update};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -16,7 +16,7 @@ use totem_core::config::{Config, Node};
 const PROTOCOL: &str = "#attrd-protocol";
 
 /// The name of a node in a node list: its `name`, or its first address if that is a host name.
-pub(super) fn listed(totem: &Config, node: &Node) -> Option<String> {
+pub(crate) fn listed(totem: &Config, node: &Node) -> Option<String> {
     let address = || totem.map.get_str(&format!("nodelist.node.{}.ring0_addr", node.position));
     let host = || address().filter(|text| text.parse::<IpAddr>().is_err()).map(str::to_owned);
     node.name.clone().or_else(host)
@@ -24,7 +24,7 @@ pub(super) fn listed(totem: &Config, node: &Node) -> Option<String> {
 
 impl NodeConfig {
     /// Whether a CIB has a cluster node that the node list does not.
-    pub(super) fn lacks_member_of(&self, cib: &cib_core::xml::Document) -> bool {
+    pub(crate) fn lacks_member_of(&self, cib: &cib_core::xml::Document) -> bool {
         let entries = cib.path(cib.root(), &["configuration", "nodes"]).into_iter().flat_map(|all| cib.children(all));
         let mut ids = entries.filter_map(|entry| cib.id(entry)?.parse().ok());
         !self.totem.nodes.is_empty() && ids.any(|id| self.totem.node(id).is_none())
@@ -42,7 +42,7 @@ impl NodeConfig {
 
 impl Services {
     /// The cluster's spelling of a node's name, which may be typed in any letter case. An unknown name stays as it is.
-    pub(super) fn canonical_name(&self, typed: &str) -> String {
+    pub(crate) fn canonical_name(&self, typed: &str) -> String {
         let cib = self.cib();
         let known = || {
             let sections = [cib.path(cib.root(), &["configuration", "nodes"]), cib.child(cib.root(), "status")];
@@ -54,7 +54,7 @@ impl Services {
     }
 
     /// Takes the names of unlisted nodes from the CIB; those in `fresh` are newer and replace them.
-    pub(super) fn remember_names(&mut self, fresh: &BTreeMap<u32, String>) {
+    pub(crate) fn remember_names(&mut self, fresh: &BTreeMap<u32, String>) {
         let doc = self.replica.cib().document();
         let nodes = doc.child(doc.root(), "configuration").and_then(|configuration| doc.child(configuration, "nodes"));
         let known = nodes.into_iter().flat_map(|nodes| doc.children_named(nodes, "node"));
@@ -69,7 +69,7 @@ impl Services {
     }
 
     /// Tells new members the name of this node, if no node list has it.
-    pub(super) fn announce_name(&mut self) {
+    pub(crate) fn announce_name(&mut self) {
         let name = &self.config.name;
         let own = self.attributes.status().get(PROTOCOL).and_then(|known| known.values.get(&name.to_lowercase()));
         // An attribute manager that has just started sends this by itself.
@@ -80,7 +80,7 @@ impl Services {
     }
 
     /// Learns the name of an unlisted node from its message.
-    pub(super) fn learn_name(&mut self, now: Duration, from: u32, message: &Message) {
+    pub(crate) fn learn_name(&mut self, now: Duration, from: u32, message: &Message) {
         let Message::Request(Request::Update(updates)) = message else { return };
         let own = updates.iter().find(|update| update.name == PROTOCOL && update.value.is_some());
         let Some(name) = own.and_then(|update| update.node.clone()) else { return };

@@ -3,7 +3,7 @@
 //! Files that must change together share a value, so each write of a node replaces exactly one value. In format 1, a
 //! value is the byte 1, the XXH3-128 of the rest (little endian), and a map from file names to texts in `postcard`.
 
-use crate::{NodeError, Persist, Stored, stored};
+use crate::{NodeError, Persist, Stored, storage};
 use bytes::Bytes;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -55,7 +55,7 @@ impl Values {
 
     /// Applies one write of the node, and returns the key and value to store for it.
     pub(super) fn apply(&mut self, steps: Vec<Persist>) -> (&'static str, Bytes) {
-        let key = if steps.iter().all(stored::writes_document) { CIB } else { RING };
+        let key = if steps.iter().all(storage::writes_document) { CIB } else { RING };
         let files = self.0.entry(key).or_default();
         for step in steps {
             match step {
@@ -75,7 +75,7 @@ impl Values {
 }
 
 fn key_of(file: &str) -> &'static str {
-    if stored::holds_number(file) { RING } else { CIB }
+    if storage::holds_number(file) { RING } else { CIB }
 }
 
 fn encode(files: &Files) -> Bytes {
@@ -94,11 +94,11 @@ mod tests {
 
     #[test]
     fn a_number_survives_a_restart_and_the_write_of_another() {
-        let (key, value) = Values::default().apply(stored::ring_steps(260).into());
+        let (key, value) = Values::default().apply(storage::ring_steps(260).into());
         assert_eq!((key, value[0], &value[17..]), ("ring", 1, &b"\x01\x06ringid\x04260\n"[..]), "format 1");
         let (mut second, mut third) = (Values::default(), Values::default());
         second.load(key, &value).unwrap();
-        let (key, value) = second.apply(stored::format_steps(2).into());
+        let (key, value) = second.apply(storage::format_steps(2).into());
         third.load(key, &value).unwrap();
         assert_eq!((third.stored().ring_sequence(), third.stored().format()), (260, 2));
     }
@@ -106,7 +106,7 @@ mod tests {
     #[test]
     fn damaged_and_misplaced_values_are_refused() {
         let mut values = Values::default();
-        let (key, value) = values.apply(stored::ring_steps(260).into());
+        let (key, value) = values.apply(storage::ring_steps(260).into());
         for at in 0..value.len() {
             let mut flipped = value.to_vec();
             flipped[at] ^= 1;

@@ -1,7 +1,7 @@
 //! Who changed the configuration, on which node; and how operations on other nodes ended. Both go into the journal,
 //! which outlives those nodes.
 
-use super::{Event, Services};
+use crate::{Event, Services};
 use cib_core::patch::{Operation, Patch};
 use cib_core::replica::Changed;
 use cib_core::xml::{Document, XmlNode};
@@ -50,7 +50,7 @@ impl Services {
         self.changes.as_mut()?.pop_front()
     }
 
-    pub(super) fn note_change(&mut self, changed: &Changed, trusted: bool) {
+    pub(crate) fn note_change(&mut self, changed: &Changed, trusted: bool) {
         if self.changes.is_none() {
             return;
         }

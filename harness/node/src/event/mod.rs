@@ -1,12 +1,15 @@
 //! Events of a node, for logs and timelines.
 
+pub(crate) mod cib_changes;
+pub mod timeline;
+
 use std::fmt;
 
 use totem_core::ring::ConfigurationChange;
 use totem_core::wire::RingId;
 
 /// What the ring did with the messages of the group, for checkers. Only with
-/// [`NodeConfig::observed`](super::NodeConfig::observed).
+/// [`NodeConfig::observed`](crate::NodeConfig::observed).
 #[derive(Clone, Debug, PartialEq)]
 pub enum Order {
     /// The ring has accepted a message from this node.

@@ -1,6 +1,6 @@
 //! Human-readable descriptions of events.
 
-use super::Event;
+use crate::Event;
 use agents::transcript::{Level, Program, Transcript};
 use policy_core::coordinator::controller::{Event as ControllerEvent, State};
 use std::fmt;

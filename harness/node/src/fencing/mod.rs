@@ -1,6 +1,13 @@
 //! Gives the fencer what it needs from the configuration: devices, topology, node attributes.
 
-use super::Services;
+pub mod feeder;
+pub(crate) mod requests;
+pub(crate) mod results;
+pub mod sbd;
+pub(crate) mod target;
+pub(crate) mod watchdog;
+
+use crate::Services;
 use agents::fencer::{Level, LevelTarget};
 use cib_core::xml::{Document, XmlNode};
 use policy_core::scheduler::fencing;
@@ -9,14 +16,14 @@ use std::time::Duration;
 
 impl Services {
     /// Gives the fencer the current configuration.
-    pub(super) fn configure_fencer(&mut self, now: Duration) {
+    pub(crate) fn configure_fencer(&mut self, now: Duration) {
         self.configure_devices(now);
         let doc = self.replica.cib().document();
         let levels = levels(doc);
         let attributes = node_attributes(doc);
         self.fencer.set_node_attributes(attributes);
         if let Err(error) = self.fencer.set_topology(levels) {
-            self.emit(super::Event::Warning(error.to_string()));
+            self.emit(crate::Event::Warning(error.to_string()));
         }
         self.rely_on_watchdogs(now);
         self.update_failure_detection();
@@ -24,7 +31,7 @@ impl Services {
 
     /// Tells the fencer which devices this node may use. Their rules may depend on the time and on attributes that are
     /// not part of the configuration, so this is done again whenever the devices are about to be used.
-    pub(super) fn configure_devices(&mut self, now: Duration) {
+    pub(crate) fn configure_devices(&mut self, now: Duration) {
         let sources = fencing::sources(self.cib());
         if sources.is_none() || sources != self.devices.sources {
             // If the configuration cannot be read, the known devices stay: they may still be able to fence.
@@ -40,7 +47,7 @@ impl Services {
 
 /// The fence devices that this node may use, as read last.
 #[derive(Debug, Default)]
-pub(super) struct Devices {
+pub(crate) struct Devices {
     /// The text they were read from, if the result depends on nothing else.
     sources: Option<String>,
     found: Vec<fencing::Device>,
@@ -48,12 +55,12 @@ pub(super) struct Devices {
 
 impl Services {
     /// Whether no other node could run a fence device, so that this one may fence itself.
-    pub(super) fn is_only_fencer(&self) -> bool {
+    pub(crate) fn is_only_fencer(&self) -> bool {
         self.fencers().into_iter().all(|id| id == self.config.id)
     }
 
     /// The longest time the ring takes to notice that a member is gone and to form without it [TM-8.8, TM-8.9].
-    pub(super) fn detection_bound(&self) -> Duration {
+    pub(crate) fn detection_bound(&self) -> Duration {
         let timers = &self.config.totem.totem.timers;
         timers.token + 2 * timers.consensus
     }
@@ -69,7 +76,7 @@ fn value<'d>(doc: &'d Document, owner: XmlNode, set: &'d str, name: &str) -> Opt
     pairs(doc, owner, set).find(|(n, _)| *n == name).map(|(_, v)| v)
 }
 
-pub(super) fn option<'d>(doc: &'d Document, names: &[&str]) -> Option<&'d str> {
+pub(crate) fn option<'d>(doc: &'d Document, names: &[&str]) -> Option<&'d str> {
     let config = doc.path(doc.root(), &["configuration", "crm_config"])?;
     names.iter().find_map(|name| value(doc, config, "cluster_property_set", name))
 }
@@ -93,7 +100,7 @@ fn levels(doc: &Document) -> Vec<Level> {
         .collect()
 }
 
-pub(super) fn node_attributes(doc: &Document) -> BTreeMap<String, BTreeMap<String, String>> {
+pub(crate) fn node_attributes(doc: &Document) -> BTreeMap<String, BTreeMap<String, String>> {
     let Some(top) = doc.path(doc.root(), &["configuration", "nodes"]) else { return BTreeMap::new() };
     doc.children_named(top, "node")
         .filter_map(|n| {

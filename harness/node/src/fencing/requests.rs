@@ -1,6 +1,6 @@
-//! Administrative fencing queries and commands that [`Request`](super::Request) does not cover.
+//! Administrative fencing queries and commands that [`Request`](crate::Request) does not cover.
 
-use super::{Asker, RequestError, Services};
+use crate::{Asker, RequestError, Services};
 use agents::fencer::{self, FenceResult, Found, Level, LevelTarget, Source};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -128,7 +128,7 @@ impl Services {
         reply
     }
 
-    pub(super) fn take_fencing_question(
+    pub(crate) fn take_fencing_question(
         &mut self,
         now: Duration,
         number: u64,
@@ -147,7 +147,7 @@ impl Services {
         self.next_fencing()
     }
 
-    pub(super) fn next_fencing(&mut self) -> Option<(u64, FencingReply)> {
+    pub(crate) fn next_fencing(&mut self) -> Option<(u64, FencingReply)> {
         let found = |(number, found)| match found {
             Found::Devices(devices) => Some((number, FencingReply::Devices(devices))),
             Found::Result(result) => Some((number, FencingReply::Ended(result))),
@@ -221,7 +221,7 @@ impl Services {
 
     /// Keeps the result of an operation for the client that ordered it by [`FencingQuestion::Fence`]. Returns whether
     /// there is one.
-    pub(super) fn ended_for_tool(&mut self, verdict: &fencer::Verdict) -> bool {
+    pub(crate) fn ended_for_tool(&mut self, verdict: &fencer::Verdict) -> bool {
         let number = verdict.token.strip_prefix(TOKEN).and_then(|number| number.parse().ok());
         let Some(number) = number else { return false };
         self.fenced.push_back((number, FencingReply::Ended(verdict.result.clone())));

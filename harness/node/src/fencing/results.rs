@@ -2,8 +2,9 @@
 //!
 //! Success means that the target was off at some time during the operation. It may be back before the result.
 
-use super::fence_target::Target;
-use super::{Services, translate};
+use crate::Services;
+use crate::fencing::target::Target;
+use crate::services::translate;
 use agents::fencer::{A_HUMAN, Record, Verdict};
 use policy_core::coordinator::controller::{FencingOutcome, Message, Receiver, op_status};
 use std::collections::BTreeMap;
@@ -11,7 +12,7 @@ use std::time::Duration;
 
 /// Records when each node joined the group, to decide whether a fencing target has rebooted since it was fenced.
 #[derive(Debug, Default)]
-pub(super) struct JoinTimes {
+pub(crate) struct JoinTimes {
     /// When this node started.
     started: Duration,
     members: BTreeMap<u32, Target>,
@@ -36,11 +37,11 @@ struct Remote {
 }
 
 impl JoinTimes {
-    pub(super) fn of(started: Duration) -> Self {
+    pub(crate) fn of(started: Duration) -> Self {
         Self { started, ..Self::default() }
     }
 
-    pub(super) fn uptime(&self, now: Duration) -> Duration {
+    pub(crate) fn uptime(&self, now: Duration) -> Duration {
         now.saturating_sub(self.started)
     }
 
@@ -54,18 +55,18 @@ impl JoinTimes {
         self.unconfirmed.get(&node).is_some_and(|(deadline, _)| now < *deadline)
     }
 
-    pub(super) fn poll_timeout(&self) -> Option<Duration> {
+    pub(crate) fn poll_timeout(&self) -> Option<Duration> {
         self.deferred.iter().filter_map(|(node, _)| self.unconfirmed.get(node)).map(|(deadline, _)| *deadline).min()
     }
 
     /// The next deferred answer whose wait is over.
-    pub(super) fn poll_verdict(&mut self, now: Duration) -> Option<Verdict> {
+    pub(crate) fn poll_verdict(&mut self, now: Duration) -> Option<Verdict> {
         let ready = self.deferred.iter().position(|&(node, _)| !self.is_unconfirmed(now, node))?;
         Some(self.deferred.remove(ready).1)
     }
 
     /// Notes which node may run operations. A coordinator sends itself no requests for them.
-    pub(super) fn note_message(&mut self, from: u32, to: Receiver, message: &Message) {
+    pub(crate) fn note_message(&mut self, from: u32, to: Receiver, message: &Message) {
         match (message, to) {
             (Message::Invoke { .. }, Receiver::Node(to)) => self.mark_used(to),
             (Message::JoinResult { .. }, _) => self.mark_used(from),
@@ -74,7 +75,7 @@ impl JoinTimes {
     }
 
     /// A node may run operations.
-    pub(super) fn mark_used(&mut self, node: u32) {
+    pub(crate) fn mark_used(&mut self, node: u32) {
         if let Some(target) = self.members.get_mut(&node) {
             target.mark_used();
             self.unconfirmed.remove(&node);
@@ -82,7 +83,7 @@ impl JoinTimes {
     }
 
     /// A remote host may run operations, which go through `holder`.
-    pub(super) fn mark_remote_used(&mut self, now: Duration, name: &str, holder: u32) {
+    pub(crate) fn mark_remote_used(&mut self, now: Duration, name: &str, holder: u32) {
         let remote = self.remotes.entry(name.to_owned()).or_default();
         // Pacemaker does not announce a connection that it has taken over.
         if remote.holder.replace(holder) != Some(holder) {
@@ -92,7 +93,7 @@ impl JoinTimes {
     }
 
     /// Notes whether a message of this node's controller requests an operation on a remote host.
-    pub(super) fn note_request(&mut self, now: Duration, to: Receiver, message: &Message) {
+    pub(crate) fn note_request(&mut self, now: Duration, to: Receiver, message: &Message) {
         if let (Message::Invoke { action, .. }, Receiver::Node(holder)) = (message, to)
             && let (Some(place), Some(_)) = (&action.element.node, &action.element.router)
         {
@@ -101,22 +102,22 @@ impl JoinTimes {
     }
 
     /// A node has sent a message, so it is alive.
-    pub(super) fn mark_alive(&mut self, node: u32) {
+    pub(crate) fn mark_alive(&mut self, node: u32) {
         self.unconfirmed.remove(&node);
     }
 
     /// The fencing that explains why a node is gone, if it is unconfirmed. A node that was still there at the deadline
     /// had survived the fencing, and is gone for another reason.
-    pub(super) fn reset_of(&mut self, now: Duration, node: u32) -> Option<FencingOutcome> {
+    pub(crate) fn reset_of(&mut self, now: Duration, node: u32) -> Option<FencingOutcome> {
         let (deadline, outcome) = self.unconfirmed.remove(&node)?;
         (now < deadline).then_some(outcome)
     }
 
-    pub(super) fn note_quorum(&mut self, now: Duration) {
+    pub(crate) fn note_quorum(&mut self, now: Duration) {
         self.quorate_since = Some(now);
     }
 
-    pub(super) fn note(&mut self, now: Duration, joined: &[u32], left: &[u32]) {
+    pub(crate) fn note(&mut self, now: Duration, joined: &[u32], left: &[u32]) {
         self.saw_departure |= !left.is_empty();
         for (nodes, since) in [(left, None), (joined, Some(now))] {
             for &id in nodes {
@@ -128,14 +129,14 @@ impl JoinTimes {
 
 impl Services {
     /// A member has connected to a remote host.
-    pub(super) fn note_connection(&mut self, now: Duration, name: &str, holder: u32) {
+    pub(crate) fn note_connection(&mut self, now: Duration, name: &str, holder: u32) {
         let remote = self.join_times.remotes.entry(name.to_owned()).or_default();
         (remote.target.since, remote.holder) = (Some(now), Some(holder));
         self.fencer.handle_remote_connected(name);
     }
 
     /// Passes the result of an operation to the controller.
-    pub(super) fn fencing_ended(&mut self, now: Duration, mut record: Record) {
+    pub(crate) fn fencing_ended(&mut self, now: Duration, mut record: Record) {
         // Pacemaker and older releases pass the name on as it was typed.
         record.target = self.canonical_name(&record.target);
         self.note_fencing_result(&record);
@@ -204,7 +205,7 @@ impl Services {
 
     /// Lets the transition that has asked for a fencing continue. It waits while the target is unconfirmed: requests for
     /// operations there would void the result, and a machine that boots quickly would be fenced repeatedly.
-    pub(super) fn answer_transition(&mut self, now: Duration, verdict: &Verdict) {
+    pub(crate) fn answer_transition(&mut self, now: Duration, verdict: &Verdict) {
         let waits = |&&id: &&u32| self.join_times.is_unconfirmed(now, id) && self.name_of(id) == verdict.target;
         if let Some(&id) = self.join_times.unconfirmed.keys().find(waits) {
             return self.join_times.deferred.push((id, verdict.clone()));
@@ -235,7 +236,7 @@ impl Services {
     }
 
     /// Whether an operation may have begun before this node started.
-    pub(super) fn may_predate_start(&self, now: Duration, record: &Record) -> bool {
+    pub(crate) fn may_predate_start(&self, now: Duration, record: &Record) -> bool {
         self.may_predate(now, record, self.join_times.started)
     }
 

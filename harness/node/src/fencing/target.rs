@@ -4,9 +4,9 @@ use std::time::Duration;
 
 /// What this node has seen of one machine.
 #[derive(Debug, Default)]
-pub(super) struct Target {
+pub(crate) struct Target {
     /// When it joined the group, if it is a member; or when its last connection was made.
-    pub(super) since: Option<Duration>,
+    pub(crate) since: Option<Duration>,
     /// The same for the last incarnation that may have started resources. It outlasts a departure.
     used: Option<Duration>,
     last_reset: Option<Reset>,
@@ -22,7 +22,7 @@ struct Reset {
 
 impl Target {
     /// It may run operations. A coordinator requests none while it fences the machine, so fencing cannot loop.
-    pub(super) fn mark_used(&mut self) {
+    pub(crate) fn mark_used(&mut self) {
         if self.since.is_some() {
             self.used = self.since;
             if let Some(reset) = &mut self.last_reset {
@@ -33,7 +33,7 @@ impl Target {
 
     /// Whether it may have started resources since an operation reset it. That is assumed if this node missed the
     /// request, or has seen the machine's activity only from a later time on.
-    pub(super) fn is_stale(
+    pub(crate) fn is_stale(
         &self,
         began_before: impl Fn(Duration) -> bool,
         missed_request: bool,
@@ -46,12 +46,12 @@ impl Target {
         }
     }
 
-    pub(super) fn note_reset(&mut self, now: Duration, is_stale: bool) {
+    pub(crate) fn note_reset(&mut self, now: Duration, is_stale: bool) {
         self.last_reset = Some(Reset { reported: now, is_stale });
     }
 
     /// Whether it may have started resources since its last fencing.
-    pub(super) fn last_reset_is_stale(&self) -> bool {
+    pub(crate) fn last_reset_is_stale(&self) -> bool {
         self.last_reset.as_ref().is_some_and(|reset| reset.is_stale)
     }
 }

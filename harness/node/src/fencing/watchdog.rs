@@ -5,13 +5,13 @@
 //! node promises it, by the attribute [`PROMISE`] in the configuration, and only nodes that have promised are assumed
 //! to be reset. The attribute is permanent, so that it still counts for a node that stays off after a power cut.
 
-use super::pump::LEAVE_DELAY;
-use super::remote::{Later, ToRemote};
-use super::services::Writer;
-use super::supervisor::ExitReason;
-use super::timeline::ATTENTION;
-use super::upgrade::STAY_DOWN;
-use super::{Event, Output, Services};
+use crate::remote::{Later, ToRemote};
+use crate::services::Writer;
+use crate::services::routing::LEAVE_DELAY;
+use crate::supervisor::ExitReason;
+use crate::timeline::ATTENTION;
+use crate::upgrade::STAY_DOWN;
+use crate::{Event, Output, Services};
 use cib_core::rules::parse_milliseconds;
 use policy_core::scheduler::model::{Model, ResourceFlags};
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,17 +22,17 @@ use totem_core::ring::Notice;
 const WITHDRAWAL: Duration = Duration::from_secs(5);
 
 /// The node attribute by which a node promises that it is reset within this many seconds of losing its cluster.
-pub(super) const PROMISE: &str = "watchdog";
+pub(crate) const PROMISE: &str = "watchdog";
 
 /// Its value while the node is down with its watchdog stopped and resources running. That is no promise.
-pub(super) const STOPPED: &str = "stopped";
+pub(crate) const STOPPED: &str = "stopped";
 
 /// The option's newer and older name.
 const OPTION: [&str; 2] = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"];
 
 /// What was reported last, so as not to repeat it, and how the ring was seen last.
 #[derive(Debug, Default)]
-pub(super) struct State {
+pub(crate) struct State {
     /// When the current membership change began.
     forming_since: Option<Duration>,
     /// That has taken so long that the others may have formed one without this node.
@@ -53,7 +53,7 @@ pub(super) struct State {
 }
 
 impl State {
-    pub(super) fn note_notice(&mut self, notice: &Notice) {
+    pub(crate) fn note_notice(&mut self, notice: &Notice) {
         match notice {
             Notice::Membership { .. } => self.lost_member = false,
             Notice::NoLeaveMessage(_) => self.lost_member = true,
@@ -61,7 +61,7 @@ impl State {
         }
     }
 
-    pub(super) fn note_quorum_change(&mut self, quorate: bool) {
+    pub(crate) fn note_quorum_change(&mut self, quorate: bool) {
         self.is_lost = !quorate && self.lost_member;
         self.had_quorum = true;
     }
@@ -84,7 +84,7 @@ enum Setting {
 impl Services {
     fn watchdog_setting(&self) -> (Setting, &str) {
         let doc = self.cib();
-        let found = OPTION.iter().find_map(|name| Some((*name, super::fence::option(doc, &[name])?)));
+        let found = OPTION.iter().find_map(|name| Some((*name, crate::fencing::option(doc, &[name])?)));
         let Some((_, text)) = found else { return (Setting::Off, "") };
         let setting = match parse_milliseconds(text) {
             Ok(0) => Setting::Off,
@@ -95,7 +95,7 @@ impl Services {
     }
 
     /// Whether lost machines count as reset by their watchdogs after a while.
-    pub(super) fn relies_on_watchdogs(&self) -> bool {
+    pub(crate) fn relies_on_watchdogs(&self) -> bool {
         self.watchdog_setting().0 != Setting::Off
     }
 
@@ -126,7 +126,7 @@ impl Services {
             .saturating_add(promise)
     }
 
-    /// Takes [`RingMember::is_settled`](super::RingMember::is_settled). With watchdog fencing, a driver that runs the
+    /// Takes [`RingMember::is_settled`](crate::RingMember::is_settled). With watchdog fencing, a driver that runs the
     /// two apart calls this before [`handle_timeout`](Self::handle_timeout) and [`may_go_on`](Self::may_go_on).
     pub fn handle_ring_state(&mut self, now: Duration, settled: bool) {
         self.fencer.set_peers_settled(settled);
@@ -146,7 +146,7 @@ impl Services {
 
     /// Tells the fencer which nodes count as reset and when, writes this node's own promise, and warns if the setting
     /// cannot work.
-    pub(super) fn rely_on_watchdogs(&mut self, now: Duration) {
+    pub(crate) fn rely_on_watchdogs(&mut self, now: Duration) {
         // Only the cluster can say that it has stopped relying on them.
         let relies = self.relies_on_watchdogs();
         if relies || (self.quorate && self.cib_is_synchronized()) {
@@ -229,7 +229,7 @@ impl Services {
 
     /// Pacemaker assumes the same of a lost remote node, though not of a guest. Its `pacemaker-remoted` is therefore
     /// told the setting, and exits unless sbd runs there [PP-18.3].
-    pub(super) fn check_watchdog_of(&mut self, remote: &str) {
+    pub(crate) fn check_watchdog_of(&mut self, remote: &str) {
         let (doc, (setting, timeout)) = (self.cib(), self.watchdog_setting());
         if self.is_beside_pacemaker()
             && setting != Setting::Off
@@ -248,7 +248,7 @@ impl Services {
             let seconds = attributes.get(PROMISE)?.parse().ok()?;
             Some((name, Duration::from_secs(seconds)))
         };
-        super::fence::node_attributes(doc).into_iter().filter_map(promise).collect()
+        crate::fencing::node_attributes(doc).into_iter().filter_map(promise).collect()
     }
 
     /// Writes this node's promise if the configuration has another one.
@@ -262,14 +262,14 @@ impl Services {
             self.watchdogs.promise = None;
         } else if self.watchdogs.promise != Some((epoch, promise.clone())) {
             let (id, name) = (self.config.id.to_string(), self.config.name.clone());
-            let write = super::request::node_attribute(&id, &name, false, PROMISE, promise.as_deref());
+            let write = crate::request::node_attribute(&id, &name, false, PROMISE, promise.as_deref());
             self.watchdogs.promise = Some((epoch, promise));
             self.write_cib(now, Writer::Client(0), &[write]);
         }
     }
 
     fn stored_promise(&self) -> Option<String> {
-        super::fence::node_attributes(self.cib()).remove(&self.config.name)?.remove(PROMISE)
+        crate::fencing::node_attributes(self.cib()).remove(&self.config.name)?.remove(PROMISE)
     }
 
     fn has_promised(&self) -> bool {
@@ -283,7 +283,7 @@ impl Services {
 
     /// The node begins to shut down. With unmanaged resources it withdraws its promise now, because the other nodes may
     /// be leaving too, and take the quorum with them.
-    pub(super) fn prepare_watchdog_for_shutdown(&mut self, now: Duration) {
+    pub(crate) fn prepare_watchdog_for_shutdown(&mut self, now: Duration) {
         if self.has_promised() && self.runs_unmanaged_resource(now) {
             self.withdraw_promise(now);
         }
@@ -297,7 +297,7 @@ impl Services {
     }
 
     /// The node has shut down. Returns whether it has to withdraw its promise before it ends.
-    pub(super) fn delay_exit_for_watchdog(&mut self, now: Duration) -> bool {
+    pub(crate) fn delay_exit_for_watchdog(&mut self, now: Duration) -> bool {
         let waits = self.withdraw_promise(now);
         if waits {
             self.ends_at = Some(now + WITHDRAWAL);
@@ -336,7 +336,7 @@ impl Services {
     }
 
     /// If the driver only ends the node, its supervisor stops the resources, and its watchdog resets the machine.
-    pub(super) fn reset_machine(&mut self) {
+    pub(crate) fn reset_machine(&mut self) {
         // Without this the supervisor would treat the exit as a crash, and restart the node.
         self.report_exit(STAY_DOWN);
         self.outputs.push_back(Output::Reset);

@@ -71,7 +71,7 @@ impl Limits {
             if let Some(connection) = node.connection {
                 remotes.insert(model.text(node.name).into(), model[connection].launcher.map(|it| model.id(it).into()));
             } else if is_set("maintenance", |it| cib_core::rules::is_true(Some(it)))
-                || is_set(crate::watchdog::PROMISE, |it| it == crate::watchdog::STOPPED)
+                || is_set(crate::fencing::watchdog::PROMISE, |it| it == crate::fencing::watchdog::STOPPED)
             {
                 start_nothing.extend(model.text(node.id).parse().ok().map(member));
             }
@@ -104,7 +104,7 @@ impl Services {
         let options = self.scheduling(now);
         self.ownership.limits.take_if(|limits| limits.expires.is_some_and(|at| at <= options.clock));
         self.ownership.limits.get_or_insert_with(|| {
-            let mut cib: Document = crate::stored::configuration_of(self.replica.cib().document());
+            let mut cib: Document = crate::storage::configuration_of(self.replica.cib().document());
             cib.append(cib.root(), "status");
             let model = policy_core::prepare(cib).ok().and_then(|cib| Model::read(&cib, &options).ok());
             let unreadable = || Limits { is_enforced: true, fences_unseen: true, ..Limits::default() };

@@ -11,7 +11,7 @@ pub(crate) use refusals::subject;
 
 use self::limits::Limits;
 use self::refusals::{Dispute, Refusals};
-use super::{Services, wire};
+use crate::{Services, wire};
 use agents::fencer::{self, A_HUMAN, OperationState};
 use harness_ownership::{Name, Output, Record, View};
 use policy_core::coordinator::controller::{self, NodeId, State};

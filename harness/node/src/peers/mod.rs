@@ -14,10 +14,10 @@ pub(crate) mod unsupported;
 
 pub(crate) use negotiation::Neighbours;
 
-use super::ring::Parcel;
-use super::services::Writer;
-use super::wire::{Envelope, Unread};
-use super::{Asker, Event, Services, Wish};
+use crate::ring::Parcel;
+use crate::services::Writer;
+use crate::wire::{Envelope, Unread};
+use crate::{Asker, Event, Services, Wish};
 use bytes::Bytes;
 use cib_core::cib::peer::Release;
 use codec::{Asked, Codec, Group, Heard, Scene, Tool};

@@ -1,10 +1,10 @@
 //! The cluster node's side of connections to remote hosts: turns requests of the controller into messages, and answers
 //! back.
 
-use super::remote::{
+use crate::remote::{
     FromRemote, Introduction, Later, RemoteEvent, RemoteOutput, ToRemote, Unread, decode, encode, pacemaker,
 };
-use super::{Event, Output, Services, ownership};
+use crate::{Event, Output, Services, ownership};
 use policy_core::coordinator::controller::{AgentKey, RemoteCommand, RemoteInput};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -14,7 +14,7 @@ const MAX_KINDS: usize = 32;
 
 /// What this node knows of the remote hosts that it is connected to.
 #[derive(Debug, Default)]
-pub(super) struct RemoteHosts(BTreeMap<String, RemoteHost>);
+pub(crate) struct RemoteHosts(BTreeMap<String, RemoteHost>);
 
 #[derive(Debug, Default)]
 struct RemoteHost {
@@ -42,7 +42,7 @@ impl Services {
     }
 
     /// Handles an event of a connection to a remote host.
-    pub(super) fn take_remote(&mut self, now: Duration, remote: &str, event: RemoteEvent) {
+    pub(crate) fn take_remote(&mut self, now: Duration, remote: &str, event: RemoteEvent) {
         let input = match event {
             RemoteEvent::Connected => {
                 let take_over = self.taking_over.contains(remote);
@@ -90,7 +90,7 @@ impl Services {
                             }
                             self.remote_hosts.introduced(remote, introduction);
                         }
-                        Ok(Later::ToleratedTimeout(timeout)) => self.emit(super::tolerated::event(&timeout, remote)),
+                        Ok(Later::ToleratedTimeout(timeout)) => self.emit(crate::tolerated::event(&timeout, remote)),
                         // The driver logs it.
                         Ok(Later::Transcript(_)) => {}
                         Ok(Later::CheckWatchdog(_)) => {}
@@ -123,7 +123,7 @@ impl Services {
         }
     }
 
-    pub(super) fn send_to_remote(&mut self, remote: &str, message: &ToRemote) {
+    pub(crate) fn send_to_remote(&mut self, remote: &str, message: &ToRemote) {
         self.remote_output(remote, RemoteOutput::Send(encode(message)));
     }
 
@@ -131,7 +131,7 @@ impl Services {
         self.outputs.push_back(Output::Remote { remote: remote.to_owned(), output });
     }
 
-    pub(super) fn command_remote(&mut self, now: Duration, remote: &str, command: RemoteCommand) {
+    pub(crate) fn command_remote(&mut self, now: Duration, remote: &str, command: RemoteCommand) {
         match command {
             RemoteCommand::Connect { address, port, take_over } => {
                 if take_over {
@@ -150,7 +150,7 @@ impl Services {
     }
 
     /// Asks an agent for its meta-data, on the host where its resource is to run.
-    pub(super) fn ask_agent(&mut self, now: Duration, agent: AgentKey, remote: Option<String>) {
+    pub(crate) fn ask_agent(&mut self, now: Duration, agent: AgentKey, remote: Option<String>) {
         match remote {
             Some(remote) => {
                 self.send_to_remote(&remote, &ToRemote::Describe(agent.clone()));

@@ -4,6 +4,7 @@
 //! resource asks its driver for a connection with [`RemoteOutput::Connect`]; driver and remote host carry messages
 //! between the two, in order and without loss while the connection is open.
 
+pub(crate) mod connections;
 mod message;
 pub mod pacemaker;
 mod surplus;
@@ -11,8 +12,8 @@ mod surplus;
 pub use message::{FORMAT, Introduction};
 pub(super) use message::{FromRemote, Later, ToRemote, Unread, decode, encode};
 
-use super::metadata_runs::MetadataRuns;
-use super::translate;
+use crate::services::metadata_runs::MetadataRuns;
+use crate::services::translate;
 use agents::executor::{self, Executor, KillScope, Orphan};
 use agents::standard::{Call, Exit, RunId};
 use agents::transcript::Transcript;

@@ -1,6 +1,6 @@
 //! ACL views of a node's state, and filters that keep requests from revealing more ([CB-13]).
 
-use super::{Asker, Services};
+use crate::{Asker, Services};
 use cib_core::acl::Acl;
 use cib_core::cib::{CallOptions, Code, Operation, Request as CibRequest};
 use cib_core::xml::{Document, Found, XmlNode};
@@ -31,7 +31,7 @@ impl Services {
 }
 
 impl<'a> Sight<'a> {
-    pub(super) fn of(doc: &'a Document, caller: &Asker) -> Sight<'a> {
+    pub(crate) fn of(doc: &'a Document, caller: &Asker) -> Sight<'a> {
         let seen = match Acl::for_user(doc, caller.user.as_deref(), &caller.groups) {
             None => Seen::All,
             Some(acl) => acl.filter(doc).map_or(Seen::Nothing, |seen| Seen::Some(Box::new(seen))),
@@ -76,7 +76,7 @@ impl<'a> Sight<'a> {
     ///
     /// # Errors
     /// The change would write something hidden, whether or not that makes a difference.
-    pub(super) fn restrict(&self, mut request: CibRequest) -> Result<CibRequest, Code> {
+    pub(crate) fn restrict(&self, mut request: CibRequest) -> Result<CibRequest, Code> {
         if matches!(self.seen, Seen::All) || !request.operation.modifies() {
             return Ok(request);
         }

@@ -1,7 +1,7 @@
 //! Which writes of resource agents to the configuration are accepted without quorum ([CB-14.10]).
 
-use super::timeline::ATTENTION;
-use super::{Event, Services};
+use crate::timeline::ATTENTION;
+use crate::{Event, Services};
 use cib_core::cib::Request;
 use cib_core::replica::Tentative;
 use policy_core::coordinator::controller::ControllerOptions;
@@ -14,7 +14,7 @@ pub const PROMOTED_AGENT: &str = "crm_attribute/promoted";
 
 impl Services {
     /// Whether a request may be accepted without quorum. Gives an agent's request the tool's usual name.
-    pub(super) fn admit_agent(&self, now: Duration, request: &mut Request) -> bool {
+    pub(crate) fn admit_agent(&self, now: Duration, request: &mut Request) -> bool {
         let policy = || ControllerOptions::value(self.cib(), (self.config.epoch + now).as_secs(), "no-quorum-policy");
         let admitted = match request.client.as_deref() {
             Some(AGENT) => true,
@@ -26,7 +26,7 @@ impl Services {
         admitted
     }
 
-    pub(super) fn warn_of_superseded(&mut self, Tentative { node, name, .. }: Tentative) {
+    pub(crate) fn warn_of_superseded(&mut self, Tentative { node, name, .. }: Tentative) {
         let node = node.parse().map_or(node, |id| self.name_of(id));
         self.emit(Event::Warning(format!(
             "{ATTENTION}an agent changed the attribute {name} of {node} without quorum. That change is dropped, \

@@ -1,6 +1,6 @@
 //! What `crm resource cleanup` and `refresh` make the cluster forget [SH-12.2].
 
-use super::RequestError;
+use crate::RequestError;
 use cib_core::xml::{Document, XmlNode};
 use policy_core::scheduler::model::{Model, base_name};
 use policy_core::{Options, prepare};
@@ -10,9 +10,9 @@ use std::collections::BTreeSet;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Cleanup {
-    /// Resource and node of each [`Request::ClearFailures`](super::Request::ClearFailures).
+    /// Resource and node of each [`Request::ClearFailures`](crate::Request::ClearFailures).
     pub failures: Vec<(Option<String>, Option<String>)>,
-    /// Resource and node of each [`Request::CleanUp`](super::Request::CleanUp).
+    /// Resource and node of each [`Request::CleanUp`](crate::Request::CleanUp).
     pub histories: Vec<(Option<String>, Option<String>)>,
 }
 

@@ -1,9 +1,17 @@
 //! Requests of administrators, tools and agents to a node.
 
-use super::agent_writes::PROMOTED_AGENT;
-use super::services::{OWN_CLIENT, Writer};
-use super::work::Task;
-use super::{Asker, Cleanup, Services};
+pub(crate) mod acl_view;
+pub mod agent_writes;
+pub(crate) mod cleanup;
+pub(crate) mod operation_history;
+pub(crate) mod permissions;
+pub(crate) mod records;
+mod status_protection;
+
+use crate::agent_writes::PROMOTED_AGENT;
+use crate::services::work::Task;
+use crate::services::{OWN_CLIENT, Writer};
+use crate::{Asker, Cleanup, Services};
 use agents::fencer;
 use cib_core::cib::{Code, Operation, Request as CibRequest, pairs, settings};
 use cib_core::crmsh::{Circumstances, Line, command};
@@ -43,7 +51,7 @@ pub enum Request {
         /// Whether it outlives a reboot: it is written to `nodes` instead of `status`.
         permanent: bool,
     },
-    /// Set a transient attribute. [`super::Event::Acknowledged`] with this number says when it is known here or
+    /// Set a transient attribute. [`crate::Event::Acknowledged`] with this number says when it is known here or
     /// everywhere, or that this will not happen.
     AttributeAndWait {
         /// The change.
@@ -62,7 +70,7 @@ pub enum Request {
     },
     /// Fence a node.
     Fence {
-        /// The caller's number for [`super::Output::Reply`]; 0 if nobody waits.
+        /// The caller's number for [`crate::Output::Reply`]; 0 if nobody waits.
         number: u64,
         /// The target.
         target: String,
@@ -95,7 +103,7 @@ pub enum Request {
     },
     /// Forget finished fencing operations of a target, or of all.
     ForgetFencing(Option<String>),
-    /// Query or change the CIB. [`super::Output::Reply`] with this number has the answer; for a change it comes once
+    /// Query or change the CIB. [`crate::Output::Reply`] with this number has the answer; for a change it comes once
     /// that is durable on this node.
     Cib {
         /// The caller's number.
@@ -103,7 +111,7 @@ pub enum Request {
         /// What to do.
         request: Box<CibRequest>,
     },
-    /// Write to the CIB. [`super::Event::Acknowledged`] with this number has the result.
+    /// Write to the CIB. [`crate::Event::Acknowledged`] with this number has the result.
     Write {
         /// The caller's number.
         number: u64,
@@ -150,7 +158,7 @@ pub enum Reply {
 const TOKEN: &str = "tool:";
 
 /// The caller's number, if a tool asked for this fencing.
-pub(super) fn number_of(token: &str) -> Option<u64> {
+pub(crate) fn number_of(token: &str) -> Option<u64> {
     token.strip_prefix(TOKEN)?.parse().ok()
 }
 
@@ -189,7 +197,7 @@ pub enum RequestError {
 
 impl Services {
     /// Handles a request with the rights of the caller ([CB-13]).
-    pub(super) fn take_request(&mut self, now: Duration, caller: Asker, request: Request) -> Result<(), RequestError> {
+    pub(crate) fn take_request(&mut self, now: Duration, caller: Asker, request: Request) -> Result<(), RequestError> {
         self.caller = caller;
         let result = self.accept(now, request);
         self.caller = Asker::default();
@@ -212,7 +220,7 @@ impl Services {
         self.on_behalf(now, caller, |services| services.clear_state(now, node))
     }
 
-    /// Passes a request to the attribute manager. With `wait`, [`super::Event::Acknowledged`] with that number says
+    /// Passes a request to the attribute manager. With `wait`, [`crate::Event::Acknowledged`] with that number says
     /// when it has come that far.
     ///
     /// # Errors
@@ -304,7 +312,7 @@ impl Services {
     }
 
     /// Handles a request to the attribute manager, with the rights of the caller.
-    pub(super) fn take_attributes(&mut self, caller: Asker, request: attributes::Request) -> Result<(), RequestError> {
+    pub(crate) fn take_attributes(&mut self, caller: Asker, request: attributes::Request) -> Result<(), RequestError> {
         self.caller = caller;
         let result = self.change_attributes(request);
         self.caller = Asker::default();
@@ -363,7 +371,7 @@ impl Services {
         self.controller.remotes().any(|r| r.name == name) || resource().is_some()
     }
 
-    pub(super) fn node_id(&self, name: &str) -> Result<u32, RequestError> {
+    pub(crate) fn node_id(&self, name: &str) -> Result<u32, RequestError> {
         self.names
             .iter()
             .find(|(_, n)| n.as_str() == name)
@@ -488,7 +496,7 @@ impl Services {
             Ok(request) => request,
             Err(code) => {
                 let reply = Reply::Cib { result: Err(code), output: None };
-                return self.outputs.push_back(super::Output::Reply { number, reply });
+                return self.outputs.push_back(crate::Output::Reply { number, reply });
             }
         };
         if !modifies && self.offloads_work && self.replica.is_usable() {
@@ -500,7 +508,7 @@ impl Services {
 }
 
 /// Sets or removes a permanent attribute of a node.
-pub(super) fn node_attribute(id: &str, node: &str, remote: bool, name: &str, value: Option<&str>) -> CibWrite {
+pub(crate) fn node_attribute(id: &str, node: &str, remote: bool, name: &str, value: Option<&str>) -> CibWrite {
     let set = format!("nodes-{id}");
     let pair = format!("{set}-{name}");
     let Some(value) = value else {

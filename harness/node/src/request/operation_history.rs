@@ -1,8 +1,8 @@
 //! Changes that administrators make to the histories of resources: simulated failures and clean-ups ([CT-6.7],
 //! [CT-6.8]).
 
-use super::services::Writer;
-use super::{RequestError, Services};
+use crate::services::Writer;
+use crate::{RequestError, Services};
 use cib_core::cib::screen::is_down;
 use cib_core::xml::Document;
 use policy_core::coordinator::attributes;
@@ -12,7 +12,7 @@ use std::time::Duration;
 
 impl Services {
     /// Records a failure of a resource on a node, even if it never ran there ([CT-6.8]).
-    pub(super) fn fail_resource(&mut self, resource: &str, node: &str) -> Result<(), RequestError> {
+    pub(crate) fn fail_resource(&mut self, resource: &str, node: &str) -> Result<(), RequestError> {
         if !self.caller.is_privileged() {
             return Err(RequestError::CannotFail);
         }
@@ -55,7 +55,7 @@ impl Services {
     }
 
     /// Has a resource probed again on a node, and keeps its fail counts. Returns whether the node was asked.
-    pub(super) fn forget_history(&mut self, resource: &str, node: &str) -> bool {
+    pub(crate) fn forget_history(&mut self, resource: &str, node: &str) -> bool {
         let places = self.executors(Some(node)).unwrap_or_default();
         self.order_deletions(resource, &places);
         !places.is_empty()
@@ -68,7 +68,7 @@ impl Services {
         cib.id(state).filter(|_| is_down(cib, state) && !controller::is_present(cib, state)).map(str::to_owned)
     }
 
-    pub(super) fn clean_up(
+    pub(crate) fn clean_up(
         &mut self,
         now: Duration,
         resource: Option<String>,
@@ -106,7 +106,7 @@ impl Services {
 }
 
 /// The agent of a resource, from its configuration or else its history.
-pub(super) fn agent_in(doc: &Document, resource: &str) -> Option<Primitive> {
+pub(crate) fn agent_in(doc: &Document, resource: &str) -> Option<Primitive> {
     let find = |elements: &[&str], id: &str| {
         doc.descendants(doc.root()).find(|&n| doc.id(n) == Some(id) && elements.contains(&doc.name(n)))
     };

@@ -1,6 +1,6 @@
 //! What each user may ask of a node ([CT-6.7], [CT-6.8], [CB-13]).
 
-use super::{RequestError, Services};
+use crate::{RequestError, Services};
 use cib_core::acl::is_privileged;
 use cib_core::cib::{CallOptions, Code, Holder, Request as CibRequest};
 use cib_core::xml::XmlNode;
@@ -27,7 +27,7 @@ impl Asker {
 
 impl Services {
     /// Puts the caller's rights on a request. Only privileged users may ask in the name of others.
-    pub(super) fn with_rights(&self, mut request: CibRequest) -> CibRequest {
+    pub(crate) fn with_rights(&self, mut request: CibRequest) -> CibRequest {
         if !self.caller.is_privileged() {
             request.user.clone_from(&self.caller.user);
             request.groups.clone_from(&self.caller.groups);
@@ -39,7 +39,7 @@ impl Services {
     }
 
     /// Checks the caller's right to make a change, by trying it on a copy of the CIB.
-    pub(super) fn permit(&self, request: &CibRequest) -> Result<(), RequestError> {
+    pub(crate) fn permit(&self, request: &CibRequest) -> Result<(), RequestError> {
         if self.caller.is_privileged() {
             return Ok(());
         }
@@ -51,7 +51,7 @@ impl Services {
     }
 
     /// The same for writes that the cluster's own components make on behalf of the caller.
-    pub(super) fn permit_writes(&self, writes: &[CibWrite]) -> Result<(), RequestError> {
+    pub(crate) fn permit_writes(&self, writes: &[CibWrite]) -> Result<(), RequestError> {
         if self.caller.is_privileged() {
             return Ok(());
         }
@@ -59,7 +59,7 @@ impl Services {
     }
 
     /// The same for attributes, which the attribute manager writes.
-    pub(super) fn permit_attributes(&self, request: &attributes::Request) -> Result<(), RequestError> {
+    pub(crate) fn permit_attributes(&self, request: &attributes::Request) -> Result<(), RequestError> {
         if self.caller.is_privileged() {
             return Ok(());
         }
@@ -68,7 +68,7 @@ impl Services {
 
     /// To have a node fenced, or to confirm that it is down, a user must have the right to change the node's state in
     /// the CIB. Pacemaker's fencer lets everybody who can reach it do so.
-    pub(super) fn permit_fencing(&self, target: Option<&str>) -> Result<(), RequestError> {
+    pub(crate) fn permit_fencing(&self, target: Option<&str>) -> Result<(), RequestError> {
         let doc = self.cib();
         let known = |&n: &XmlNode| target.is_none_or(|name| doc.attr(n, "uname") == Some(name));
         let status = doc.child(doc.root(), "status");

@@ -4,13 +4,13 @@
 //! Questions and answers go through the ring in small parts, one at a time for each caller, so a report costs the
 //! cluster no more than a few changes do.
 
-use super::wire::Message;
-use super::{Services, upgrade};
+use crate::wire::Message;
+use crate::{Services, upgrade};
 use serde::{Deserialize, Serialize};
 use std::collections::VecDeque;
 use std::time::Duration;
 
-/// The feature of nodes that answer such questions, as in [`NodeConfig::features`](super::NodeConfig::features).
+/// The feature of nodes that answer such questions, as in [`NodeConfig::features`](crate::NodeConfig::features).
 pub const RECORDS: &str = "records";
 
 /// The largest size of one part, in bytes.
@@ -76,14 +76,14 @@ impl RecordPart {
 mod bytes {
     use serde::{Deserialize, Deserializer, Serializer, de};
 
-    pub(super) fn serialize<S: Serializer>(bytes: &[u8], to: S) -> Result<S::Ok, S::Error> {
+    pub(crate) fn serialize<S: Serializer>(bytes: &[u8], to: S) -> Result<S::Ok, S::Error> {
         if !to.is_human_readable() {
             return to.serialize_bytes(bytes);
         }
         to.serialize_str(&bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>())
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<u8>, D::Error> {
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<u8>, D::Error> {
         if !from.is_human_readable() {
             return <&[u8]>::deserialize(from).map(<[u8]>::to_vec);
         }
@@ -99,19 +99,19 @@ mod bytes {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Inquiry {
     /// Id of the node that is asked.
-    pub(super) to: u32,
+    pub(crate) to: u32,
     /// The caller's incarnation and request number.
-    pub(super) number: (u32, u64),
-    pub(super) question: RecordQuestion,
+    pub(crate) number: (u32, u64),
+    pub(crate) question: RecordQuestion,
 }
 
 /// The answer to an [`Inquiry`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
     /// Id of the node that has asked.
-    pub(super) to: u32,
-    pub(super) number: (u32, u64),
-    pub(super) found: Result<RecordPart, String>,
+    pub(crate) to: u32,
+    pub(crate) number: (u32, u64),
+    pub(crate) found: Result<RecordPart, String>,
 }
 
 /// A read request from another node, for the driver to answer.
@@ -126,9 +126,9 @@ pub struct Wanted {
 
 /// Pending requests and responses.
 #[derive(Debug, Default)]
-pub(super) struct Records {
-    pub(super) wanted: VecDeque<Wanted>,
-    pub(super) found: VecDeque<(u64, Result<RecordPart, String>)>,
+pub(crate) struct Records {
+    pub(crate) wanted: VecDeque<Wanted>,
+    pub(crate) found: VecDeque<(u64, Result<RecordPart, String>)>,
 }
 
 impl Services {
@@ -185,7 +185,7 @@ impl Services {
         self.pump(now);
     }
 
-    pub(super) fn receive_record_request(&mut self, from: u32, inquiry: Inquiry) {
+    pub(crate) fn receive_record_request(&mut self, from: u32, inquiry: Inquiry) {
         let Inquiry { to, number, question } = inquiry;
         if to != self.config.id {
             return;
@@ -197,7 +197,7 @@ impl Services {
         self.records.wanted.push_back(Wanted { question, from, number });
     }
 
-    pub(super) fn receive_record_response(&mut self, finding: Finding) {
+    pub(crate) fn receive_record_response(&mut self, finding: Finding) {
         // Request numbers start over with each incarnation, so a late response must not match a new request.
         if finding.to == self.config.id && finding.number.0 == self.config.life {
             self.records.found.push_back((finding.number.1, finding.found));

@@ -1,8 +1,8 @@
 //! Passes requests of tools to the CIB without letting them overwrite its status, and restores the status after tools
 //! on nodes that do not prevent this. See [`cib_core::cib::screen`].
 
-use super::services::{OWN_CLIENT, Writer};
-use super::{Event, Services, schedule};
+use crate::services::{OWN_CLIENT, Writer};
+use crate::{Event, Services, schedule};
 use cib_core::cib::screen::Screened;
 use cib_core::cib::{Code, Operation, Request};
 use cib_core::replica::{self, RequestId};
@@ -12,7 +12,7 @@ use std::time::Duration;
 
 impl Services {
     /// Sends a request of a tool or an administrator.
-    pub(super) fn submit_for_client(&mut self, now: Duration, writer: Writer, mut request: Request) {
+    pub(crate) fn submit_for_client(&mut self, now: Duration, writer: Writer, mut request: Request) {
         let id = self.await_reply(writer);
         let is_tentative = self.admit_agent(now, &mut request);
         match self.screen(now, request) {
@@ -26,7 +26,7 @@ impl Services {
     }
 
     /// Sends a request of the node's own components.
-    pub(super) fn submit(&mut self, now: Duration, writer: Writer, request: Request) {
+    pub(crate) fn submit(&mut self, now: Duration, writer: Writer, request: Request) {
         let id = self.await_reply(writer);
         self.replica.handle_request(now, id, request.from(&self.config.name, OWN_CLIENT));
     }
@@ -81,7 +81,7 @@ impl Services {
     }
 
     /// Writes the true status back if it is overwritten, unless this node's last attempt is still on its way.
-    pub(super) fn restore_status(&mut self, now: Duration) {
+    pub(crate) fn restore_status(&mut self, now: Duration) {
         if let Some(request) = self.replica.restoration()
             && !self.writing.values().any(|writer| matches!(writer, Writer::Restoration(_)))
         {

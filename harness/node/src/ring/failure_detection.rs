@@ -1,7 +1,7 @@
 //! Selects the failure detection signals on which the ring acts before its timers expire.
 
-use super::ring::Wish;
-use super::{Services, fence};
+use crate::ring::Wish;
+use crate::{Services, fencing};
 use cib_core::rules::is_true;
 use totem_core::member::Signs;
 
@@ -10,8 +10,8 @@ use totem_core::member::Signs;
 const SUPERVISED: u32 = 2;
 
 impl Services {
-    pub(super) fn is_fencing_enabled(&self) -> bool {
-        fence::option(self.cib(), &["fencing-enabled", "stonith-enabled"]).is_none_or(|text| is_true(Some(text)))
+    pub(crate) fn is_fencing_enabled(&self) -> bool {
+        fencing::option(self.cib(), &["fencing-enabled", "stonith-enabled"]).is_none_or(|text| is_true(Some(text)))
     }
 
     /// Tells the ring which signals to act on, after a change of the group or the configuration.
@@ -20,7 +20,7 @@ impl Services {
     /// counts as soon as it takes the links down, or earlier if answers are long overdue. The exceptions are an
     /// explicit `token` or ping setting, and watchdog fencing, whose waiting time relies on the ring's timers. Without
     /// fencing, only closed ports count: a supervisor keeps them open while resources are active.
-    pub(super) fn update_failure_detection(&mut self) {
+    pub(crate) fn update_failure_detection(&mut self) {
         let fencing = self.is_fencing_enabled();
         let watchdogs = self.relies_on_watchdogs();
         let supervised = self.releases.newest_common(&self.in_group) >= SUPERVISED;

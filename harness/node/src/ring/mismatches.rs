@@ -1,6 +1,6 @@
 //! Publishes what the ring has found, such as configuration mismatches, in node attributes, which all tools show.
 
-use super::Services;
+use crate::Services;
 use policy_core::coordinator::attributes::Request;
 use policy_core::display::report::{CONFIGURATION_DIFFERS, EXCLUDED};
 use std::collections::BTreeMap;
@@ -12,7 +12,7 @@ const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The values that the attributes should have.
 #[derive(Debug)]
-pub(super) struct Mismatches {
+pub(crate) struct Mismatches {
     texts: BTreeMap<String, Option<String>>,
     announced_at: Option<Duration>,
 }
@@ -25,7 +25,7 @@ impl Default for Mismatches {
 
 impl Services {
     /// Handles a run-time key of the ring. Empty text means that the problem is over.
-    pub(super) fn note_ring_key(&mut self, now: Duration, key: &str, text: &str) {
+    pub(crate) fn note_ring_key(&mut self, now: Duration, key: &str, text: &str) {
         let attribute = match key.strip_prefix(EXCLUSIONS) {
             Some(node) => format!("{EXCLUDED}{node}"),
             None if key == DIFFERENCES => CONFIGURATION_DIFFERS.to_owned(),
@@ -37,7 +37,7 @@ impl Services {
     }
 
     /// Updates this node's attributes if they are out of date.
-    pub(super) fn announce_differences(&mut self, now: Duration) {
+    pub(crate) fn announce_differences(&mut self, now: Duration) {
         let recently = self.mismatches.announced_at.is_some_and(|at| now < at + ANNOUNCE_INTERVAL);
         if recently || !self.in_group.contains(&self.config.id) {
             return;

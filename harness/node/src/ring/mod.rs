@@ -1,10 +1,13 @@
 //! The ring member of a node, and the requests of its services to it.
 
-use super::event::Order;
-use super::peers::codec::Group;
-use super::timeline::ATTENTION;
-use super::wire::Stamp;
-use super::{Event, Output};
+mod failure_detection;
+pub(crate) mod mismatches;
+
+use crate::event::Order;
+use crate::peers::codec::Group;
+use crate::timeline::ATTENTION;
+use crate::wire::Stamp;
+use crate::{Event, Output};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::fmt;
@@ -34,17 +37,17 @@ enum Destination {
 }
 
 impl Parcel {
-    pub(super) fn new(stamp: Stamp, payload: Bytes) -> Parcel {
+    pub(crate) fn new(stamp: Stamp, payload: Bytes) -> Parcel {
         Parcel { to: Destination::Own(stamp), payload }
     }
 
     /// A message to one of Pacemaker's groups.
-    pub(super) fn for_peers(group: Group, payload: Bytes) -> Parcel {
+    pub(crate) fn for_peers(group: Group, payload: Bytes) -> Parcel {
         Parcel { to: Destination::Peers(group), payload }
     }
 
     #[cfg(test)]
-    pub(super) fn into_parts(self) -> (GroupName, Bytes) {
+    pub(crate) fn into_parts(self) -> (GroupName, Bytes) {
         let Destination::Peers(group) = self.to else { return (GroupName::new(GROUP).unwrap(), self.payload) };
         (group.name(), self.payload)
     }
@@ -94,9 +97,9 @@ pub enum RingOutput {
 }
 
 /// A member of the ring, with the messages that wait until the ring takes them. A driver can run it in a loop apart
-/// from the [`Services`](super::Services), so that nothing there can delay it.
+/// from the [`Services`](crate::Services), so that nothing there can delay it.
 pub struct RingMember {
-    pub(super) member: Member,
+    pub(crate) member: Member,
     /// Messages that the ring has not taken yet, in order.
     unsent: VecDeque<Parcel>,
     /// Whether to report messages that the ring has taken.
@@ -137,14 +140,14 @@ impl fmt::Debug for RingMember {
 }
 
 impl RingMember {
-    pub(super) fn new(member: Member, sequence: u64, observed: bool) -> Self {
+    pub(crate) fn new(member: Member, sequence: u64, observed: bool) -> Self {
         let (unsent, outputs) = (VecDeque::new(), VecDeque::new());
         RingMember { member, unsent, observed, sequence, outputs, rolled_back: false, watch: None, connection: None }
     }
 
     /// Reserves ring sequence numbers in advance. From now on the driver reports when one is stored, and the member
     /// continues meanwhile.
-    pub(super) fn reserve_sequences(&mut self) {
+    pub(crate) fn reserve_sequences(&mut self) {
         self.member.keep_stock(self.sequence, self.sequence);
     }
 
@@ -193,7 +196,7 @@ impl RingMember {
     }
 
     /// The next output, without sending the messages that wait.
-    pub(super) fn next(&mut self) -> Option<RingOutput> {
+    pub(crate) fn next(&mut self) -> Option<RingOutput> {
         loop {
             if let Some(output) = self.outputs.pop_front() {
                 return Some(output);
@@ -257,7 +260,7 @@ impl RingMember {
     }
 
     /// Handles a ring command, and appends the resulting events to `reports`.
-    pub(super) fn take_command(&mut self, now: Duration, command: Wish, reports: &mut VecDeque<Output>) {
+    pub(crate) fn take_command(&mut self, now: Duration, command: Wish, reports: &mut VecDeque<Output>) {
         match command {
             Wish::Join => {
                 let own = self.member.join(GroupName::new(GROUP).expect("short enough")).expect("a member joins once");
@@ -287,7 +290,7 @@ impl RingMember {
 
     /// Sends messages that wait, in order, as far as the ring takes them. The rest has to be tried again later: no
     /// output says when the ring has capacity again. Returns whether anything was sent.
-    pub(super) fn send(&mut self, reports: &mut VecDeque<Output>) -> bool {
+    pub(crate) fn send(&mut self, reports: &mut VecDeque<Output>) -> bool {
         let waiting = self.unsent.len();
         if waiting == 0 {
             return false;

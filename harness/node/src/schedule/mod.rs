@@ -1,9 +1,11 @@
 //! Runs the scheduler: from the CIB to a graph of actions.
 
-use super::inputs::Series;
-use super::timeline::ATTENTION;
-use super::work::Task;
-use super::{Services, Snapshot};
+pub(crate) mod saved_inputs;
+
+use crate::schedule::saved_inputs::Series;
+use crate::services::work::Task;
+use crate::timeline::ATTENTION;
+use crate::{Services, Snapshot};
 use cib_core::rules::DateTime;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::ScheduleRequest;
@@ -43,11 +45,11 @@ pub struct Plan {
     /// The offset of local time from UTC at which it was made.
     pub utc_offset: i32,
     /// The time of the plan, in seconds since 1970.
-    pub(super) clock: i64,
+    pub(crate) clock: i64,
     /// When it must be recomputed at the latest, in seconds since 1970.
     expires: Option<i64>,
     /// The series in which its input is kept.
-    pub(super) series: Series,
+    pub(crate) series: Series,
     /// What the scheduler finds wrong in the configuration, and which actions are blocked.
     complaints: BTreeSet<String>,
     /// What is changed in the graph before it is executed.
@@ -56,20 +58,20 @@ pub struct Plan {
 
 /// What a node keeps from one plan to the next.
 #[derive(Debug, Default)]
-pub(super) struct Planning {
+pub(crate) struct Planning {
     /// Local time against UTC, in seconds, positive to the east.
-    pub(super) utc_offset: i32,
+    pub(crate) utc_offset: i32,
     /// The errors that the last plan reported.
     complaints: BTreeSet<String>,
-    /// The last plan, if the node is [observed](super::NodeConfig::observed).
+    /// The last plan, if the node is [observed](crate::NodeConfig::observed).
     last: Option<Plan>,
     /// The nodes that were listed when this one started, and have not been in its CIB since.
-    pub(super) unseen: Vec<u32>,
+    pub(crate) unseen: Vec<u32>,
 }
 
 /// Why there is no plan.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum PlanError {
+pub(crate) enum PlanError {
     #[error(transparent)]
     Prepare(#[from] policy_core::PrepareError),
     #[error(transparent)]
@@ -80,7 +82,7 @@ pub(super) enum PlanError {
 
 /// Makes a plan from the stored CIB, the coordinator's request, the nodes that joined without quorum, the unfinished
 /// actions of earlier plans, and the time.
-pub(super) fn plan(
+pub(crate) fn plan(
     stored: Document,
     request: &ScheduleRequest,
     newcomers: &[u32],
@@ -128,7 +130,7 @@ pub(super) fn plan(
 
 impl Services {
     /// Runs the scheduler for the controller.
-    pub(super) fn schedule(&mut self, now: Duration, request: ScheduleRequest) {
+    pub(crate) fn schedule(&mut self, now: Duration, request: ScheduleRequest) {
         let (mut stored, options) = (self.replica.trusted().document().clone(), self.scheduling(now));
         self.add_unseen_nodes(&mut stored);
         self.require_fencing(now, &mut stored);
@@ -152,7 +154,7 @@ impl Services {
     }
 
     /// Adds a node to the input of the scheduler.
-    pub(super) fn add_node(&self, cib: &mut Document, id: u32) {
+    pub(crate) fn add_node(&self, cib: &mut Document, id: u32) {
         if let Some(nodes) = cib.path(cib.root(), &["configuration", "nodes"]) {
             let node = cib.append(nodes, "node");
             cib.set_attr(node, "id", &id.to_string());
@@ -161,7 +163,7 @@ impl Services {
     }
 
     /// Passes the scheduler's result to the controller.
-    pub(super) fn planned(&mut self, now: Duration, request: &ScheduleRequest, plan: Result<Plan, PlanError>) {
+    pub(crate) fn planned(&mut self, now: Duration, request: &ScheduleRequest, plan: Result<Plan, PlanError>) {
         let mut source = None;
         let graph = match plan {
             Ok(mut plan) => {
@@ -169,7 +171,7 @@ impl Services {
                 // Each complaint is logged when it first appears, not again while it lasts.
                 for text in plan.complaints.difference(&self.planning.complaints) {
                     let text = format!("{ATTENTION}{text}");
-                    self.outputs.push_back(super::Output::Event(super::Event::Warning(text)));
+                    self.outputs.push_back(crate::Output::Event(crate::Event::Warning(text)));
                 }
                 self.planning.complaints = std::mem::take(&mut plan.complaints);
                 let (expires, safeguards) = (plan.expires, std::mem::take(&mut plan.safeguards));
@@ -190,7 +192,7 @@ impl Services {
                     "{ATTENTION}the configuration is invalid, so the cluster takes no action until it is changed: \
                      {reason}"
                 );
-                self.emit(super::Event::Warning(text));
+                self.emit(crate::Event::Warning(text));
                 let mut nothing = CompactGraph::default();
                 nothing.header.transition_id = request.transition;
                 nothing
@@ -199,18 +201,18 @@ impl Services {
         let source = source.unwrap_or_else(|| format!("pe-input-{}", request.transition));
         self.controller.handle_compact_graph(now, request.reference, graph, &source);
         if let Some(repetition) = self.controller.poll_repetition() {
-            self.emit(super::Event::Warning(format!("{ATTENTION}{repetition}")));
+            self.emit(crate::Event::Warning(format!("{ATTENTION}{repetition}")));
         }
     }
 
     /// The scheduler's options, with the current time.
-    pub(super) fn scheduling(&self, now: Duration) -> Options {
+    pub(crate) fn scheduling(&self, now: Duration) -> Options {
         let clock = i64::try_from((self.config.epoch + now).as_secs()).unwrap_or(i64::MAX);
         let utc_offset = self.planning.utc_offset;
         Options { now: Some(DateTime::from_epoch(clock, utc_offset)), utc_offset, clock, ..Options::default() }
     }
 
-    pub(super) fn take_calendar(&mut self, now: Duration, calendar: Duration, utc_offset: i32) {
+    pub(crate) fn take_calendar(&mut self, now: Duration, calendar: Duration, utc_offset: i32) {
         self.config.epoch = calendar.saturating_sub(now);
         self.planning.utc_offset = utc_offset;
         self.executor.set_calendar(now, calendar.as_secs());
@@ -218,7 +220,7 @@ impl Services {
         self.controller.set_calendar(now, calendar, utc_offset);
     }
 
-    /// The last plan of this node as coordinator, if it is [observed](super::NodeConfig::observed).
+    /// The last plan of this node as coordinator, if it is [observed](crate::NodeConfig::observed).
     pub fn plan(&self) -> Option<&Plan> {
         self.planning.last.as_ref()
     }

@@ -3,8 +3,8 @@
 //! Each document that the scheduler was given goes into one of three series of files, so that a thousand harmless ones
 //! do not push out the one that led to a fencing. `crm_simulate -x FILE` computes the same plan from it again.
 
-use super::Services;
-use super::schedule::Plan;
+use crate::Services;
+use crate::schedule::Plan;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::ControllerOptions;
 use std::collections::BTreeMap;
@@ -95,7 +95,7 @@ impl InputPlace {
 
 /// Where inputs are kept.
 #[derive(Debug)]
-pub(super) struct Inputs {
+pub(crate) struct Inputs {
     /// The directory before and the ending after a file's name, for the log.
     around: (String, String),
     next: BTreeMap<Series, u32>,
@@ -131,7 +131,7 @@ impl Services {
     }
 
     /// Keeps the input of a plan. Returns the file name for the log.
-    pub(super) fn save_input(&mut self, plan: &Plan) -> Option<String> {
+    pub(crate) fn save_input(&mut self, plan: &Plan) -> Option<String> {
         // The folder is Pacemaker's, which may be started again.
         if self.awaits_pacemaker() {
             return None;

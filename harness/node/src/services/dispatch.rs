@@ -1,10 +1,11 @@
 //! Passes the controller's requests to the executor, to executors of remote hosts and to the fencer, and their results
 //! back.
 
-use super::remote::ToRemote;
-use super::timeline::ATTENTION;
-use super::wire::Envelope;
-use super::{Event, Output, Reply, Services, ownership, request, translate};
+use crate::remote::ToRemote;
+use crate::services::translate;
+use crate::timeline::ATTENTION;
+use crate::wire::Envelope;
+use crate::{Event, Output, Reply, Services, ownership, request};
 use agents::standard::Standard;
 use agents::{executor, fencer};
 use harness_ownership::Outcome;
@@ -12,7 +13,7 @@ use policy_core::coordinator::controller;
 use std::time::Duration;
 
 impl Services {
-    pub(super) fn execute(&mut self, now: Duration, operation: &controller::Operation) {
+    pub(crate) fn execute(&mut self, now: Duration, operation: &controller::Operation) {
         if let Some(remote) = &operation.remote {
             self.join_times.mark_remote_used(now, remote, self.config.id);
             return self.send_to_remote(remote, &ToRemote::Execute(Box::new(operation.clone())));
@@ -23,7 +24,7 @@ impl Services {
         }
     }
 
-    pub(super) fn on_executor(&mut self, now: Duration, output: executor::Output) {
+    pub(crate) fn on_executor(&mut self, now: Duration, output: executor::Output) {
         match output {
             executor::Output::Spawn(call) => {
                 // Record the resource before its agent runs, so that a crash in between errs towards "active".
@@ -53,7 +54,7 @@ impl Services {
         }
     }
 
-    pub(super) fn on_fencer(&mut self, now: Duration, output: fencer::Output) {
+    pub(crate) fn on_fencer(&mut self, now: Duration, output: fencer::Output) {
         match output {
             fencer::Output::Run(call) => self.outputs.push_back(Output::Run(call)),
             fencer::Output::Kill { run, scope } => self.outputs.push_back(Output::Kill { run, scope }),

@@ -1,6 +1,6 @@
 //! Agent runs that fetch meta-data. They are not resource operations.
 
-use super::translate;
+use crate::services::translate;
 use agents::executor::OUTPUT_LIMIT;
 use agents::standard::{AgentName, Call, Exit, Metadata, RunId, Standard};
 use policy_core::coordinator::controller::{AgentKey, AgentMeta};
@@ -12,11 +12,11 @@ use std::time::Duration;
 const FIRST: u64 = 1 << 62;
 
 /// How long an agent may take to describe itself.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(30);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// All such runs on one machine.
 #[derive(Debug, Default)]
-pub(super) struct MetadataRuns {
+pub(crate) struct MetadataRuns {
     count: u64,
     /// The agents that run, and when each must have ended.
     going: BTreeMap<RunId, (AgentKey, Duration)>,
@@ -24,12 +24,12 @@ pub(super) struct MetadataRuns {
 
 impl MetadataRuns {
     /// Whether a run asks for meta-data.
-    pub(super) fn owns(run: RunId) -> bool {
+    pub(crate) fn owns(run: RunId) -> bool {
         (FIRST + 1..=1 << 63).contains(&run.0)
     }
 
     /// Starts a run that asks an agent for its meta-data.
-    pub(super) fn describe(&mut self, now: Duration, agent: &AgentKey) -> Call {
+    pub(crate) fn describe(&mut self, now: Duration, agent: &AgentKey) -> Call {
         let (class, provider, kind) = agent;
         let name = AgentName::new(class, Some(provider.as_str()).filter(|p| !p.is_empty()), kind);
         let action = if name.standard == Standard::Stonith { "metadata" } else { "meta-data" };
@@ -48,7 +48,7 @@ impl MetadataRuns {
     }
 
     /// A run has ended: gives the agent and its meta-data, if that could be read.
-    pub(super) fn finish(&mut self, run: RunId, exit: &Exit) -> Option<(AgentKey, Option<AgentMeta>)> {
+    pub(crate) fn finish(&mut self, run: RunId, exit: &Exit) -> Option<(AgentKey, Option<AgentMeta>)> {
         let (agent, _) = self.going.remove(&run)?;
         let text = match exit {
             Exit::Exited { code: 0, stdout, .. } => stdout.as_str(),
@@ -60,12 +60,12 @@ impl MetadataRuns {
         Some((agent, metadata.as_ref().map(translate::agent_meta)))
     }
 
-    pub(super) fn poll_timeout(&self) -> Option<Duration> {
+    pub(crate) fn poll_timeout(&self) -> Option<Duration> {
         self.going.values().map(|(_, until)| *until).min()
     }
 
     /// Runs that have taken too long and are to be killed. Their agents count as having no meta-data.
-    pub(super) fn late(&mut self, now: Duration) -> Vec<(RunId, AgentKey)> {
+    pub(crate) fn late(&mut self, now: Duration) -> Vec<(RunId, AgentKey)> {
         let late =
             |(run, (agent, until)): (&RunId, &(AgentKey, Duration))| (*until <= now).then(|| (*run, agent.clone()));
         let late: Vec<(RunId, AgentKey)> = self.going.iter().filter_map(late).collect();

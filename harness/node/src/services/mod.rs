@@ -1,20 +1,26 @@
 //! The components of a node above its ring, and their state.
 
-use super::durable::Durable;
-use super::fence_results::JoinTimes;
-use super::inputs::{Inputs, SavedInput};
-use super::metadata_runs::MetadataRuns;
-use super::mismatches::Mismatches;
-use super::ownership::Ownership;
-use super::peers::{Neighbours, Peers};
-use super::records::Records;
-use super::schedule::Planning;
-use super::supervisor::{Notices, Tracking};
-use super::timeline::ATTENTION;
-use super::{
-    Asker, CibNews, Event, FencingReply, NodeConfig, Output, Status, Wish, Work, connections, fence, stored, upgrade,
-    watchdog,
-};
+mod dispatch;
+pub(crate) mod metadata_runs;
+pub(crate) mod outputs;
+pub(crate) mod routing;
+pub(crate) mod translate;
+pub(crate) mod work;
+
+use crate::fencing::results::JoinTimes;
+use crate::fencing::watchdog;
+use crate::ownership::Ownership;
+use crate::peers::{Neighbours, Peers};
+use crate::remote::connections;
+use crate::request::records::Records;
+use crate::ring::mismatches::Mismatches;
+use crate::schedule::Planning;
+use crate::schedule::saved_inputs::{Inputs, SavedInput};
+use crate::services::metadata_runs::MetadataRuns;
+use crate::storage::durable::Durable;
+use crate::supervisor::{Notices, Tracking};
+use crate::timeline::ATTENTION;
+use crate::{Asker, CibNews, Event, FencingReply, NodeConfig, Output, Status, Wish, Work, fencing, storage, upgrade};
 use agents::executor::{self, Executor, KillScope};
 use agents::fencer::{self, Fencer};
 use agents::standard::{Exit, RunId};
@@ -30,11 +36,11 @@ use std::time::Duration;
 use totem_core::wire::RingId;
 
 /// The name under which the node's own components write to the CIB.
-pub(super) const OWN_CLIENT: &str = "crmd";
+pub(crate) const OWN_CLIENT: &str = "crmd";
 
 /// Who asked for a CIB write.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Writer {
+pub(crate) enum Writer {
     Controller(u64),
     Attributes(u64),
     /// One of the node's own components, which does not wait for the answer.
@@ -52,94 +58,94 @@ pub(super) enum Writer {
 
 /// Everything of a node above its ring: its copy of the CIB, controller, attribute manager, executor and fencer.
 ///
-/// A [`Node`](super::Node) drives these and a [`RingMember`](super::RingMember) as one. A driver that runs them apart
+/// A [`Node`](crate::Node) drives these and a [`RingMember`](crate::RingMember) as one. A driver that runs them apart
 /// passes the member's outputs to [`handle_ring`](Services::handle_ring), and the services' [ring
 /// commands](crate::ServicesOutput::Ring) to the member.
 pub struct Services {
-    pub(super) config: NodeConfig,
-    pub(super) replica: Replica,
+    pub(crate) config: NodeConfig,
+    pub(crate) replica: Replica,
     /// Set in a simulation.
-    pub(super) readings: Option<super::Readings>,
-    pub(super) controller: Controller,
-    pub(super) attributes: Attributes,
-    pub(super) executor: Executor,
-    pub(super) fencer: Fencer,
-    pub(super) devices: fence::Devices,
-    pub(super) names: BTreeMap<u32, String>,
-    pub(super) ring: Option<RingId>,
-    pub(super) ring_text: String,
-    pub(super) shown: Option<RingId>,
+    pub(crate) readings: Option<crate::Readings>,
+    pub(crate) controller: Controller,
+    pub(crate) attributes: Attributes,
+    pub(crate) executor: Executor,
+    pub(crate) fencer: Fencer,
+    pub(crate) devices: fencing::Devices,
+    pub(crate) names: BTreeMap<u32, String>,
+    pub(crate) ring: Option<RingId>,
+    pub(crate) ring_text: String,
+    pub(crate) shown: Option<RingId>,
     /// The ring in which the copies of the CIB were last compared.
-    pub(super) compared: Option<RingId>,
-    pub(super) members: Vec<u32>,
-    pub(super) quorate: bool,
+    pub(crate) compared: Option<RingId>,
+    pub(crate) members: Vec<u32>,
+    pub(crate) quorate: bool,
     /// The ring that is being installed: set from the transitional configuration until quorum is decided.
-    pub(super) pending_ring: Option<RingId>,
-    pub(super) in_group: Vec<u32>,
+    pub(crate) pending_ring: Option<RingId>,
+    pub(crate) in_group: Vec<u32>,
     /// The failure detection signals that the ring uses.
-    pub(super) signs: totem_core::member::Signs,
+    pub(crate) signs: totem_core::member::Signs,
     /// Nodes that have left the ring since the services last synchronised, but not the group.
-    pub(super) departed: BTreeSet<u32>,
-    pub(super) next_request: u64,
-    pub(super) writing: BTreeMap<u64, Writer>,
-    pub(super) syncing: Option<u64>,
-    pub(super) sent: u32,
+    pub(crate) departed: BTreeSet<u32>,
+    pub(crate) next_request: u64,
+    pub(crate) writing: BTreeMap<u64, Writer>,
+    pub(crate) syncing: Option<u64>,
+    pub(crate) sent: u32,
     /// Batched operation requests, by target node.
-    pub(super) orders: BTreeMap<u32, Vec<controller::Message>>,
+    pub(crate) orders: BTreeMap<u32, Vec<controller::Message>>,
     /// Number of changes of the CIB so far.
-    pub(super) cib_changes: u64,
+    pub(crate) cib_changes: u64,
     /// The last of them, if it came from a request and the node is [observed](NodeConfig::observed).
-    pub(super) last_patch: Option<Patch>,
-    pub(super) runs: MetadataRuns,
+    pub(crate) last_patch: Option<Patch>,
+    pub(crate) runs: MetadataRuns,
     /// Remote nodes whose connection this node takes over from another one.
-    pub(super) taking_over: BTreeSet<String>,
+    pub(crate) taking_over: BTreeSet<String>,
     /// Remote hosts that are connected.
-    pub(super) remote_hosts: connections::RemoteHosts,
+    pub(crate) remote_hosts: connections::RemoteHosts,
     /// Whether the driver can connect to `pacemaker-remoted`.
-    pub(super) pacemaker_remote: bool,
+    pub(crate) pacemaker_remote: bool,
     /// Agents that were asked for their meta-data over a connection.
-    pub(super) described_by: Vec<(String, AgentKey)>,
-    pub(super) ending: Option<u8>,
+    pub(crate) described_by: Vec<(String, AgentKey)>,
+    pub(crate) ending: Option<u8>,
     /// When a node that has withdrawn its votes ends.
-    pub(super) ends_at: Option<Duration>,
+    pub(crate) ends_at: Option<Duration>,
     /// The earliest deadline, as of the last iteration.
-    pub(super) wake: Option<Duration>,
+    pub(crate) wake: Option<Duration>,
     /// The number of iterations.
-    pub(super) iterations: u64,
+    pub(crate) iterations: u64,
     /// The user whose request is being executed.
-    pub(super) caller: Asker,
-    pub(super) planning: Planning,
+    pub(crate) caller: Asker,
+    pub(crate) planning: Planning,
     /// The inputs of plans that wait for the driver, if they are kept.
-    pub(super) inputs: Option<Inputs>,
-    pub(super) saved: VecDeque<SavedInput>,
+    pub(crate) inputs: Option<Inputs>,
+    pub(crate) saved: VecDeque<SavedInput>,
     /// Events derived from CIB changes, if the driver has enabled them.
-    pub(super) changes: Option<VecDeque<CibNews>>,
-    pub(super) alert_sentences: crate::journal::AlertSentences,
-    pub(super) join_times: JoinTimes,
-    pub(super) watchdogs: watchdog::State,
+    pub(crate) changes: Option<VecDeque<CibNews>>,
+    pub(crate) alert_sentences: crate::journal::AlertSentences,
+    pub(crate) join_times: JoinTimes,
+    pub(crate) watchdogs: watchdog::State,
     /// What may be active on this machine.
-    pub(super) tracking: Tracking,
-    pub(super) ownership: Ownership,
+    pub(crate) tracking: Tracking,
+    pub(crate) ownership: Ownership,
     /// What supervisors say may be active on theirs.
-    pub(super) notices: Notices,
+    pub(crate) notices: Notices,
     /// The releases of the members, and the message formats they understand.
-    pub(super) releases: upgrade::Members,
+    pub(crate) releases: upgrade::Members,
     /// Set while it is in Pacemaker's groups.
-    pub(super) peers: Option<Box<Peers>>,
-    pub(super) neighbours: Neighbours,
+    pub(crate) peers: Option<Box<Peers>>,
+    pub(crate) neighbours: Neighbours,
     /// Results of fencing operations that administrators ordered.
-    pub(super) fenced: VecDeque<(u64, FencingReply)>,
+    pub(crate) fenced: VecDeque<(u64, FencingReply)>,
     /// Remote reads of records.
-    pub(super) records: Records,
-    pub(super) outputs: VecDeque<Output>,
-    pub(super) ring_commands: VecDeque<Wish>,
-    /// Whether they are [held](super::Node::held) back.
-    pub(super) held: bool,
-    pub(super) durable: Durable,
-    pub(super) mismatches: Mismatches,
+    pub(crate) records: Records,
+    pub(crate) outputs: VecDeque<Output>,
+    pub(crate) ring_commands: VecDeque<Wish>,
+    /// Whether they are [held](crate::Node::held) back.
+    pub(crate) held: bool,
+    pub(crate) durable: Durable,
+    pub(crate) mismatches: Mismatches,
     /// Whether the driver does long computations.
-    pub(super) offloads_work: bool,
-    pub(super) work: VecDeque<Work>,
+    pub(crate) offloads_work: bool,
+    pub(crate) work: VecDeque<Work>,
 }
 
 /// A summary: the configuration can hold keys and passwords.
@@ -158,7 +164,7 @@ impl fmt::Debug for Services {
 
 impl Services {
     /// Starts the services from the files on disk.
-    pub(super) fn new(config: NodeConfig, files: &[CibFile], releases: upgrade::Members, now: Duration) -> Services {
+    pub(crate) fn new(config: NodeConfig, files: &[CibFile], releases: upgrade::Members, now: Duration) -> Services {
         let names = config.names();
         let replica_config = replica::Config::new(MemberId(config.id), &config.name)
             .with_incarnation(config.life)
@@ -180,7 +186,7 @@ impl Services {
             attributes: Attributes::new(config.id, &config.name, Duration::ZERO, now),
             executor: Executor::new(options),
             fencer: Fencer::new(fencing),
-            devices: fence::Devices::default(),
+            devices: fencing::Devices::default(),
             replica,
             readings: None,
             names,
@@ -247,7 +253,7 @@ impl Services {
         services.planning.unseen = services.config.whole_cluster();
         services.replica.set_voters(services.config.voters());
         for finding in findings {
-            services.emit(stored::event_of(&finding));
+            services.emit(storage::event_of(&finding));
         }
         if services.config.totem.quorum.provider.is_none() {
             let text = "corosync.conf has no 'quorum { provider: corosync_votequorum }': this node never has quorum, \
@@ -261,7 +267,7 @@ impl Services {
         services
     }
 
-    pub(super) fn take_exit(&mut self, now: Duration, run: RunId, exit: Exit) {
+    pub(crate) fn take_exit(&mut self, now: Duration, run: RunId, exit: Exit) {
         // The fencer counts its runs from 2^63 + 1.
         if MetadataRuns::owns(run) {
             if let Some((agent, meta)) = self.runs.finish(run, &exit) {
@@ -276,11 +282,11 @@ impl Services {
     }
 
     /// Whether a timer is due.
-    pub(super) fn is_due(&self, now: Duration) -> bool {
+    pub(crate) fn is_due(&self, now: Duration) -> bool {
         self.wake.is_some_and(|at| at <= now)
     }
 
-    pub(super) fn take_timeout(&mut self, now: Duration) {
+    pub(crate) fn take_timeout(&mut self, now: Duration) {
         let due = |at: Option<Duration>| at.is_some_and(|at| at <= now);
         if due(self.ends_at) {
             (self.ends_at, self.ending) = (None, Some(0));
@@ -312,11 +318,11 @@ impl Services {
         }
     }
 
-    pub(super) fn take_load(&mut self, now: Duration, load: controller::Load) {
+    pub(crate) fn take_load(&mut self, now: Duration, load: controller::Load) {
         self.controller.handle_load(now, load);
     }
 
-    pub(super) fn take_shutdown(&mut self, now: Duration) {
+    pub(crate) fn take_shutdown(&mut self, now: Duration) {
         if (self.held || self.replica.conflict().is_some()) && !self.executor.may_hold_something() {
             // No coordinator can give its permission, and there is nothing to stop.
             self.ending.get_or_insert(0);
@@ -345,16 +351,16 @@ impl Services {
         self.next_ring_command()
     }
 
-    pub(super) fn next_ring_command(&mut self) -> Option<Wish> {
+    pub(crate) fn next_ring_command(&mut self) -> Option<Wish> {
         if self.held { None } else { self.ring_commands.pop_front() }
     }
 
-    /// Whether it was started [held](super::Node::held), and has not been released.
+    /// Whether it was started [held](crate::Node::held), and has not been released.
     pub fn is_held(&self) -> bool {
         self.held
     }
 
-    /// Lets a node that was [held](super::Node::held) join.
+    /// Lets a node that was [held](crate::Node::held) join.
     pub fn release(&mut self, now: Duration) {
         self.held = false;
         self.pump(now);
@@ -366,7 +372,7 @@ impl Services {
     }
 
     /// When the first of the components has a timer due.
-    pub(super) fn next_timeout(&self) -> Option<Duration> {
+    pub(crate) fn next_timeout(&self) -> Option<Duration> {
         [
             self.replica.poll_timeout(),
             self.controller.poll_timeout(),
@@ -480,7 +486,7 @@ impl Services {
         self.fencer.status()
     }
 
-    pub(super) fn emit(&mut self, event: Event) {
+    pub(crate) fn emit(&mut self, event: Event) {
         self.outputs.push_back(Output::Event(event));
     }
 }

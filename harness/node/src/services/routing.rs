@@ -1,13 +1,14 @@
 //! Routes outputs between the components of a node until all are drained.
 
-use super::event::Order;
-use super::peers::codec::Group;
-use super::remote::ToRemote;
-use super::ring::Parcel;
-use super::services::Writer;
-use super::timeline::ATTENTION;
-use super::wire::{Envelope, Message, Stamp, Unread};
-use super::{Asker, Event, Output, RemoteEvent, Reply, Request, RequestError, Services, Wish, stored, translate};
+use crate::event::Order;
+use crate::peers::codec::Group;
+use crate::remote::ToRemote;
+use crate::ring::Parcel;
+use crate::services::Writer;
+use crate::services::translate;
+use crate::timeline::ATTENTION;
+use crate::wire::{Envelope, Message, Stamp, Unread};
+use crate::{Asker, Event, Output, RemoteEvent, Reply, Request, RequestError, Services, Wish, storage};
 use agents::fencer;
 use agents::standard::{Exit, RunId};
 use bytes::Bytes;
@@ -25,7 +26,7 @@ use totem_core::ring::{ConfigurationChange, ConfigurationKind};
 use totem_core::wire::RingId;
 
 /// How long a node stays in the ring after withdrawing its votes, so that the others learn of it [QG-2.10].
-pub(super) const LEAVE_DELAY: Duration = Duration::from_millis(500);
+pub(crate) const LEAVE_DELAY: Duration = Duration::from_millis(500);
 /// How long it waits at most for the delivery of its resignation from the in-sync replicas.
 const RESIGNATION_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -77,7 +78,7 @@ impl Services {
         self.pump(now);
     }
 
-    /// Sets the clock, as [`Node::handle_calendar`](super::Node::handle_calendar).
+    /// Sets the clock, as [`Node::handle_calendar`](crate::Node::handle_calendar).
     pub fn handle_calendar(&mut self, now: Duration, calendar: Duration, utc_offset: i32) {
         self.take_calendar(now, calendar, utc_offset);
         self.pump(now);
@@ -111,13 +112,13 @@ impl Services {
     }
 
     /// Passes outputs between the components until there are none left.
-    pub(super) fn pump(&mut self, now: Duration) {
+    pub(crate) fn pump(&mut self, now: Duration) {
         while self.pass(now) {}
         self.end_iteration();
     }
 
     /// Drains each component once. Returns whether there were any outputs.
-    pub(super) fn pass(&mut self, now: Duration) -> bool {
+    pub(crate) fn pass(&mut self, now: Duration) -> bool {
         self.durable.now = now;
         let mut busy = false;
         while let Some(output) = self.replica.poll_output() {
@@ -135,7 +136,7 @@ impl Services {
             self.on_attributes(now, output);
         }
         while let Some(timeout) = self.executor.poll_tolerated_timeout() {
-            self.emit(super::tolerated::event(&timeout, &self.config.name));
+            self.emit(crate::tolerated::event(&timeout, &self.config.name));
         }
         while let Some(output) = self.executor.poll_output() {
             busy = true;
@@ -154,7 +155,7 @@ impl Services {
 
     /// Ends an iteration, after all components are drained. If one has requested an exit, the node leaves the ring
     /// first.
-    pub(super) fn end_iteration(&mut self) {
+    pub(crate) fn end_iteration(&mut self) {
         self.iterations += 1;
         if let Some(code) = self.ending.take() {
             self.report_exit(code);
@@ -167,13 +168,13 @@ impl Services {
         self.wake = self.next_timeout();
     }
 
-    pub(super) fn name_of(&self, id: NodeId) -> String {
+    pub(crate) fn name_of(&self, id: NodeId) -> String {
         self.names.get(&id).cloned().unwrap_or_else(|| format!("node{id}"))
     }
 
     /// Sends to the group. Changes of the CIB are delivered only when every member has them, so that no member
     /// acknowledges one that could be lost with it.
-    pub(super) fn broadcast(&mut self, envelope: Envelope) {
+    pub(crate) fn broadcast(&mut self, envelope: Envelope) {
         if self.is_beside_pacemaker() {
             return self.send_to_peers(self.durable.now, &envelope);
         }
@@ -181,7 +182,7 @@ impl Services {
     }
 
     /// Like [`Services::broadcast`], for every kind of message.
-    pub(super) fn send_message(&mut self, message: &Message) {
+    pub(crate) fn send_message(&mut self, message: &Message) {
         self.send_orders();
         // Safe delivery for whatever cannot be undone: no member may act on a CIB change, a claim or an upgrade
         // confirmation that the others have not received.
@@ -194,16 +195,16 @@ impl Services {
         self.ring_commands.push_back(Wish::Send(Parcel::new(stamp, Bytes::from(encode(message, stamp, format)))));
     }
 
-    pub(super) fn send_to_controller(&mut self, to: NodeId, message: controller::Message) {
+    pub(crate) fn send_to_controller(&mut self, to: NodeId, message: controller::Message) {
         self.broadcast(Envelope::Controller(Receiver::Node(to), message));
     }
 
     // --- the ring ----------------------------------------------------------------------------------------------------
 
-    pub(super) fn take_ring(&mut self, now: Duration, output: member::Output) {
+    pub(crate) fn take_ring(&mut self, now: Duration, output: member::Output) {
         match output {
             member::Output::PersistRingSequence(sequence) => {
-                self.outputs.extend(stored::ring_steps(sequence).map(Output::Persist));
+                self.outputs.extend(storage::ring_steps(sequence).map(Output::Persist));
             }
             member::Output::Configuration(change) => self.configuration(now, &change),
             member::Output::Synchronized(_) => {
@@ -255,7 +256,7 @@ impl Services {
         }
     }
 
-    pub(super) fn receive(&mut self, now: Duration, from: NodeId, envelope: Envelope) {
+    pub(crate) fn receive(&mut self, now: Duration, from: NodeId, envelope: Envelope) {
         self.join_times.mark_alive(from);
         match envelope {
             Envelope::Controller(to, message) => {
@@ -310,7 +311,7 @@ impl Services {
     }
 
     /// Tells the controller who is in this ring, once.
-    pub(super) fn show_view(&mut self, now: Duration) {
+    pub(crate) fn show_view(&mut self, now: Duration) {
         let Some(ring) = self.ring.filter(|_| self.shown != self.ring) else { return };
         self.shown = Some(ring);
         let members = self.members.iter().map(|&id| (id, self.name_of(id))).collect();
@@ -342,7 +343,7 @@ impl Services {
 
     /// Tells the CIB whether there is quorum. With `no-quorum-policy=ignore`, changes of the configuration do not wait
     /// for it.
-    pub(super) fn quorum_of_cib(&mut self, now: Duration) {
+    pub(crate) fn quorum_of_cib(&mut self, now: Duration) {
         let ignored = self.controller.options().ignores_quorum;
         match self.pending_ring {
             Some(_) => self.replica.handle_parting(now, ignored),
@@ -352,7 +353,7 @@ impl Services {
 
     /// A number for the current membership of the group: the same on all its members, and another one for each other
     /// membership.
-    pub(super) fn view_number(&self) -> u32 {
+    pub(crate) fn view_number(&self) -> u32 {
         let ring = self.ring.map_or([0, 0], |r| [u64::from(r.rep.0), r.seq]);
         let numbers = ring.into_iter().chain(self.in_group.iter().map(|&id| u64::from(id)));
         // FNV-1a over the numbers.
@@ -434,7 +435,7 @@ impl Services {
         self.notify_group_change(now, joined, left);
     }
 
-    pub(super) fn note_join_times(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
+    pub(crate) fn note_join_times(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
         for &node in left {
             if let Some(outcome) = self.join_times.reset_of(now, node) {
                 self.controller.handle_reset(now, &outcome);
@@ -444,13 +445,13 @@ impl Services {
     }
 
     /// Call this when the members or their known releases change.
-    pub(super) fn update_controller_features(&mut self) {
+    pub(crate) fn update_controller_features(&mut self) {
         self.controller.send_probes_ahead(self.sends_bulk());
         self.controller.allow_concurrent_transitions(self.releases.support_concurrent_transitions(&self.in_group));
     }
 
     /// Tells all components of a change of the group.
-    pub(super) fn notify_group_change(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
+    pub(crate) fn notify_group_change(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
         self.note_join_times(now, joined, left);
         self.ownership.note_departures(left.iter().copied());
         self.compare_copies(now);
@@ -462,14 +463,14 @@ impl Services {
         self.controller.handle_group(now, joined, left);
     }
 
-    pub(super) fn update_fencer_peers(&mut self, now: Duration) {
+    pub(crate) fn update_fencer_peers(&mut self, now: Duration) {
         let names: Vec<String> = self.fencers().into_iter().map(|id| self.name_of(id)).collect();
         self.fencer.handle_peers(now, names.iter().map(String::as_str));
     }
 
     // --- the CIB -----------------------------------------------------------------------------------------------------
 
-    pub(super) fn write_cib(&mut self, now: Duration, writer: Writer, writes: &[CibWrite]) {
+    pub(crate) fn write_cib(&mut self, now: Duration, writer: Writer, writes: &[CibWrite]) {
         // Pacemaker 2.1.5 has no transactions, and its own components write one thing after the other, too.
         if writes.len() > 1 && self.is_beside_pacemaker() && !matches!(writer, Writer::Client(_)) {
             let (others, last) = writes.split_at(writes.len() - 1);
@@ -501,7 +502,7 @@ impl Services {
         }
     }
 
-    pub(super) fn take_replica(&mut self, now: Duration, output: replica::Output) {
+    pub(crate) fn take_replica(&mut self, now: Duration, output: replica::Output) {
         match output {
             replica::Output::Broadcast(bytes) => self.broadcast(Envelope::Cib(bytes)),
             replica::Output::Share(request) => self.share(now, request),
@@ -700,7 +701,7 @@ impl Services {
         }
     }
 
-    pub(super) fn on_attributes(&mut self, now: Duration, output: attributes::Output) {
+    pub(crate) fn on_attributes(&mut self, now: Duration, output: attributes::Output) {
         match output {
             attributes::Output::Broadcast(message) => self.broadcast(Envelope::Attributes(message)),
             attributes::Output::Write { call, writes } => self.write_cib(now, Writer::Attributes(call), &writes),

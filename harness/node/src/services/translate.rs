@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// An operation of the controller for the executor. Its token holds the controller's number.
-pub(super) fn operation(operation: &Operation) -> executor::Operation {
+pub(crate) fn operation(operation: &Operation) -> executor::Operation {
     let agent = &operation.agent;
     let name = AgentName::new(
         agent.class.as_deref().unwrap_or("ocf"),
@@ -40,7 +40,7 @@ pub(crate) fn exit_reason(reason: Option<&str>) -> String {
 }
 
 /// A report of the executor for the controller, with the controller's number.
-pub(super) fn report(report: &executor::Report) -> Option<(u32, Report)> {
+pub(crate) fn report(report: &executor::Report) -> Option<(u32, Report)> {
     let call = report.token.parse().ok()?;
     Some((
         call,
@@ -57,7 +57,7 @@ pub(super) fn report(report: &executor::Report) -> Option<(u32, Report)> {
 }
 
 /// The part of an agent's meta-data that the controller uses.
-pub(super) fn agent_meta(metadata: &Metadata) -> AgentMeta {
+pub(crate) fn agent_meta(metadata: &Metadata) -> AgentMeta {
     let parameter = |p: &agents::standard::metadata::Parameter| AgentParameter {
         name: p.name.clone(),
         unique: p.unique,
@@ -69,7 +69,7 @@ pub(super) fn agent_meta(metadata: &Metadata) -> AgentMeta {
 }
 
 /// An operation that the executor refused ([CT-6.1]).
-pub(super) fn refused(error: &executor::RequestError) -> Report {
+pub(crate) fn refused(error: &executor::RequestError) -> Report {
     let exit_reason = match error {
         executor::RequestError::QueueFull { .. } => error.to_string(),
         _ => "Could not register resource with executor".to_owned(),
@@ -78,7 +78,7 @@ pub(super) fn refused(error: &executor::RequestError) -> Report {
 }
 
 /// A request of the controller for the fencer.
-pub(super) fn fencing(request: &FencingRequest, node: &str) -> fencer::Request {
+pub(crate) fn fencing(request: &FencingRequest, node: &str) -> fencer::Request {
     fencer::Request {
         delay_s: Some(request.delay.as_secs()),
         allow_self: request.allow_self,
@@ -93,7 +93,7 @@ fn client(node: &str) -> String {
 }
 
 /// The result of a fencing operation for the controller of `node`.
-pub(super) fn outcome(record: &fencer::Record, node: &str) -> FencingOutcome {
+pub(crate) fn outcome(record: &fencer::Record, node: &str) -> FencingOutcome {
     FencingOutcome {
         target: record.target.clone(),
         action: record.action.clone(),
@@ -108,12 +108,12 @@ pub(super) fn outcome(record: &fencer::Record, node: &str) -> FencingOutcome {
 }
 
 /// Calendar time in a time zone `utc_offset_s` seconds east of UTC.
-pub(super) fn moment(since_epoch: Duration, utc_offset_s: i32) -> Moment {
+pub(crate) fn moment(since_epoch: Duration, utc_offset_s: i32) -> Moment {
     Moment { epoch_s: since_epoch.as_secs(), micros: since_epoch.subsec_micros(), utc_offset_s }
 }
 
 /// A recipient of alerts, for the executor.
-pub(super) fn alert_target(to: &controller::AlertTarget) -> AlertTarget {
+pub(crate) fn alert_target(to: &controller::AlertTarget) -> AlertTarget {
     let mut target = AlertTarget::new(&to.id, &to.path);
     target.recipient.clone_from(&to.recipient);
     target.timeout_ms = u64::try_from(to.timeout.as_millis()).unwrap_or(u64::MAX);
@@ -125,7 +125,7 @@ pub(super) fn alert_target(to: &controller::AlertTarget) -> AlertTarget {
 }
 
 /// An event, for alert agents.
-pub(super) fn alert_event(alert: &Alert) -> AlertEvent {
+pub(crate) fn alert_event(alert: &Alert) -> AlertEvent {
     let status = |code| ExecutionStatus::from_code(code).unwrap_or(ExecutionStatus::Done);
     let exit = |rc: i32| ExitStatus(u8::try_from(rc).unwrap_or(u8::MAX));
     match alert.clone() {

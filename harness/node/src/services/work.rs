@@ -1,8 +1,8 @@
 //! Long computations on a snapshot. A driver can run them in another thread while everything else continues.
 
-use super::schedule::{Plan, PlanError, plan};
-use super::services::Services;
-use super::{Output, Reply};
+use crate::schedule::{Plan, PlanError, plan};
+use crate::services::Services;
+use crate::{Output, Reply};
 use cib_core::cib::{Cib, Code, Request};
 use cib_core::xml::Document;
 use policy_core::Options;
@@ -17,7 +17,7 @@ pub struct Work(Task);
 
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "few at a time, and their documents are far larger")]
-pub(super) enum Task {
+pub(crate) enum Task {
     /// Run the scheduler.
     Schedule {
         request: Box<ScheduleRequest>,
@@ -100,10 +100,10 @@ impl Work {
 /// The state of a node at one moment, to ask what the scheduler would order then.
 #[derive(Debug)]
 pub struct Snapshot {
-    pub(super) stored: Arc<Cib>,
-    pub(super) request: ScheduleRequest,
-    pub(super) newcomers: Vec<u32>,
-    pub(super) options: Options,
+    pub(crate) stored: Arc<Cib>,
+    pub(crate) request: ScheduleRequest,
+    pub(crate) newcomers: Vec<u32>,
+    pub(crate) options: Options,
 }
 
 impl Services {
@@ -124,7 +124,7 @@ impl Services {
         self.pump(now);
     }
 
-    pub(super) fn offload(&mut self, now: Duration, task: Task) {
+    pub(crate) fn offload(&mut self, now: Duration, task: Task) {
         let work = Work(task);
         if self.offloads_work {
             self.work.push_back(work);

@@ -1,17 +1,17 @@
 //! Keeps a node whose state directory comes from another cluster out of this one ([CB-14.9]).
 
-use super::timeline::ATTENTION;
-use super::upgrade::STAY_DOWN;
-use super::{Event, NodeError, Services};
+use crate::timeline::ATTENTION;
+use crate::upgrade::STAY_DOWN;
+use crate::{Event, NodeError, Services};
 use cib_core::replica::{ClusterId, Conflict, Label, MemberId};
 
 /// What to do on a node that has another cluster's state directory.
-pub(super) const REMEDY: &str =
+pub(crate) const REMEDY: &str =
     "move the state directory away and start the node again: it then takes the configuration from the other members";
 
 impl Services {
     /// Refuses a CIB that was stored under another cluster name, unless its option `cluster-name` has the current one.
-    pub(super) fn check_cluster_name(&self) -> Result<(), NodeError> {
+    pub(crate) fn check_cluster_name(&self) -> Result<(), NodeError> {
         let (doc, configured) = (self.cib(), &self.config.cluster_name);
         let other = self.replica.stored_label().filter(|label| label.name != Label::named(configured).name);
         let Some(other) = other else { return Ok(()) };
@@ -23,7 +23,7 @@ impl Services {
     }
 
     /// Reports that the members have CIBs of different clusters, and ends this node if it is refused.
-    pub(super) fn take_conflict(&mut self, conflict: &Conflict) {
+    pub(crate) fn take_conflict(&mut self, conflict: &Conflict) {
         let names = |members: &[MemberId]| members.iter().map(|m| self.name_of(m.0)).collect::<Vec<_>>().join(", ");
         let cluster = |(id, members): &(Option<ClusterId>, Vec<MemberId>)| match id {
             Some(id) => format!("cluster {id} on {}", names(members)),

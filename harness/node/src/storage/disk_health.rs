@@ -1,8 +1,8 @@
 //! Announces a disk failure in a node attribute that every release understands. The other members then stop waiting for
 //! that disk, all tools show the failure, and another node becomes coordinator.
 
-use super::timeline::ATTENTION;
-use super::{Event, Services};
+use crate::timeline::ATTENTION;
+use crate::{Event, Services};
 use cib_core::replica::MemberId;
 use policy_core::coordinator::attributes::Request;
 use policy_core::display::report::DISK_FAILURE;
@@ -13,7 +13,7 @@ const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The health of this node's disk.
 #[derive(Debug, Default)]
-pub(super) struct DiskHealth {
+pub(crate) struct DiskHealth {
     why: Option<String>,
     /// Since when.
     since: Duration,
@@ -22,19 +22,19 @@ pub(super) struct DiskHealth {
 }
 
 impl DiskHealth {
-    pub(super) fn is_known(&self) -> bool {
+    pub(crate) fn is_known(&self) -> bool {
         self.why.is_some()
     }
 
     /// When writes began to fail; `None` if the disk works.
-    pub(super) fn since(&self) -> Option<Duration> {
+    pub(crate) fn since(&self) -> Option<Duration> {
         self.why.as_ref().map(|_| self.since)
     }
 }
 
 impl Services {
     /// Handles a failed or stalled write.
-    pub(super) fn cannot_store(&mut self, now: Duration, why: &str) {
+    pub(crate) fn cannot_store(&mut self, now: Duration, why: &str) {
         if self.durable.disk_health.why.as_deref() != Some(why) {
             let before = self.durable.disk_health.why.replace(why.to_owned());
             self.durable.disk_health.announced_at = None;
@@ -55,7 +55,7 @@ impl Services {
     }
 
     /// Handles the recovery of the disk.
-    pub(super) fn can_store(&mut self, now: Duration) {
+    pub(crate) fn can_store(&mut self, now: Duration) {
         if self.durable.disk_health.why.take().is_some() {
             self.durable.disk_health.announced_at = None;
             self.emit(Event::Warning(format!("{ATTENTION}this node can store changes again, and has all of them")));
@@ -65,7 +65,7 @@ impl Services {
     }
 
     /// Updates the set of members with a failed disk, after a change of the group or of node attributes.
-    pub(super) fn update_disk_health(&mut self, now: Duration) {
+    pub(crate) fn update_disk_health(&mut self, now: Duration) {
         let announced = self.attributes.status().get(DISK_FAILURE);
         let is_any =
             announced.is_some_and(|announced| announced.values.values().any(|of_node| of_node.value.is_some()));
@@ -77,7 +77,7 @@ impl Services {
     }
 
     /// Whether another member can store.
-    pub(super) fn others_store(&self) -> bool {
+    pub(crate) fn others_store(&self) -> bool {
         self.in_group.iter().any(|&id| id != self.config.id && self.disk_failure_of(id).is_none())
     }
 

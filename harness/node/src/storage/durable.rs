@@ -1,9 +1,9 @@
 //! Durability before acknowledgement: holds back outputs that depend on a write until the driver reports it as durable.
 //! Other outputs are not delayed.
 
-use super::disk_health::DiskHealth;
-use super::services::{Services, Writer};
-use super::{Persist, stored};
+use crate::services::{Services, Writer};
+use crate::storage::disk_health::DiskHealth;
+use crate::{Persist, storage};
 use cib_core::cib::Code;
 use cib_core::replica;
 use std::collections::VecDeque;
@@ -21,9 +21,9 @@ const NO_DISK_TIMEOUT: Duration = Duration::from_secs(3);
 /// memory of three documents at most. Numbers are written separately, because they still fit on a disk that has no
 /// space for a document.
 #[derive(Debug, Default)]
-pub(super) struct Durable {
+pub(crate) struct Durable {
     /// The driver reports when a write is stored. Otherwise each step counts as done when the next output is asked for.
-    pub(super) confirmed: bool,
+    pub(crate) confirmed: bool,
     /// The steps of the document that is still coming in.
     open: Vec<Persist>,
     document: Vec<Persist>,
@@ -40,9 +40,9 @@ pub(super) struct Durable {
     /// The name of the state directory, for messages.
     directory: Option<String>,
     /// The time of the last input.
-    pub(super) now: Duration,
+    pub(crate) now: Duration,
     /// The current disk failure, if any.
-    pub(super) disk_health: DiskHealth,
+    pub(crate) disk_health: DiskHealth,
 }
 
 /// An output that relies on the disk.
@@ -94,9 +94,9 @@ impl InFlight {
 
 impl Numbers {
     fn steps(self) -> Vec<Persist> {
-        let sequence = self.sequence.into_iter().flat_map(stored::ring_steps);
-        let votes = self.votes.into_iter().flat_map(stored::tracking_steps);
-        sequence.chain(votes).chain(self.format.into_iter().flat_map(stored::format_steps)).collect()
+        let sequence = self.sequence.into_iter().flat_map(storage::ring_steps);
+        let votes = self.votes.into_iter().flat_map(storage::tracking_steps);
+        sequence.chain(votes).chain(self.format.into_iter().flat_map(storage::format_steps)).collect()
     }
 
     /// Adds numbers that were not written, unless newer ones wait.
@@ -187,14 +187,14 @@ impl Durable {
         self.held.iter().find_map(|held| held.until).filter(|_| !self.failed.is_empty())
     }
 
-    pub(super) fn poll_timeout(&self) -> Option<Duration> {
+    pub(crate) fn poll_timeout(&self) -> Option<Duration> {
         [self.retry_at, self.stalls_at(), self.answers_at()].into_iter().flatten().min()
     }
 }
 
 impl Services {
     /// From now on the driver reports when a write is on disk, and the services continue meanwhile.
-    pub(super) fn confirm_writes(&mut self) {
+    pub(crate) fn confirm_writes(&mut self) {
         self.durable.confirmed = true;
     }
 
@@ -226,14 +226,14 @@ impl Services {
     }
 
     /// All steps of the last write are done, and durable. Returns the ring sequence if it was part of the write, to be
-    /// passed to [`RingMember::handle_stored`](super::RingMember::handle_stored).
+    /// passed to [`RingMember::handle_stored`](crate::RingMember::handle_stored).
     pub fn handle_stored(&mut self, now: Duration) -> Option<u64> {
         let sequence = self.take_stored(now);
         self.pump(now);
         sequence
     }
 
-    pub(super) fn take_stored(&mut self, now: Duration) -> Option<u64> {
+    pub(crate) fn take_stored(&mut self, now: Duration) -> Option<u64> {
         let (kind, sequence) = match self.durable.in_flight.take()? {
             InFlight::Numbers { numbers, .. } => (Kind::Numbers, numbers.sequence),
             InFlight::Document { number, .. } => {
@@ -260,7 +260,7 @@ impl Services {
         self.pump(now);
     }
 
-    pub(super) fn take_unstored(&mut self, now: Duration, why: &str) {
+    pub(crate) fn take_unstored(&mut self, now: Duration, why: &str) {
         self.durable.now = now;
         self.durable.requeue();
         self.replica.handle_unstored();
@@ -270,12 +270,12 @@ impl Services {
     /// Reports that the node's initial writes failed because the disk was already full or faulty. The document is
     /// written as soon as the disk recovers.
     pub fn begin_unstored(&mut self, now: Duration, steps: Vec<Persist>, why: &str) {
-        steps.into_iter().filter(stored::writes_document).for_each(|step| self.durable.step(step));
+        steps.into_iter().filter(storage::writes_document).for_each(|step| self.durable.step(step));
         self.durable.close();
         self.handle_unstored(now, why);
     }
 
-    pub(super) fn take_disk_timeout(&mut self, now: Duration) {
+    pub(crate) fn take_disk_timeout(&mut self, now: Duration) {
         if self.durable.retry_at.is_some_and(|at| at <= now) {
             self.durable.retry_at = None;
         }
@@ -290,7 +290,7 @@ impl Services {
     /// Releases outputs that wait for a failed local disk. The other members have been told of the failure, so they do
     /// not take this node's confirmation as proof of durability. Tools get their reply once all members that can store
     /// have the change, or after a timeout if there are none.
-    pub(super) fn answer_unstored(&mut self, now: Duration) {
+    pub(crate) fn answer_unstored(&mut self, now: Duration) {
         if !self.durable.disk_health.is_known() {
             return;
         }
@@ -304,7 +304,7 @@ impl Services {
 
     /// Fails the changes that are on no disk yet. Call this before nodes join: their CIB may replace this one, and then
     /// neither their disks nor the next write would have those changes.
-    pub(super) fn fail_unstored(&mut self, now: Duration) {
+    pub(crate) fn fail_unstored(&mut self, now: Duration) {
         if self.others_store() {
             return;
         }
@@ -329,25 +329,25 @@ impl Services {
         self.durable.numbers.sequence = Some(sequence);
     }
 
-    pub(super) fn store_votes(&mut self, votes: u32) {
+    pub(crate) fn store_votes(&mut self, votes: u32) {
         if self.durable.confirmed {
             self.durable.numbers.votes = Some(votes);
         } else {
-            self.outputs.extend(stored::tracking_steps(votes).map(super::Output::Persist));
+            self.outputs.extend(storage::tracking_steps(votes).map(crate::Output::Persist));
         }
     }
 
-    pub(super) fn store_format(&mut self, format: u32) {
+    pub(crate) fn store_format(&mut self, format: u32) {
         if self.durable.confirmed {
             self.durable.numbers.format = Some(format);
         } else {
-            self.outputs.extend(stored::format_steps(format).map(super::Output::Persist));
+            self.outputs.extend(storage::format_steps(format).map(crate::Output::Persist));
         }
     }
 
     /// Handles an output of this node's copy of the CIB: steps of writing go to the disk, and outputs that rely on them
     /// wait.
-    pub(super) fn on_replica(&mut self, now: Duration, output: replica::Output) {
+    pub(crate) fn on_replica(&mut self, now: Duration, output: replica::Output) {
         if !self.durable.confirmed {
             return self.take_replica(now, output);
         }

@@ -1,7 +1,11 @@
 //! The files that a node keeps on disk.
 
-use super::timeline::ATTENTION;
-use super::{Event, NodeError};
+pub(crate) mod cluster_identity;
+pub(crate) mod disk_health;
+pub(crate) mod durable;
+
+use crate::timeline::ATTENTION;
+use crate::{Event, NodeError};
 use cib_core::replica::store::{Finding, Stored as CibFile, first_files};
 use cib_core::xml::Document;
 
@@ -59,7 +63,7 @@ impl Stored {
     }
 
     /// The last ring sequence that may be used before a higher one is stored.
-    pub(super) fn usable_sequence(&self) -> u64 {
+    pub(crate) fn usable_sequence(&self) -> u64 {
         self.ring_sequence.saturating_add(self.reserved)
     }
 
@@ -77,7 +81,7 @@ impl Stored {
     ///
     /// # Errors
     /// `initial` is needed and is not a valid CIB.
-    pub(super) fn cib_files(&self, initial: Option<&str>) -> Result<Vec<CibFile>, NodeError> {
+    pub(crate) fn cib_files(&self, initial: Option<&str>) -> Result<Vec<CibFile>, NodeError> {
         match (self.files.is_empty(), initial) {
             (true, Some(text)) => first_files(text).map_err(|error| NodeError::InitialCib(error.to_string())),
             _ => Ok(self.files.clone()),
@@ -86,7 +90,7 @@ impl Stored {
 }
 
 /// A copy of a CIB without its status.
-pub(super) fn configuration_of(from: &Document) -> Document {
+pub(crate) fn configuration_of(from: &Document) -> Document {
     let mut cib = Document::new("cib");
     let root = cib.root();
     from.attrs(from.root()).for_each(|(name, value)| cib.set_attr(root, name, value));
@@ -97,7 +101,7 @@ pub(super) fn configuration_of(from: &Document) -> Document {
 }
 
 /// What to tell the administrator about a file when the node starts.
-pub(super) fn event_of(finding: &Finding) -> Event {
+pub(crate) fn event_of(finding: &Finding) -> Event {
     match finding {
         Finding::Damaged { name, code } => Event::Warning(format!(
             "{ATTENTION}{name} in the state directory is damaged and was not read ({}): check this machine's disk",
@@ -115,22 +119,22 @@ pub(super) fn event_of(finding: &Finding) -> Event {
 }
 
 /// The steps that make a ring sequence durable.
-pub(super) fn ring_steps(sequence: u64) -> [Persist; 4] {
+pub(crate) fn ring_steps(sequence: u64) -> [Persist; 4] {
     number_steps(RING_FILE, sequence)
 }
 
 /// The steps that make the highest number of expected votes durable.
-pub(super) fn tracking_steps(votes: u32) -> [Persist; 4] {
+pub(crate) fn tracking_steps(votes: u32) -> [Persist; 4] {
     number_steps(TRACKING_FILE, votes.into())
 }
 
 /// The steps that make the confirmed message format durable.
-pub(super) fn format_steps(format: u32) -> [Persist; 4] {
+pub(crate) fn format_steps(format: u32) -> [Persist; 4] {
     number_steps(FORMAT_FILE, format.into())
 }
 
 /// Whether a step writes the document, and not a number.
-pub(super) fn writes_document(step: &Persist) -> bool {
+pub(crate) fn writes_document(step: &Persist) -> bool {
     let (Persist::Remove(name)
     | Persist::Link { from: name, .. }
     | Persist::Write { name, .. }
@@ -143,7 +147,7 @@ pub(super) fn writes_document(step: &Persist) -> bool {
 }
 
 /// Whether a file is that of a number, or its temporary file.
-pub(super) fn holds_number(name: &str) -> bool {
+pub(crate) fn holds_number(name: &str) -> bool {
     [RING_FILE, TRACKING_FILE, FORMAT_FILE].iter().any(|own| name.starts_with(own))
 }
 

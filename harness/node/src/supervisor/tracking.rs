@@ -217,7 +217,7 @@ impl Services {
         Configuration {
             id: self.config.id,
             name: self.config.name.clone(),
-            cib: crate::stored::configuration_of(self.cib()).write(),
+            cib: crate::storage::configuration_of(self.cib()).write(),
             utc_offset: self.planning.utc_offset,
             beside_pacemaker: self.is_beside_pacemaker(),
         }

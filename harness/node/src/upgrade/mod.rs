@@ -35,8 +35,8 @@ pub use status::{Refusal, Release, Status, Waits};
 pub(super) use members::{Confirmation, Introduction, Members};
 pub(super) use status::PACEMAKERS;
 
-use super::wire::{Envelope, Message, Stamp, Unread};
-use super::{Event, Services};
+use crate::wire::{Envelope, Message, Stamp, Unread};
+use crate::{Event, Services};
 use policy_core::coordinator::controller;
 use std::time::Duration;
 

@@ -3,8 +3,8 @@
 //! Every member has to receive each message, although only one acts on a request, and a first start needs a request for
 //! each resource on each node.
 
-use super::Services;
-use super::wire::{Envelope, Message, Stamp};
+use crate::Services;
+use crate::wire::{Envelope, Message, Stamp};
 use policy_core::coordinator::FEW_MEMBERS;
 use policy_core::coordinator::controller::{self, NodeId, Receiver};
 use serde::{Deserialize, Serialize};
@@ -21,7 +21,7 @@ pub struct Orders {
 
 impl Services {
     /// Sends a message of the controller. Operation requests may be batched until [`Services::send_orders`].
-    pub(super) fn send_for_controller(&mut self, to: Receiver, message: controller::Message) {
+    pub(crate) fn send_for_controller(&mut self, to: Receiver, message: controller::Message) {
         match (to, &message) {
             (Receiver::Node(node), controller::Message::Invoke { .. }) if self.batches_orders() => {
                 self.orders.entry(node).or_default().push(message);
@@ -35,19 +35,19 @@ impl Services {
     }
 
     /// Whether the group is large and all its members support batched and compressed messages.
-    pub(super) fn sends_bulk(&self) -> bool {
+    pub(crate) fn sends_bulk(&self) -> bool {
         self.in_group.len() > FEW_MEMBERS && !self.is_beside_pacemaker() && self.releases.read_bulk(&self.in_group)
     }
 
     /// Flushes the batches: before any other message, to preserve the order, and when the controller's outputs are
     /// drained.
-    pub(super) fn send_orders(&mut self) {
+    pub(crate) fn send_orders(&mut self) {
         for (to, all) in std::mem::take(&mut self.orders) {
             self.send_message(&Message::Orders(Orders { to, all }));
         }
     }
 
-    pub(super) fn take_orders(
+    pub(crate) fn take_orders(
         &mut self,
         now: Duration,
         from: NodeId,

@@ -1,7 +1,7 @@
 //! A cache of decoded CIB messages, shared by the nodes of one process. Decoding depends only on the bytes, so the
 //! cache does not change behaviour. In a simulation with many members, decoding is a fifth of the work.
 
-use super::Services;
+use crate::Services;
 use cib_core::replica::{Decoded, MemberId, MessageError};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -52,7 +52,7 @@ impl Services {
     }
 
     /// Passes a replication message, possibly this node's own, to the CIB replica.
-    pub(super) fn receive_cib_message(
+    pub(crate) fn receive_cib_message(
         &mut self,
         now: Duration,
         from: MemberId,

@@ -9,7 +9,7 @@
 //!
 //! A node that speaks format 1 ignores what it cannot read, and it knows no envelope with the number 4. So everything
 //! new begins with that number. A node sends format 2 when the cluster was confirmed for it
-//! ([`upgrade`](super::upgrade)) and every member of the group speaks it. Elections and joins stay in format 1 forever,
+//! ([`upgrade`](crate::upgrade)) and every member of the group speaks it. Elections and joins stay in format 1 forever,
 //! so that a node that is refused can read the refusal.
 //!
 //! In a large group whose members all say in their [`Introduction`] that they read it, a long message of either format
@@ -21,7 +21,7 @@
 //! because the enums of the core crates are closed. It also gets a variant of [`Message`], and a name in
 //! [`Message::decode`] that no other kind ever had. It may be sent at once: older members ignore it, and those newer
 //! than 4bdb6c3 log one line about it. If they must not miss it, its sender first asks
-//! [`Status::lacks`](super::upgrade::Status::lacks), and reports the answer.
+//! [`Status::lacks`](crate::upgrade::Status::lacks), and reports the answer.
 //!
 //! **To change a kind**, append a new field to its body. It is read as an `Option`, because older senders leave it out
 //! ([`Fields::next`]). Fields are never removed, reordered, or given another type. A change that needs more than that
@@ -32,22 +32,24 @@
 //! **A new format** is needed only if known kinds are to be written differently. [`NEWEST`] grows by one, the table
 //! gets a row, and [`Message::encode`] writes the format that it is given. `wire/format-N.txt` pins the format before.
 
+pub(crate) mod batching;
+pub(crate) mod decode_cache;
 mod packed;
 
 use self::packed::Packed;
-use super::batching::Orders;
-use super::ownership;
-use super::records::{Finding, Inquiry};
-use super::upgrade::{Confirmation, Introduction};
+use crate::ownership;
+use crate::request::records::{Finding, Inquiry};
+use crate::upgrade::{Confirmation, Introduction};
+use crate::wire::batching::Orders;
 use policy_core::coordinator::{attributes, controller};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
 /// The oldest format that this release speaks.
-pub(super) const OLDEST: u32 = 1;
+pub(crate) const OLDEST: u32 = 1;
 
 /// The newest format that this release speaks.
-pub(super) const NEWEST: u32 = 2;
+pub(crate) const NEWEST: u32 = 2;
 
 /// The number that begins a [`Frame`], where an [`Envelope`] has its own number.
 const FRAMED: u32 = 4;
@@ -95,11 +97,11 @@ const FIRST_KINDS: [&str; 4] = ["controller", "attributes", "fencer", "cib"];
 mod block {
     use serde::{Deserialize, Deserializer, Serializer};
 
-    pub(super) fn serialize<S: Serializer>(bytes: &[u8], to: S) -> Result<S::Ok, S::Error> {
+    pub(crate) fn serialize<S: Serializer>(bytes: &[u8], to: S) -> Result<S::Ok, S::Error> {
         to.serialize_bytes(bytes)
     }
 
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<u8>, D::Error> {
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<u8>, D::Error> {
         <&[u8]>::deserialize(from).map(<[u8]>::to_vec)
     }
 }
@@ -109,11 +111,11 @@ mod block {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Stamp {
     /// The incarnation of the sender.
-    pub(super) incarnation: u32,
+    pub(crate) incarnation: u32,
     /// Counts its messages from 0.
-    pub(super) count: u32,
+    pub(crate) count: u32,
     /// It was sent with [`Guarantee::Safe`](totem_core::ring::Guarantee::Safe).
-    pub(super) safe: bool,
+    pub(crate) safe: bool,
 }
 
 /// The kind and length of a message, so that a node that does not know the kind can name it and skip it. Every format
@@ -211,7 +213,7 @@ impl Message {
     }
 
     /// The same, compressed if it is long, for members that [read bulk](Introduction::reads_bulk).
-    pub(super) fn encode_packed(&self, stamp: Stamp, format: u32) -> Vec<u8> {
+    pub(crate) fn encode_packed(&self, stamp: Stamp, format: u32) -> Vec<u8> {
         let orders_for = if let Message::Orders(orders) = self { Some(orders.to) } else { None };
         packed::pack(stamp, orders_for, self.encode(stamp, format))
     }
@@ -236,7 +238,7 @@ impl Message {
     }
 
     /// The stamp and the receiver of a message that asks a node for operations. Only its beginning is read.
-    pub(super) fn order_header(bytes: &[u8]) -> Option<(Stamp, u32)> {
+    pub(crate) fn order_header(bytes: &[u8]) -> Option<(Stamp, u32)> {
         let (stamp, body) = match postcard::take_from_bytes::<(Stamp, u32)>(bytes).ok()? {
             ((stamp, 0), body) => (stamp, body),
             ((stamp, FRAMED), frame) => match postcard::from_bytes(frame).ok()? {
