@@ -62,7 +62,6 @@ mod services;
 pub mod starting_cib;
 mod storage;
 pub mod supervisor;
-mod tolerated;
 pub mod upgrade;
 #[doc(hidden)]
 pub mod wire;
@@ -72,33 +71,34 @@ pub use config::builder::{ConfigError, NodeConfigBuilder};
 pub use config::{NodeConfig, NodeError};
 pub use embedded::{EmbeddedNode, EmbeddedOutput, MemoryStorage};
 pub use event::cib_changes::{CibNews, ConfigurationChange};
+#[doc(hidden)]
+pub use event::typed::{EventOr, NodeEvent, RefusalReason, RefusedOperation};
 pub use event::{Event, Order, timeline};
 pub use fencing::requests::{FencingOrder, FencingQuestion, FencingReply};
-#[doc(hidden)]
-pub use ownership::RefusedOperation;
+pub use fencing::{feeder, sbd};
 pub use remote::FORMAT as REMOTE_FORMAT;
 pub use remote::{
     ConnectionId, Introduction, RemoteEvent, RemoteExecutor, RemoteHostNotice, RemoteHostOutput, RemoteOutput,
 };
-pub use request::cleanup::Cleanup;
-pub use request::records::{LARGEST_PART, RECORDS, RecordPart, RecordQuestion, Wanted};
-pub use schedule::saved_inputs::{InputPlace, SavedInput, Series};
-pub use services::outputs::ServicesOutput;
-pub use wire::decode_cache::Readings;
-// Internals of the remote protocol, for `harness-drive` and the fuzz targets.
-pub use fencing::{feeder, sbd};
-#[doc(hidden)]
-pub use remote::pacemaker as pacemaker_remote;
-#[doc(hidden)]
-pub use remote::{hello as remote_hello, is_message_of_host, transcript_in, transcript_message};
 pub use request::acl_view::Sight;
+pub use request::cleanup::Cleanup;
 pub use request::permissions::Asker;
+pub use request::records::{LARGEST_PART, RECORDS, RecordPart, RecordQuestion, Wanted};
 pub use request::{Reply, Request, RequestError, agent_writes};
 pub use ring::{Parcel, RingMember, RingOutput, Wish};
 pub use schedule::Plan;
+pub use schedule::saved_inputs::{InputPlace, SavedInput, Series};
 pub use services::Services;
+pub use services::outputs::ServicesOutput;
 pub use services::work::{Done, Snapshot, Work};
 pub use storage::{Persist, Stored};
+pub use wire::decode_cache::Readings;
+
+// Internals of the remote protocol, for `harness-drive` and the fuzz targets.
+#[doc(hidden)]
+pub use remote::{
+    hello as remote_hello, is_message_of_host, pacemaker as pacemaker_remote, transcript_in, transcript_message,
+};
 
 use agents::executor::KillScope;
 use agents::fencer;
@@ -305,7 +305,7 @@ impl Node {
 
     /// Handles the load of this machine. Call it every 30 seconds.
     pub fn handle_load(&mut self, now: Duration, load: controller::Load) {
-        self.services.take_load(now, load);
+        self.services.controller.handle_load(now, load);
         self.pump(now);
     }
 
@@ -402,6 +402,12 @@ impl Node {
 
     /// The next output.
     pub fn poll_output(&mut self) -> Option<Output> {
+        Some(self.poll_typed()?.released(Output::Event))
+    }
+
+    /// The next output, with events in their typed form.
+    #[doc(hidden)]
+    pub fn poll_typed(&mut self) -> Option<EventOr<Output>> {
         self.services.outputs.pop_front()
     }
 
@@ -440,21 +446,22 @@ impl Node {
         }
         if let Some(code) = self.services.ending.take() {
             self.leave(now);
-            self.services.outputs.push_back(Output::Exit { code });
+            self.services.output(Output::Exit { code });
         }
         self.services.end_iteration();
     }
 
     /// Executes an output of the ring. Returns whether it went to the services; datagrams go to the driver.
-    fn take_ring(&mut self, now: Duration, output: RingOutput) -> bool {
+    fn take_ring(&mut self, now: Duration, output: EventOr<RingOutput>) -> bool {
         match output {
-            RingOutput::Transmit { link, to, datagram } => {
-                self.services.outputs.push_back(Output::Transmit { link: usize::from(link.0), to, datagram });
+            EventOr::Output(RingOutput::Transmit { link, to, datagram }) => {
+                self.services.output(Output::Transmit { link: usize::from(link.0), to, datagram });
                 return false;
             }
-            RingOutput::Tell(output) => self.services.take_ring(now, output),
-            RingOutput::Store(sequence) => self.services.store_ring(sequence),
-            RingOutput::Event(event) => self.services.emit(event),
+            EventOr::Output(RingOutput::Tell(output)) => self.services.take_ring(now, output),
+            EventOr::Output(RingOutput::Store(sequence)) => self.services.store_ring(sequence),
+            EventOr::Output(RingOutput::Event(event)) => self.services.emit(event),
+            EventOr::Event(event) => self.services.emit(event),
         }
         true
     }
@@ -473,7 +480,7 @@ impl Node {
     fn leave(&mut self, now: Duration) {
         self.ring.member.shutdown(now);
         while let Some(output) = self.ring.next() {
-            if matches!(output, RingOutput::Transmit { .. }) {
+            if matches!(output, EventOr::Output(RingOutput::Transmit { .. })) {
                 self.take_ring(now, output);
             }
         }

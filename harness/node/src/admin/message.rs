@@ -148,6 +148,10 @@ pub struct Response {
     pub remarks: Vec<String>,
     /// Why a valid change would do harm.
     pub risks: Vec<String>,
+    /// The index of the risk that exists only while the added or removed nodes run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[doc(hidden)]
+    pub risk_unless_stopped: Option<usize>,
     /// Why its last reload has failed.
     pub refused: Option<String>,
     /// Links to other members that do not answer.

@@ -10,8 +10,12 @@ use std::collections::BTreeMap;
 use totem_core::config::{Config, DeviceModel, DeviceSettings};
 use totem_core::quorum::{Options, Roster};
 
-/// The beginning of a risk that exists only while such nodes run. Tools of other releases look for this text.
-pub(super) const UNLESS_STOPPED: &str = "unless the added or removed nodes are stopped, ";
+/// A warning that an old and a new quorum may be disjoint.
+pub(super) struct Risk {
+    pub(super) text: String,
+    /// Whether stopping the added or removed nodes removes the risk.
+    pub(super) unless_stopped: bool,
+}
 
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Voter {
@@ -65,8 +69,7 @@ fn location(model: DeviceModel) -> String {
     }
 }
 
-/// A warning if an old and a new quorum may be disjoint.
-pub(super) fn risk(old: &Config, new: &Config) -> Option<String> {
+pub(super) fn risk(old: &Config, new: &Config) -> Option<Risk> {
     let (before, after) = (Voting::of(old)?, Voting::of(new)?);
     let (mut all, mut added_or_removed) = (0, 0);
     for voter in before.votes.keys().chain(after.votes.keys().filter(|voter| !before.votes.contains_key(voter))) {
@@ -81,14 +84,16 @@ pub(super) fn risk(old: &Config, new: &Config) -> Option<String> {
     if before == after || needed > all {
         return None;
     }
-    let condition = if needed > all - added_or_removed { UNLESS_STOPPED } else { "" };
-    Some(format!(
+    let unless_stopped = needed > all - added_or_removed;
+    let condition = if unless_stopped { "unless the added or removed nodes are stopped, " } else { "" };
+    let text = format!(
         "{condition}a network split during the push can give both sides quorum: of {all} votes, the old file needs {} \
          and the new one {}. {}",
         before.threshold,
         after.threshold,
         steps(old, new)
-    ))
+    );
+    Some(Risk { text, unless_stopped })
 }
 
 fn steps(old: &Config, new: &Config) -> String {
@@ -152,7 +157,7 @@ mod tests {
         ] {
             for (old, new) in [(one, other), (other, one)] {
                 let risk = risk(&config(old.0, old.1), &config(new.0, new.1));
-                assert_eq!(risk.map(|text| text.starts_with(UNLESS_STOPPED)), expected, "{old:?} to {new:?}");
+                assert_eq!(risk.map(|risk| risk.unless_stopped), expected, "{old:?} to {new:?}");
             }
         }
     }

@@ -183,8 +183,11 @@ fn prepare(
     let digest = |key: &Content| to_hex(&Sha256::digest([&id.to_le_bytes(), &key.bytes[..]].concat()));
     let key_digest = secret.as_ref().map(digest);
     risks.extend(ring.loss_of_quorum(&config));
-    risks.extend(overlap::risk(&ring.config, &config));
+    let overlap = overlap::risk(&ring.config, &config);
+    let risk_unless_stopped = overlap.as_ref().is_some_and(|risk| risk.unless_stopped).then_some(risks.len());
+    risks.extend(overlap.map(|risk| risk.text));
     host.prepare(config, secret)?;
-    let response = Response { remarks, risks, links_down: ring.links_down(), key_digest, ..Response::default() };
+    let links_down = ring.links_down();
+    let response = Response { remarks, risks, risk_unless_stopped, links_down, key_digest, ..Response::default() };
     Ok((UndoRecord { conf, key }, response))
 }

@@ -1,6 +1,5 @@
 //! The tool's side of a push.
 
-use super::overlap::UNLESS_STOPPED;
 use super::{Content, MAX_FILE_SIZE, ROLLBACK_TIMEOUT, Request, Responses, Step};
 use std::io;
 use std::time::Duration;
@@ -259,10 +258,10 @@ impl Push {
         let own = responses.get(&responses.here);
         // A new key adds no risk to those of the configuration in use.
         let accepts_risks = self.force || self.conf.is_none();
-        let accepts = |risk: &str| accepts_risks || (self.nodes_are_stopped && risk.starts_with(UNLESS_STOPPED));
         let problems = responses.lines(|_, response| {
-            let risks =
-                response.risks.iter().filter(|risk| !accepts(risk)).map(|risk| format!("{risk} (or use --force)"));
+            let averted = response.risk_unless_stopped.filter(|_| self.nodes_are_stopped);
+            let risks = response.risks.iter().enumerate().filter(|&(at, _)| !accepts_risks && Some(at) != averted);
+            let risks = risks.map(|(_, risk)| format!("{risk} (or use --force)"));
             let other_key = own.is_some_and(|own| own.key_digest != response.key_digest);
             risks.chain(other_key.then(|| format!("the key file differs from that of {}", responses.here))).collect()
         });

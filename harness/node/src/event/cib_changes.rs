@@ -1,6 +1,7 @@
 //! Who changed the configuration, on which node; and how operations on other nodes ended. Both go into the journal,
 //! which outlives those nodes.
 
+use crate::journal::Edit;
 use crate::{Event, Services};
 use cib_core::patch::{Operation, Patch};
 use cib_core::replica::Changed;
@@ -36,18 +37,13 @@ pub struct ConfigurationChange {
     pub origin: Option<String>,
     /// The objects that changed, each with what changed in it, such as `web: target-role`. Values are left out.
     pub objects: Vec<String>,
+    pub(crate) edits: Vec<Edit>,
 }
 
 impl Services {
     /// Turns on [`ServicesOutput::News`](crate::ServicesOutput::News).
     pub fn tell_news(&mut self) {
         self.changes.get_or_insert_default();
-    }
-
-    /// The next event derived from a CIB change.
-    #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::News`")]
-    pub fn poll_news(&mut self) -> Option<CibNews> {
-        self.changes.as_mut()?.pop_front()
     }
 
     pub(crate) fn note_change(&mut self, changed: &Changed, trusted: bool) {
@@ -58,12 +54,14 @@ impl Services {
         if changed.configuration {
             let doc = self.replica.cib().document();
             let root = |name: &str| doc.attr(doc.root(), name).filter(|text| !text.is_empty()).map(str::to_owned);
+            let edits = changed.patch.as_ref().map(|patch| edits(patch, doc)).unwrap_or_default();
             events.push(CibNews::Configuration(ConfigurationChange {
                 version: changed.version.to_string(),
                 client: root("update-client"),
                 user: root("update-user"),
                 origin: root("update-origin"),
-                objects: changed.patch.as_ref().map(|patch| objects(patch, doc)).unwrap_or_default(),
+                objects: edits.iter().map(Edit::to_string).collect(),
+                edits,
             }));
         }
         if let Some(patch) = changed.patch.as_ref().filter(|_| trusted && self.is_dc()) {
@@ -135,9 +133,9 @@ fn operations(patch: &Patch, logged_locally: impl Fn(&str) -> bool) -> Vec<Event
 }
 
 /// What a patch has changed in the configuration of `cib`.
-fn objects(patch: &Patch, cib: &Document) -> Vec<String> {
+fn edits(patch: &Patch, cib: &Document) -> Vec<Edit> {
     let doc = patch.document();
-    let mut objects: Vec<String> = Vec::new();
+    let mut edits = Vec::new();
     for change in patch.changes() {
         let Some(place) = change.path.strip_prefix("/cib/configuration") else { continue };
         let mut ids: Vec<&str> =
@@ -155,25 +153,25 @@ fn objects(patch: &Patch, cib: &Document) -> Vec<String> {
             let node = { nodes }.find(|&node| cib.id(node) == Some(id));
             *id = node.and_then(|node| cib.attr(node, "uname")).unwrap_or(id);
         }
-        let texts = match (&ids[..], new.or(edited)) {
-            ([], _) => Vec::from_iter(new.map(|new| format!("{} is new", name_of(doc, new)))),
-            ([id], _) if is_gone && place.starts_with("/nodes/") => vec![format!("node {id} is gone")],
-            ([id], _) if is_gone => vec![format!("{id} is gone")],
-            ([id], _) if new.is_none() => vec![(*id).to_owned()],
-            ([id, ..], Some(part)) => names_in(doc, part).iter().map(|name| format!("{id}: {name}")).collect(),
-            ([id, ..], None) => vec![format!("{id}: {inmost}")],
+        let found = match (&ids[..], new.or(edited)) {
+            ([], _) => Vec::from_iter(new.map(|new| Edit::Added(name_of(doc, new)))),
+            ([id], _) if is_gone && place.starts_with("/nodes/") => vec![Edit::Removed(format!("node {id}"))],
+            (&[id], _) if is_gone => vec![Edit::Removed(id.into())],
+            (&[id], _) if new.is_none() => vec![Edit::Changed(id.into())],
+            (&[id, ..], Some(part)) => names_in(doc, part).into_iter().map(|it| Edit::Part(id.into(), it)).collect(),
+            (&[id, ..], None) => vec![Edit::Part(id.into(), inmost.into())],
         };
-        for text in texts {
-            if !objects.contains(&text) {
-                objects.push(text);
+        for edit in found {
+            if !edits.contains(&edit) {
+                edits.push(edit);
             }
         }
     }
-    if objects.len() > MAX_OBJECTS {
-        let more = objects.split_off(MAX_OBJECTS).len();
-        objects.push(format!("and {more} more"));
+    if edits.len() > MAX_OBJECTS {
+        let more = edits.split_off(MAX_OBJECTS).len();
+        edits.push(Edit::More(more));
     }
-    objects
+    edits
 }
 
 /// The names of the options in a set, else the name of the element.
@@ -197,7 +195,7 @@ mod tests {
     use cib_core::patch::{Ordered, diff_without_version};
 
     fn changed(before: &Document, after: &Document) -> Vec<String> {
-        objects(&diff_without_version(before, after, Ordered::No).unwrap(), after)
+        edits(&diff_without_version(before, after, Ordered::No).unwrap(), after).iter().map(Edit::to_string).collect()
     }
 
     #[test]

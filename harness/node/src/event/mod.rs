@@ -2,6 +2,7 @@
 
 pub(crate) mod cib_changes;
 pub mod timeline;
+pub(crate) mod typed;
 
 use std::fmt;
 

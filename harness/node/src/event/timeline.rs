@@ -1,6 +1,7 @@
 //! Human-readable descriptions of events.
 
-use crate::Event;
+pub use crate::compat::headline;
+use crate::{Event, NodeEvent};
 use agents::transcript::{Level, Program, Transcript};
 use policy_core::coordinator::controller::{Event as ControllerEvent, State};
 use std::fmt;
@@ -58,12 +59,23 @@ impl Kind {
     }
 }
 
-/// Warnings that begin with this need an administrator to act; the others are details.
+/// The prefix of messages on which an administrator has to act.
 pub(crate) const ATTENTION: &str = "Attention: ";
 
-/// The category and text of an event. `is_dc` says whether it comes from the coordinator: what all nodes notice alike
-/// is reported by the coordinator only.
-pub fn headline(event: &Event, is_dc: bool) -> (Kind, String) {
+impl NodeEvent {
+    /// The category and text of the event, as for [`headline`].
+    pub fn headline(&self, is_dc: bool) -> (Kind, String) {
+        let kind = match self {
+            NodeEvent::Basic(event) => return basic_headline(event, is_dc),
+            NodeEvent::ToleratedTimeout(..) => Kind::Resource,
+            NodeEvent::Refused(refused) if !refused.needs_attention() => Kind::Detail,
+            _ => Kind::Fault,
+        };
+        (kind, self.to_string())
+    }
+}
+
+fn basic_headline(event: &Event, is_dc: bool) -> (Kind, String) {
     match event {
         Event::Ring { id, members } => (Kind::Ring, format!("ring {id} formed: {}", members.join(" "))),
         Event::Quorum(true) => (Kind::Quorum, "has quorum".to_owned()),
@@ -83,8 +95,6 @@ pub fn headline(event: &Event, is_dc: bool) -> (Kind, String) {
             }
             _ => (Kind::Detail, event.to_string()),
         },
-        Event::Warning(text) if text.starts_with(ATTENTION) => (Kind::Fault, text.clone()),
-        Event::Warning(text) if crate::tolerated::subject(text).is_some() => (Kind::Resource, text.clone()),
         _ => (Kind::Detail, event.to_string()),
     }
 }

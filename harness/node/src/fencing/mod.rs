@@ -1,4 +1,4 @@
-//! Gives the fencer what it needs from the configuration: devices, topology, node attributes.
+//! Fencing and watchdogs. This file configures the fencer: devices, topology, node attributes.
 
 pub mod feeder;
 pub(crate) mod requests;
@@ -14,6 +14,14 @@ use policy_core::scheduler::fencing;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+/// The fence devices that this node may use, as read last.
+#[derive(Debug, Default)]
+pub(crate) struct Devices {
+    /// The text they were read from, if the result depends on nothing else.
+    sources: Option<String>,
+    found: Vec<fencing::Device>,
+}
+
 impl Services {
     /// Gives the fencer the current configuration.
     pub(crate) fn configure_fencer(&mut self, now: Duration) {
@@ -23,7 +31,7 @@ impl Services {
         let attributes = node_attributes(doc);
         self.fencer.set_node_attributes(attributes);
         if let Err(error) = self.fencer.set_topology(levels) {
-            self.emit(crate::Event::Warning(error.to_string()));
+            self.warn(error.to_string());
         }
         self.rely_on_watchdogs(now);
         self.update_failure_detection();
@@ -43,17 +51,7 @@ impl Services {
         self.fencer
             .configure_devices(now, found.iter().map(|d| (d.id.as_str(), d.agent.as_str(), d.parameters.clone())));
     }
-}
 
-/// The fence devices that this node may use, as read last.
-#[derive(Debug, Default)]
-pub(crate) struct Devices {
-    /// The text they were read from, if the result depends on nothing else.
-    sources: Option<String>,
-    found: Vec<fencing::Device>,
-}
-
-impl Services {
     /// Whether no other node could run a fence device, so that this one may fence itself.
     pub(crate) fn is_only_fencer(&self) -> bool {
         self.fencers().into_iter().all(|id| id == self.config.id)

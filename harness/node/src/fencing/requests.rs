@@ -141,12 +141,6 @@ impl Services {
         reply
     }
 
-    /// The next answer to a question that took time, with its number.
-    #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::Fencing`")]
-    pub fn poll_fencing(&mut self) -> Option<(u64, FencingReply)> {
-        self.next_fencing()
-    }
-
     pub(crate) fn next_fencing(&mut self) -> Option<(u64, FencingReply)> {
         let found = |(number, found)| match found {
             Found::Devices(devices) => Some((number, FencingReply::Devices(devices))),

@@ -9,9 +9,8 @@ use crate::remote::{Later, ToRemote};
 use crate::services::Writer;
 use crate::services::routing::LEAVE_DELAY;
 use crate::supervisor::ExitReason;
-use crate::timeline::ATTENTION;
 use crate::upgrade::STAY_DOWN;
-use crate::{Event, Output, Services};
+use crate::{Output, Services};
 use cib_core::rules::parse_milliseconds;
 use policy_core::scheduler::model::{Model, ResourceFlags};
 use std::collections::{BTreeMap, BTreeSet};
@@ -174,7 +173,7 @@ impl Services {
             )
         });
         if self.watchdogs.refusal != refusal {
-            refusal.iter().for_each(|text| self.emit(Event::Warning(format!("{ATTENTION}{text}"))));
+            refusal.iter().for_each(|text| self.call_attention(text));
             self.watchdogs.refusal.clone_from(&refusal);
         }
         let promise = self.own_promise().filter(|_| setting != Setting::Off && refusal.is_none());
@@ -209,10 +208,10 @@ impl Services {
     fn rely_like_pacemaker(&mut self, now: Duration, setting: Setting, refusal: Option<String>) {
         // A stored copy may have a setting that the cluster has given up.
         if let Some(why) = refusal.as_ref().filter(|_| self.cib_is_synchronized() && self.watchdogs.refusal.is_none()) {
-            self.emit(Event::Warning(format!(
-                "{ATTENTION}stonith-watchdog-timeout is set, so Pacemaker's nodes would take this one for reset if it \
+            self.call_attention(format!(
+                "stonith-watchdog-timeout is set, so Pacemaker's nodes would take this one for reset if it \
                  is lost, but {why}. It leaves the cluster"
-            )));
+            ));
             self.watchdogs.refusal.clone_from(&refusal);
             if !self.controller.status().shutting_down {
                 self.controller.shutdown(now);
@@ -339,6 +338,6 @@ impl Services {
     pub(crate) fn reset_machine(&mut self) {
         // Without this the supervisor would treat the exit as a crash, and restart the node.
         self.report_exit(STAY_DOWN);
-        self.outputs.push_back(Output::Reset);
+        self.output(Output::Reset);
     }
 }

@@ -1,7 +1,11 @@
 //! An entry of the journal.
 
+use crate::compat::texts;
+use crate::{Event, NodeEvent};
 use agents::transcript::{Level, Transcript};
+use policy_core::coordinator::controller;
 use serde::{Deserialize, Serialize};
+use std::fmt;
 
 /// The year 10000, in milliseconds since 1970. A later time is damage.
 const LATEST: i64 = 253_402_300_800_000;
@@ -105,6 +109,41 @@ pub struct Entry {
     /// What an agent has printed. The result of its operation is another entry.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub transcript: Option<Box<Transcript>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) topic: Option<Topic>,
+}
+
+/// The event that an entry records, where its other fields do not tell.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case", tag = "type")]
+#[non_exhaustive]
+pub enum Topic {
+    /// A ring was formed.
+    RingFormed,
+    /// A fencing operation has ended.
+    FencingResult,
+    /// A monitor has timed out, and was repeated.
+    ToleratedTimeout,
+    /// The ownership record has refused an operation.
+    Refusal {
+        /// The nodes whose claims were in the way.
+        owners: Vec<String>,
+    },
+    /// A topic of a later release.
+    #[serde(other)]
+    Unknown,
+}
+
+impl Topic {
+    pub(crate) fn of(event: &NodeEvent) -> Option<Topic> {
+        match event {
+            NodeEvent::Basic(Event::Ring { .. }) => Some(Topic::RingFormed),
+            NodeEvent::Basic(Event::Controller(controller::Event::Fenced { .. })) => Some(Topic::FencingResult),
+            NodeEvent::ToleratedTimeout(..) => Some(Topic::ToleratedTimeout),
+            NodeEvent::Refused(refused) => Some(Topic::Refusal { owners: refused.owners().to_vec() }),
+            _ => None,
+        }
+    }
 }
 
 /// The result of an operation on a resource.
@@ -193,18 +232,57 @@ pub struct Change {
     /// secret.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub objects: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) edits: Vec<Edit>,
+}
+
+impl Change {
+    /// The typed form of [`Change::objects`].
+    #[doc(hidden)]
+    pub fn edits(&self) -> Vec<Edit> {
+        if self.edits.is_empty() { self.objects.iter().map(|it| texts::edit(it)).collect() } else { self.edits.clone() }
+    }
+}
+
+/// The change of one object of the configuration. Add no variant: older readers would skip the whole entry.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+#[non_exhaustive]
+pub enum Edit {
+    /// The object was added.
+    Added(String),
+    /// The object was removed.
+    Removed(String),
+    /// The object's own attributes have changed.
+    Changed(String),
+    /// In the object, the option or element with this name has changed.
+    Part(String, String),
+    /// The number of further edits, which are not listed.
+    More(usize),
+}
+
+impl fmt::Display for Edit {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Edit::Added(id) => write!(f, "{id} is new"),
+            Edit::Removed(id) => write!(f, "{id} is gone"),
+            Edit::Changed(id) => f.write_str(id),
+            Edit::Part(id, part) => write!(f, "{id}: {part}"),
+            Edit::More(count) => write!(f, "and {count} more"),
+        }
+    }
 }
 
 impl Entry {
     /// Whether a monitor has timed out, and was repeated because of `timeout-retries`.
     pub fn is_tolerated_timeout(&self) -> bool {
-        self.kind == Kind::Resource && crate::tolerated::subject(&self.text).is_some()
+        self.topic() == Some(Topic::ToleratedTimeout)
     }
 
-    /// If the ownership record has refused an operation: the nodes whose claims were in the way, separated by commas.
-    /// Empty if the membership was.
-    pub fn refusal_owners(&self) -> Option<&str> {
-        crate::ownership::subject(&self.text).filter(|_| self.kind == Kind::Resource).map(|(_, _, owners)| owners)
+    /// The event that this entry records, where its other fields do not tell.
+    #[doc(hidden)]
+    pub fn topic(&self) -> Option<Topic> {
+        self.topic.clone().or_else(|| texts::topic(self))
     }
 
     /// An entry with this text, for the current time.

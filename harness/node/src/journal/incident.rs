@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::sentence::{Sentence, Word};
-use super::{Entry, Kind, Outcome, Severity};
+use super::{Entry, Kind, Outcome, Severity, Topic};
 use crate::timeline::ATTENTION;
 use agents::transcript::Transcript;
 
@@ -135,8 +135,7 @@ impl Summarizer {
             (Kind::Fencing, _, Some(action), _) if action != "on" && entry.severity == Severity::Error => {
                 "node-not-fenced"
             }
-            // The request and its end differ in their texts alone.
-            (Kind::Fencing, _, Some(_), _) if entry.text.starts_with("Peer ") => "node-fenced",
+            (Kind::Fencing, _, Some(_), _) if entry.topic() == Some(Topic::FencingResult) => "node-fenced",
             (Kind::Coordinator, ..) if entry.severity == Severity::Notice => "coordinator",
             (Kind::Quorum, ..) if entry.severity == Severity::Warning && self.inquorate.insert(node.to_owned()) => {
                 "no-quorum"

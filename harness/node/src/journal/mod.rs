@@ -38,7 +38,7 @@
 //!
 //! This is format 1. New fields may be added, but none is removed or changes its meaning. All fields except `time`,
 //! `node` and `text` may be missing. Readers ignore fields and lines that they do not know, and replace an unknown kind
-//! or severity by a general one.
+//! or severity by a general one. Releases up to 0.4.0 write neither `topic` nor `edits`, and look at texts instead.
 
 mod alerts;
 mod entry;
@@ -57,6 +57,8 @@ mod writer;
 
 pub(crate) use alerts::AlertSentences;
 pub use entry::{Change, Entry, Kind, Outcome, Severity, Step, Transition};
+#[doc(hidden)]
+pub use entry::{Edit, Topic};
 pub use filter::Filter;
 pub use reader::Reader;
 pub use recorder::{Moment, Recorder};

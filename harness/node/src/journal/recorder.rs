@@ -2,9 +2,9 @@
 
 use super::incident::Summarizer;
 use super::sentence::utc;
-use super::{Change, Entry, Kind, Outcome, Severity, Step, Transition};
-use crate::timeline::{self, ATTENTION};
-use crate::{CibNews, ConfigurationChange, Event, InputPlace};
+use super::{Change, Entry, Kind, Outcome, Severity, Step, Topic, Transition};
+use crate::{CibNews, ConfigurationChange, Event, InputPlace, NodeEvent, RefusedOperation, timeline};
+use agents::executor::ToleratedTimeout;
 use agents::transcript::{self, Program, Transcript};
 use policy_core::coordinator::controller::{Event as ControllerEvent, State};
 use totem_core::quorum::{Level, LogLine};
@@ -59,7 +59,7 @@ pub struct Recorder {
     ended: (u64, usize),
     /// Faults that no decision has dealt with yet: when each was seen, and its text.
     faults: Vec<(u64, String)>,
-    /// The sentence of the last entry, if that ends a recovery.
+    /// The summary of the recovery that the last entry has completed.
     recovery: Option<String>,
     summarizer: Summarizer,
     /// When the current minute began, and the number of the ring's lines since then.
@@ -73,19 +73,23 @@ fn entry(kind: Kind, severity: Severity, text: String) -> Entry {
     Entry { kind, severity, text, ..Entry::default() }
 }
 
+impl Entry {
+    fn of(self, operation: &str) -> Entry {
+        Entry { operation: Some(operation.to_owned()), ..self }
+    }
+
+    fn on(self, target: &str) -> Entry {
+        Entry { target: Some(target.to_owned()), ..self }
+    }
+}
+
 /// The entry for what has happened to a node or a resource, without its text; `None` for other events.
 pub(super) fn event_entry(event: &ControllerEvent) -> Option<Entry> {
+    let membership = |severity| entry(Kind::Node, severity, String::new());
     Some(match event {
-        ControllerEvent::NodeState { node, member } => Entry {
-            target: Some(node.clone()),
-            operation: Some(if *member { "joined" } else { "lost" }.to_owned()),
-            ..entry(Kind::Node, if *member { Severity::Notice } else { Severity::Warning }, String::new())
-        },
-        ControllerEvent::ShutdownAsked { node } => Entry {
-            target: Some(node.clone()),
-            operation: Some("leaves".to_owned()),
-            ..entry(Kind::Node, Severity::Notice, String::new())
-        },
+        ControllerEvent::NodeState { node, member: true } => membership(Severity::Notice).of("joined").on(node),
+        ControllerEvent::NodeState { node, member: false } => membership(Severity::Warning).of("lost").on(node),
+        ControllerEvent::ShutdownAsked { node } => membership(Severity::Notice).of("leaves").on(node),
         ControllerEvent::Result { task, interval_ms, resource, node, target_rc, report, .. } => {
             let result = Outcome {
                 code: report.rc,
@@ -105,13 +109,8 @@ pub(super) fn event_entry(event: &ControllerEvent) -> Option<Entry> {
                 (false, true) => Severity::Detail,
                 (false, false) => Severity::Notice,
             };
-            Entry {
-                resource: Some(resource.clone()),
-                operation: Some(task.clone()),
-                target: Some(node.clone()),
-                result: Some(result),
-                ..entry(Kind::Resource, severity, String::new())
-            }
+            let entry = entry(Kind::Resource, severity, String::new()).about(resource).of(task).on(node);
+            Entry { result: Some(result), ..entry }
         }
         _ => return None,
     })
@@ -136,40 +135,39 @@ impl Recorder {
     }
 
     /// Handles an event of the node. `None` if it is of no use later.
-    pub fn event(&mut self, moment: Moment, event: &Event) -> Option<Entry> {
+    #[doc(hidden)]
+    pub fn typed_event(&mut self, moment: Moment, event: &NodeEvent) -> Option<Entry> {
         let text = event.to_string();
         let entry = match event {
+            NodeEvent::Basic(event) => self.basic(event, text)?,
+            NodeEvent::Attention(_) => entry(Kind::Engine, Severity::Error, text),
+            NodeEvent::ToleratedTimeout(node, ToleratedTimeout { resource, .. })
+            | NodeEvent::Refused(RefusedOperation { resource, node, .. }) => {
+                entry(Kind::Resource, Severity::Warning, text).about(resource).on(node)
+            }
+            NodeEvent::Started | NodeEvent::Leaving | NodeEvent::Ended(0) => {
+                entry(Kind::Engine, Severity::Notice, text)
+            }
+            NodeEvent::Ended(_) => entry(Kind::Engine, Severity::Warning, text),
+        };
+        if entry.transition.as_ref().is_some_and(|transition| transition.step == Step::End) {
+            self.ended = (moment.up, self.causes.len());
+        }
+        Some(self.finish(moment, Entry { topic: Topic::of(event), ..entry }))
+    }
+
+    fn basic(&mut self, event: &Event, text: String) -> Option<Entry> {
+        Some(match event {
             Event::Ring { .. } => entry(Kind::Ring, Severity::Notice, text),
             Event::Quorum(quorate) => {
                 entry(Kind::Quorum, if *quorate { Severity::Notice } else { Severity::Warning }, text)
             }
             Event::Controller(event) => self.controller(event, text)?,
-            Event::Attribute { name, node, .. } => Entry {
-                operation: Some(name.clone()),
-                target: Some(node.clone()),
-                ..entry(Kind::Attribute, Severity::Detail, text)
-            },
-            Event::Warning(text) => match crate::tolerated::subject(text) {
-                Some((resource, host)) => Entry {
-                    resource: Some(resource.to_owned()),
-                    target: Some(host.to_owned()),
-                    ..entry(Kind::Resource, Severity::Warning, text.clone())
-                },
-                None if crate::ownership::subject(text).is_some() => {
-                    let (resource, host, _) = crate::ownership::subject(text).unwrap_or_default();
-                    let (resource, target) = (Some(resource.to_owned()), Some(host.to_owned()));
-                    Entry { resource, target, ..entry(Kind::Resource, Severity::Warning, text.clone()) }
-                }
-                None if text.starts_with(ATTENTION) => entry(Kind::Engine, Severity::Error, text.clone()),
-                None => entry(Kind::Engine, Severity::Detail, text.clone()),
-            },
+            Event::Attribute { name, node, .. } => entry(Kind::Attribute, Severity::Detail, text).of(name).on(node),
+            Event::Warning(_) => entry(Kind::Engine, Severity::Detail, text),
             Event::CibLoaded(_) | Event::Synchronized { .. } => entry(Kind::Configuration, Severity::Detail, text),
             Event::Alert { .. } | Event::Acknowledged { .. } | Event::Group { .. } | Event::Order(_) => return None,
-        };
-        if entry.transition.as_ref().is_some_and(|transition| transition.step == Step::End) {
-            self.ended = (moment.up, self.causes.len());
-        }
-        Some(self.finish(moment, entry))
+        })
     }
 
     /// Completes an entry, and saves its summary for the log.
@@ -215,25 +213,17 @@ impl Recorder {
             ControllerEvent::NodeState { .. }
             | ControllerEvent::ShutdownAsked { .. }
             | ControllerEvent::Result { .. } => Entry { text, ..event_entry(event)? },
-            ControllerEvent::Refused { node, .. } => {
-                Entry { target: Some(node.clone()), ..entry(Kind::Node, Severity::Warning, text) }
+            ControllerEvent::Refused { node, .. } => entry(Kind::Node, Severity::Warning, text).on(node),
+            ControllerEvent::Executing { task, resource, node } => {
+                entry(Kind::Resource, Severity::Detail, text).about(resource).of(task).on(node)
             }
-            ControllerEvent::Executing { task, resource, node } => Entry {
-                resource: Some(resource.clone()),
-                operation: Some(task.clone()),
-                target: Some(node.clone()),
-                ..entry(Kind::Resource, Severity::Detail, text)
-            },
-            ControllerEvent::FencingAsked { action, target } => Entry {
-                operation: Some(action.clone()),
-                target: Some(target.clone()),
-                ..entry(Kind::Fencing, Severity::Warning, text)
-            },
-            ControllerEvent::Fenced { action, target, ok, .. } => Entry {
-                operation: Some(action.clone()),
-                target: Some(target.clone()),
-                ..entry(Kind::Fencing, if *ok { Severity::Warning } else { Severity::Error }, text)
-            },
+            ControllerEvent::FencingAsked { action, target }
+            | ControllerEvent::Fenced { action, target, ok: true, .. } => {
+                entry(Kind::Fencing, Severity::Warning, text).of(action).on(target)
+            }
+            ControllerEvent::Fenced { action, target, .. } => {
+                entry(Kind::Fencing, Severity::Error, text).of(action).on(target)
+            }
             ControllerEvent::TransitionEnd { number, tally, source, aborted, .. } => {
                 self.pending.clear();
                 if !aborted {
@@ -252,13 +242,8 @@ impl Recorder {
             ControllerEvent::Initiating { number, task, node, operation_key, .. } => {
                 self.pending.clear();
                 let severity = if task == "monitor" { Severity::Detail } else { Severity::Notice };
-                Entry {
-                    transition: part(*number, Step::Action),
-                    operation: Some(task.clone()),
-                    target: Some(node.clone()),
-                    resource: resource_of(operation_key, task),
-                    ..entry(Kind::Transition, severity, text)
-                }
+                let entry = entry(Kind::Transition, severity, text).of(task).on(node);
+                Entry { transition: part(*number, Step::Action), resource: resource_of(operation_key, task), ..entry }
             }
             ControllerEvent::ActionEnded { .. } => return None,
         })
@@ -289,7 +274,7 @@ impl Recorder {
     pub fn news(&mut self, moment: Moment, news: &CibNews) -> Option<Entry> {
         match news {
             CibNews::Configuration(change) => Some(self.change(moment, change)),
-            CibNews::Operation(event) => self.event(moment, event),
+            CibNews::Operation(event) => self.typed_event(moment, &event.clone().into()),
         }
     }
 
@@ -299,24 +284,16 @@ impl Recorder {
         let what = if change.objects.is_empty() { String::new() } else { format!(": {}", change.objects.join(", ")) };
         let who = known(&change.user, "by") + &known(&change.client, "with") + &known(&change.origin, "on");
         let text = format!("Configuration {} changed{who}{what}", change.version);
-        let change = Change {
-            version: change.version.clone(),
-            client: change.client.clone(),
-            user: change.user.clone(),
-            origin: change.origin.clone(),
-            objects: change.objects.clone(),
-        };
+        let ConfigurationChange { version, client, user, origin, objects, edits } = change.clone();
+        let change = Change { version, client, user, origin, objects, edits };
         self.finish(moment, Entry { change: Some(change), ..entry(Kind::Configuration, Severity::Notice, text) })
     }
 
     /// Records a log message of the program itself.
-    pub fn remark(&mut self, moment: Moment, kind: timeline::Kind, text: &str) -> Entry {
+    #[doc(hidden)]
+    pub fn message(&mut self, moment: Moment, kind: timeline::Kind, text: &str) -> Entry {
         let severity = match kind {
             timeline::Kind::Detail => Severity::Detail,
-            // This is part of normal operation.
-            timeline::Kind::Fault if ["boots", "leaves the cluster"].contains(&text) || text.ends_with("(code 0)") => {
-                Severity::Notice
-            }
             timeline::Kind::Fault => Severity::Warning,
             _ => Severity::Notice,
         };
@@ -356,9 +333,7 @@ impl Recorder {
         let severity = match line.level {
             Level::Critical | Level::Error => Severity::Error,
             Level::Warning => Severity::Warning,
-            _ if line.subsystem == "KNET" && (line.text.ends_with(" is up") || line.text.ends_with(" is down")) => {
-                Severity::Notice
-            }
+            _ if crate::compat::texts::is_link_change(line) => Severity::Notice,
             _ => return None,
         };
         if moment.up >= self.ring.0 + MINUTE {

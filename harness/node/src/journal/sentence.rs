@@ -1,7 +1,7 @@
 //! Translatable messages about a cluster, shared by the console, the tools and the log.
 
 use super::texts::{Piece, Texts, pieces};
-use super::{Change, Outcome};
+use super::{Change, Edit, Outcome};
 use policy_core::display::report::{execution_status_text, result_text};
 use std::sync::LazyLock;
 
@@ -88,16 +88,14 @@ impl Sentence {
     pub fn change(change: &Change, node: &str) -> Sentence {
         let text = |key, text: &str| Sentence::new(key).with("text", Word::Text(text.to_owned()));
         let [mut added, mut removed, mut edited, mut more] = [const { Vec::new() }; 4];
-        for object in &change.objects {
-            match (object.split_once(": "), object.split_once(" is ")) {
-                (Some(("cib-bootstrap-options", name)), _) => edited.push(text("object-option", name)),
-                (Some((id, part)), _) => edited.push(text("object-part", part).with("id", Word::Text(id.to_owned()))),
-                (_, Some((id, "new"))) => added.push(text("object", id)),
-                (_, Some((id, "gone"))) => removed.push(text("object", id)),
-                _ => match object.strip_prefix("and ").and_then(|rest| rest.strip_suffix(" more")) {
-                    Some(count) => more.push(text("objects-more", count)),
-                    None => edited.push(text("object", object)),
-                },
+        for edit in change.edits() {
+            match edit {
+                Edit::Part(id, name) if id == "cib-bootstrap-options" => edited.push(text("object-option", &name)),
+                Edit::Part(id, part) => edited.push(text("object-part", &part).with("id", Word::Text(id))),
+                Edit::Added(id) => added.push(text("object", &id)),
+                Edit::Removed(id) => removed.push(text("object", &id)),
+                Edit::Changed(id) => edited.push(text("object", &id)),
+                Edit::More(count) => more.push(text("objects-more", &count.to_string())),
             }
         }
         let kinds = [("objects-added", added), ("objects-removed", removed), ("objects-edited", edited)];
@@ -112,8 +110,7 @@ impl Sentence {
 
     /// A plainer wording for a configuration error of the scheduler, if there is one.
     pub fn complaint(text: &str) -> Option<Sentence> {
-        let known = [("Resource start-up disabled", "no-fence-device"), ("Blind faith", "unfenced")];
-        known.into_iter().find(|(begin, _)| text.starts_with(begin)).map(|(_, key)| Sentence::new(key))
+        crate::compat::texts::complaint_key(text).map(Sentence::new)
     }
 
     /// The word with this name.

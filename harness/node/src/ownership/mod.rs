@@ -4,16 +4,13 @@ mod limits;
 mod operations;
 mod refusals;
 
-pub(crate) use operations::outcome;
 #[doc(hidden)]
-pub use refusals::RefusedOperation;
-pub(crate) use refusals::subject;
-
 use self::limits::Limits;
 use self::refusals::{Dispute, Refusals};
 use crate::{Services, wire};
 use agents::fencer::{self, A_HUMAN, OperationState};
 use harness_ownership::{Name, Output, Record, View};
+pub(crate) use operations::outcome;
 use policy_core::coordinator::controller::{self, NodeId, State};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};

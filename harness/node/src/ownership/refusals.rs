@@ -1,8 +1,8 @@
 //! Reports refused operations, and makes the coordinator learn the truth ([OW-8]).
 
 use super::{Content, configured_members, member, member_id};
-use crate::timeline::ATTENTION;
-use crate::{Event, Services};
+use crate::RefusalReason::{Claims, Membership};
+use crate::{NodeEvent, RefusedOperation, Services};
 use cib_core::xml::Document;
 use harness_ownership::{Name, Refusal};
 use policy_core::coordinator::attributes::Request;
@@ -10,7 +10,7 @@ use policy_core::coordinator::controller::Operation;
 use policy_core::display::report::REFUSED;
 use policy_core::scheduler::graph::Primitive;
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// How long a refusal is remembered. A plan that fails is repeated at least once a minute.
@@ -19,23 +19,6 @@ const LIFETIME: Duration = Duration::from_secs(120);
 const CONNECT_TIME: Duration = Duration::from_secs(10);
 /// How often obstacles are reviewed. A change of the node list starts no plan by itself.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(5);
-
-const PREFIX: &str = "Refused the ";
-const OWNED: &str = "it may still run on ";
-
-/// An operation that the ownership record has refused.
-#[derive(Clone, Debug, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct RefusedOperation {
-    /// Its resource.
-    pub resource: String,
-    /// `start`, `promote`, `migrate_to` or `migrate_from`.
-    pub task: String,
-    /// The node or remote node on which it was to run.
-    pub node: String,
-    /// The nodes whose claims are in the way; none if the membership is.
-    pub owners: Vec<String>,
-}
 
 /// A machine, with the resource that it has a claim on; without one if it is not accounted for.
 type Obstacle = (Name, Option<Name>);
@@ -62,8 +45,6 @@ pub(super) struct Refusals {
     next_review: Option<Duration>,
     /// When this node last refused an operation of a resource, and whether an attribute says why.
     resources: BTreeMap<String, (Duration, bool)>,
-    /// For a simulation.
-    observed: VecDeque<RefusedOperation>,
 }
 
 impl Refusals {
@@ -72,22 +53,7 @@ impl Refusals {
     }
 }
 
-/// The resource, the node and the owners, if this is the text of a warning about a refusal. [`Event`] cannot get new
-/// variants.
-pub(crate) fn subject(text: &str) -> Option<(&str, &str, &str)> {
-    let (_, rest) = text.trim_start_matches(ATTENTION).strip_prefix(PREFIX)?.split_once(" of ")?;
-    let (resource, rest) = rest.split_once(" on ")?;
-    let (node, reason) = rest.split_once(": ")?;
-    Some((resource, node, reason.strip_prefix(OWNED).unwrap_or_default()))
-}
-
 impl Services {
-    /// The next refusal, if the node is [observed](crate::NodeConfig::observed).
-    #[doc(hidden)]
-    pub fn poll_refusal(&mut self) -> Option<RefusedOperation> {
-        self.ownership.refusals.observed.pop_front()
-    }
-
     pub(super) fn refuse(&mut self, now: Duration, operation: &Operation, refusal: Refusal) {
         let obstacles: Vec<Obstacle> = match &refusal {
             Refusal::TargetAbsent(_) => Vec::new(),
@@ -97,25 +63,19 @@ impl Services {
         let mut names: Vec<String> = obstacles.iter().map(|(machine, _)| self.name_of_machine(machine)).collect();
         names.dedup();
         let reason = match &refusal {
-            Refusal::TargetAbsent(target) => format!("{} is not a member", self.name_of_machine(target)),
-            Refusal::Unaccounted(_) => format!("{} must be fenced first", names.join(", ")),
-            Refusal::Owned(_) if names.is_empty() => "its limit is 0".to_owned(),
-            Refusal::Owned(_) => format!("{OWNED}{}", names.join(", ")),
+            Refusal::TargetAbsent(target) => Membership(format!("{} is not a member", self.name_of_machine(target))),
+            Refusal::Unaccounted(_) => Membership(format!("{} must be fenced first", names.join(", "))),
+            Refusal::Owned(_) => Claims(names),
         };
         let Operation { resource, task, remote, .. } = operation.clone();
         let node = remote.unwrap_or_else(|| self.config.name.clone());
-        let text = format!("{task} of {resource} on {node}: {reason}");
-        let is_owned = matches!(refusal, Refusal::Owned(_));
-        self.emit(Event::Warning(format!("{}{PREFIX}{text}", if is_owned { ATTENTION } else { "" })));
+        let refused = RefusedOperation { resource: resource.clone(), task, node, reason };
+        self.emit(NodeEvent::Refused(refused.clone()));
         // Most refusals are resolved by the next plan. An attribute would only abort that.
         let is_repeated = self.ownership.refusals.resources.contains_key(&resource);
         self.ownership.refusals.resources.insert(resource.clone(), (now, is_repeated));
         if is_repeated {
-            self.show_refusal(&resource, Some(&text));
-        }
-        if self.config.observed {
-            let owners = if is_owned { names } else { Vec::new() };
-            self.ownership.refusals.observed.push_back(RefusedOperation { resource, task, node, owners });
+            self.show_refusal(&resource, Some(&refused.to_string()));
         }
         let (gone, obstacles): (Vec<_>, Vec<_>) = obstacles.into_iter().partition(|it| self.is_gone(now, &it.0));
         gone.into_iter().for_each(|(machine, _)| self.ownership.record.declare_down(machine));
@@ -123,7 +83,7 @@ impl Services {
         if !obstacles.is_empty() {
             self.send_ownership(Content::Refused(Box::new(Dispute { agent: operation.agent.clone(), obstacles })));
         }
-        self.controller.handle_refusal(now, operation, &reason);
+        self.controller.handle_refusal(now, operation, &refused.reason.to_string());
     }
 
     fn show_refusal(&mut self, resource: &str, text: Option<&str>) {

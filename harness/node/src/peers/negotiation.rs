@@ -13,10 +13,9 @@
 use super::Peers;
 use super::codec::Codec;
 use crate::services::Writer;
-use crate::timeline::ATTENTION;
 use crate::upgrade::STAY_DOWN;
 use crate::wire::Envelope;
-use crate::{Event, Services, Wish};
+use crate::{Services, Wish};
 use cib_core::cib::peer::Release;
 use policy_core::coordinator::attributes::{self, Attributes};
 use policy_core::coordinator::controller::{self, Controller, FeatureSet, NodeId, Receiver};
@@ -62,7 +61,7 @@ impl Services {
         self.controller.handle_formats(controller::Formats::default());
         self.claim_feature_set();
         self.ring_commands.push_back(Wish::JoinPacemaker);
-        self.emit(Event::Warning("This cluster speaks Pacemaker's protocol, and so does this node".to_owned()));
+        self.warn("This cluster speaks Pacemaker's protocol, and so does this node".to_owned());
     }
 
     /// These processes are in Pacemaker's group of controllers, and this node is not.
@@ -75,7 +74,7 @@ impl Services {
         if self.executor.may_hold_something() {
             let text =
                 "Pacemaker has appeared in the ring. This node ends, and joins that cluster when it is started again";
-            self.emit(Event::Warning(format!("{ATTENTION}{text}")));
+            self.call_attention(text);
             self.ending = Some(1);
             return;
         }
@@ -139,7 +138,7 @@ impl Services {
                  protocol. This node ends and stays down: move the directory away to join them"
             )
         };
-        self.emit(Event::Warning(format!("{ATTENTION}{text}")));
+        self.call_attention(text);
     }
 
     /// Whether this node has yet to find the cluster of Pacemaker that it belongs to.
@@ -158,11 +157,11 @@ impl Services {
         let is_allowed = self.neighbours.allows_untried || self.neighbours.stored.as_ref() == Some(feature_set);
         let refuses = !is_allowed && Release::is_untried(&feature_set.to_string());
         if refuses && self.ending.replace(STAY_DOWN).is_none() {
-            self.emit(Event::Warning(format!(
-                "{ATTENTION}{} runs a Pacemaker of feature set {feature_set}, which is untried. This node ends and stays \
+            self.call_attention(format!(
+                "{} runs a Pacemaker of feature set {feature_set}, which is untried. This node ends and stays \
                  down: start it with --untried-pacemaker to join all the same",
                 self.name_of(coordinator)
-            )));
+            ));
         }
         refuses
     }
@@ -188,12 +187,12 @@ impl Services {
         if from != self.config.id
             && matches!(envelope, Envelope::Controller(to, controller::Message::JoinOffer { .. }) if *to == me)
         {
-            self.emit(Event::Warning(format!(
-                "{ATTENTION}{} coordinates a cluster that does not speak Pacemaker's protocol, but this node's state \
+            self.call_attention(format!(
+                "{} coordinates a cluster that does not speak Pacemaker's protocol, but this node's state \
                  directory is of one that does. This node ends and stays down: to join, move that directory \
                  and Pacemaker's cib.xml away",
                 self.name_of(from)
-            )));
+            ));
             self.ending = Some(STAY_DOWN);
         }
     }

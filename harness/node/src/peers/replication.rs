@@ -2,7 +2,7 @@
 //! comparison.
 
 use super::codec::{Client, Group, Manager};
-use crate::{Event, Services};
+use crate::Services;
 use cib_core::cib::{Code, Operation, Request, Version};
 use cib_core::replica::MemberId;
 use cib_core::xml::Document;
@@ -68,9 +68,7 @@ impl Services {
     pub(crate) fn share(&mut self, now: Duration, request: Box<Request>) {
         let call = request.call_id;
         if let Err(code) = self.send_to_managers(now, &Manager::Request(self.own_client(call), request)) {
-            self.emit(Event::Warning(
-                "a change of more than 1 MiB was refused: Pacemaker's nodes cannot take it".to_owned(),
-            ));
+            self.warn("a change of more than 1 MiB was refused: Pacemaker's nodes cannot take it".to_owned());
             self.replica.answer_shared(call, Err(code));
         }
     }
@@ -223,7 +221,7 @@ impl Services {
             && self.replication().is_some_and(|replication| replication.unchanged && replication.pings == number);
         if counts && theirs != self.digest_for_peers() {
             let (node, version) = (self.name_of(from), self.replica.cib().version());
-            self.emit(Event::Warning(format!("the CIB of {node} differs at version {version}, and is replaced")));
+            self.warn(format!("the CIB of {node} differs at version {version}, and is replaced"));
             let is_ahead = |theirs: &Version| {
                 (theirs.admin_epoch, theirs.epoch) == (version.admin_epoch, version.epoch) && *theirs > version
             };

@@ -1,7 +1,6 @@
 //! Configuration that either Metronome or Pacemaker does not support in a mixed cluster.
 
-use crate::timeline::ATTENTION;
-use crate::{Event, Services};
+use crate::Services;
 use cib_core::options::cluster_option;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::Report;
@@ -46,7 +45,7 @@ impl Services {
         let found = complaints(self.replica.cib().document(), self.pacemaker_remote);
         let before = std::mem::replace(&mut peers.unsupported, found);
         for text in peers.unsupported.clone().into_iter().filter(|text| !before.contains(text)) {
-            self.emit(Event::Warning(format!("{ATTENTION}{text}")));
+            self.call_attention(text);
         }
     }
 }

@@ -4,7 +4,7 @@
 use crate::remote::{
     FromRemote, Introduction, Later, RemoteEvent, RemoteOutput, ToRemote, Unread, decode, encode, pacemaker,
 };
-use crate::{Event, Output, Services, ownership};
+use crate::{Output, Services, ownership};
 use policy_core::coordinator::controller::{AgentKey, RemoteCommand, RemoteInput};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -90,7 +90,7 @@ impl Services {
                             }
                             self.remote_hosts.introduced(remote, introduction);
                         }
-                        Ok(Later::ToleratedTimeout(timeout)) => self.emit(crate::tolerated::event(&timeout, remote)),
+                        Ok(Later::ToleratedTimeout(timeout)) => self.emit(crate::NodeEvent::tolerated(timeout, remote)),
                         // The driver logs it.
                         Ok(Later::Transcript(_)) => {}
                         Ok(Later::CheckWatchdog(_)) => {}
@@ -119,7 +119,7 @@ impl Services {
     fn report_unreadable(&mut self, remote: &str, unread: Unread) {
         let host = self.remote_hosts.0.entry(remote.to_owned()).or_default();
         if host.reported_unreadable.len() < MAX_KINDS && host.reported_unreadable.insert(unread.clone()) {
-            self.emit(Event::Warning(format!("{remote} sent a message {unread}. It was ignored")));
+            self.warn(format!("{remote} sent a message {unread}. It was ignored"));
         }
     }
 
@@ -128,7 +128,7 @@ impl Services {
     }
 
     fn remote_output(&mut self, remote: &str, output: RemoteOutput) {
-        self.outputs.push_back(Output::Remote { remote: remote.to_owned(), output });
+        self.output(Output::Remote { remote: remote.to_owned(), output });
     }
 
     pub(crate) fn command_remote(&mut self, now: Duration, remote: &str, command: RemoteCommand) {
@@ -158,7 +158,7 @@ impl Services {
             }
             None => {
                 let call = self.runs.describe(now, &agent);
-                self.outputs.push_back(Output::Run(call));
+                self.output(Output::Run(call));
             }
         }
     }

@@ -1,7 +1,6 @@
 //! Which writes of resource agents to the configuration are accepted without quorum ([CB-14.10]).
 
-use crate::timeline::ATTENTION;
-use crate::{Event, Services};
+use crate::Services;
 use cib_core::cib::Request;
 use cib_core::replica::Tentative;
 use policy_core::coordinator::controller::ControllerOptions;
@@ -28,9 +27,9 @@ impl Services {
 
     pub(crate) fn warn_of_superseded(&mut self, Tentative { node, name, .. }: Tentative) {
         let node = node.parse().map_or(node, |id| self.name_of(id));
-        self.emit(Event::Warning(format!(
-            "{ATTENTION}an agent changed the attribute {name} of {node} without quorum. That change is dropped, \
+        self.call_attention(format!(
+            "an agent changed the attribute {name} of {node} without quorum. That change is dropped, \
              because another one conflicts with it. Check the present value"
-        )));
+        ));
     }
 }

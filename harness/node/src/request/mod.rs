@@ -204,6 +204,23 @@ impl Services {
         result
     }
 
+    /// A request with the rights of the caller ([CB-13]).
+    ///
+    /// # Errors
+    /// It was refused at once, and nothing is changed.
+    pub fn request_by(&mut self, now: Duration, caller: Asker, request: Request) -> Result<(), RequestError> {
+        self.on_behalf(now, caller, |services| services.accept(now, request))
+    }
+
+    /// Sets a private node attribute: all nodes know it, and none writes it to the CIB ([CT-8.1]).
+    ///
+    /// # Errors
+    /// It was refused, and nothing is changed.
+    pub fn set_private_attribute(&mut self, now: Duration, caller: Asker, update: Update) -> Result<(), RequestError> {
+        let request = attributes::Request::Update(vec![Update { private: true, ..update }]);
+        self.on_behalf(now, caller, |services| services.change_attributes(request))
+    }
+
     /// Records that `resource` has failed on `node`, so that the cluster recovers it ([CT-6.8]).
     ///
     /// # Errors
@@ -309,14 +326,6 @@ impl Services {
         self.permit_writes(&writes)?;
         self.write_cib(now, Writer::Client(number), &writes);
         Ok(())
-    }
-
-    /// Handles a request to the attribute manager, with the rights of the caller.
-    pub(crate) fn take_attributes(&mut self, caller: Asker, request: attributes::Request) -> Result<(), RequestError> {
-        self.caller = caller;
-        let result = self.change_attributes(request);
-        self.caller = Asker::default();
-        result
     }
 
     fn change_attributes(&mut self, request: attributes::Request) -> Result<(), RequestError> {
@@ -496,7 +505,7 @@ impl Services {
             Ok(request) => request,
             Err(code) => {
                 let reply = Reply::Cib { result: Err(code), output: None };
-                return self.outputs.push_back(crate::Output::Reply { number, reply });
+                return self.output(crate::Output::Reply { number, reply });
             }
         };
         if !modifies && self.offloads_work && self.replica.is_usable() {

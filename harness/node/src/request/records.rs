@@ -167,18 +167,6 @@ impl Services {
         Ok(())
     }
 
-    /// The next answer of another node, with the number of the question.
-    #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::Record`")]
-    pub fn poll_record(&mut self) -> Option<(u64, Result<RecordPart, String>)> {
-        self.records.found.pop_front()
-    }
-
-    /// The next question of another node.
-    #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::ReadRecord`")]
-    pub fn poll_wanted(&mut self) -> Option<Wanted> {
-        self.records.wanted.pop_front()
-    }
-
     /// Answers a question of another node; an error says why it cannot be answered.
     pub fn give_record(&mut self, now: Duration, wanted: &Wanted, found: Result<RecordPart, String>) {
         self.send_message(&Message::Finding(Finding { to: wanted.from, number: wanted.number, found }));

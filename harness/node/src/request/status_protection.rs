@@ -2,7 +2,7 @@
 //! on nodes that do not prevent this. See [`cib_core::cib::screen`].
 
 use crate::services::{OWN_CLIENT, Writer};
-use crate::{Event, Services, schedule};
+use crate::{Services, schedule};
 use cib_core::cib::screen::Screened;
 use cib_core::cib::{Code, Operation, Request};
 use cib_core::replica::{self, RequestId};
@@ -52,7 +52,7 @@ impl Services {
         let Screened { request, ignored, reprobe, .. } = cib.screen(request, &is_managed)?;
         if ignored && !self.probe_again(now, &reprobe) {
             let client = request.client.as_deref().unwrap_or_default();
-            self.emit(Event::Warning(format!("ignored the changes of {client} to the status section of the CIB")));
+            self.warn(format!("ignored the changes of {client} to the status section of the CIB"));
         }
         Ok(request)
     }

@@ -5,9 +5,8 @@ pub(crate) mod mismatches;
 
 use crate::event::Order;
 use crate::peers::codec::Group;
-use crate::timeline::ATTENTION;
 use crate::wire::Stamp;
-use crate::{Event, Output};
+use crate::{Event, EventOr, NodeEvent};
 use bytes::Bytes;
 use std::collections::VecDeque;
 use std::fmt;
@@ -106,7 +105,7 @@ pub struct RingMember {
     observed: bool,
     /// The sequence that was stored last, for a driver that executes everything in order.
     sequence: u64,
-    outputs: VecDeque<RingOutput>,
+    outputs: VecDeque<EventOr<RingOutput>>,
     /// Whether its machine was rolled back to a snapshot [LK-25.2].
     rolled_back: bool,
     /// Set while it is in its own group and not in Pacemaker's.
@@ -161,7 +160,7 @@ impl RingMember {
     pub fn handle_wish(&mut self, now: Duration, command: Wish) {
         let mut reports = VecDeque::new();
         self.take_command(now, command, &mut reports);
-        self.emit_reports(reports);
+        self.outputs.extend(reports);
     }
 
     /// Whether it is in a ring whose members have synchronised, so that its quorum is up to date.
@@ -182,6 +181,12 @@ impl RingMember {
 
     /// The next output. Poll after every input until there is none.
     pub fn poll_output(&mut self) -> Option<RingOutput> {
+        Some(self.poll_typed()?.released(RingOutput::Event))
+    }
+
+    /// The next output, with events in their typed form.
+    #[doc(hidden)]
+    pub fn poll_typed(&mut self) -> Option<EventOr<RingOutput>> {
         loop {
             let output = self.next();
             if output.is_some() {
@@ -191,12 +196,12 @@ impl RingMember {
             if !self.send(&mut reports) {
                 return None;
             }
-            self.emit_reports(reports);
+            self.outputs.extend(reports);
         }
     }
 
     /// The next output, without sending the messages that wait.
-    pub(crate) fn next(&mut self) -> Option<RingOutput> {
+    pub(crate) fn next(&mut self) -> Option<EventOr<RingOutput>> {
         loop {
             if let Some(output) = self.outputs.pop_front() {
                 return Some(output);
@@ -207,13 +212,13 @@ impl RingMember {
             if matches!(output, member::Output::Group(_) | member::Output::Quorum(_))
                 && let Some(group_change) = self.look_for_pacemaker()
             {
-                self.outputs.push_back(RingOutput::Tell(output));
+                self.outputs.push_back(EventOr::Output(RingOutput::Tell(output)));
                 return Some(group_change);
             }
             if let Some(Lapse::SetBack(_)) = self.member.take_lapse() {
                 self.exit_after_rollback();
             }
-            return Some(match output {
+            return Some(EventOr::Output(match output {
                 // A rolled-back member would reuse sequence numbers that it has already sent.
                 member::Output::Transmit { .. } if self.rolled_back => continue,
                 member::Output::Transmit { link, to, datagram } => RingOutput::Transmit { link, to, datagram },
@@ -223,12 +228,12 @@ impl RingMember {
                     RingOutput::Tell(output)
                 }
                 other => RingOutput::Tell(other),
-            });
+            }));
         }
     }
 
     /// Tells the services of a change in Pacemaker's group, as if this member were in it.
-    fn look_for_pacemaker(&mut self) -> Option<RingOutput> {
+    fn look_for_pacemaker(&mut self) -> Option<EventOr<RingOutput>> {
         let (watch, to) = (self.watch.as_mut()?, self.connection?);
         if std::mem::replace(&mut watch.changes, self.member.group_changes()) == self.member.group_changes() {
             return None;
@@ -240,7 +245,7 @@ impl RingMember {
         }
         watch.members.clone_from(&members);
         let change = GroupChange { to, group: watch.group.clone(), members, left: Vec::new(), joined: Vec::new() };
-        Some(RingOutput::Tell(member::Output::Group(change)))
+        Some(EventOr::Output(RingOutput::Tell(member::Output::Group(change))))
     }
 
     /// Handles a snapshot rollback. The node's state is stale, and its resources may now run elsewhere. It sends
@@ -249,18 +254,13 @@ impl RingMember {
         if !std::mem::replace(&mut self.rolled_back, true) {
             let text = "this machine was set back to a snapshot: the node ends, and its services are stopped. Start it \
                 again to join the cluster";
-            self.outputs.push_back(RingOutput::Event(Event::Warning(format!("{ATTENTION}{text}"))));
-            self.outputs.push_back(RingOutput::Tell(member::Output::Stop));
+            self.outputs.push_back(EventOr::Event(NodeEvent::Attention(text.to_owned())));
+            self.outputs.push_back(EventOr::Output(RingOutput::Tell(member::Output::Stop)));
         }
     }
 
-    fn emit_reports(&mut self, reports: VecDeque<Output>) {
-        let event = |output| if let Output::Event(event) = output { Some(RingOutput::Event(event)) } else { None };
-        self.outputs.extend(reports.into_iter().filter_map(event));
-    }
-
     /// Handles a ring command, and appends the resulting events to `reports`.
-    pub(crate) fn take_command(&mut self, now: Duration, command: Wish, reports: &mut VecDeque<Output>) {
+    pub(crate) fn take_command<O>(&mut self, now: Duration, command: Wish, reports: &mut VecDeque<EventOr<O>>) {
         match command {
             Wish::Join => {
                 let own = self.member.join(GroupName::new(GROUP).expect("short enough")).expect("a member joins once");
@@ -269,8 +269,8 @@ impl RingMember {
             Wish::JoinPacemaker => {
                 self.watch = None;
                 for error in Group::ALL.into_iter().filter_map(|group| self.member.join(group.name()).err()) {
-                    let text = format!("{ATTENTION}this node cannot join Pacemaker's groups: {error}");
-                    reports.push_back(Output::Event(Event::Warning(text)));
+                    let text = format!("this node cannot join Pacemaker's groups: {error}");
+                    reports.push_back(EventOr::Event(NodeEvent::Attention(text)));
                 }
             }
             Wish::LeavePacemaker => {
@@ -290,7 +290,7 @@ impl RingMember {
 
     /// Sends messages that wait, in order, as far as the ring takes them. The rest has to be tried again later: no
     /// output says when the ring has capacity again. Returns whether anything was sent.
-    pub(crate) fn send(&mut self, reports: &mut VecDeque<Output>) -> bool {
+    pub(crate) fn send<O>(&mut self, reports: &mut VecDeque<EventOr<O>>) -> bool {
         let waiting = self.unsent.len();
         if waiting == 0 {
             return false;
@@ -306,7 +306,7 @@ impl RingMember {
                 Ok(()) => {
                     if let (true, Destination::Own(stamp)) = (self.observed, to) {
                         let submitted = Order::Submitted { life: stamp.incarnation, count: stamp.count };
-                        reports.push_back(Output::Event(Event::Order(submitted)));
+                        reports.push_back(EventOr::Event(Event::Order(submitted).into()));
                     }
                     self.unsent.pop_front();
                 }
@@ -314,7 +314,7 @@ impl RingMember {
                 Err(Busy::Synchronising | Busy::Queue { .. }) => break,
                 Err(error) => {
                     self.unsent.pop_front();
-                    reports.push_back(Output::Event(Event::Warning(format!("message not sent: {error}"))));
+                    reports.push_back(EventOr::Event(Event::Warning(format!("message not sent: {error}")).into()));
                 }
             }
         }

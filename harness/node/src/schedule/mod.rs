@@ -4,7 +4,6 @@ pub(crate) mod saved_inputs;
 
 use crate::schedule::saved_inputs::Series;
 use crate::services::work::Task;
-use crate::timeline::ATTENTION;
 use crate::{Services, Snapshot};
 use cib_core::rules::DateTime;
 use cib_core::xml::Document;
@@ -169,10 +168,8 @@ impl Services {
             Ok(mut plan) => {
                 source = self.save_input(&plan);
                 // Each complaint is logged when it first appears, not again while it lasts.
-                for text in plan.complaints.difference(&self.planning.complaints) {
-                    let text = format!("{ATTENTION}{text}");
-                    self.outputs.push_back(crate::Output::Event(crate::Event::Warning(text)));
-                }
+                let known = std::mem::take(&mut self.planning.complaints);
+                plan.complaints.difference(&known).for_each(|text| self.call_attention(text));
                 self.planning.complaints = std::mem::take(&mut plan.complaints);
                 let (expires, safeguards) = (plan.expires, std::mem::take(&mut plan.safeguards));
                 let mut graph = if self.config.observed {
@@ -188,11 +185,9 @@ impl Services {
                 graph
             }
             Err(reason) => {
-                let text = format!(
-                    "{ATTENTION}the configuration is invalid, so the cluster takes no action until it is changed: \
-                     {reason}"
-                );
-                self.emit(crate::Event::Warning(text));
+                self.call_attention(format!(
+                    "the configuration is invalid, so the cluster takes no action until it is changed: {reason}"
+                ));
                 let mut nothing = CompactGraph::default();
                 nothing.header.transition_id = request.transition;
                 nothing
@@ -201,7 +196,7 @@ impl Services {
         let source = source.unwrap_or_else(|| format!("pe-input-{}", request.transition));
         self.controller.handle_compact_graph(now, request.reference, graph, &source);
         if let Some(repetition) = self.controller.poll_repetition() {
-            self.emit(crate::Event::Warning(format!("{ATTENTION}{repetition}")));
+            self.call_attention(repetition);
         }
     }
 

@@ -124,12 +124,6 @@ impl Services {
             Some(Inputs { around: (directory.to_owned(), ending.to_owned()), next: next.into_iter().collect() });
     }
 
-    /// The next input to be kept.
-    #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::SaveInput`")]
-    pub fn poll_input(&mut self) -> Option<SavedInput> {
-        self.saved.pop_front()
-    }
-
     /// Keeps the input of a plan. Returns the file name for the log.
     pub(crate) fn save_input(&mut self, plan: &Plan) -> Option<String> {
         // The folder is Pacemaker's, which may be started again.

@@ -3,9 +3,8 @@
 
 use crate::remote::ToRemote;
 use crate::services::translate;
-use crate::timeline::ATTENTION;
 use crate::wire::Envelope;
-use crate::{Event, Output, Reply, Services, ownership, request};
+use crate::{Output, Reply, Services, ownership, request};
 use agents::standard::Standard;
 use agents::{executor, fencer};
 use harness_ownership::Outcome;
@@ -29,10 +28,10 @@ impl Services {
             executor::Output::Spawn(call) => {
                 // Record the resource before its agent runs, so that a crash in between errs towards "active".
                 self.tracking.begins(&call);
-                self.outputs.push_back(Output::Run(call));
+                self.output(Output::Run(call));
             }
             executor::Output::Device(call) => self.fencer.handle_device_call(now, call),
-            executor::Output::Kill { run, scope } => self.outputs.push_back(Output::Kill { run, scope }),
+            executor::Output::Kill { run, scope } => self.output(Output::Kill { run, scope }),
             executor::Output::Finished(report) => {
                 self.tracking.ended(&report);
                 if let Some((call, mut result)) = translate::report(&report) {
@@ -47,17 +46,17 @@ impl Services {
                     self.controller.handle_report(now, call, result);
                 }
             }
-            executor::Output::WillNotDie { key, .. } => self.emit(Event::Warning(format!("{key} will not die"))),
+            executor::Output::WillNotDie { key, .. } => self.warn(format!("{key} will not die")),
             executor::Output::Alerted(report) if report.is_ok() => {}
-            executor::Output::Alerted(report) => self.emit(Event::Warning(format!("{ATTENTION}{report}"))),
+            executor::Output::Alerted(report) => self.call_attention(report),
             executor::Output::Merged { .. } => {}
         }
     }
 
     pub(crate) fn on_fencer(&mut self, now: Duration, output: fencer::Output) {
         match output {
-            fencer::Output::Run(call) => self.outputs.push_back(Output::Run(call)),
-            fencer::Output::Kill { run, scope } => self.outputs.push_back(Output::Kill { run, scope }),
+            fencer::Output::Run(call) => self.output(Output::Run(call)),
+            fencer::Output::Kill { run, scope } => self.output(Output::Kill { run, scope }),
             fencer::Output::Send { to, message } => {
                 let to = match to {
                     fencer::Destination::All => None,
@@ -80,7 +79,7 @@ impl Services {
         }
         if let Some(number) = request::number_of(&verdict.token) {
             let reply = Reply::Fenced { ok: verdict.result.is_ok(), reason: verdict.result.reason.clone() };
-            return self.outputs.push_back(Output::Reply { number, reply });
+            return self.output(Output::Reply { number, reply });
         }
         self.answer_transition(now, verdict);
     }

@@ -19,8 +19,10 @@ use crate::schedule::saved_inputs::{Inputs, SavedInput};
 use crate::services::metadata_runs::MetadataRuns;
 use crate::storage::durable::Durable;
 use crate::supervisor::{Notices, Tracking};
-use crate::timeline::ATTENTION;
-use crate::{Asker, CibNews, Event, FencingReply, NodeConfig, Output, Status, Wish, Work, fencing, storage, upgrade};
+use crate::{
+    Asker, CibNews, Event, EventOr, FencingReply, NodeConfig, NodeEvent, Output, Status, Wish, Work, fencing, storage,
+    upgrade,
+};
 use agents::executor::{self, Executor, KillScope};
 use agents::fencer::{self, Fencer};
 use agents::standard::{Exit, RunId};
@@ -137,7 +139,7 @@ pub struct Services {
     pub(crate) fenced: VecDeque<(u64, FencingReply)>,
     /// Remote reads of records.
     pub(crate) records: Records,
-    pub(crate) outputs: VecDeque<Output>,
+    pub(crate) outputs: VecDeque<EventOr<Output>>,
     pub(crate) ring_commands: VecDeque<Wish>,
     /// Whether they are [held](crate::Node::held) back.
     pub(crate) held: bool,
@@ -258,7 +260,7 @@ impl Services {
         if services.config.totem.quorum.provider.is_none() {
             let text = "corosync.conf has no 'quorum { provider: corosync_votequorum }': this node never has quorum, \
                 and starts no resources";
-            services.emit(Event::Warning(format!("{ATTENTION}{text}")));
+            services.call_attention(text);
         }
         services.controller.handle_cib(now, services.replica.cib().document(), &[], None);
         services.configure_fencer(now);
@@ -313,13 +315,9 @@ impl Services {
         self.expire_notices(now);
         self.take_refusals_timeout(now);
         for (run, agent) in self.runs.late(now) {
-            self.outputs.push_back(Output::Kill { run, scope: KillScope::Group });
+            self.output(Output::Kill { run, scope: KillScope::Group });
             self.controller.handle_agent(now, agent, None);
         }
-    }
-
-    pub(crate) fn take_load(&mut self, now: Duration, load: controller::Load) {
-        self.controller.handle_load(now, load);
     }
 
     pub(crate) fn take_shutdown(&mut self, now: Duration) {
@@ -336,19 +334,6 @@ impl Services {
     pub fn with_controller(&mut self, now: Duration, tell: impl FnOnce(&mut Controller)) {
         tell(&mut self.controller);
         self.pump(now);
-    }
-
-    /// The next output. None of them are datagrams.
-    #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::Node`")]
-    pub fn poll_output(&mut self) -> Option<Output> {
-        self.outputs.pop_front()
-    }
-
-    /// The next ring command.
-    #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::Ring`")]
-    #[doc(alias = "poll_ring_command")]
-    pub fn poll_wish(&mut self) -> Option<Wish> {
-        self.next_ring_command()
     }
 
     pub(crate) fn next_ring_command(&mut self) -> Option<Wish> {
@@ -486,8 +471,22 @@ impl Services {
         self.fencer.status()
     }
 
-    pub(crate) fn emit(&mut self, event: Event) {
-        self.outputs.push_back(Output::Event(event));
+    pub(crate) fn output(&mut self, output: Output) {
+        self.outputs.push_back(EventOr::Output(output));
+    }
+
+    pub(crate) fn emit(&mut self, event: impl Into<NodeEvent>) {
+        self.outputs.push_back(EventOr::Event(event.into()));
+    }
+
+    /// Logs a problem that needs no action.
+    pub(crate) fn warn(&mut self, text: String) {
+        self.emit(Event::Warning(text));
+    }
+
+    /// Logs a problem on which an administrator has to act.
+    pub(crate) fn call_attention(&mut self, text: impl ToString) {
+        self.emit(NodeEvent::Attention(text.to_string()));
     }
 }
 

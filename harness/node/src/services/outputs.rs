@@ -1,6 +1,8 @@
 //! All outputs of the services as one stream.
 
-use crate::{CibNews, FencingReply, Output, Persist, RecordPart, SavedInput, Services, Wanted, Wish, Work, supervisor};
+use crate::{
+    CibNews, EventOr, FencingReply, Output, Persist, RecordPart, SavedInput, Services, Wanted, Wish, Work, supervisor,
+};
 
 /// What the driver has to do for [`Services`] that are driven apart from their ring member, in order.
 #[derive(Debug)]
@@ -34,22 +36,37 @@ pub enum ServicesOutput {
 impl Services {
     /// The next output. Poll after every input until there is none.
     pub fn poll(&mut self) -> Option<ServicesOutput> {
+        Some(self.poll_typed()?.released(|event| ServicesOutput::Node(Output::Event(event))))
+    }
+
+    /// The next output, with events in their typed form.
+    #[doc(hidden)]
+    pub fn poll_typed(&mut self) -> Option<EventOr<ServicesOutput>> {
         let record = |(number, found)| match found {
             Ok(part) => ServicesOutput::Record(number, part),
             Err(reason) => ServicesOutput::RecordRefused(number, reason),
         };
         // The supervisor learns of a resource before its agent runs, and an input is kept before its plan is executed.
         // Ring commands and answers come before `Output::Exit`, at which drivers stop polling.
-        self.poll_supervisor()
+        let mut next = self
+            .poll_supervisor()
             .map(ServicesOutput::Supervisor)
             .or_else(|| self.next_ring_command().map(ServicesOutput::Ring))
             .or_else(|| self.saved.pop_front().map(ServicesOutput::SaveInput))
             .or_else(|| self.next_fencing().map(|(number, reply)| ServicesOutput::Fencing(number, reply)))
-            .or_else(|| self.records.found.pop_front().map(record))
-            .or_else(|| self.outputs.pop_front().map(ServicesOutput::Node))
-            .or_else(|| self.work.pop_front().map(ServicesOutput::Work))
+            .or_else(|| self.records.found.pop_front().map(record));
+        if next.is_none()
+            && let Some(output) = self.outputs.pop_front()
+        {
+            match output {
+                EventOr::Event(event) => return Some(EventOr::Event(event)),
+                EventOr::Output(output) => next = Some(ServicesOutput::Node(output)),
+            }
+        }
+        next.or_else(|| self.work.pop_front().map(ServicesOutput::Work))
             .or_else(|| self.changes.as_mut()?.pop_front().map(ServicesOutput::News))
             .or_else(|| self.records.wanted.pop_front().map(ServicesOutput::ReadRecord))
             .or_else(|| self.poll_write().map(ServicesOutput::Write))
+            .map(EventOr::Output)
     }
 }

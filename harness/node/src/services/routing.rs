@@ -6,16 +6,15 @@ use crate::remote::ToRemote;
 use crate::ring::Parcel;
 use crate::services::Writer;
 use crate::services::translate;
-use crate::timeline::ATTENTION;
 use crate::wire::{Envelope, Message, Stamp, Unread};
-use crate::{Asker, Event, Output, RemoteEvent, Reply, Request, RequestError, Services, Wish, storage};
+use crate::{Event, Output, RemoteEvent, Reply, Services, Wish, storage};
 use agents::fencer;
 use agents::standard::{Exit, RunId};
 use bytes::Bytes;
 use cib_core::cib::Code;
 use cib_core::patch;
 use cib_core::replica::{self, MemberId, MessageError, Phase};
-use policy_core::coordinator::attributes::{self, Update};
+use policy_core::coordinator::attributes;
 use policy_core::coordinator::controller::{
     self, ChangeKind, CibChange, CibWrite, NodeId, Receiver, RemoteNode, Report, View, op_status,
 };
@@ -68,7 +67,7 @@ impl Services {
 
     /// Handles the load of this machine. Call it every 30 seconds.
     pub fn handle_load(&mut self, now: Duration, load: controller::Load) {
-        self.take_load(now, load);
+        self.controller.handle_load(now, load);
         self.pump(now);
     }
 
@@ -88,27 +87,6 @@ impl Services {
     pub fn shutdown(&mut self, now: Duration) {
         self.take_shutdown(now);
         self.pump(now);
-    }
-
-    /// A request with the rights of the caller ([CB-13]).
-    ///
-    /// # Errors
-    /// It was refused at once, and nothing is changed.
-    pub fn request_by(&mut self, now: Duration, caller: Asker, request: Request) -> Result<(), RequestError> {
-        let result = self.take_request(now, caller, request);
-        self.pump(now);
-        result
-    }
-
-    /// Sets a private node attribute: all nodes know it, and none writes it to the CIB ([CT-8.1]).
-    ///
-    /// # Errors
-    /// It was refused, and nothing is changed.
-    pub fn set_private_attribute(&mut self, now: Duration, caller: Asker, update: Update) -> Result<(), RequestError> {
-        let request = attributes::Request::Update(vec![Update { private: true, ..update }]);
-        let result = self.take_attributes(caller, request);
-        self.pump(now);
-        result
     }
 
     /// Passes outputs between the components until there are none left.
@@ -136,7 +114,7 @@ impl Services {
             self.on_attributes(now, output);
         }
         while let Some(timeout) = self.executor.poll_tolerated_timeout() {
-            self.emit(crate::tolerated::event(&timeout, &self.config.name));
+            self.emit(crate::NodeEvent::tolerated(timeout, &self.config.name));
         }
         while let Some(output) = self.executor.poll_output() {
             busy = true;
@@ -163,7 +141,7 @@ impl Services {
                 self.ring_commands.clear();
             }
             self.ring_commands.push_back(Wish::Leave);
-            self.outputs.push_back(Output::Exit { code });
+            self.output(Output::Exit { code });
         }
         self.wake = self.next_timeout();
     }
@@ -204,7 +182,7 @@ impl Services {
     pub(crate) fn take_ring(&mut self, now: Duration, output: member::Output) {
         match output {
             member::Output::PersistRingSequence(sequence) => {
-                self.outputs.extend(storage::ring_steps(sequence).map(Output::Persist));
+                self.outputs.extend(storage::ring_steps(sequence).map(Output::Persist).map(crate::EventOr::Output));
             }
             member::Output::Configuration(change) => self.configuration(now, &change),
             member::Output::Synchronized(_) => {
@@ -232,13 +210,13 @@ impl Services {
             },
             member::Output::Key(key, Value::Str(text)) => {
                 self.note_ring_key(now, &key, &text);
-                self.outputs.push_back(Output::Member(member::Output::Key(key, Value::Str(text))));
+                self.output(Output::Member(member::Output::Key(key, Value::Str(text))));
             }
             member::Output::Notice(notice) => {
                 self.watchdogs.note_notice(&notice);
-                self.outputs.push_back(Output::Member(member::Output::Notice(notice)));
+                self.output(Output::Member(member::Output::Notice(notice)));
             }
-            other => self.outputs.push_back(Output::Member(other)),
+            other => self.output(Output::Member(other)),
         }
     }
 
@@ -497,7 +475,7 @@ impl Services {
             Writer::Client(number) => self.emit(Event::Acknowledged { number, ok }),
             Writer::Tool { number, .. } => {
                 let result = if ok { Ok(()) } else { Err(Code::Error) };
-                self.outputs.push_back(Output::Reply { number, reply: Reply::Cib { result, output: None } });
+                self.output(Output::Reply { number, reply: Reply::Cib { result, output: None } });
             }
         }
     }
@@ -506,7 +484,7 @@ impl Services {
         match output {
             replica::Output::Broadcast(bytes) => self.broadcast(Envelope::Cib(bytes)),
             replica::Output::Share(request) => self.share(now, request),
-            replica::Output::Persist(step) => self.outputs.push_back(Output::Persist(step)),
+            replica::Output::Persist(step) => self.output(Output::Persist(step)),
             replica::Output::Changed(changed) => self.cib_changed(now, changed, true),
             replica::Output::Overwritten(changed) => self.cib_changed(now, changed, false),
             replica::Output::Recorded => self.history_recorded(now),
@@ -514,11 +492,11 @@ impl Services {
                 if let Some(&Writer::Tool { number, .. }) = self.writing.get(&id.0) {
                     self.writing.remove(&id.0);
                     let reply = Reply::Cib { result, output };
-                    return self.outputs.push_back(Output::Reply { number, reply });
+                    return self.output(Output::Reply { number, reply });
                 }
                 let restores = matches!(self.writing.get(&id.0), Some(Writer::Restoration(_)));
                 if let Some(code) = result.err().filter(|&code| !(restores && code == Code::OldData)) {
-                    self.emit(Event::Warning(format!("CIB write refused: {}", code.text())));
+                    self.warn(format!("CIB write refused: {}", code.text()));
                 }
                 if let Some(writer) = self.writing.remove(&id.0) {
                     self.written(now, writer, result.is_ok());
@@ -528,10 +506,10 @@ impl Services {
                 // In a simulation, this must fail the run.
                 assert!(!self.config.observed, "{operation:?} panicked: {why}");
                 let (from, what) = (self.name_of(origin.0), operation.wire_name());
-                self.emit(Event::Warning(format!(
-                    "{ATTENTION}a request of {from} ({what}) hit a bug in this program and was refused by all nodes: \
+                self.call_attention(format!(
+                    "a request of {from} ({what}) hit a bug in this program and was refused by all nodes: \
                      {why}. Please report it"
-                )));
+                ));
             }
             replica::Output::Synchronized { version, owner } => {
                 self.emit(Event::Synchronized {
@@ -543,10 +521,7 @@ impl Services {
             replica::Output::Conflict(conflict) => self.take_conflict(&conflict),
             replica::Output::Superseded(change) => self.warn_of_superseded(change),
             replica::Output::Diverged { member, version } => {
-                self.emit(Event::Warning(format!(
-                    "the CIB of {} differs at version {version}",
-                    self.name_of(member.0)
-                )));
+                self.warn(format!("the CIB of {} differs at version {version}", self.name_of(member.0)));
             }
             _ => {}
         }

@@ -112,12 +112,6 @@ impl Services {
         self.offloads_work = true;
     }
 
-    /// The next computation. They may be done in any order; each result goes to [`Services::handle_done`].
-    #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::Work`")]
-    pub fn poll_work(&mut self) -> Option<Work> {
-        self.work.pop_front()
-    }
-
     /// Handles the result of a computation.
     pub fn handle_done(&mut self, now: Duration, done: Done) {
         self.take_done(now, done);
@@ -135,7 +129,7 @@ impl Services {
 
     fn take_done(&mut self, now: Duration, done: Done) {
         match done.0 {
-            Outcome::Query { number, reply } => self.outputs.push_back(Output::Reply { number, reply }),
+            Outcome::Query { number, reply } => self.output(Output::Reply { number, reply }),
             Outcome::Schedule { request, plan } => self.planned(now, &request, *plan),
         }
     }

@@ -1,8 +1,7 @@
 //! Keeps a node whose state directory comes from another cluster out of this one ([CB-14.9]).
 
-use crate::timeline::ATTENTION;
 use crate::upgrade::STAY_DOWN;
-use crate::{Event, NodeError, Services};
+use crate::{NodeError, Services};
 use cib_core::replica::{ClusterId, Conflict, Label, MemberId};
 
 /// What to do on a node that has another cluster's state directory.
@@ -34,11 +33,11 @@ impl Services {
             [] => "None has a majority, so these nodes wait. Start the other nodes, or stop the wrong one".to_owned(),
             refused => format!("{} cannot join and will stay down", names(refused)),
         };
-        self.emit(Event::Warning(format!(
-            "{ATTENTION}the nodes of '{}' have state directories of different clusters: {clusters}. \
+        self.call_attention(format!(
+            "the nodes of '{}' have state directories of different clusters: {clusters}. \
              No configuration was replaced. {outcome}. There, {REMEDY}",
             self.config.cluster_name
-        )));
+        ));
         if conflict.refused.contains(&MemberId(self.config.id)) {
             self.ending = Some(STAY_DOWN);
         }

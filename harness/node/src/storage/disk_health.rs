@@ -1,8 +1,7 @@
 //! Announces a disk failure in a node attribute that every release understands. The other members then stop waiting for
 //! that disk, all tools show the failure, and another node becomes coordinator.
 
-use crate::timeline::ATTENTION;
-use crate::{Event, Services};
+use crate::Services;
 use cib_core::replica::MemberId;
 use policy_core::coordinator::attributes::Request;
 use policy_core::display::report::DISK_FAILURE;
@@ -40,10 +39,10 @@ impl Services {
             self.durable.disk_health.announced_at = None;
             if before.is_none() {
                 self.durable.disk_health.since = now;
-                self.emit(Event::Warning(format!(
-                    "{ATTENTION}this node cannot store changes: {why}. It goes on and tries again, and those nodes \
+                self.call_attention(format!(
+                    "this node cannot store changes: {why}. It goes on and tries again, and those nodes \
                      that can store them do so meanwhile"
-                )));
+                ));
             }
         }
         // The announcement must precede the confirmations released below in the total order. Otherwise the others would
@@ -58,7 +57,7 @@ impl Services {
     pub(crate) fn can_store(&mut self, now: Duration) {
         if self.durable.disk_health.why.take().is_some() {
             self.durable.disk_health.announced_at = None;
-            self.emit(Event::Warning(format!("{ATTENTION}this node can store changes again, and has all of them")));
+            self.call_attention("this node can store changes again, and has all of them");
             self.announce_disk_health(now);
             self.controller.handle_disk(now, false, true);
         }

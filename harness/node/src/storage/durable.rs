@@ -333,7 +333,7 @@ impl Services {
         if self.durable.confirmed {
             self.durable.numbers.votes = Some(votes);
         } else {
-            self.outputs.extend(storage::tracking_steps(votes).map(crate::Output::Persist));
+            self.outputs.extend(storage::tracking_steps(votes).map(crate::Output::Persist).map(crate::EventOr::Output));
         }
     }
 
@@ -341,7 +341,7 @@ impl Services {
         if self.durable.confirmed {
             self.durable.numbers.format = Some(format);
         } else {
-            self.outputs.extend(storage::format_steps(format).map(crate::Output::Persist));
+            self.outputs.extend(storage::format_steps(format).map(crate::Output::Persist).map(crate::EventOr::Output));
         }
     }
 

@@ -4,8 +4,7 @@ pub(crate) mod cluster_identity;
 pub(crate) mod disk_health;
 pub(crate) mod durable;
 
-use crate::timeline::ATTENTION;
-use crate::{Event, NodeError};
+use crate::{Event, NodeError, NodeEvent};
 use cib_core::replica::store::{Finding, Stored as CibFile, first_files};
 use cib_core::xml::Document;
 
@@ -101,20 +100,20 @@ pub(crate) fn configuration_of(from: &Document) -> Document {
 }
 
 /// What to tell the administrator about a file when the node starts.
-pub(crate) fn event_of(finding: &Finding) -> Event {
+pub(crate) fn event_of(finding: &Finding) -> NodeEvent {
     match finding {
-        Finding::Damaged { name, code } => Event::Warning(format!(
-            "{ATTENTION}{name} in the state directory is damaged and was not read ({}): check this machine's disk",
+        Finding::Damaged { name, code } => NodeEvent::Attention(format!(
+            "{name} in the state directory is damaged and was not read ({}): check this machine's disk",
             code.text()
         )),
         Finding::Backup { name, version } => {
             let [admin, epoch, updates] = version.fields();
-            Event::Warning(format!(
-                "{ATTENTION}this node starts with an older copy of the configuration, {name} of version \
+            NodeEvent::Attention(format!(
+                "this node starts with an older copy of the configuration, {name} of version \
                  {admin}.{epoch}.{updates}: changes after it are lost unless another member still has them"
             ))
         }
-        finding => Event::CibLoaded(format!("{finding:?}")),
+        finding => Event::CibLoaded(format!("{finding:?}")).into(),
     }
 }
 

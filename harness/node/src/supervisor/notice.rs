@@ -4,8 +4,7 @@
 //! not. It can only delay actions, and only until its lease ends.
 
 use super::Resource;
-use crate::timeline::ATTENTION;
-use crate::{Event, Services};
+use crate::Services;
 use policy_core::scheduler::graph::{Action, CompactGraph};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -149,10 +148,10 @@ impl Services {
         remove_with_dependents(graph, delayed);
         let new: Vec<String> = self.notices.awaited.difference(&before).map(|&id| self.name_of(id)).collect();
         for name in new {
-            self.emit(Event::Warning(format!(
-                "{ATTENTION}the supervisor on {name} reports that resources may still be active there: \
+            self.call_attention(format!(
+                "the supervisor on {name} reports that resources may still be active there: \
                  their recovery waits until they have stopped, or the node is back"
-            )));
+            ));
         }
     }
 }

@@ -4,8 +4,7 @@
 //! process ends.
 
 use super::{Configuration, ExitReason, Message, NodeState, Notice, Resource};
-use crate::timeline::ATTENTION;
-use crate::{Event, Services};
+use crate::Services;
 use agents::executor::{Orphan, Report};
 use agents::standard::{Call, ExecutionStatus, ExitStatus, RunId, Standard};
 use policy_core::coordinator::controller::{self, State};
@@ -170,7 +169,7 @@ impl Services {
             // If this node ends too, its supervisor must not stop the resource before that agent has ended.
             self.tracking.send(|| Message::AgentStarted { run, process, timeout_ms: orphan.timeout_ms });
         }
-        self.emit(Event::Warning(format!("{ATTENTION}{orphan}")));
+        self.call_attention(orphan);
         self.wake = self.next_timeout();
         run
     }

@@ -35,8 +35,8 @@ pub use status::{Refusal, Release, Status, Waits};
 pub(super) use members::{Confirmation, Introduction, Members};
 pub(super) use status::PACEMAKERS;
 
+use crate::Services;
 use crate::wire::{Envelope, Message, Stamp, Unread};
-use crate::{Event, Services};
 use policy_core::coordinator::controller;
 use std::time::Duration;
 
@@ -150,7 +150,7 @@ impl Services {
             let name = self.name_of(from);
             let release =
                 self.releases.release_of(from).map_or(String::new(), |release| format!(" (release {release})"));
-            self.emit(Event::Warning(format!("{name}{release} sent a message {unread}. It was ignored")));
+            self.warn(format!("{name}{release} sent a message {unread}. It was ignored"));
         }
     }
 
@@ -165,7 +165,7 @@ impl Services {
             && let Some(mismatch) = self.releases.formats().misfit(feature_set)
             && self.releases.is_first_refusal(from, stamp.incarnation)
         {
-            self.emit(Event::Warning(format!("{} cannot be a member: {mismatch}", self.name_of(from))));
+            self.warn(format!("{} cannot be a member: {mismatch}", self.name_of(from)));
         }
         let orders = matches!(envelope, Envelope::Fencer(..) | Envelope::Controller(_, Invoke { .. } | DoShutdown));
         // The incarnation must match: an introduction from before a restart says nothing about the release that runs
@@ -182,11 +182,11 @@ impl Services {
         let newest = self.releases.formats().newest;
         // A node that cannot read the cluster's messages would act on a stale CIB.
         if format > newest {
-            self.emit(Event::Warning(format!(
+            self.warn(format!(
                 "The cluster was upgraded to message format {format}, as {by} says, and this release speaks {newest} \
                  at most. This node ends and stays down: install the release of the other nodes here, then start it \
                  again"
-            )));
+            ));
             self.ending = Some(STAY_DOWN);
             return;
         }
@@ -194,7 +194,7 @@ impl Services {
         if self.in_group.iter().any(|&id| self.runs_pacemaker(id)) {
             let text =
                 "has confirmed the upgrade, but Pacemaker runs in this cluster: it goes on in Pacemaker's protocol";
-            return self.emit(Event::Warning(format!("{by} {text}")));
+            return self.warn(format!("{by} {text}"));
         }
         self.releases.confirm(format);
         self.store_format(format);
@@ -203,10 +203,10 @@ impl Services {
         } else {
             self.begin_formats();
         }
-        self.emit(Event::Warning(format!(
+        self.warn(format!(
             "{by} has confirmed the upgrade: members now use message format {format}, and releases that do not support \
              it cannot join any more"
-        )));
+        ));
     }
 }
 

@@ -137,7 +137,7 @@ impl Ash {
             self.services.handle_stored(self.now);
         }
         while let Some(output) = self.services.outputs.pop_front() {
-            match output {
+            match output.released(Output::Event) {
                 Output::Event(Event::Warning(text)) => self.warnings.push(text),
                 Output::Exit { code } => self.exit = Some(code),
                 _ => {}

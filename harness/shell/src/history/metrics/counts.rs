@@ -6,7 +6,7 @@ use harness_client::history::{HistoryError, RECORD_TIMEOUT, read_entries};
 use harness_client::{ClientError, NodeClient};
 use harness_drive::control::{Answer, MapName, Question, Reply, Request};
 use harness_node::RecordQuestion;
-use harness_node::journal::{Entry, Kind, Recoveries, Severity, Step};
+use harness_node::journal::{Entry, Kind, Recoveries, Severity, Step, Topic};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Instant;
@@ -217,18 +217,23 @@ impl Counts {
             self.set("metronome_last_recovery_seconds", none(), seconds);
         }
         self.follow_quorum(entry);
-        if let Some(owners) = entry.refusal_owners() {
-            self.add("metronome_refusals_total", format!("owner=\"{}\"", label(owners)), 1.0);
+        let word = if entry.severity == Severity::Error { "failed" } else { "ok" };
+        match entry.topic() {
+            Some(Topic::Refusal { owners }) => {
+                self.add("metronome_refusals_total", format!("owner=\"{}\"", label(&owners.join(", "))), 1.0);
+            }
+            Some(Topic::ToleratedTimeout) => self.add("metronome_tolerated_timeouts_total", none(), 1.0),
+            Some(Topic::FencingResult) => self.add("metronome_fencing_total", format!("result=\"{word}\""), 1.0),
+            Some(Topic::RingFormed) => self.add("metronome_ring_changes_total", none(), 1.0),
+            _ => {}
         }
         match (entry.kind, &entry.result, &entry.transition) {
             (Kind::Resource, Some(result), _) if entry.target.as_ref() == Some(&entry.node) => {
                 let operation = label(entry.operation.as_deref().unwrap_or_default());
-                let word = if entry.severity == Severity::Error { "failed" } else { "ok" };
                 self.add("metronome_operations_total", format!("operation=\"{operation}\",result=\"{word}\""), 1.0);
                 let seconds = result.took_ms as f64 / 1e3;
                 self.add("metronome_operation_seconds_total", format!("operation=\"{operation}\""), seconds);
             }
-            _ if entry.is_tolerated_timeout() => self.add("metronome_tolerated_timeouts_total", none(), 1.0),
             (Kind::Transition, _, Some(transition)) if transition.step == Step::End => {
                 let word = match transition.tally {
                     Some([0, 0, 0]) => "empty",
@@ -236,13 +241,6 @@ impl Counts {
                     Some(_) => "incomplete",
                 };
                 self.add("metronome_transitions_total", format!("result=\"{word}\""), 1.0);
-            }
-            (Kind::Fencing, ..) if entry.text.starts_with("Peer ") => {
-                let word = if entry.severity == Severity::Error { "failed" } else { "ok" };
-                self.add("metronome_fencing_total", format!("result=\"{word}\""), 1.0);
-            }
-            (Kind::Ring, ..) if entry.severity == Severity::Notice && entry.text.starts_with("A new membership") => {
-                self.add("metronome_ring_changes_total", none(), 1.0);
             }
             (Kind::Configuration, ..) if entry.change.is_some() => {
                 self.add("metronome_configuration_changes_total", none(), 1.0);
