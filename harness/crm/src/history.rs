@@ -9,7 +9,7 @@ use harness_client::history::{
     self, History, HistoryError, Input, Period, Transition, day_and_time, during, gather, line, parse_time,
     read_report, reasons, time_of_day, transitions, triggers,
 };
-use harness_node::journal::{Entry, Kind, Recoveries, Severity, Step};
+use harness_node::journal::{Edit, Entry, Kind, Recoveries, Severity, Step};
 use harness_shell::internal::ReportOptions;
 use harness_shell::internal::difference::unified;
 use harness_shell::internal::texts::{configuration_text, status_text};
@@ -297,8 +297,10 @@ pub(super) fn resource(session: &mut Session, arguments: &[String]) -> Result {
     let about = |entry: &&Entry| {
         let told = detailed || entry.severity < Severity::Detail;
         let changed = entry.change.as_ref().is_some_and(|change| {
-            let objects = change.objects.iter().filter_map(|object| object.split([':', ' ']).next());
-            objects.into_iter().any(|id| ids.is_match(id))
+            change.edits().iter().any(|edit| match edit {
+                Edit::Added(id) | Edit::Removed(id) | Edit::Changed(id) | Edit::Part(id, _) => ids.is_match(id),
+                _ => false,
+            })
         });
         changed || (told && entry.resource.as_ref().is_some_and(|id| ids.is_match(id)))
     };

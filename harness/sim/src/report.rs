@@ -1,11 +1,13 @@
 //! Shows a run as a self-contained web page: a lane for each node with its resources, and rings, elections, transitions
 //! and faults.
 
+use crate::Line;
 use crate::scenario::Scenario;
 use crate::scenario::run::Outcome;
-use crate::{Kind, Line};
+use agents::model::Role;
 use serde::Serialize;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 pub(super) const PAGE: &str = include_str!("report.html");
 
@@ -43,7 +45,7 @@ pub(super) struct Bar {
 
 #[derive(Serialize, Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[serde(rename_all = "lowercase")]
-enum Lasting {
+pub(crate) enum Lasting {
     Up,
     Dc,
     Resource,
@@ -66,7 +68,7 @@ pub fn page(scenario: &Scenario, outcome: &Outcome) -> String {
         broken: outcome.broken.as_ref().map_or(0.0, |b| b.time.as_secs_f64()),
         nodes: &scenario.nodes,
         marks: lines.iter().map(mark).collect(),
-        bars: bars(lines, end),
+        bars: bars(&outcome.simulation.observer.states, end),
     };
     fill(PAGE, &data)
 }
@@ -85,30 +87,20 @@ pub(super) fn mark(line: &Line) -> Mark<'_> {
     Mark { t: line.time.as_secs_f64(), node: line.node.as_deref(), kind: line.kind.name(), text: &line.text }
 }
 
-/// What a line begins or ends: an active resource, a node that is up, or a coordinator. The state is `None` if it ends.
-fn change(line: &Line) -> Option<(Lasting, &str, Option<bool>)> {
-    let text = line.text.as_str();
-    let down = ["crash ", "die ", "cluster software has ended", "No space left", "loses power", "resets itself"];
-    match line.kind {
-        Kind::Resource => {
-            let (name, state) = text.rsplit_once(' ')?;
-            match state {
-                "started" | "demoted" => Some((Lasting::Resource, name, Some(false))),
-                "promoted" => Some((Lasting::Resource, name, Some(true))),
-                "stopped" => Some((Lasting::Resource, name, None)),
-                _ => None,
-            }
-        }
-        Kind::Fault if text == "boots" => Some((Lasting::Up, "", Some(false))),
-        Kind::Controller if text.starts_with("is elected") => Some((Lasting::Dc, "", Some(false))),
-        Kind::Controller if text.starts_with("no longer") => Some((Lasting::Dc, "", None)),
-        Kind::Fault | Kind::Fencing if down.iter().any(|d| text.starts_with(d)) => Some((Lasting::Up, "", None)),
-        _ => None,
-    }
+/// The beginning or end of a [`Bar`].
+#[derive(Clone, Debug)]
+pub(crate) struct StateChange {
+    pub(crate) time: Duration,
+    pub(crate) node: String,
+    pub(crate) kind: Lasting,
+    /// The resource; empty for other kinds.
+    pub(crate) name: String,
+    /// `None` at the end.
+    pub(crate) role: Option<Role>,
 }
 
-/// Bars from the lines that begin and end them.
-pub(super) fn bars(lines: &[Line], end: f64) -> Vec<Bar> {
+/// Bars from the changes that begin and end them.
+pub(crate) fn bars<'a>(changes: impl IntoIterator<Item = &'a StateChange>, end: f64) -> Vec<Bar> {
     let mut open: BTreeMap<(String, Lasting, String), (f64, bool)> = BTreeMap::new();
     let mut bars = Vec::new();
     let bar = |(node, kind, name): (String, Lasting, String), (from, promoted), to| Bar {
@@ -119,19 +111,17 @@ pub(super) fn bars(lines: &[Line], end: f64) -> Vec<Bar> {
         from,
         to,
     };
-    for line in lines {
-        let (Some(node), Some((kind, name, state))) = (&line.node, change(line)) else { continue };
-        let time = line.time.as_secs_f64();
-        let key = (node.clone(), kind, name.to_owned());
+    for StateChange { time, node, kind, name, role } in changes {
+        let (time, key) = (time.as_secs_f64(), (node.clone(), *kind, name.clone()));
         // A node that goes down no longer coordinates.
-        let dc = (kind == Lasting::Up && state.is_none()).then(|| (node.clone(), Lasting::Dc, String::new()));
+        let dc = (*kind == Lasting::Up && role.is_none()).then(|| (node.clone(), Lasting::Dc, String::new()));
         for key in std::iter::once(key.clone()).chain(dc) {
             if let Some(begun) = open.remove(&key) {
                 bars.push(bar(key, begun, time));
             }
         }
-        if let Some(promoted) = state {
-            open.insert(key, (time, promoted));
+        if let Some(role) = role {
+            open.insert(key, (time, *role == Role::Promoted));
         }
     }
     bars.extend(open.into_iter().map(|(key, begun)| bar(key, begun, end)));
@@ -141,25 +131,25 @@ pub(super) fn bars(lines: &[Line], end: f64) -> Vec<Bar> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use std::time::Duration;
 
     #[test]
-    fn bars_begin_and_end_with_their_lines() {
-        let line = |s, kind, text: &str| Line {
+    fn bars_begin_and_end_with_their_changes() {
+        let change = |s, kind, name: &str, role| StateChange {
             time: Duration::from_secs(s),
-            node: Some("n1".into()),
+            node: "n1".into(),
             kind,
-            text: text.into(),
+            name: name.into(),
+            role,
         };
-        let lines = [
-            line(0, Kind::Fault, "boots"),
-            line(2, Kind::Controller, "is elected coordinator (DC)"),
-            line(5, Kind::Resource, "db started"),
-            line(6, Kind::Resource, "db promoted"),
-            line(9, Kind::Resource, "db stopped"),
-            line(12, Kind::Fencing, "loses power"),
+        let changes = [
+            change(0, Lasting::Up, "", Some(Role::Started)),
+            change(2, Lasting::Dc, "", Some(Role::Started)),
+            change(5, Lasting::Resource, "db", Some(Role::Started)),
+            change(6, Lasting::Resource, "db", Some(Role::Promoted)),
+            change(9, Lasting::Resource, "db", None),
+            change(12, Lasting::Up, "", None),
         ];
-        let bars = bars(&lines, 20.0);
+        let bars = bars(&changes, 20.0);
         let bar = |kind, name: &str, promoted, from, to| Bar {
             node: "n1".into(),
             kind,

@@ -136,6 +136,8 @@ pub struct Finding {
     /// See [`admin::Response::change`].
     #[serde(skip_serializing_if = "Option::is_none")]
     change: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    risk_unless_stopped: Option<usize>,
 }
 
 /// The responses to one request.
@@ -235,6 +237,7 @@ macro_rules! convert_responses {
                             (to.remarks, to.risks, to.refused) = (from.remarks, from.risks, from.refused);
                             (to.old_key, to.key_digest, to.change) = (from.old_key, from.key_digest, from.change);
                             (to.$links_to, to.writes_acls) = (from.$links_from, from.writes_acls);
+                            to.risk_unless_stopped = from.risk_unless_stopped;
                             to.file = from.file.map(TryInto::try_into).transpose()?;
                             Ok(to)
                         }
@@ -286,6 +289,7 @@ mod tests {
             file: Some(file),
             writes_acls: true,
             change: Some(u64::MAX),
+            risk_unless_stopped: Some(0),
         };
         let (findings, conf) = ([(text(), Ok(finding))].into(), "/a".into());
         let round =

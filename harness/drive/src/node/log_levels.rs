@@ -1,7 +1,7 @@
 //! The priorities of the node's log lines. Log monitors look for errors and warnings, so routine work causes neither.
 
-use harness_node::Event;
 use harness_node::timeline::Kind;
+use harness_node::{Event, NodeEvent};
 use policy_core::coordinator::controller::Event as ControllerEvent;
 use totem_core::quorum::Level;
 
@@ -17,9 +17,15 @@ pub(super) fn of_kind(kind: Kind) -> Level {
 }
 
 /// `kind` is that of the event's headline. Expected results are details.
-pub(super) fn of_event(event: &Event, kind: Kind) -> Level {
+pub(super) fn of_event(event: &NodeEvent, kind: Kind) -> Level {
+    let event = match event {
+        _ if kind.is_detail() => return Level::Debug,
+        NodeEvent::Basic(event) => event,
+        NodeEvent::Started | NodeEvent::Leaving | NodeEvent::Ended(0) => return Level::Notice,
+        NodeEvent::Ended(_) => return Level::Error,
+        _ => return Level::Warning,
+    };
     match event {
-        _ if kind.is_detail() => Level::Debug,
         Event::Controller(ControllerEvent::Result { task, interval_ms: 0, report, .. })
             if task == "monitor" && !FAILED_PROBE.contains(&report.rc) =>
         {
@@ -31,8 +37,7 @@ pub(super) fn of_event(event: &Event, kind: Kind) -> Level {
             | ControllerEvent::TransitionEnd { terminated: true, .. },
         ) => Level::Error,
         Event::Controller(ControllerEvent::FencingAsked { .. } | ControllerEvent::Fenced { .. })
-        | Event::Quorum(false)
-        | Event::Warning(_) => Level::Warning,
+        | Event::Quorum(false) => Level::Warning,
         _ => of_kind(kind),
     }
 }

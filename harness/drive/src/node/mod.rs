@@ -64,8 +64,8 @@ use answers::{Answers, Parts};
 use bytes::Bytes;
 use embedded::Callback;
 use harness_node::sbd::Handshake;
-use harness_node::timeline::{Kind, Line, headline};
-use harness_node::{Event, Node, Output, SavedInput, Series, Services, ServicesOutput};
+use harness_node::timeline::{Kind, Line};
+use harness_node::{EventOr, Node, NodeEvent, Output, SavedInput, Series, Services, ServicesOutput};
 use policy_core::coordinator::controller::Load;
 use records::Reading;
 use ring_loop::{Command, Ring, RingEvent};
@@ -310,7 +310,11 @@ impl<'g> Driver<'g> {
     ) -> Result<Driver<'g>, DriveError> {
         // No other node relies on this one yet, so its first outputs can be carried out here, in order.
         let (mut first, mut unwritten, mut failure) = (Vec::new(), Vec::new(), None);
-        while let Some(output) = node.poll_output() {
+        while let Some(output) = node.poll_typed() {
+            let EventOr::Output(output) = output else {
+                first.push(output);
+                continue;
+            };
             match output {
                 Output::Transmit { link, to, datagram } => {
                     io.transport.queue(u8::try_from(link).unwrap_or(u8::MAX), to, datagram);
@@ -326,9 +330,9 @@ impl<'g> Driver<'g> {
                 Output::Member(said) => {
                     // The first keys of the votes are among these, and the ring's loop does not see them.
                     io.desk.note(&said);
-                    first.push(Output::Member(said));
+                    first.push(EventOr::Output(Output::Member(said)));
                 }
-                other => first.push(other),
+                other => first.push(EventOr::Output(other)),
             }
         }
         io.transport.flush();
@@ -386,13 +390,16 @@ impl<'g> Driver<'g> {
         if driver.beside.journal.is_some() {
             driver.node.tell_news();
         }
-        driver.note_at(Level::Notice, Kind::Fault, "boots".to_owned());
+        driver.note_event(&NodeEvent::Started);
         driver.begin_supervision(&config);
         if driver.beside.pacemaker_sockets {
             driver.open_pacemaker_sockets();
         }
         for output in first {
-            driver.carry_out(output);
+            match output {
+                EventOr::Event(event) => driver.note_event(&event),
+                EventOr::Output(output) => driver.carry_out(output),
+            }
         }
         if let Some(why) = failure {
             driver.node.begin_unstored(driver.clock.now(), unwritten, &why);
@@ -457,8 +464,7 @@ impl<'g> Driver<'g> {
         self.write_last().await;
         let end = self.end.take().expect("the loop ended");
         let code = end.as_ref().map_or_else(DriveError::exit_code, |()| 0);
-        let level = if code == 0 { Level::Notice } else { Level::Error };
-        self.note_at(level, Kind::Fault, format!("cluster software has ended (code {code})"));
+        self.note_event(&NodeEvent::Ended(code));
         // The loop may not have had to wait since a tool asked it to leave. That tool's task has yet to write the
         // answer, and ends with the runtime.
         tokio::task::yield_now().await;
@@ -523,8 +529,9 @@ impl<'g> Driver<'g> {
 
     fn drain(&mut self) {
         while self.end.is_none()
-            && let Some(output) = self.node.poll()
+            && let Some(output) = self.node.poll_typed()
         {
+            let Some(output) = output.or_log(|event| self.note_event(&event)) else { continue };
             match output {
                 ServicesOutput::Supervisor(message) => self.notify_supervisor(message),
                 ServicesOutput::Ring(command) => self.ring.send(Command::Ring(command)),
@@ -550,10 +557,7 @@ impl<'g> Driver<'g> {
                 self.runner.kill(run, scope);
             }
             Output::Remote { remote, output } => self.remotes.carry_out(&remote, output),
-            Output::Event(event) => {
-                self.answers.end_attributes(&event);
-                self.note_event(&event);
-            }
+            Output::Event(event) => self.note_event(&event.into()),
             Output::Member(output) => self.handle_member_output(output),
             Output::Reply { number, reply } => self.answers.end(number, reply),
             Output::Exit { code } => {
@@ -649,19 +653,22 @@ impl<'g> Driver<'g> {
 
     fn note_leaving(&mut self) {
         self.handshake.handle_shutdown();
-        self.note_at(Level::Notice, Kind::Fault, "leaves the cluster".to_owned());
+        self.note_event(&NodeEvent::Leaving);
         if let Some(manager) = &mut self.beside.manager {
             manager.leaves();
         }
     }
 
-    fn note_event(&mut self, event: &Event) {
-        if let Some(manager) = &mut self.beside.manager {
-            manager.hear(event);
+    fn note_event(&mut self, event: &NodeEvent) {
+        let mut about = About::default();
+        if let NodeEvent::Basic(event) = event {
+            self.answers.end_attributes(event);
+            self.beside.manager.iter_mut().for_each(|manager| manager.hear(event));
+            about = About::of(event);
         }
-        self.record(|recorder, moment| recorder.event(moment, event));
-        let (kind, text) = headline(event, self.node.is_dc());
-        self.tell_at(log_levels::of_event(event, kind), kind, text, About::of(event));
+        self.record(|recorder, moment| recorder.typed_event(moment, event));
+        let (kind, text) = event.headline(self.node.is_dc());
+        self.tell_at(log_levels::of_event(event, kind), kind, text, about);
     }
 
     fn note(&mut self, kind: Kind, text: String) {
@@ -669,7 +676,7 @@ impl<'g> Driver<'g> {
     }
 
     fn note_at(&mut self, level: Level, kind: Kind, text: String) {
-        self.record(|recorder, moment| Some(recorder.remark(moment, kind, &text)));
+        self.record(|recorder, moment| Some(recorder.message(moment, kind, &text)));
         self.tell_at(level, kind, text, About::default());
     }
 

@@ -23,7 +23,7 @@ use crate::transport::Transport;
 use crate::{keys, priority};
 use bytes::Bytes;
 use harness_node::admin::{self, ROLLBACK_TIMEOUT, RingStatus};
-use harness_node::{Event, RingMember, RingOutput, Wish};
+use harness_node::{Event, NodeEvent, RingMember, RingOutput, Wish};
 use std::collections::VecDeque;
 use std::io;
 use std::ops::ControlFlow;
@@ -71,7 +71,7 @@ pub(super) enum RingEvent {
     Output(Output),
     /// This ring sequence is to be written to disk.
     Store(u64),
-    Event(Event),
+    Event(NodeEvent),
     /// A line of the quorum device for the log.
     Device(String),
     /// The result of a reload.
@@ -299,11 +299,12 @@ impl Driver for RingLoop {
 
     fn poll_output(&mut self) -> Option<Output> {
         loop {
-            match self.member.poll_output()? {
+            let output = self.member.poll_typed()?;
+            let Some(output) = output.or_log(|event| self.emit(RingEvent::Event(event))) else { continue };
+            match output {
                 RingOutput::Transmit { link, to, datagram } => return Some(Output::Transmit { link, to, datagram }),
                 RingOutput::Store(sequence) => return Some(Output::PersistRingSequence(sequence)),
                 RingOutput::Tell(output) => return Some(output),
-                RingOutput::Event(event) => self.emit(RingEvent::Event(event)),
                 _ => {}
             }
         }
@@ -451,7 +452,9 @@ impl RingLoop {
         let events = self.desk.replace_config(config.clone(), self.member.member());
         self.publish(events);
         if let Err(error) = self.device.reconfigure(now, config, self.member.member()) {
-            self.emit(RingEvent::Event(Event::Warning(format!("the quorum device was not reconfigured: {error}"))));
+            self.emit(RingEvent::Event(
+                Event::Warning(format!("the quorum device was not reconfigured: {error}")).into(),
+            ));
         }
         Ok(())
     }

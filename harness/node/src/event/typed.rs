@@ -58,6 +58,17 @@ pub enum EventOr<O> {
     Output(O),
 }
 
+impl<O> EventOr<O> {
+    /// Returns the output, or passes the event to `log`.
+    pub fn or_log(self, log: impl FnOnce(NodeEvent)) -> Option<O> {
+        match self {
+            EventOr::Event(event) => log(event),
+            EventOr::Output(output) => return Some(output),
+        }
+        None
+    }
+}
+
 impl NodeEvent {
     pub(crate) fn tolerated(mut timeout: ToleratedTimeout, host: &str) -> NodeEvent {
         // The name may come from a remote host.

@@ -15,11 +15,10 @@ impl Simulation {
     /// The operations that ownership records have refused, oldest first. With a correct coordinator there are few: a
     /// node was lost just after the order, or a claim was outdated.
     pub fn refusals(&self) -> impl Iterator<Item = String> {
-        self.check.refusals.iter().map(|RefusedOperation { task, resource, node, owners, .. }| {
-            let reason = if owners.is_empty() {
-                "the membership".to_owned()
-            } else {
-                format!("a claim of {}", owners.join(", "))
+        self.check.refusals.iter().map(|refusal @ RefusedOperation { task, resource, node, .. }| {
+            let reason = match refusal.owners() {
+                [] => "the membership".to_owned(),
+                owners => format!("a claim of {}", owners.join(", ")),
             };
             format!("{task} of {resource} on {node}, because of {reason}")
         })
@@ -31,7 +30,7 @@ impl Simulation {
 
     /// Rule 3 for the coordinator: an order that only the record has kept from breaking it is a failure, too.
     pub(crate) fn judge_refusals(&mut self, at: NodeIx) {
-        while let Some(refusal) = self.hosts[at].node.as_mut().and_then(|node| node.parts().1.poll_refusal()) {
+        for refusal in std::mem::take(&mut self.hosts[at].waiting.refusals) {
             // The source of a migration is active until the target is.
             if refusal.task != "migrate_to" && (self.refusals_fail || self.bug.is_some()) && !self.is_status_falsified()
             {

@@ -8,7 +8,7 @@ use crate::scenario::Step;
 use crate::{Kind, NodeIx, Simulation, Violation};
 use cib_core::cib::Operation;
 use cib_core::xml::Document;
-use harness_node::{Event, Request};
+use harness_node::{Event, NodeEvent, Request};
 use policy_core::coordinator::controller::{CibWrite, Event as ControllerEvent};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -161,9 +161,10 @@ impl Simulation {
     }
 
     /// Takes every event of a node. Returns whether it is the answer to a ticket command.
-    pub(crate) fn check_tickets(&mut self, at: NodeIx, event: &Event) -> bool {
+    pub(crate) fn check_tickets(&mut self, at: NodeIx, event: &NodeEvent) -> bool {
         // A machine that returns to a snapshot repeats old commands, and takes its disk back.
         self.check.tickets.untracked |= self.hosts[at].reverted;
+        let NodeEvent::Basic(event) = event else { return false };
         match *event {
             Event::Acknowledged { number, ok } if number >= FIRST_NUMBER => {
                 self.ticket_answered(at, number, ok);

@@ -4,7 +4,7 @@
 
 use crate::checkers::tickets;
 use crate::{Kind, NodeIx, SimEvent, Simulation};
-use harness_node::{Request, Services, ServicesOutput};
+use harness_node::{NodeEvent, Output, Request, Services, ServicesOutput};
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
@@ -93,6 +93,12 @@ impl Tools {
     pub(crate) fn handle_output(&mut self, at: NodeIx, output: &ServicesOutput) {
         if let Some(running) = self.queue.front_mut().filter(|running| running.node == at) {
             running.tool().handle_output(output);
+        }
+    }
+
+    pub(crate) fn handle_event(&mut self, at: NodeIx, event: &NodeEvent) {
+        if !self.queue.is_empty() {
+            self.handle_output(at, &ServicesOutput::Node(Output::Event(event.clone().released())));
         }
     }
 }

@@ -1,8 +1,7 @@
 //! A report as one web page: the findings, and a matrix of failures by services whose cells open the timelines.
 
 use super::{Report, Run, runner, text};
-use crate::Line;
-use crate::report::{self, Data};
+use crate::report::{self, Data, StateChange};
 use serde_json::{Value, json};
 
 /// In a cluster with more services, a timeline shows only those that its failure affects.
@@ -34,14 +33,13 @@ impl Report {
 
     fn row(&self, run: &Run) -> Value {
         let start = &self.runs[0];
-        let is_shown = |line: &&Line| {
-            let resource = line.text.split([' ', ':']).next().unwrap_or_default();
+        let is_shown = |change: &&StateChange| {
+            let resource = change.name.split(':').next().unwrap_or_default();
             start.services.len() <= FEW_SERVICES
                 || !start.services.contains_key(resource)
                 || run.services.contains_key(resource)
         };
-        let before = start.timeline.iter().filter(is_shown).filter(|_| !std::ptr::eq(run, start));
-        let lines: Vec<Line> = before.chain(&run.timeline).cloned().collect();
+        let before = start.states.iter().filter(is_shown).filter(|_| !std::ptr::eq(run, start));
         let findings: Vec<String> = run.findings.iter().map(|finding| format!("{finding}.")).collect();
         let timeline = Data {
             title: &run.failure,
@@ -52,7 +50,7 @@ impl Report {
             broken: run.timeline.first().map_or(0.0, |line| line.time.as_secs_f64()),
             nodes: &self.script.scenario.nodes,
             marks: run.timeline.iter().map(report::mark).collect(),
-            bars: report::bars(&lines, run.end.as_secs_f64()),
+            bars: report::bars(before.chain(&run.states), run.end.as_secs_f64()),
         };
         let cells: Vec<_> = run.services.iter().map(|(id, it)| (id, (it.to_string(), it.problem))).collect();
         json!({ "failure": run.failure, "ok": timeline.ok, "fenced": run.fenced, "cells": cells, "timeline": report::script_literal(&timeline) })

@@ -190,6 +190,8 @@ pub struct Run {
     #[serde(skip)]
     pub timeline: Vec<Line>,
     #[serde(skip)]
+    pub(super) states: Vec<crate::report::StateChange>,
+    #[serde(skip)]
     pub(super) faults: Failure,
     #[serde(skip)]
     pub(super) findings: Vec<Finding>,
@@ -203,8 +205,9 @@ pub struct Run {
 
 impl Run {
     pub(super) fn new(faults: &Failure) -> Self {
-        let (fenced, services, timeline, findings, events, steps, end) = Default::default();
-        Run { failure: faults.name(), faults: faults.clone(), fenced, services, timeline, findings, events, steps, end }
+        let (fenced, services, timeline, states, findings, events, steps, end) = Default::default();
+        let (failure, faults) = (faults.name(), faults.clone());
+        Run { failure, faults, fenced, services, timeline, states, findings, events, steps, end }
     }
 
     /// Adds a finding, without the subjects that already have one that is at least as bad.

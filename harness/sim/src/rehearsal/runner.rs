@@ -44,6 +44,7 @@ pub(super) fn run(cluster: &Cluster, failure: &Failure) -> Result<Run, BuildErro
     } else {
         runner.watch.begin(&runner.simulation);
         runner.simulation.lines.clear();
+        runner.simulation.observer.states.clear();
         runner.simulation.check.violations.clear();
         failure.rounds.iter().for_each(|faults| runner.round(faults));
     }
@@ -52,7 +53,7 @@ pub(super) fn run(cluster: &Cluster, failure: &Failure) -> Result<Run, BuildErro
     for (subject, cause) in cluster.findings.iter().filter(|_| failure.rounds.is_empty()) {
         run.add(Problem::Misconfigured, subject, cause.clone());
     }
-    (run.end, run.timeline) = (simulation.now, simulation.lines);
+    (run.end, run.timeline, run.states) = (simulation.now, simulation.lines, simulation.observer.states);
     Ok(run)
 }
 

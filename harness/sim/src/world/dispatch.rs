@@ -8,7 +8,7 @@ use agents::model::Effect;
 use agents::standard::{Call, Exit, RunId, Standard};
 use bytes::Bytes;
 use cib_core::cib::pairs;
-use harness_node::{Output, Request};
+use harness_node::{NodeEvent, Output, Request};
 use policy_core::coordinator::controller::CibWrite;
 use rand::seq::IndexedRandom;
 use std::net::SocketAddr;
@@ -111,7 +111,7 @@ impl Simulation {
                     self.hosts[at].waiting.ends(self.now, run, exit);
                 }
             }
-            Output::Event(event) => self.note_event(at, &event),
+            Output::Event(event) => self.note_event(at, &event.into()),
             Output::Member(member::Output::Link { host, link, up }) => {
                 let other = self.hosts.iter().find(|other| other.config.id == host.0);
                 let name = other.map_or("?", |h| h.name.as_str());
@@ -126,7 +126,7 @@ impl Simulation {
                 self.note_end_of_service(at);
                 self.node_exits(at, code);
                 self.finish(at);
-                self.note(Some(at), Kind::Fault, format!("cluster software has ended (code {code})"));
+                self.note_event(at, &NodeEvent::Ended(code));
                 self.end_software(at);
             }
             // As with `--on-reset end`, which is the default and the slower way.
@@ -297,6 +297,7 @@ impl Simulation {
         ring.into_iter().for_each(|ring| self.check.order.ends_in(at, ring));
         self.alarms.set(at, None);
         self.hosts[at].waiting = Waiting::default();
+        self.note_state(at, crate::report::Lasting::Up, false);
         self.hosts[at].boot += 1;
         self.hosts[at].paused = None;
         self.check.down(self.now, at, &self.hosts[at].name);
@@ -348,7 +349,7 @@ impl Simulation {
                 self.programs_start(at);
                 self.check.order.started(at, self.hosts[at].incarnation.unwrap_or_default());
                 self.check.started(at, &self.hosts[at].name);
-                self.note(Some(at), Kind::Fault, "boots");
+                self.note_event(at, &NodeEvent::Started);
                 self.check.has_wrong_plans = self.is_status_falsified();
                 if let Some(node) = self.hosts[at].node.as_mut().filter(|_| self.without_record) {
                     node.parts().1.disable_ownership();

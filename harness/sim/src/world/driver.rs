@@ -95,6 +95,8 @@ pub(crate) struct Waiting {
     works: Vec<(Duration, Work)>,
     /// The quorum device, which runs beside the ring member.
     pub(crate) device: Option<Box<QuorumDevice>>,
+    /// Refusals that the checker has not judged yet.
+    pub(crate) refusals: Vec<harness_node::RefusedOperation>,
 }
 
 impl Waiting {
@@ -188,7 +190,9 @@ impl Simulation {
     }
 
     fn drain_ring(&mut self, at: NodeIx) {
-        while let Some(output) = self.hosts[at].node.as_mut().and_then(|node| node.parts().0.poll_output()) {
+        while let Some(output) = self.hosts[at].node.as_mut().and_then(|node| node.parts().0.poll_typed()) {
+            // The checkers learn at once what was submitted, because another node may deliver it at any time.
+            let Some(output) = output.or_log(|event| self.note_event(at, &event)) else { continue };
             match output {
                 RingOutput::Transmit { link, to, datagram } => self.transmit(at, link.0.into(), to, &datagram),
                 RingOutput::Tell(output) => {
@@ -204,8 +208,6 @@ impl Simulation {
                     self.send_to_services(at, FromRing::Output(output));
                 }
                 RingOutput::Store(sequence) => self.send_to_services(at, FromRing::Store(sequence)),
-                // The checkers learn at once what was submitted, because another node may deliver it at any time.
-                RingOutput::Event(event) => self.note_event(at, &event),
                 output => panic!("the simulator cannot carry out {output:?}"),
             }
         }
@@ -217,7 +219,8 @@ impl Simulation {
     }
 
     fn drain_services(&mut self, at: NodeIx) {
-        while let Some(output) = self.hosts[at].node.as_mut().and_then(|node| node.parts().1.poll()) {
+        while let Some(output) = self.hosts[at].node.as_mut().and_then(|node| node.parts().1.poll_typed()) {
+            let Some(output) = output.or_log(|event| self.note_event(at, &event)) else { continue };
             self.tools.handle_output(at, &output);
             match output {
                 ServicesOutput::Supervisor(message) => self.send_to_supervisor(at, message),
@@ -283,7 +286,8 @@ impl Simulation {
     pub(crate) fn begin(&mut self, at: NodeIx) {
         self.hosts[at].waiting.device = QuorumDevice::of(&self.hosts[at].config.totem);
         let mut unwritten = Vec::new();
-        while let Some(output) = self.hosts[at].node.as_mut().and_then(|node| node.poll_output()) {
+        while let Some(output) = self.hosts[at].node.as_mut().and_then(|node| node.poll_typed()) {
+            let Some(output) = output.or_log(|event| self.note_event(at, &event)) else { continue };
             match output {
                 Output::Transmit { link, to, datagram } => self.transmit(at, link, to, &datagram),
                 Output::Persist(step) => {

@@ -1,14 +1,14 @@
 //! Observes nodes from outside: writes the timeline, and checks conditions.
 
 use crate::checkers::durability::{self, Mark};
+use crate::report::{Lasting, StateChange};
 use crate::scenario::Condition;
 use crate::world::host::Power;
 use crate::{Kind, NodeIx, Simulation};
 use agents::model::Role;
 use cib_core::xml::Document;
-use harness_node::Event;
-use harness_node::timeline::headline;
-use policy_core::coordinator::controller::Event as ControllerEvent;
+use harness_node::{Event, NodeEvent};
+use policy_core::coordinator::controller::{Event as ControllerEvent, State};
 use policy_core::display::report::DISK_FAILURE;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -27,6 +27,7 @@ pub(crate) struct Observer {
     coordinators: BTreeSet<NodeIx>,
     /// The nodes that have made a plan in this step.
     planners: BTreeSet<NodeIx>,
+    pub(crate) states: Vec<StateChange>,
 }
 
 /// Whether it is a routine per-operation event. Most events are, so they are formatted only on demand.
@@ -41,14 +42,25 @@ fn is_routine(event: &Event) -> bool {
 
 impl Simulation {
     /// Adds an event of a node to the timeline.
-    pub(crate) fn note_event(&mut self, at: NodeIx, event: &Event) {
-        if self.check_tickets(at, event) {
-            return;
+    pub(crate) fn note_event(&mut self, at: NodeIx, typed: &NodeEvent) {
+        self.tools.handle_event(at, typed);
+        match typed {
+            NodeEvent::Started => self.note_state(at, Lasting::Up, true),
+            NodeEvent::Basic(Event::Controller(ControllerEvent::StateTransition {
+                from: State::Election,
+                to: State::Integration,
+            })) => self.note_state(at, Lasting::Dc, true),
+            NodeEvent::Refused(refusal) => self.hosts[at].waiting.refusals.push(refusal.clone()),
+            _ => {}
         }
-        if self.hosts[at].reverted {
-            let (kind, text) = headline(event, false);
-            return self.note(Some(at), kind, text);
-        }
+        let event = match typed {
+            _ if self.check_tickets(at, typed) => return,
+            NodeEvent::Basic(event) if !self.hosts[at].reverted => event,
+            _ => {
+                let (kind, text) = typed.headline(false);
+                return self.note(Some(at), kind, text);
+            }
+        };
         if let Event::Controller(ControllerEvent::NodeState { .. }) = event {
             self.check.ring_changed(at, self.now);
         }
@@ -76,7 +88,7 @@ impl Simulation {
         if !self.details && is_routine(event) {
             return;
         }
-        let (kind, text) = headline(event, self.is_dc(at));
+        let (kind, text) = typed.headline(self.is_dc(at));
         self.note(Some(at), kind, text);
     }
 
@@ -180,6 +192,7 @@ impl Simulation {
         } else if self.observer.coordinators.remove(&at) {
             self.check.pending_actions.forget(at);
             self.note(Some(at), Kind::Controller, "no longer coordinates");
+            self.note_state(at, Lasting::Dc, false);
         }
     }
 
@@ -206,11 +219,11 @@ impl Simulation {
                 (Some(Role::Promoted), Role::Started) => "demoted",
                 _ => continue,
             };
-            self.note_instance(node, format!("{resource} {text}"));
+            self.note_instance(node, resource, Some(*role), text);
         }
         for place @ (resource, node) in before.keys() {
             if !seen.contains_key(place) {
-                self.note_instance(node, format!("{resource} stopped"));
+                self.note_instance(node, resource, None, "stopped");
             }
         }
         let now = self.now;
@@ -219,7 +232,14 @@ impl Simulation {
         self.watch_guests();
     }
 
-    fn note_instance(&mut self, host: &str, text: String) {
+    pub(crate) fn note_state(&mut self, at: NodeIx, kind: Lasting, begins: bool) {
+        let (node, role) = (self.hosts[at].name.clone(), begins.then_some(Role::Started));
+        self.observer.states.push(StateChange { time: self.now, node, kind, name: String::new(), role });
+    }
+
+    fn note_instance(&mut self, host: &str, resource: &str, role: Option<Role>, verb: &str) {
+        let (node, name, text) = (host.to_owned(), resource.to_owned(), format!("{resource} {verb}"));
+        self.observer.states.push(StateChange { time: self.now, node, kind: Lasting::Resource, name, role });
         self.lines.push(crate::Line { time: self.now, node: Some(host.to_owned()), kind: Kind::Resource, text });
     }
 
