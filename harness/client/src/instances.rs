@@ -12,11 +12,11 @@ use policy_core::{Options, prepare};
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Instance {
-    /// Its id, without the number of the instance.
+    /// The resource's id, without the number of the instance.
     pub id: String,
-    /// Whether it is active on some node, perhaps after a failure.
+    /// Whether the instance is active on some node, perhaps after a failure.
     pub active: bool,
-    /// Whether it has failed and is not recovered.
+    /// Whether the instance has failed and is not recovered.
     pub failed: bool,
     /// Whether the cluster starts and stops it. In any kind of maintenance it does not.
     pub managed: bool,

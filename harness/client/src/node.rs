@@ -19,7 +19,7 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long a tool waits until a transient attribute shows in the CIB.
 const SETTLING: Duration = Duration::from_secs(1);
 
-const UNCERTAIN: &str = "The change may have been made all the same: look before you repeat it.";
+const UNCERTAIN: &str = "The change may have been made anyway: check before you repeat it.";
 const NOWHERE: &str = "The change is made, but no node can store it, and it is lost if all of them stop before one \
     can: `crm status` says what is wrong with their disks.";
 const NO_QUORUM: &str = "Without quorum the configuration cannot be changed. Start the missing nodes. If they are \
@@ -71,7 +71,7 @@ fn older(about: &About) -> String {
 impl ClientError {
     /// The reply is not of the kind that the request expects.
     pub fn unexpected_reply() -> ClientError {
-        ClientError::Refused("an answer to another question".to_owned())
+        ClientError::Refused("unexpected reply".to_owned())
     }
 
     fn broken(error: io::Error) -> ClientError {
@@ -133,7 +133,7 @@ impl NodeClient {
             control::Answer::Cluster(Answer::Refused { reason }) => Err(ClientError::Refused(reason)),
             control::Answer::Cluster(answer) => Ok(answer),
             control::Answer::Error(5..=9) => Err(ClientError::Refused("the node is busy: try again".to_owned())),
-            _ => Err(ClientError::Refused("only a ring runs there, no whole node".to_owned())),
+            _ => Err(ClientError::Refused("only a ring member runs there, not a full node".to_owned())),
         }
     }
 
@@ -193,7 +193,7 @@ impl NodeClient {
         self.client().ok()?.about().ok()?.node
     }
 
-    /// Its name and state, and how it sees the cluster.
+    /// The node's name and state, and how it sees the cluster.
     pub fn status(&self) -> Result<NodeReport, ClientError> {
         match self.ask(Request::Status)? {
             Answer::Status(report) => Ok(report),
@@ -263,7 +263,7 @@ impl NodeClient {
         set.filter_map(|row| row.name.strip_prefix(policy_core::display::report::EXCLUDED)).map(str::to_owned).collect()
     }
 
-    /// Its whole CIB.
+    /// The node's whole CIB.
     pub fn read(&self) -> Result<Document, ClientError> {
         let ended = self.perform(&CibRequest::new(Operation::Query))?;
         match (ended.result, ended.output) {

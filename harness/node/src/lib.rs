@@ -121,7 +121,7 @@ pub enum Output {
         link: usize,
         /// To this address.
         to: SocketAddr,
-        /// Its content.
+        /// The datagram's content.
         datagram: Bytes,
     },
     /// One step of writing a file, to be finished before the outputs that follow.
@@ -130,7 +130,7 @@ pub enum Output {
     Run(Call),
     /// Kill an agent; its result is still expected.
     Kill {
-        /// Which run.
+        /// The run to kill.
         run: RunId,
         /// The whole process group, or the process alone.
         scope: KillScope,
@@ -150,7 +150,7 @@ pub enum Output {
     Reply {
         /// The caller's number.
         number: u64,
-        /// Its result.
+        /// The request's result.
         reply: Reply,
     },
     /// The cluster software has ended.
@@ -165,7 +165,7 @@ pub enum Output {
 /// The state of a node.
 #[derive(Clone, Debug)]
 pub struct Status {
-    /// Its controller.
+    /// The node's controller.
     pub controller: controller::Status,
     /// The ring: representative and sequence.
     pub ring: String,
@@ -195,7 +195,7 @@ impl Node {
         Node::start(config, stored, now, false)
     }
 
-    /// The same, but only its ring runs: it does not join the cluster until [`Services::release`].
+    /// Starts only the ring of a node, which does not join the cluster until [`Services::release`].
     ///
     /// # Errors
     /// As [`Node::new`].
@@ -486,7 +486,7 @@ impl Node {
         }
     }
 
-    /// Its ring member, read-only.
+    /// The node's ring member, read-only.
     pub fn member(&self) -> &Member {
         &self.ring.member
     }
@@ -498,12 +498,12 @@ impl Node {
         result
     }
 
-    /// Whether it speaks Pacemaker's protocol: [`Services::is_beside_pacemaker`].
+    /// Whether the node speaks Pacemaker's protocol: [`Services::is_beside_pacemaker`].
     pub fn is_beside_pacemaker(&self) -> bool {
         self.services.is_beside_pacemaker()
     }
 
-    /// Its name.
+    /// The node's name.
     pub fn name(&self) -> &str {
         self.services.name()
     }
@@ -513,7 +513,7 @@ impl Node {
         self.services.names()
     }
 
-    /// Its current state.
+    /// The node's current state.
     pub fn status(&self) -> Status {
         self.services.status()
     }
@@ -523,12 +523,12 @@ impl Node {
         self.services.is_dc()
     }
 
-    /// The state of its controller.
+    /// The state of the controller.
     pub fn state(&self) -> State {
         self.services.state()
     }
 
-    /// The ring it is in: representative and sequence.
+    /// The current ring: representative and sequence.
     pub fn ring(&self) -> &str {
         self.services.ring()
     }
@@ -538,17 +538,17 @@ impl Node {
         self.services.group()
     }
 
-    /// Its copy of the CIB.
+    /// The node's copy of the CIB.
     pub fn cib(&self) -> &Document {
         self.services.cib()
     }
 
-    /// Version of its copy: `admin_epoch`, `epoch`, `num_updates`.
+    /// The version of the local CIB: `admin_epoch`, `epoch`, `num_updates`.
     pub fn cib_version(&self) -> (i64, i64, i64) {
         self.services.cib_version()
     }
 
-    /// How often its copy has changed since it started.
+    /// How often the local CIB has changed since the node started.
     pub fn cib_changes(&self) -> u64 {
         self.services.cib_changes()
     }
@@ -565,22 +565,22 @@ impl Node {
         self.services.turns()
     }
 
-    /// Whether its copy is known to equal that of all members.
+    /// Whether the local CIB is known to equal that of all members.
     pub fn cib_is_synchronized(&self) -> bool {
         self.services.cib_is_synchronized()
     }
 
-    /// Digest of its copy.
+    /// The digest of the local CIB.
     pub fn cib_digest(&self) -> String {
         self.services.cib_digest()
     }
 
-    /// The node attributes it knows.
+    /// The node attributes that this node knows.
     pub fn attributes(&self) -> &BTreeMap<String, Attribute> {
         self.services.attributes()
     }
 
-    /// The state of its fencer.
+    /// The state of the fencer.
     pub fn fencing(&self) -> fencer::Status {
         self.services.fencing()
     }

@@ -29,7 +29,7 @@ pub struct Operation {
     pub machine: Name,
     /// For an instance of a unique clone, with `:NUMBER`.
     pub resource: Name,
-    /// What it may do.
+    /// What the operation may do.
     pub task: Task,
     /// The launcher and the name of each guest that it may activate the resource on.
     pub guests: Vec<(Name, Name)>,
@@ -42,7 +42,7 @@ pub struct Limit {
     pub machines: usize,
     /// To all instances of its primitive.
     pub instances: usize,
-    /// The same on one machine.
+    /// The maximum number of instances on one machine.
     pub instances_per_machine: usize,
 }
 
@@ -56,11 +56,11 @@ impl Limit {
 pub enum Outcome {
     /// The resource is not active.
     Stopped,
-    /// It is not promoted.
+    /// The resource is not promoted.
     Demoted,
-    /// It is active, and not promoted.
+    /// The resource is active, and not promoted.
     Unpromoted,
-    /// It may have this role.
+    /// The resource may have this role.
     Active(Role),
     /// `migrate_to` has succeeded.
     Migrated,
@@ -131,8 +131,8 @@ impl Record {
         self.with_queue(&place, |_, _| {});
     }
 
-    /// Handles the result of any operation, whether it was requested or not. Those of one resource and machine must come
-    /// in the order in which their agents ran.
+    /// Handles the result of any operation, whether it was requested or not. Those of one resource and machine must
+    /// come in the order in which their agents ran.
     pub fn handle_result(&mut self, operation: &Operation, outcome: Outcome) {
         self.with_queue(&operation.place(), |record, queue| {
             let at = queue.iter().position(|it| it.operation.call == operation.call && it.stage == Stage::Running);
@@ -157,8 +157,8 @@ impl Record {
         });
     }
 
-    /// A resource is still on the source of earlier migrations, so they have failed ([OW-4.2]). Their claims on the source
-    /// are replaced.
+    /// A resource is still on the source of earlier migrations, so they have failed ([OW-4.2]). Their claims on the
+    /// source are replaced.
     fn end_migrations(&mut self, ended: &Entry, unfinished: &[Entry]) {
         let Operation { resource, machine, guests, .. } = ended.operation.clone();
         let sources = self.table.claims_on(&resource).filter(|(_, it)| !it.has_arrived).filter_map(|(_, it)| it.source);
@@ -321,8 +321,8 @@ impl Record {
         within(limit.instances, &owners)
     }
 
-    /// The machines and names of the other instances of a primitive that have a claim on a role. Its clone may have been
-    /// anonymous or unique when they were started.
+    /// The machines and names of the other instances of a primitive that have a claim on a role. Its clone may have
+    /// been anonymous or unique when they were started.
     fn siblings<'a>(&'a self, resource: &'a str, role: Role) -> impl Iterator<Item = (&'a Name, &'a Name)> {
         let primitive = resource.split_once(':').map_or(resource, |(name, _)| name);
         let prefix = Name::from(format!("{primitive}:"));

@@ -9,13 +9,13 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 /// A membership of the group.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct View {
-    /// The same on all members, and another one for each other membership.
+    /// An id that is equal on all members, and unique to this membership.
     pub id: u64,
     /// Grows from ring to ring.
     pub sequence: u64,
     /// All members, with this node.
     pub members: BTreeSet<Name>,
-    /// Those that have delivered the same messages as this node since its last view.
+    /// The members that have delivered the same messages as this node since its last view.
     pub stayed: BTreeSet<Name>,
 }
 

@@ -10,18 +10,18 @@ use std::io;
 pub enum HistoryError {
     #[error(transparent)]
     Client(#[from] ClientError),
-    #[error("the node gave an answer to another question")]
+    #[error("unexpected reply from the node")]
     UnexpectedReply,
-    #[error("{node} has answered a different question")]
+    #[error("unexpected reply from {node}")]
     UnexpectedRecord { node: String },
     #[error("{node} gave no answer")]
     NoAnswer { node: String },
-    #[error("{node} has sent a damaged answer: {error}")]
+    #[error("corrupt reply from {node}: {error}")]
     Damaged { node: String, error: io::Error },
-    #[error("{input}: {node} cannot be asked")]
+    #[error("{input}: no connection to {node}")]
     NotConnected { input: String, node: String },
     #[error("{path}: {error}")]
     Io { path: String, error: io::Error },
-    #[error("{path}: this is not a report of a cluster, because it has no folder of a node")]
+    #[error("{path}: not a cluster report: it contains no node directory")]
     NotAReport { path: String },
 }

@@ -41,7 +41,7 @@ pub enum Place {
 /// A saved input of the scheduler.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Input {
-    /// Its name, such as `pe-input-31`.
+    /// The input's name, such as `pe-input-31`.
     pub name: String,
     /// The time of the decision, in milliseconds since 1970.
     pub time: i64,
@@ -54,7 +54,7 @@ pub struct Input {
 pub struct Part {
     /// The node's name.
     pub node: String,
-    /// Its journal.
+    /// The node's journal.
     pub entries: Vec<Entry>,
     /// The scheduler inputs that it has saved.
     pub inputs: Vec<Input>,
@@ -65,7 +65,7 @@ pub struct Part {
 pub struct History {
     /// `live`, or the path of a report.
     pub source: String,
-    /// When it was collected, as text.
+    /// When the history was collected, as text.
     pub created: String,
     /// The program that collected it.
     pub by: String,

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 /// How long a node may take to answer with one part.
 pub const RECORD_TIMEOUT: Duration = Duration::from_secs(15);
-/// The usual folder of a node's journal, for reading it when the node does not run.
+/// The usual directory of a node's journal, for reading it when the node does not run.
 const JOURNAL: &str = "/var/lib/metronome/journal";
 
 /// Reads a whole record from a node, such as `events`, `corosync.conf` or a scheduler input.

@@ -13,7 +13,7 @@ use std::sync::LazyLock;
 #[non_exhaustive]
 #[allow(missing_docs, reason = "the messages describe the variants")]
 pub enum PatternError {
-    #[error("'{pattern}' is no regular expression")]
+    #[error("'{pattern}' is not a regular expression")]
     Invalid { pattern: String },
     #[error(transparent)]
     Combined(#[from] regex::Error),

@@ -1,4 +1,4 @@
-//! Reads reports of Metronome, crmsh and Pacemaker [HC-5.2]. A report is a folder or an archive of one.
+//! Reads reports of Metronome, crmsh and Pacemaker [HC-5.2]. A report is a directory or an archive of one.
 
 use super::{History, HistoryError, Input, Part, Place, logs};
 use harness_node::journal::{Entry, Filter, Reader};
@@ -8,7 +8,7 @@ use std::fs;
 use std::io::{self, Read};
 use std::path::{Component, Path, PathBuf};
 
-/// Files that show that a folder of a report belongs to a node.
+/// Files that show that a directory of a report belongs to a node.
 const MARKS: [&str; 7] =
     ["cib.xml", "journal", "pengine", "corosync.conf", "ha-log.txt", "cluster-log.txt", "crm_mon.txt"];
 /// How many bytes of an input are read to find its time.
@@ -75,7 +75,7 @@ fn foreign(folder: &Path, node: &str) -> Vec<Entry> {
     entries
 }
 
-/// The saved inputs in a folder, with the times in them.
+/// The saved inputs in a directory, with the times in them.
 pub fn inputs(folder: &Path) -> Vec<Input> {
     let mut inputs = Vec::new();
     for path in fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()) {
@@ -104,10 +104,10 @@ fn time_of(path: &Path) -> Option<i64> {
     rest.split_once('"')?.0.parse::<i64>().ok()?.checked_mul(1000)
 }
 
-/// Unpacks an archive next to it, or elsewhere if that folder is not writable. Returns the unpacked folder.
+/// Unpacks an archive next to it, or elsewhere if that directory is not writable. Returns the unpacked directory.
 ///
-/// A folder that has the archive's files already is used again. One with other content stays as it is, and the archive
-/// goes into `NAME.2`, `NAME.3` and so on.
+/// A directory that has the archive's files already is used again. One with other content stays as it is, and the
+/// archive goes into `NAME.2`, `NAME.3` and so on.
 fn unpack(path: &Path) -> io::Result<PathBuf> {
     let beside = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
     let bytes = reading::bytes(path)?;
@@ -133,7 +133,7 @@ fn unpack(path: &Path) -> io::Result<PathBuf> {
     }
 }
 
-/// Whether a folder has all files of an archive, with the same content.
+/// Whether a directory has all files of an archive, with the same content.
 fn is_unpacked(bytes: &[u8], folder: &Path) -> io::Result<bool> {
     for entry in tar::Archive::new(bytes).entries()? {
         let mut entry = entry?;
@@ -150,11 +150,9 @@ fn is_unpacked(bytes: &[u8], folder: &Path) -> io::Result<bool> {
     Ok(true)
 }
 
-/// The top folder in the archive.
+/// The top directory in the archive.
 fn top_of(bytes: &[u8]) -> io::Result<PathBuf> {
-    let none = || {
-        io::Error::new(io::ErrorKind::InvalidData, "this is not a report: it is neither a folder nor an archive of one")
-    };
+    let none = || io::Error::new(io::ErrorKind::InvalidData, "not a report: expected a directory or an archive of one");
     for entry in tar::Archive::new(bytes).entries()? {
         let path = entry.map_err(|_| none())?.path()?.into_owned();
         let mut names = path.components().filter_map(|part| match part {
@@ -168,7 +166,7 @@ fn top_of(bytes: &[u8]) -> io::Result<PathBuf> {
     Err(none())
 }
 
-/// Unpacks only files and folders. Reports have no links, and a forged one could lead anywhere.
+/// Unpacks only files and directories. Reports have no links, and a forged one could lead anywhere.
 fn unpack_into(bytes: &[u8], folder: &Path) -> io::Result<()> {
     for entry in tar::Archive::new(bytes).entries()? {
         let mut entry = entry?;

@@ -12,9 +12,9 @@ const NEAR: i64 = 5_000;
 pub struct Transition {
     /// The coordinator.
     pub node: String,
-    /// Its saved input; `None` if that was not kept.
+    /// The transition's saved input; `None` if that was not kept.
     pub input: Option<Input>,
-    /// Its number, counted by its coordinator.
+    /// The transition's number, counted by its coordinator.
     pub number: Option<i64>,
     /// The time of its start, in milliseconds since 1970.
     pub start: i64,
@@ -43,7 +43,7 @@ impl Transition {
         name.strip_prefix("pe-input-").map_or(name.clone(), str::to_owned)
     }
 
-    /// Whether it is known to have had no effect.
+    /// Whether the transition is known to have had no effect.
     pub fn is_empty(&self) -> bool {
         self.replaced || self.tally.is_some_and(|tally| tally == [0; 3])
     }

@@ -18,7 +18,7 @@ impl Controls {
         Some(Controls { folder: Folder::of_socket(socket)?, socket: socket.to_owned() })
     }
 
-    /// Its machines and services; `None` if it has ended.
+    /// The playground's machines and services; `None` if it has ended.
     pub fn query(&self) -> Option<Status> {
         protocol::query(&self.folder).ok()
     }

@@ -20,7 +20,7 @@ pub fn ensure_outside() -> Result<(), PlaygroundError> {
     }
 }
 
-/// The agent folders of the playground machine that the tools are connected to, if any.
+/// The agent directories of the playground machine that the tools are connected to, if any.
 pub fn agents() -> Option<Places> {
     here()?.agents(&harness_drive::control::socket_path())
 }

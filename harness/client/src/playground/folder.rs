@@ -1,4 +1,4 @@
-//! The folder of a playground, which holds all its files and identifies it.
+//! The directory of a playground, which holds all its files and identifies it.
 //!
 //! | file | what |
 //! | --- | --- |
@@ -15,15 +15,15 @@ use std::os::unix::fs::{MetadataExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-/// How the folder's name begins.
+/// How the directory's name begins.
 const PREFIX: &str = "metronome-playground.";
 
-/// A playground's folder.
+/// A playground's directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Folder(PathBuf);
 
 impl Folder {
-    /// Creates a private temporary folder, and lets `fill` populate it.
+    /// Creates a private temporary directory, and lets `fill` populate it.
     ///
     /// # Errors
     /// It cannot be created, or `fill` fails. Nothing is left behind.
@@ -48,7 +48,7 @@ impl Folder {
         Folder::called(socket.parent()?.parent()?)
     }
 
-    /// All playground folders of this user, running or not.
+    /// All playground directories of this user, running or not.
     pub fn all() -> Vec<Folder> {
         let own = |folder: &Folder| {
             fs::metadata(&folder.0).is_ok_and(|found| found.uid() == rustix::process::geteuid().as_raw())
@@ -59,7 +59,7 @@ impl Folder {
         found
     }
 
-    /// The folder itself.
+    /// The directory itself.
     pub fn path(&self) -> &Path {
         &self.0
     }
@@ -74,7 +74,7 @@ impl Folder {
         self.0.join("disk")
     }
 
-    /// A machine's folder.
+    /// A machine's directory.
     pub fn machine(&self, name: &str) -> PathBuf {
         self.0.join(name)
     }
@@ -96,12 +96,12 @@ impl Folder {
         self.machine(name).join("state/cib.new")
     }
 
-    /// The folder for the PID files of services. It is emptied at each boot.
+    /// The directory for the PID files of services. It is emptied at each boot.
     pub fn run(&self, name: &str) -> PathBuf {
         self.machine(name).join("run")
     }
 
-    /// Removes the folder. Retries for a while, because exiting processes may still write there.
+    /// Removes the directory. Retries for a while, because exiting processes may still write there.
     pub fn remove(&self) {
         for _ in 0..100 {
             match fs::remove_dir_all(&self.0) {

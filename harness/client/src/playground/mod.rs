@@ -21,7 +21,7 @@ pub enum PlaygroundError {
     #[error("'{verb}' means nothing here")]
     UnknownVerb { verb: String },
     #[error(
-        "this would change the machine itself, and tools speak to a playground here: `unset \
+        "this would change the machine itself, but the tools are connected to a playground: `unset \
                 METRONOME_SOCKET` first"
     )]
     WouldChangeHost,

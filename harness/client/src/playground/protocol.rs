@@ -79,7 +79,7 @@ pub enum Pace {
 /// The state of a playground.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Status {
-    /// Its machines.
+    /// The playground's machines.
     pub machines: Vec<Machine>,
     /// The services that run.
     pub services: Vec<Service>,
@@ -90,17 +90,17 @@ pub struct Status {
 /// A machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Machine {
-    /// Its name.
+    /// The machine's name.
     pub name: String,
-    /// Whether it is switched on.
+    /// Whether the machine is switched on.
     pub power: bool,
     /// The process of its node.
     pub node: Option<i32>,
-    /// Whether it is connected to the network.
+    /// Whether the machine is connected to the network.
     pub connected: bool,
-    /// Whether it is frozen.
+    /// Whether the machine is frozen.
     pub paused: bool,
-    /// Whether it runs only a part of the time.
+    /// Whether the machine runs only a part of the time.
     pub slow: bool,
     /// Whether its disk appears full.
     pub full: bool,
@@ -111,11 +111,11 @@ pub struct Machine {
 /// A service that runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Service {
-    /// Its name.
+    /// The service's name.
     pub name: String,
     /// Where it runs.
     pub machine: String,
-    /// Its process.
+    /// The service's process.
     pub process: i32,
 }
 

@@ -26,13 +26,13 @@ pub fn places() -> Places {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum MetadataError {
-    /// It is not there, or failed.
+    /// The agent is not there, or failed.
     #[error("{0}: got no meta-data, does this RA exist?")]
     Missing(AgentName),
-    /// It did not answer in time.
+    /// The agent did not answer in time.
     #[error("{0}: the agent gave no meta-data within {1} s")]
     Timeout(AgentName, u64),
-    /// Its answer cannot be read.
+    /// The agent's answer cannot be read.
     #[error("{0}: {1}")]
     Broken(AgentName, String),
 }
@@ -60,7 +60,7 @@ pub fn metadata(places: &Places, agent: &AgentName) -> Result<String, MetadataEr
     })
 }
 
-/// Older fence plugins are asked through their own tool, because that also finds them in other folders.
+/// Older fence plugins are asked through their own tool, because that also finds them in other directories.
 async fn plugin(places: &Places, name: &str) -> Option<String> {
     let mut tool = tokio::process::Command::new(places.fence_dir.join("stonith"));
     let running = tool.args(["-m", "-t", name]).stdin(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true).output();

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use super::{MetadataError, metadata, places};
 
-/// The agents in the usual folders. Each is asked for its meta-data only once.
+/// The agents in the usual directories. Each is asked for its meta-data only once.
 #[derive(Debug)]
 pub struct SystemAgents {
     places: Places,
@@ -24,7 +24,7 @@ impl Default for SystemAgents {
 }
 
 impl SystemAgents {
-    /// The agents in these folders.
+    /// The agents in these directories.
     pub fn at(places: Places) -> SystemAgents {
         SystemAgents { places, known: RefCell::default() }
     }

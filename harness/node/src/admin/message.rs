@@ -20,12 +20,12 @@ pub enum Request {
     Status,
     /// Read a file.
     Fetch {
-        /// Its absolute path; the member's `corosync.conf` if absent.
+        /// The file's absolute path; the member's `corosync.conf` if absent.
         path: Option<PathBuf>,
     },
     /// Write a file.
     Put {
-        /// Its absolute path.
+        /// The file's absolute path.
         path: PathBuf,
         /// The file.
         file: File,
@@ -42,7 +42,7 @@ pub enum Request {
     },
     /// Continue a prepared change.
     Step {
-        /// Its id.
+        /// The change's id.
         change: u64,
         /// What to do.
         step: Step,
@@ -126,14 +126,14 @@ impl<'de> Deserialize<'de> for Content {
 /// A file with its owner and permissions, which only the [`Storage`](super::Storage) interprets.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct File {
-    /// Its content.
+    /// The file's content.
     pub content: Content,
     #[serde(flatten)]
     metadata: serde_json::Map<String, serde_json::Value>,
 }
 
 impl File {
-    /// The same owner and permissions with another content.
+    /// A file with this one's owner and permissions, and another content.
     pub fn with(&self, content: Content) -> File {
         File { content, metadata: self.metadata.clone() }
     }
@@ -157,7 +157,7 @@ pub struct Response {
     /// Links to other members that do not answer.
     #[serde(rename = "silent")]
     pub links_down: Vec<String>,
-    /// Whether it still accepts another key than that of its configuration.
+    /// Whether the member still accepts another key than that of its configuration.
     pub old_key: bool,
     /// Equal on members that would have the same key after the change.
     pub key_digest: Option<String>,

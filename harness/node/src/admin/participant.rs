@@ -12,15 +12,15 @@ use std::time::Duration;
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
     #[error(
-        "a change from {origin} is under way. If it was broken off, it is taken back after {} s",
+        "a change from {origin} is under way. If it was interrupted, it is rolled back after {} s",
         ROLLBACK_TIMEOUT.as_secs()
     )]
     Busy { origin: String },
-    #[error("it was started again, or has given up waiting")]
+    #[error("it was restarted, or has timed out")]
     UnknownChange,
-    #[error("corosync.conf has changes that are not in use: `crm corosync push` first")]
+    #[error("corosync.conf has changes that are not in use: run `crm corosync push` first")]
     ConfEdited,
-    #[error("the key stands in corosync.conf: change it there, and `crm corosync push`")]
+    #[error("the key is in corosync.conf: change it there, and run `crm corosync push`")]
     InlineKey,
     #[error("without a node list with ids below 65536, the key cannot change while the ring runs")]
     NoLinks,
@@ -85,7 +85,7 @@ impl Participant {
         if self.poll_timeout().is_some_and(|deadline| deadline <= now)
             && let Err(error) = self.roll_back(host)
         {
-            host.log(format!("cannot take back a change that nobody has confirmed: {error}"));
+            host.log(format!("cannot roll back an unconfirmed change: {error}"));
         }
     }
 
@@ -105,7 +105,7 @@ impl Participant {
                 change.written = true;
                 change.record.apply(host.storage())?;
                 let what = if change.record.key.is_some() { "a new key" } else { "corosync.conf" };
-                host.log(format!("has got {what} from root on {}", change.origin));
+                host.log(format!("received {what} from root on {}", change.origin));
             }
             Step::Reload => {
                 change.reloaded = true;
@@ -125,7 +125,7 @@ impl Participant {
 
     fn roll_back(&mut self, host: &mut dyn Host) -> io::Result<()> {
         let Some(change) = self.change.take().filter(|change| change.written) else { return Ok(()) };
-        host.log(format!("takes back the change from {}", change.origin));
+        host.log(format!("rolls back the change from {}", change.origin));
         // The record stays until the old files are durable, so that a restart completes the rollback.
         change.record.restore(host.storage(), |file, on_disk| on_disk != Some(&file.old))?;
         let removed = host.storage().remove_undo_record();

@@ -18,8 +18,8 @@ pub enum PushError {
     Call(#[from] io::Error),
     /// These members have no server.
     #[error(
-        "an older release, or a ring alone, runs on {}: copy the file by hand (then `corosync-cfgtool -R`, if the \
-         ring reads it)",
+        "an older release, or only a ring member, runs on {}: copy the file by hand (then `corosync-cfgtool -R`, if \
+         the ring reads it)",
         .0.join(", ")
     )]
     Unsupported(Vec<String>),
@@ -30,13 +30,13 @@ pub enum PushError {
     #[error("node {0} has left the ring")]
     Left(u32),
     /// A participant has lost the change.
-    #[error("a node was started again, or has given up waiting")]
+    #[error("a node was restarted, or has timed out")]
     Restarted,
     /// The file is larger than [`MAX_FILE_SIZE`].
     #[error("the ring carries files of at most {} MiB", MAX_FILE_SIZE >> 20)]
     TooLarge,
     /// The file would expose its key.
-    #[error("the file has the key in it, and the ring is not encrypted. With `crm --force` it travels in clear")]
+    #[error("the file contains the key, and the ring is not encrypted. `crm --force` sends it in cleartext")]
     InlineKey,
     /// A new key would be exposed.
     #[error(
@@ -54,7 +54,7 @@ pub enum PushError {
     Rejected(Box<PushError>),
     /// All participants have rolled back.
     #[error(
-        "{cause}\nAll nodes have gone back.{}",
+        "{cause}\nAll nodes have rolled back.{}",
         if *saved { " The file that was tried is kept as corosync.conf.failed." } else { "" }
     )]
     RolledBack {
@@ -65,7 +65,7 @@ pub enum PushError {
     },
     /// The abort has not reached all participants.
     #[error(
-        "{cause}\n{abort}\nNodes go back by themselves within {} s, or at their next start. \
+        "{cause}\n{abort}\nNodes roll back automatically within {} s, or at their next start. \
          Then compare with `crm corosync diff`.",
         ROLLBACK_TIMEOUT.as_secs()
     )]
@@ -78,9 +78,9 @@ pub enum PushError {
     /// Not all participants have acknowledged the commit, so they may end with different files.
     #[error("{0}\nThe others keep the change: compare with `crm corosync diff`.")]
     InDoubt(Box<PushError>),
-    /// The same for a key.
+    /// Not all participants have acknowledged the commit of a key.
     #[error(
-        "{0}\nNodes that go back to the old key are locked out, at their next start at the latest: wait a minute, \
+        "{0}\nNodes that revert to the old key are locked out, at their next start at the latest: wait a minute, \
          then make sure that all have the same key file."
     )]
     KeyInDoubt(Box<PushError>),
@@ -281,7 +281,7 @@ impl Push {
         }
         let problems = responses.lines(|name, response| {
             let is_new = |link: &&String| self.prepared.get(name).is_none_or(|old| !old.links_down.contains(link));
-            let key = response.old_key.then(|| "the change of keys has not ended".to_owned());
+            let key = response.old_key.then(|| "the key rotation has not finished".to_owned());
             response.links_down.iter().filter(is_new).cloned().chain(key).collect()
         });
         let holders = |all: &Responses| all.by_name.values().flatten().filter(|it| it.change == Some(self.id)).count();

@@ -21,9 +21,9 @@ use totem_core::wire::NodeId;
 /// The configuration of a node, read and checked.
 #[derive(Clone, Debug)]
 pub struct NodeConfig {
-    /// Its id.
+    /// The node's id.
     pub id: u32,
-    /// Its name.
+    /// The node's name.
     pub name: String,
     /// Name of the cluster.
     pub cluster_name: String,

@@ -26,7 +26,7 @@ pub enum EmbeddedOutput {
         link: usize,
         /// To this address.
         to: SocketAddr,
-        /// Its content.
+        /// The datagram's content.
         datagram: Bytes,
     },
     /// Replace the value of a key atomically, and call [`EmbeddedNode::handle_stored`] when it is durable. If that
@@ -43,7 +43,7 @@ pub enum EmbeddedOutput {
     Reply {
         /// The number of the request.
         number: u64,
-        /// Its result.
+        /// The request's result.
         reply: Reply,
     },
     /// Run an agent that is not in the registry, and pass its result to [`EmbeddedNode::handle_exit`]. A driver that
@@ -51,7 +51,7 @@ pub enum EmbeddedOutput {
     Run(Call),
     /// Kill such an agent. Its result is still expected.
     Kill {
-        /// Which run.
+        /// The run to kill.
         run: RunId,
         /// The whole process group, or the process alone.
         scope: KillScope,

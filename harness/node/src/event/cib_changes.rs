@@ -27,13 +27,13 @@ pub enum CibNews {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct ConfigurationChange {
-    /// Version of the CIB after it.
+    /// The version of the CIB after the change.
     pub version: String,
-    /// The program that asked for it.
+    /// The program that requested the change.
     pub client: Option<String>,
     /// The user.
     pub user: Option<String>,
-    /// The node where it was asked for.
+    /// The node where the change was requested.
     pub origin: Option<String>,
     /// The objects that changed, each with what changed in it, such as `web: target-role`. Values are left out.
     pub objects: Vec<String>,

@@ -32,9 +32,9 @@ pub enum Order {
         count: u32,
         /// The ring in which it was ordered.
         ring: RingId,
-        /// Its position there.
+        /// The position of the message in that ring.
         seq: u32,
-        /// It was delivered only after every member of the ring had received it.
+        /// The message was delivered only after every member of the ring had received it.
         safe: bool,
     },
     /// The ring's configuration changed at this point of the order.
@@ -57,7 +57,7 @@ pub enum Event {
     Controller(policy_core::coordinator::controller::Event),
     /// A node attribute has a new value.
     Attribute {
-        /// Its name.
+        /// The attribute's name.
         name: String,
         /// The node that has it.
         node: String,
@@ -68,7 +68,7 @@ pub enum Event {
     },
     /// An alert agent is called.
     Alert {
-        /// Its path.
+        /// The agent's path.
         path: String,
         /// The recipient.
         recipient: String,
@@ -77,7 +77,7 @@ pub enum Event {
     Acknowledged {
         /// The client's number.
         number: u64,
-        /// Whether it succeeded.
+        /// Whether the write succeeded.
         ok: bool,
     },
     /// The process group of the nodes changed.
@@ -91,7 +91,7 @@ pub enum Event {
     },
     /// All members of the group hold one CIB.
     Synchronized {
-        /// Its version.
+        /// The CIB's version.
         version: String,
         /// The node whose copy the others took over; `None` if all copies were equal.
         owner: Option<String>,

@@ -44,7 +44,7 @@ impl Kind {
         }
     }
 
-    /// One word for it.
+    /// The name of the kind, in one word.
     pub fn name(self) -> &'static str {
         match self {
             Kind::Fault => "event",
@@ -99,14 +99,14 @@ fn basic_headline(event: &Event, is_dc: bool) -> (Kind, String) {
     }
 }
 
-/// One line.
+/// A line of a timeline.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Line {
     /// Time since the origin; virtual in a simulation.
     pub time: Duration,
     /// The node that it happened on, or to.
     pub node: Option<String>,
-    /// What it is about.
+    /// What the line is about.
     pub kind: Kind,
     /// The text.
     pub text: String,

@@ -13,7 +13,7 @@ use std::time::Duration;
 pub enum FencingQuestion {
     /// Which devices the asked node may use.
     Devices,
-    /// Which of them can turn a node off.
+    /// Which devices can turn a node off.
     DevicesFor {
         /// The node.
         target: String,
@@ -24,7 +24,7 @@ pub enum FencingQuestion {
         device: String,
         /// `list`, `monitor` or `status`.
         action: String,
-        /// How long it may take.
+        /// How long the operation may take.
         timeout_s: u64,
     },
     /// Fence a node; the reply comes when that has ended.
@@ -35,7 +35,7 @@ pub enum FencingQuestion {
         device: String,
         /// The fence agent.
         agent: String,
-        /// Its parameters.
+        /// The device's parameters.
         parameters: BTreeMap<String, String>,
     },
     /// Forget such a device.
@@ -50,7 +50,7 @@ pub enum FencingQuestion {
         target: String,
         /// 1 to 9.
         index: u32,
-        /// Its devices, all of which must succeed.
+        /// The level's devices, all of which must succeed.
         devices: Vec<String>,
     },
     /// Forget such a level.
@@ -100,7 +100,7 @@ impl FencingOrder {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum FencingReply {
-    /// It is done.
+    /// The request was executed.
     Accepted,
     /// Ids of devices.
     Devices(Vec<String>),

@@ -203,8 +203,8 @@ impl Services {
         is_stale
     }
 
-    /// Lets the transition that has asked for a fencing continue. It waits while the target is unconfirmed: requests for
-    /// operations there would void the result, and a machine that boots quickly would be fenced repeatedly.
+    /// Lets the transition that has asked for a fencing continue. It waits while the target is unconfirmed: requests
+    /// for operations there would void the result, and a machine that boots quickly would be fenced repeatedly.
     pub(crate) fn answer_transition(&mut self, now: Duration, verdict: &Verdict) {
         let waits = |&&id: &&u32| self.join_times.is_unconfirmed(now, id) && self.name_of(id) == verdict.target;
         if let Some(&id) = self.join_times.unconfirmed.keys().find(waits) {

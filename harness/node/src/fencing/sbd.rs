@@ -15,12 +15,12 @@ const DETECTION: Duration = Duration::from_secs(5);
 pub enum Phase {
     /// Only its ring runs, until sbd watches it.
     Waiting,
-    /// It takes part in the cluster.
+    /// The node takes part in the cluster.
     #[default]
     Running,
-    /// Its resources move away.
+    /// The node's resources move away.
     Stopping,
-    /// It has left cleanly, so its end is no reason for a reset.
+    /// The node has left cleanly, so its end is no reason for a reset.
     Stopped,
 }
 

@@ -155,7 +155,7 @@ impl Services {
         let alone = self.config.totem.quorum.two_node;
         let refusal = match (setting, self.own_promise()) {
             (Setting::Off, _) => None,
-            _ if alone => Some("with `two_node` each of two nodes that have lost each other goes on".to_owned()),
+            _ if alone => Some("with `two_node` both nodes keep running in a split network".to_owned()),
             _ if self.watchdogs.is_leaving => Some("it stops its watchdog, and leaves resources running".to_owned()),
             (_, None) => Some("this node has no active watchdog".to_owned()),
             (Setting::Wait(wait), Some(promise)) if wait < promise => {
@@ -316,8 +316,8 @@ impl Services {
 
     /// Whether to feed this machine's watchdog. False if the others may count it as reset.
     ///
-    /// Without quorum only an idle node goes on, and only if it has not lost its cluster: it waits for its first quorum,
-    /// or the others have shut down. One that was cut off may still receive a live migration.
+    /// Without quorum only an idle node goes on, and only if it has not lost its cluster: it waits for its first
+    /// quorum, or the others have shut down. One that was cut off may still receive a live migration.
     #[doc(alias = "may_feed_watchdog")]
     pub fn may_go_on(&self) -> bool {
         let State { is_withdrawn, is_leaving, had_quorum, .. } = self.watchdogs;

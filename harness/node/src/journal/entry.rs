@@ -79,9 +79,9 @@ pub struct Entry {
     pub ring: String,
     /// Whether its partition had quorum.
     pub quorate: bool,
-    /// How important it is.
+    /// How important the entry is.
     pub severity: Severity,
-    /// What it is about.
+    /// What the entry is about.
     pub kind: Kind,
     /// The message text.
     pub text: String,
@@ -159,9 +159,9 @@ pub struct Outcome {
     pub status: i32,
     /// Milliseconds between two runs of a recurring operation, or 0.
     pub interval_ms: u64,
-    /// How long it ran, in milliseconds.
+    /// How long the operation ran, in milliseconds.
     pub took_ms: u64,
-    /// How long it had to wait for others, in milliseconds.
+    /// How long the operation had to wait for others, in milliseconds.
     pub waited_ms: u64,
     /// The reason that the agent has given.
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -180,7 +180,7 @@ impl Outcome {
 #[serde(default)]
 #[non_exhaustive]
 pub struct Transition {
-    /// Its number. Each coordinator counts from its own start, so it is unique together with `node` and `life`.
+    /// The transition number. It is unique together with `node` and `life`, since each coordinator counts anew.
     pub number: i64,
     /// Which part of the decision the entry is about.
     pub step: Step,
@@ -217,15 +217,15 @@ pub enum Step {
 #[serde(default)]
 #[non_exhaustive]
 pub struct Change {
-    /// Version of the CIB after it.
+    /// The version of the CIB after the change.
     pub version: String,
-    /// The program that asked for it.
+    /// The program that requested the change.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub client: Option<String>,
     /// The user.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
-    /// The node where it was asked for.
+    /// The node where the change was requested.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub origin: Option<String>,
     /// The objects that changed, each with the names of what changed in it. Values are left out, because they may be
@@ -324,7 +324,7 @@ impl Entry {
         self.transcript.iter().flat_map(|transcript| transcript.details())
     }
 
-    /// Whether it has the transcript of a program that has failed.
+    /// Whether the entry has the transcript of a program that has failed.
     pub fn is_failed_run(&self) -> bool {
         self.transcript.as_ref().is_some_and(|transcript| transcript.level == Level::Failure)
     }

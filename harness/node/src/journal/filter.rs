@@ -66,7 +66,7 @@ impl Filter {
         Filter { severity: Some(least), ..self }
     }
 
-    /// Whether it selects an entry.
+    /// Whether the filter selects an entry.
     pub fn admits(&self, entry: &Entry) -> bool {
         let instance_of = |id: &str, wanted: &str| id == wanted || id.strip_prefix(wanted).is_some_and(is_instance);
         self.from.is_none_or(|from| entry.time >= from)

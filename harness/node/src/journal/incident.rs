@@ -23,9 +23,9 @@ const CATCH_UP_MS: u64 = 10_000;
 pub struct Incident<'e> {
     /// The entry with which it began.
     pub entry: &'e Entry,
-    /// Its severity.
+    /// The incident's severity.
     pub severity: Severity,
-    /// Its summary.
+    /// The incident's summary.
     pub sentence: Sentence,
     /// What the agent has printed, if it is about a failure.
     pub transcript: Option<&'e Transcript>,
@@ -81,11 +81,11 @@ struct Down {
 
 #[derive(Clone, Debug)]
 enum Why {
-    /// It failed in this task, according to the journal of `witness`.
+    /// The resource failed in this task, according to the journal of `witness`.
     Failed { update: IncidentUpdate, task: String, witness: String, is_stopped: bool },
-    /// It was stopped, in the incident with this index.
+    /// The resource was stopped, in the incident with this index.
     Stopped(usize),
-    /// Its node was lost.
+    /// The resource's node was lost.
     Lost,
 }
 

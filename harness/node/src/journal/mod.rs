@@ -1,8 +1,8 @@
 //! The journal of a node: members of the cluster, decisions with their reasons, results of agents, fencing, and changes
 //! of the configuration with the user who made them.
 //!
-//! A journal is a folder of files with one JSON object on each line, the oldest first. `events-N.jsonl` begins with
-//! entry number N. Each node has its own, in the folder `journal` of its state directory:
+//! A journal is a directory of files with one JSON object on each line, the oldest first. `events-N.jsonl` begins with
+//! entry number N. Each node has its own, in the directory `journal` of its state directory:
 //!
 //! ```text
 //! {"number":41,"time":1766217000123,"up":51234,"life":3,"node":"n1","dc":"n1","ring":"1.c","quorate":true,
@@ -16,13 +16,13 @@
 //! ```
 //! use harness::journal::{Entry, Filter, Kind, Limits, Reader, Writer};
 //!
-//! # let folder = tempfile::tempdir()?;
-//! # let folder = folder.path();
-//! let mut writer = Writer::open(folder, Limits::default())?;
+//! # let directory = tempfile::tempdir()?;
+//! # let directory = directory.path();
+//! let mut writer = Writer::open(directory, Limits::default())?;
 //! writer.write(Entry::new("n1", Kind::Resource, "web started").about("web"));
 //! writer.flush();
 //!
-//! let mut reader = Reader::open(folder);
+//! let mut reader = Reader::open(directory);
 //! let web = Filter::default().resource("web");
 //! for entry in reader.read(&web)? {
 //!     println!("{} {}: {}", entry.time, entry.node, entry.text);

@@ -37,7 +37,7 @@ pub(super) fn files(folder: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
 }
 
 impl Reader {
-    /// Begins to read the journal in this folder.
+    /// Begins to read the journal in this directory.
     pub fn open(folder: &Path) -> Reader {
         Reader { folder: folder.to_owned(), place: None, behind: None, times: i64::MIN..i64::MAX }
     }
@@ -46,7 +46,7 @@ impl Reader {
     /// an error.
     ///
     /// # Errors
-    /// The folder or a file in it cannot be read.
+    /// The directory or a file in it cannot be read.
     pub fn read(&mut self, filter: &Filter) -> io::Result<Vec<Entry>> {
         let mut entries = Vec::new();
         self.each(|entry| {
@@ -61,7 +61,7 @@ impl Reader {
     /// Skips the entries up to this number, without the work of reading them.
     ///
     /// # Errors
-    /// The folder cannot be read.
+    /// The directory cannot be read.
     pub fn behind(mut self, number: u64) -> io::Result<Reader> {
         let begins = files(&self.folder)?
             .into_iter()

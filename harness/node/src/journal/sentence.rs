@@ -20,7 +20,7 @@ const NO_AGENT: i32 = 7;
 pub struct Sentence {
     /// The key of its text.
     pub key: &'static str,
-    /// Its arguments, by placeholder name.
+    /// The sentence's arguments, by placeholder name.
     pub words: Vec<(&'static str, Word)>,
 }
 
@@ -118,7 +118,7 @@ impl Sentence {
         self.words.iter().find(|(known, _)| *known == name).map(|(_, word)| word)
     }
 
-    /// Whether it names this resource or node.
+    /// Whether the sentence names this resource or node.
     pub fn names(&self, name: &str) -> bool {
         self.words.iter().any(|(_, word)| match word {
             Word::Resource(named) | Word::Node(named) => named == name,

@@ -66,11 +66,11 @@ pub struct Writer {
 }
 
 impl Writer {
-    /// Continues the journal in a folder. If there is none, it is made, and on Unix only its owner can read it.
+    /// Continues the journal in a directory. If there is none, it is made, and on Unix only its owner can read it.
     /// On a disk that is full or fails, it is made later.
     ///
     /// # Errors
-    /// The folder cannot be made or read for another reason, or the thread cannot be made.
+    /// The directory cannot be made or read for another reason, or the thread cannot be made.
     pub fn open(folder: &Path, limits: Limits) -> io::Result<Writer> {
         let next = match make(folder).and_then(|()| last_number(folder)) {
             Err(error) if is_disk_error(&error) => 1,
@@ -241,7 +241,7 @@ impl Store {
         if lines.is_empty() {
             return Ok(());
         }
-        // An administrator may have moved the folder away.
+        // An administrator may have moved the directory away.
         let mut open = match self.open.take().filter(|open| open.path.exists()) {
             Some(open) => open,
             None => self.last()?,
@@ -342,7 +342,7 @@ mod tests {
         assert_eq!(more.iter().map(|entry| (entry.number, entry.text.as_str())).collect::<Vec<_>>(), [(2, "event 2")]);
     }
 
-    /// A file in place of the folder makes all writes fail, like a full disk.
+    /// A file in place of the directory makes all writes fail, like a full disk.
     #[test]
     fn failed_writes_are_retried() {
         let folder = tempfile::tempdir().unwrap();

@@ -98,7 +98,8 @@ impl Ownership {
         left.for_each(|id| _ = self.stayed.remove(&id));
     }
 
-    /// This node is about to end, so the others need not fence it when it is gone. Returns whether they have to be told.
+    /// This node is about to end, so the others need not fence it when it is gone. Returns whether they have to be
+    /// told.
     pub(crate) fn resign(&mut self) -> bool {
         self.is_shutting_down = true;
         self.record.leave();
@@ -306,7 +307,8 @@ impl Services {
         busy
     }
 
-    /// Makes this node an in-sync replica as soon as a coordinator expects it to be up, and would fence it if it is lost.
+    /// Makes this node an in-sync replica as soon as a coordinator expects it to be up, and would fence it if it is
+    /// lost.
     fn join_replicas(&mut self, now: Duration) {
         let Ownership { record, is_shutting_down, is_ping, .. } = &self.ownership;
         let has_joined =

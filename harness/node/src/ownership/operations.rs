@@ -76,8 +76,8 @@ impl Services {
         self.ownership.record.request(operation, limit);
     }
 
-    /// Tells the record of a result. Call this before the controller learns of it, so that the end of a claim is ordered
-    /// before the next plan.
+    /// Tells the record of a result. Call this before the controller learns of it, so that the end of a claim is
+    /// ordered before the next plan.
     pub(crate) fn note_result(&mut self, now: Duration, remote: Option<&str>, of: (&str, u32), outcome: Outcome) {
         let operation = self.operation_on(now, remote, of.0, of.1);
         self.ownership.record.handle_result(&operation, outcome);
@@ -106,7 +106,8 @@ impl Services {
         self.ownership.record.handle_disconnected(remote);
     }
 
-    /// Takes over what the status shows on the remote nodes that are connected here. Other releases may have started it.
+    /// Takes over what the status shows on the remote nodes that are connected here. Other releases may have started
+    /// it.
     pub(super) fn claim_remote_resources(&mut self, now: Duration) {
         let remotes: Vec<String> = self.remote_hosts().map(|(name, _)| name.to_owned()).collect();
         let read = || Model::read(&policy_core::prepare(self.cib().clone()).ok()?, &self.scheduling(now)).ok();

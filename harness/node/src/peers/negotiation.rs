@@ -134,7 +134,7 @@ impl Services {
         } else {
             self.ending = Some(STAY_DOWN);
             format!(
-                "Pacemaker runs on {names}, but this node's state directory is of a cluster that has left its \
+                "Pacemaker runs on {names}, but this node's state directory is from a cluster that has left its \
                  protocol. This node ends and stays down: move the directory away to join them"
             )
         };
@@ -159,7 +159,7 @@ impl Services {
         if refuses && self.ending.replace(STAY_DOWN).is_none() {
             self.call_attention(format!(
                 "{} runs a Pacemaker of feature set {feature_set}, which is untried. This node ends and stays \
-                 down: start it with --untried-pacemaker to join all the same",
+                 down: start it with --untried-pacemaker to join anyway",
                 self.name_of(coordinator)
             ));
         }
@@ -189,7 +189,7 @@ impl Services {
         {
             self.call_attention(format!(
                 "{} coordinates a cluster that does not speak Pacemaker's protocol, but this node's state \
-                 directory is of one that does. This node ends and stays down: to join, move that directory \
+                 directory is from one that does. This node ends and stays down: to join, move that directory \
                  and Pacemaker's cib.xml away",
                 self.name_of(from)
             ));

@@ -68,7 +68,7 @@ impl Services {
     pub(crate) fn share(&mut self, now: Duration, request: Box<Request>) {
         let call = request.call_id;
         if let Err(code) = self.send_to_managers(now, &Manager::Request(self.own_client(call), request)) {
-            self.warn("a change of more than 1 MiB was refused: Pacemaker's nodes cannot take it".to_owned());
+            self.warn("a change of more than 1 MiB was refused: Pacemaker's nodes do not accept it".to_owned());
             self.replica.answer_shared(call, Err(code));
         }
     }

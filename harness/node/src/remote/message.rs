@@ -76,13 +76,13 @@ pub(crate) enum Later {
     CheckWatchdog(String),
 }
 
-/// Which program is at one end of the connection between a cluster node and a remote host.
+/// The program at one end of the connection between a cluster node and a remote host.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Introduction {
     /// The newest format of this connection that it speaks.
     pub format: u32,
-    /// Its release.
+    /// The program's release.
     pub release: String,
     /// Name of the node. A remote host leaves it out, because it does not know its own.
     pub node: Option<String>,
@@ -100,7 +100,7 @@ impl Introduction {
 pub(crate) enum Unread {
     /// This release does not know its kind.
     Kind(String),
-    /// It is truncated or corrupt.
+    /// The message is truncated or corrupt.
     Cut,
 }
 

@@ -32,7 +32,7 @@ pub enum RemoteOutput {
     Connect {
         /// Host name or address.
         address: String,
-        /// Its port.
+        /// The host's port.
         port: u16,
     },
     /// Send over the connection.
@@ -44,16 +44,16 @@ pub enum RemoteOutput {
 /// What a driver tells a node about a connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RemoteEvent {
-    /// It is established.
+    /// The connection is established.
     Connected,
-    /// It could not be established.
+    /// The connection could not be established.
     Refused {
         /// The other side did not accept the key.
         bad_key: bool,
     },
     /// A message has come.
     Message(Bytes),
-    /// It broke.
+    /// The connection broke.
     Closed,
 }
 
@@ -99,7 +99,7 @@ pub enum RemoteHostOutput {
     Send {
         /// The connection.
         connection: ConnectionId,
-        /// Its content.
+        /// The message's content.
         message: Bytes,
     },
     /// Close a connection; no event follows.
@@ -111,7 +111,7 @@ pub enum RemoteHostOutput {
     Run(Call),
     /// Kill an agent; its result is still expected.
     Kill {
-        /// Which run.
+        /// The run to kill.
         run: RunId,
         /// The whole process group, or the process alone.
         scope: KillScope,
@@ -139,7 +139,7 @@ impl fmt::Display for RemoteHostNotice {
                 write!(f, "{node} is connected to this host (release {release})")
             }
             RemoteHostNotice::PassedOver { reason } => {
-                write!(f, "the node that looks after this host sent a message {reason}. It was ignored")
+                write!(f, "the node that manages this host sent a message {reason}. It was ignored")
             }
         }
     }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 /// The client name of `crm_attribute` when a resource agent runs it for a permanent node attribute.
 pub const AGENT: &str = "crm_attribute/agent";
-/// The same in the monitor of a promoted instance, or if the role is unknown.
+/// The client name of an agent in the monitor of a promoted instance, or if the role is unknown.
 pub const PROMOTED_AGENT: &str = "crm_attribute/promoted";
 
 impl Services {

@@ -48,7 +48,7 @@ pub enum Request {
         value: Option<String>,
         /// Dampening, milliseconds.
         delay_ms: Option<u64>,
-        /// Whether it outlives a reboot: it is written to `nodes` instead of `status`.
+        /// Whether the attribute outlives a reboot: it is written to `nodes` instead of `status`.
         permanent: bool,
     },
     /// Set a transient attribute. [`crate::Event::Acknowledged`] with this number says when it is known here or
@@ -140,14 +140,14 @@ impl Request {
 pub enum Reply {
     /// [`Request::Cib`].
     Cib {
-        /// Whether it succeeded.
+        /// Whether the request succeeded.
         result: Result<(), Code>,
         /// The answer, if there is one.
         output: Option<Document>,
     },
     /// [`Request::Fence`].
     Fenced {
-        /// Whether it succeeded.
+        /// Whether the fencing succeeded.
         ok: bool,
         /// One line that explains it.
         reason: Option<String>,

@@ -56,7 +56,7 @@ impl RecordQuestion {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct RecordPart {
-    /// Its content.
+    /// The part's content.
     #[serde(with = "bytes")]
     pub content: Vec<u8>,
     /// Whether the content is compressed with bzip2.

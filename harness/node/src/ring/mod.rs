@@ -83,7 +83,7 @@ pub enum RingOutput {
         link: LinkIx,
         /// To this address.
         to: SocketAddr,
-        /// Its content.
+        /// The datagram's content.
         datagram: Bytes,
     },
     /// Pass this to the services.
@@ -110,7 +110,7 @@ pub struct RingMember {
     rolled_back: bool,
     /// Set while it is in its own group and not in Pacemaker's.
     watch: Option<Watch>,
-    /// Its connection to its own group.
+    /// The member's connection to its own group.
     connection: Option<ConnectionId>,
 }
 
@@ -163,7 +163,7 @@ impl RingMember {
         self.outputs.extend(reports);
     }
 
-    /// Whether it is in a ring whose members have synchronised, so that its quorum is up to date.
+    /// Whether the member is in a ring whose members have synchronised, so that its quorum is up to date.
     pub fn is_settled(&self) -> bool {
         let status = self.member.status();
         status.ring.state == totem_core::ring::State::Operational && !status.synchronising

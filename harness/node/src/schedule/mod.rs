@@ -39,7 +39,7 @@ pub struct Plan {
     pub number: u32,
     /// The prepared document.
     pub input: Document,
-    /// What is to be done.
+    /// The actions to execute.
     pub graph: CompactGraph,
     /// The offset of local time from UTC at which it was made.
     pub utc_offset: i32,

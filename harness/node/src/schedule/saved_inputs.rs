@@ -48,9 +48,9 @@ impl Series {
 #[derive(Debug)]
 #[non_exhaustive]
 pub struct SavedInput {
-    /// Which series it belongs to.
+    /// Which series the input belongs to.
     pub series: Series,
-    /// Its number in the series. An older file of that number is replaced.
+    /// The input's number in the series. An older file of that number is replaced.
     pub number: u32,
     /// The number that the next one gets.
     pub next: u32,
@@ -70,7 +70,7 @@ impl SavedInput {
         InputPlace { name: self.name(), transition: self.transition }
     }
 
-    /// Its text.
+    /// The input's text.
     pub fn text(&self) -> String {
         self.document.write()
     }
@@ -126,7 +126,7 @@ impl Services {
 
     /// Keeps the input of a plan. Returns the file name for the log.
     pub(crate) fn save_input(&mut self, plan: &Plan) -> Option<String> {
-        // The folder is Pacemaker's, which may be started again.
+        // The directory is Pacemaker's, which may be started again.
         if self.awaits_pacemaker() {
             return None;
         }

@@ -340,7 +340,7 @@ impl Services {
         if self.held { None } else { self.ring_commands.pop_front() }
     }
 
-    /// Whether it was started [held](crate::Node::held), and has not been released.
+    /// Whether the node was started [held](crate::Node::held), and has not been released.
     pub fn is_held(&self) -> bool {
         self.held
     }
@@ -382,7 +382,7 @@ impl Services {
         self.config.id
     }
 
-    /// Its name.
+    /// The node's name.
     pub fn name(&self) -> &str {
         &self.config.name
     }
@@ -392,7 +392,7 @@ impl Services {
         &self.names
     }
 
-    /// Its current state.
+    /// The node's current state.
     pub fn status(&self) -> Status {
         Status { controller: self.controller.status(), ring: self.ring_text.clone(), quorate: self.quorate }
     }
@@ -402,12 +402,12 @@ impl Services {
         self.controller.is_dc()
     }
 
-    /// The state of its controller.
+    /// The state of the controller.
     pub fn state(&self) -> State {
         self.controller.state()
     }
 
-    /// The ring it is in: representative and sequence.
+    /// The current ring: representative and sequence.
     pub fn ring(&self) -> &str {
         &self.ring_text
     }
@@ -422,18 +422,18 @@ impl Services {
         &self.in_group
     }
 
-    /// Its copy of the CIB.
+    /// The node's copy of the CIB.
     pub fn cib(&self) -> &Document {
         self.replica.cib().document()
     }
 
-    /// Version of its copy: `admin_epoch`, `epoch`, `num_updates`.
+    /// The version of the local CIB: `admin_epoch`, `epoch`, `num_updates`.
     pub fn cib_version(&self) -> (i64, i64, i64) {
         let [admin, epoch, updates] = self.replica.cib().version().fields();
         (admin.into(), epoch.into(), updates.into())
     }
 
-    /// How often its copy has changed since it started.
+    /// How often the local CIB has changed since the node started.
     pub fn cib_changes(&self) -> u64 {
         self.cib_changes
     }
@@ -450,23 +450,23 @@ impl Services {
         self.iterations
     }
 
-    /// Whether its copy is known to equal that of all members.
+    /// Whether the local CIB is known to equal that of all members.
     pub fn cib_is_synchronized(&self) -> bool {
         // Between a change of the ring and the group's new view, the copy still uses the old view.
         self.pending_ring.is_none() && self.replica.phase() == replica::Phase::Synchronized
     }
 
-    /// Digest of its copy.
+    /// The digest of the local CIB.
     pub fn cib_digest(&self) -> String {
         self.replica.cib().digest()
     }
 
-    /// The node attributes it knows.
+    /// The node attributes that this node knows.
     pub fn attributes(&self) -> &BTreeMap<String, Attribute> {
         self.attributes.status()
     }
 
-    /// The state of its fencer.
+    /// The state of the fencer.
     pub fn fencing(&self) -> fencer::Status {
         self.fencer.status()
     }

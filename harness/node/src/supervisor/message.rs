@@ -31,11 +31,11 @@ pub struct Configuration {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub enum ExitReason {
-    /// It has left the cluster cleanly.
+    /// The node has left the cluster cleanly.
     Left,
     /// Another process of this node takes over, with a supervisor of its own.
     Replaced,
-    /// It has not stopped its resources.
+    /// The node has not stopped its resources.
     StaysDown,
 }
 
@@ -45,7 +45,7 @@ pub enum ExitReason {
 pub enum Message {
     /// The node is up and working.
     Serving,
-    /// It has joined a cluster with quorum, whose coordinator will probe its resources.
+    /// The node has joined a cluster with quorum, whose coordinator will probe its resources.
     Joined,
     /// The configuration has changed.
     Configured(Configuration),
@@ -59,12 +59,12 @@ pub enum Message {
     AgentStarted {
         /// The node's number for it.
         run: RunId,
-        /// Its process id.
+        /// The agent's process id.
         process: u32,
         /// The timeout of its operation.
         timeout_ms: u64,
     },
-    /// That agent has ended.
+    /// The agent of this run has ended.
     AgentEnded(RunId),
     /// The node is about to end.
     Ends(ExitReason),

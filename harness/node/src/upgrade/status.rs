@@ -11,14 +11,14 @@ pub(crate) const PACEMAKERS: u32 = 0;
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct Release {
-    /// Its id.
+    /// The node's id.
     pub id: u32,
-    /// Its name.
+    /// The node's name.
     pub name: String,
-    /// Whether it is in the group of the node that was asked.
+    /// Whether the node is in the group of the member that was asked.
     pub present: bool,
-    /// Its release; for a node that is away, the last one known. `None`: it has never introduced itself, as Metronome
-    /// 0.1.0 does not.
+    /// The node's release; for a node that is away, the last one known. `None`: it has never introduced itself, as
+    /// Metronome 0.1.0 does not.
     pub release: Option<String>,
     /// Message formats that it speaks; 0 alone if it runs Pacemaker.
     pub formats: RangeInclusive<u32>,
@@ -49,12 +49,12 @@ pub struct Status {
 pub enum Waits {
     /// A node is in the group and runs an older release.
     Upgrade {
-        /// Its name.
+        /// The node's name.
         node: String,
     },
     /// A node is away, so its release is not known.
     Absent {
-        /// Its name.
+        /// The node's name.
         node: String,
     },
 }
@@ -123,7 +123,7 @@ impl Status {
 }
 
 impl Release {
-    /// Whether it runs Pacemaker instead of a release of this program.
+    /// Whether the node runs Pacemaker instead of a release of this program.
     pub fn is_pacemaker(&self) -> bool {
         *self.formats.end() == PACEMAKERS
     }

@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::{Node, NodeConfig, NodeError, Output, Persist, Stored};
+use crate::{Event, Node, NodeConfig, NodeError, Output, Persist, Stored};
 
 const CONF: &str = "totem {\n version: 2\n transport: udpu\n\
     }\nquorum {\n provider: corosync_votequorum\n\

@@ -154,11 +154,11 @@ impl<'a> Fields<'a> {
 pub enum Unread {
     /// This release does not know its kind.
     Kind(String),
-    /// It does not begin like any message.
+    /// The payload does not begin like any message.
     Format,
-    /// It is truncated or corrupt.
+    /// The payload is truncated or corrupt.
     Cut(String),
-    /// It came in one of Pacemaker's groups; with the reason.
+    /// The payload came in one of Pacemaker's groups; with the reason.
     Pacemakers(String),
 }
 

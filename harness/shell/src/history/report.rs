@@ -71,7 +71,7 @@ pub struct Arguments {
     /// Also hide values whose names match this regular expression.
     #[arg(short = 'p', value_name = "REGEX")]
     patterns: Vec<String>,
-    /// Make a folder instead of an archive.
+    /// Make a directory instead of an archive.
     #[arg(short = 'd', long)]
     as_directory: bool,
     /// Replace an existing report with this name.
@@ -104,7 +104,7 @@ pub struct Arguments {
     /// Has no effect: there is one kind of cluster.
     #[arg(short, long, value_name = "TYPE", hide = true)]
     cluster: Option<String>,
-    /// Has no effect, for the same reason.
+    /// Has no effect: there is one kind of cluster.
     #[arg(short = 'C', long, hide = true)]
     corosync: bool,
     /// Refused: there is no such test suite.
@@ -116,7 +116,7 @@ pub struct Arguments {
     /// Print the release of this program.
     #[arg(short = 'v', long, alias = "features", action = clap::ArgAction::Version)]
     version: (),
-    /// The same as DEST.
+    /// The name of the report, as an alternative to DEST.
     #[arg(long = "dest", value_name = "DEST", conflicts_with = "dest")]
     named_dest: Option<String>,
     /// The name of the report, perhaps with a path.
@@ -135,7 +135,7 @@ pub struct ReportOptions {
     pub look_for: Vec<String>,
     /// Log files to add.
     pub logs: Vec<PathBuf>,
-    /// Whether to write a folder instead of an archive.
+    /// Whether to write a directory instead of an archive.
     pub as_directory: bool,
     /// Whether to replace an existing report.
     pub replace: bool,
@@ -263,7 +263,7 @@ fn with_ending(dest: &Path) -> PathBuf {
 fn archive(files: &Files, top: &Path, to: &mut fs::File) -> io::Result<()> {
     let mut archive = tar::Builder::new(BzEncoder::new(to, Compression::best()));
     let time = u64::try_from(Timestamp::now().as_second()).unwrap_or(0);
-    // crmsh takes the first name in the archive for that of its folder.
+    // crmsh takes the first name in the archive for that of its directory.
     let folders: BTreeSet<&Path> = files.0.keys().filter_map(|path| path.parent()).collect();
     for folder in folders {
         let mut header = tar::Header::new_gnu();
@@ -497,7 +497,7 @@ mod tests {
         let texts: Vec<&str> = read.parts[0].entries.iter().map(|entry| entry.text.as_str()).collect();
         assert_eq!(texts, ["boots", "called with ****"]);
         assert!(!read.cib.unwrap().contains("hunter22"));
-        // The same as a folder.
+        // The same as a directory.
         (options.as_directory, options.replace) = (true, true);
         write(&history, &options).unwrap();
         assert_eq!(read_report(&options.dest.display().to_string()).unwrap().parts.len(), 1);

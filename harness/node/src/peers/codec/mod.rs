@@ -56,7 +56,7 @@ impl Group {
         }
     }
 
-    /// Its name for Corosync.
+    /// The group's name for Corosync.
     pub fn name(self) -> GroupName {
         GroupName::new(self.bytes()).expect("short enough")
     }
@@ -129,7 +129,7 @@ pub enum Unreadable {
     /// An attribute or element is missing or has no usable value.
     #[error("it has no usable '{0}'")]
     Lacks(&'static str),
-    /// Its task or operation is unknown.
+    /// The message's task or operation is unknown.
     #[error("'{0}' is not known here")]
     Task(String),
 }
@@ -146,11 +146,11 @@ impl Unreadable {
 pub struct Scene<'a> {
     /// Ids and names of the members.
     pub names: &'a BTreeMap<u32, String>,
-    /// Its copy of the CIB.
+    /// The node's copy of the CIB.
     pub cib: &'a Document,
     /// The time, in seconds since 1970.
     pub clock: u64,
-    /// Whether it writes the attributes.
+    /// Whether the node writes the attributes.
     pub is_writer: bool,
 }
 
@@ -172,7 +172,7 @@ pub enum Heard {
     Tool(Tool),
     /// A request that the fencer does not know, with the refusal to send.
     Refused(Unreadable, Bytes),
-    /// It is for another node, or needs no reaction.
+    /// The message is for another node, or needs no reaction.
     Nothing,
     /// Another node waits until this fencer has handled its earlier messages. These bytes are the reply.
     FencerPing(Bytes),

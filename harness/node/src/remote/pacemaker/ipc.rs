@@ -8,11 +8,11 @@ use cib_core::xml::{Document, Style};
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum FromProgram {
-    /// It has connected to the socket with this name.
+    /// The client has connected to the socket with this name.
     Opened(String),
-    /// It has sent a request.
+    /// The client has sent a request.
     Request(IpcRequest),
-    /// It has disconnected.
+    /// The client has disconnected.
     Closed,
 }
 
@@ -26,7 +26,7 @@ pub struct IpcRequest {
     pub id: u32,
     /// The flags of its frame [PP-17.1].
     pub flags: u32,
-    /// Its text.
+    /// The request's text.
     pub xml: String,
 }
 
@@ -36,7 +36,7 @@ pub struct IpcRequest {
 pub enum ToProgram {
     /// The response to the request with this id, or without one an event.
     Message(Option<u32>, Box<Document>),
-    /// Its connection ends.
+    /// The client's connection ends.
     Close,
 }
 

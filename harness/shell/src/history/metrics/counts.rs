@@ -51,29 +51,29 @@ const CURRENT: [&str; 4] = [
 
 /// Name, type, help.
 const METRICS: [(&str, &str, &str); 19] = [
-    ("metronome_up", "gauge", "whether the node here runs and answers"),
-    ("metronome_disk_failure", "gauge", "whether a present node cannot store changes"),
+    ("metronome_up", "gauge", "whether the local node is running and responds"),
+    ("metronome_disk_failure", "gauge", "whether an online node cannot store changes"),
     ("metronome_node_excluded", "gauge", "1 for a node that is kept out because of its network paths"),
-    ("metronome_recoveries_total", "counter", "faults that this node has dealt with as coordinator"),
-    ("metronome_recovery_seconds_total", "counter", "time from noticing a fault to the end of what was done about it"),
-    ("metronome_last_recovery_seconds", "gauge", "the same, of the last fault"),
+    ("metronome_recoveries_total", "counter", "recoveries that this node has completed as coordinator"),
+    ("metronome_recovery_seconds_total", "counter", "total time from detecting faults to completing their recovery"),
+    ("metronome_last_recovery_seconds", "gauge", "duration of the last recovery"),
     ("metronome_transitions_total", "counter", "decisions of this node as coordinator, by their result"),
     ("metronome_operations_total", "counter", "operations on resources on this node, by their result"),
-    ("metronome_operation_seconds_total", "counter", "how long agents ran for them"),
+    ("metronome_operation_seconds_total", "counter", "total duration of resource operations on this node"),
     (
         "metronome_tolerated_timeouts_total",
         "counter",
         "monitors that timed out and were repeated, also on remote hosts",
     ),
     ("metronome_refusals_total", "counter", "operations that the ownership record of this node refused, by owner"),
-    ("metronome_fencing_total", "counter", "fencing operations that this node heard of, by their result"),
+    ("metronome_fencing_total", "counter", "fencing operations seen by this node, by their result"),
     ("metronome_ring_changes_total", "counter", "rings that this node was a member of"),
     ("metronome_configuration_changes_total", "counter", "changes of the cluster's configuration"),
     (WITHOUT_QUORUM, "counter", "time in which this node ran without quorum"),
-    ("metronome_loop_longest_turn_seconds", "gauge", "the longest turn of a loop since the node started"),
+    ("metronome_loop_longest_turn_seconds", "gauge", "the longest event loop iteration since the node started"),
     ("metronome_ring_counter_total", "counter", "counters of the ring, as corosync-cmapctl -m stats shows them"),
-    ("metronome_ring_continuous_gather", "gauge", "attempts in a row to form a ring"),
-    ("metronome_token_rotation_seconds", "gauge", "mean time of the token's way round the ring since the last request"),
+    ("metronome_ring_continuous_gather", "gauge", "consecutive attempts to form a ring"),
+    ("metronome_token_rotation_seconds", "gauge", "mean token rotation time since the last request"),
 ];
 
 impl Counts {
