@@ -58,8 +58,6 @@ mod request;
 mod ring;
 mod schedule;
 mod services;
-#[doc(hidden)]
-pub mod starting_cib;
 mod storage;
 pub mod supervisor;
 pub mod upgrade;
@@ -91,6 +89,8 @@ pub use schedule::saved_inputs::{InputPlace, SavedInput, Series};
 pub use services::Services;
 pub use services::outputs::ServicesOutput;
 pub use services::work::{Done, Snapshot, Work};
+#[doc(hidden)]
+pub use storage::starting_cib;
 pub use storage::{Persist, Stored};
 pub use wire::decode_cache::Readings;
 

@@ -3,6 +3,7 @@
 pub(crate) mod cluster_identity;
 pub(crate) mod disk_health;
 pub(crate) mod durable;
+pub mod starting_cib;
 
 use crate::{Event, NodeError, NodeEvent};
 use cib_core::replica::store::{Finding, Stored as CibFile, first_files};
