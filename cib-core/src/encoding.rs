@@ -24,7 +24,7 @@ pub enum EncodingError {
         byte: u8,
     },
     /// Bytes that do not follow the encoding that the file says it has.
-    #[error("the file says that it is in {0}, and is not: save it as UTF-8")]
+    #[error("the file is not in its declared encoding {0}: save it as UTF-8")]
     Other(String),
 }
 

@@ -31,7 +31,7 @@ pub enum Kind {
     Timeout,
     /// A number, or an infinity.
     Integer,
-    /// The same, for values that are added to scores.
+    /// A number or an infinity that is added to scores.
     Score,
     /// A score above 0.
     Positive,
@@ -118,7 +118,7 @@ pub enum Reader {
 pub enum Standing {
     /// For everybody.
     Plain,
-    /// The cluster sets it itself.
+    /// The cluster sets the option itself.
     Generated,
     /// For experts.
     Advanced,
@@ -130,7 +130,7 @@ pub enum Standing {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct ClusterOption {
-    /// Its name.
+    /// The option's name.
     pub name: &'static str,
     /// The older name, which still works.
     pub older_name: Option<&'static str>,
@@ -138,16 +138,16 @@ pub struct ClusterOption {
     pub kind: Kind,
     /// The value that counts if it is not set, or set to something impossible.
     pub default: Option<&'static str>,
-    /// Who acts on it.
+    /// The component that reads the option.
     pub reader: Reader,
-    /// Who should use it.
+    /// Who should use the option.
     pub standing: Standing,
     /// The first release, or line of releases, of Pacemaker that has the name, if there are older ones in use without
     /// it.
     pub since: Option<&'static str>,
     /// One sentence about what it does.
     pub about: &'static str,
-    /// Whether only Metronome has it.
+    /// Whether only Metronome has the option.
     pub is_extension: bool,
 }
 
@@ -203,7 +203,7 @@ use Standing::{Advanced, Deprecated, Generated, Plain};
 #[rustfmt::skip]
 pub const CLUSTER_OPTIONS: &[ClusterOption] = &[
     option("dc-version", Version, "", Controller, Generated, "The release that the DC runs"),
-    option("cluster-infrastructure", Text, "", Controller, Generated, "What carries the messages between the nodes"),
+    option("cluster-infrastructure", Text, "", Controller, Generated, "The messaging layer of the cluster"),
     option("cluster-name", Text, "", Scheduler, Plain,
         "A name for the cluster; rules can ask for it as the node attribute #cluster-name"),
     option("dc-deadtime", Wait, "20s", Controller, Plain,
@@ -213,41 +213,41 @@ pub const CLUSTER_OPTIONS: &[ClusterOption] = &[
          effect no later than this"),
     option("election-timeout", Wait, "2min", Controller, Advanced, "How long the election of the DC may take"),
     option("shutdown-escalation", Duration, "20min", Controller, Advanced,
-        "A node that cannot stop its resources within this time leaves all the same"),
+        "A node that cannot stop its resources within this time leaves anyway"),
     option("join-integration-timeout", Wait, "3min", Controller, Advanced,
         "How long the DC waits for the others to join"),
     option("join-finalization-timeout", Wait, "30min", Controller, Advanced,
-        "How long it waits until those that joined have told what runs on them"),
+        "How long the DC waits for joining nodes to report their resources"),
     option("transition-delay", Duration, "0s", Controller, Advanced,
-        "Wait so long after an event for further ones before acting on all of them"),
+        "How long to wait for further events before starting a transition"),
     option("concurrent-transitions", Boolean, "true", Controller, Advanced,
         "Whether the cluster reacts to new events while slow actions on unrelated resources are running").extension(),
     option("no-quorum-policy", OneOf(&["stop", "freeze", "ignore", "demote", "fence", "suicide"]), "stop", Scheduler,
         Plain,
-        "What a part of the cluster does that has lost the majority"),
+        "What a partition of the cluster does when it has no quorum"),
     option("shutdown-lock", Boolean, "false", Scheduler, Plain,
         "Whether resources wait for a node that was shut down properly instead of moving away").since("2.0.4"),
     option("shutdown-lock-limit", Duration, "0", Scheduler, Plain,
-        "How long they wait; 0 is until the node is back").since("2.0.4"),
+        "How long a shutdown lock lasts; 0 is until the node is back").since("2.0.4"),
     option("enable-acl", Boolean, "false", Cib, Plain,
         "Whether the section 'acls' decides who may read and change what"),
     option("symmetric-cluster", Boolean, "true", Scheduler, Plain,
         "Whether resources may run on any node, or only where a location constraint lets them"),
     option("maintenance-mode", Boolean, "false", Scheduler, Plain,
-        "The cluster leaves all resources alone: it neither starts, stops nor watches them"),
+        "The cluster leaves all resources alone: it neither starts, stops nor monitors them"),
     option("start-failure-is-fatal", Boolean, "true", Scheduler, Plain,
         "Whether one failed start bans a resource from the node, or migration-threshold decides"),
     option("enable-startup-probes", Boolean, "true", Scheduler, Deprecated,
-        "Whether the cluster looks what runs on a node that joins"),
+        "Whether the cluster probes resources on a node that joins"),
     option("fence-remote-without-quorum", Boolean, "false", Scheduler, Advanced,
-        "Whether a part without majority may fence remote nodes").since("3.0"),
+        "Whether a partition without quorum may fence remote nodes").since("3.0"),
     option("fencing-enabled", Boolean, "true", Scheduler, Advanced,
         "Whether nodes that do not answer are fenced before their resources are recovered. Without it data can be \
          damaged").once("stonith-enabled"),
     option("fencing-action", Exactly(&["reboot", "off"]), "reboot", Scheduler, Plain,
-        "What is done to a node that is fenced").once("stonith-action"),
+        "The action that is used to fence a node").once("stonith-action"),
     option("fencing-reaction", Either(&["stop", "panic"]), "stop", Controller, Plain,
-        "What a node does that learns of its own fencing while it still runs").once("fence-reaction"),
+        "What a node does if it learns of its own fencing while it still runs").once("fence-reaction"),
     option("fencing-timeout", Wait, "60s", Scheduler, Plain, "How long fencing may take").once("stonith-timeout"),
     option("have-watchdog", Boolean, "false", Scheduler, Generated,
         "Whether the nodes have watchdogs that can stand in for a fence device"),
@@ -266,9 +266,9 @@ pub const CLUSTER_OPTIONS: &[ClusterOption] = &[
     option("node-pending-timeout", Duration, "0", Scheduler, Plain,
         "A node that has joined the ring but not the cluster is fenced after this time; 0 is never").since("2.1.7"),
     option("cluster-delay", Duration, "60s", Scheduler, Plain,
-        "How long a message through the whole cluster may take, beside the time of the action that it is about"),
+        "How long a message through the whole cluster may take, in addition to the duration of the action"),
     option("load-threshold", Percentage, "80%", Controller, Plain,
-        "From this load of its processors on a node gets fewer actions at once"),
+        "Above this processor load, a node gets fewer actions at once"),
     option("node-action-limit", Integer, "0", Controller, Plain,
         "How many actions a node carries out at once; 0 is twice its processors"),
     option("batch-limit", Integer, "0", Scheduler, Plain,
@@ -278,7 +278,7 @@ pub const CLUSTER_OPTIONS: &[ClusterOption] = &[
     option("cluster-ipc-limit", Number, "", Nobody, Deprecated, "Ignored"),
     option("stop-all-resources", Boolean, "false", Scheduler, Plain, "Stop every resource and start none"),
     option("stop-removed-resources", Boolean, "true", Scheduler, Deprecated,
-        "Whether what runs is stopped when it is taken out of the configuration").once("stop-orphan-resources"),
+        "Whether resources are stopped when they are removed from the configuration").once("stop-orphan-resources"),
     option("cancel-removed-actions", Boolean, "true", Scheduler, Deprecated,
         "Whether recurring actions end when they are taken out of the configuration").once("stop-orphan-actions"),
     option("pe-error-series-max", Integer, "-1", Scheduler, Plain,
@@ -291,13 +291,13 @@ pub const CLUSTER_OPTIONS: &[ClusterOption] = &[
         Scheduler, Plain,
         "What node attributes that begin with #health do to the resources of a node"),
     option("node-health-base", Score, "0", Scheduler, Plain,
-        "What every node starts from with the strategy 'progressive'"),
+        "The base health score of a node with the strategy 'progressive'"),
     option("node-health-green", Score, "0", Scheduler, Plain,
-        "What an attribute that is green counts, with 'custom' or 'progressive'"),
+        "The score of a green health attribute, with 'custom' or 'progressive'"),
     option("node-health-yellow", Score, "0", Scheduler, Plain,
-        "What an attribute that is yellow counts, with 'custom' or 'progressive'"),
+        "The score of a yellow health attribute, with 'custom' or 'progressive'"),
     option("node-health-red", Score, "-INFINITY", Scheduler, Plain,
-        "What an attribute that is red counts, with 'custom' or 'progressive'"),
+        "The score of a red health attribute, with 'custom' or 'progressive'"),
     option("placement-strategy", OneOf(&["default", "utilization", "minimal", "balanced"]), "default", Scheduler, Plain,
         "Whether the capacity of nodes decides where resources run"),
 ];

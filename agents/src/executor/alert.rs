@@ -22,13 +22,13 @@ pub(super) struct Running {
 /// How an alert agent ended; as text, the line for the log.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AlertReport {
-    /// Which run.
+    /// The id of the run.
     pub run: RunId,
     /// The alert's id.
     pub id: String,
-    /// Its exit status.
+    /// The alert agent's exit status.
     pub rc: ExitStatus,
-    /// How far it got.
+    /// The execution status.
     pub status: ExecutionStatus,
     /// One line that explains it.
     pub reason: Option<String>,

@@ -15,7 +15,7 @@ pub struct CallId(pub u64);
 pub struct Operation {
     /// Resource id.
     pub resource: String,
-    /// Its agent. `None` if the resource is registered already.
+    /// The resource's agent. `None` if the resource is registered already.
     pub agent: Option<AgentName>,
     /// `start`, `stop`, `monitor`, ...
     pub action: String,
@@ -110,7 +110,7 @@ impl Operation {
         self
     }
 
-    /// Its name in histories and logs: `<resource id>_<action>_<interval in ms>` [RA-1.1].
+    /// The operation's name in histories and logs: `<resource id>_<action>_<interval in ms>` [RA-1.1].
     pub fn key(&self) -> String {
         format!("{}_{}_{}", self.resource, self.action, self.interval_ms)
     }
@@ -164,7 +164,7 @@ pub struct DeviceCall {
 pub struct Report {
     /// Resource id.
     pub resource: String,
-    /// Its agent.
+    /// The resource's agent.
     pub agent: AgentName,
     /// The action that was requested.
     pub action: String,
@@ -176,7 +176,7 @@ pub struct Report {
     pub start_delay_ms: u64,
     /// The request this answers; if several were merged, the latest.
     pub call: CallId,
-    /// The caller's text from that request.
+    /// The caller's text from the request that this answers.
     pub token: String,
     /// The exit status, as the OCF standard numbers them.
     pub rc: ExitStatus,
@@ -226,16 +226,16 @@ pub enum Output {
     Device(DeviceCall),
     /// Send SIGKILL, and report the exit as usual.
     Kill {
-        /// Which run.
+        /// The id of the run.
         run: RunId,
         /// Group or process.
         scope: KillScope,
     },
     /// A killed process is still there after five seconds. Log a warning; there is nothing else to do [RA-8.6].
     WillNotDie {
-        /// Which run.
+        /// The id of the run.
         run: RunId,
-        /// Its operation key.
+        /// The key of the process's operation.
         key: String,
     },
     /// A recurring operation was requested a second time, and continues as one. Log a warning [RA-8.2].
@@ -254,7 +254,7 @@ pub enum Output {
 pub struct Registration {
     /// Resource id.
     pub resource: String,
-    /// Its agent.
+    /// The resource's agent.
     pub agent: AgentName,
 }
 
@@ -278,7 +278,7 @@ pub enum RequestError {
     #[error("resource '{0}': an ocf agent needs a provider")]
     NoProvider(String),
     /// Too many operations of this resource wait already.
-    #[error("resource '{resource}': {waiting} operations wait already")]
+    #[error("resource '{resource}': {waiting} operations are already queued")]
     QueueFull {
         /// Resource id.
         resource: String,

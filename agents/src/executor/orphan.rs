@@ -12,11 +12,11 @@ use core::time::Duration;
 #[derive(Debug, Clone, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Orphan {
-    /// Its resource.
+    /// The agent's resource.
     pub resource: String,
     /// The timeout of its operation; 0 for none.
     pub timeout_ms: u64,
-    /// Its process id, if that is known.
+    /// The agent's process id, if that is known.
     pub process: Option<u32>,
 }
 

@@ -17,9 +17,9 @@ pub struct Status {
 /// One resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ResourceStatus {
-    /// Its id.
+    /// The resource's id.
     pub id: String,
-    /// Its agent.
+    /// The resource's agent.
     pub agent: AgentName,
     /// The operation taken from the queue, if any.
     pub active: Option<OperationStatus>,
@@ -32,15 +32,15 @@ pub struct ResourceStatus {
 /// One operation.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OperationStatus {
-    /// Its (latest) call id.
+    /// The operation's (latest) call id.
     pub call: CallId,
-    /// Its action.
+    /// The operation's action.
     pub action: String,
-    /// Its interval.
+    /// The operation's interval.
     pub interval_ms: u64,
-    /// Its timeout.
+    /// The operation's timeout.
     pub timeout_ms: u64,
-    /// Its state.
+    /// The operation's state.
     pub stage: Stage,
     /// The last result.
     pub last: (ExitStatus, ExecutionStatus),

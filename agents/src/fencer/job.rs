@@ -107,7 +107,7 @@ impl Fencer {
         };
         self.jobs.insert(id, job);
         if full {
-            self.job_failed(now, id, ExecutionStatus::Error, "Too many actions wait for the device");
+            self.job_failed(now, id, ExecutionStatus::Error, "Too many actions are queued for the device");
         }
         self.pump(now, device);
     }

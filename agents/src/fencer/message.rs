@@ -12,7 +12,7 @@ pub struct OperationId(pub String);
 pub struct FenceResult {
     /// The agent's exit status.
     pub rc: ExitStatus,
-    /// How far it got.
+    /// The execution status.
     pub status: ExecutionStatus,
     /// One line that explains it.
     pub reason: Option<String>,
@@ -55,9 +55,9 @@ pub struct ActionOffer {
 /// A device that a peer offers for a target.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeviceOffer {
-    /// Its id.
+    /// The device's id.
     pub id: String,
-    /// Its agent.
+    /// The device's agent.
     pub agent: String,
     /// Whether it has answered once: a list, a monitor or a status has succeeded.
     pub verified: bool,
@@ -78,25 +78,25 @@ pub struct DeviceOffer {
 /// An operation as every peer knows it: the broadcast of a request, an entry of the history.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Record {
-    /// Its id.
+    /// The operation's id.
     pub id: OperationId,
     /// The node that is fenced.
     pub target: String,
     /// `off`, `reboot` or `on`.
     pub action: String,
-    /// The node that owns it.
+    /// The node that owns the operation.
     pub origin: String,
     /// The node that carried it out, or `a human`.
     pub delegate: Option<String>,
-    /// Who asked for it.
+    /// The client that requested the fencing.
     pub client: String,
-    /// How far it is.
+    /// The operation's state.
     pub state: OperationState,
     /// Epoch seconds and nanoseconds of its completion.
     pub completed: Option<(u64, u32)>,
-    /// Its result, once it is over.
+    /// The operation's result, once it is over.
     pub result: Option<FenceResult>,
-    /// Its total timeout, milliseconds.
+    /// The operation's total timeout, milliseconds.
     pub timeout_ms: u64,
 }
 
@@ -116,12 +116,12 @@ pub enum OperationState {
 }
 
 impl OperationState {
-    /// Whether it is over.
+    /// Whether the operation has ended.
     pub fn is_final(self) -> bool {
         matches!(self, Self::Done | Self::Failed)
     }
 
-    /// Its number on the wire and in the history.
+    /// The state's number on the wire and in the history.
     pub fn code(self) -> u8 {
         self as u8
     }
@@ -168,7 +168,7 @@ pub enum Message {
     },
     /// To one peer: run this action. (`st_fence`)
     Execute(Order),
-    /// To the owner: how it ended.
+    /// To the owner: the result of an action.
     Executed {
         /// The operation.
         id: OperationId,

@@ -69,7 +69,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// The internal name of the watchdog's device.
 pub const WATCHDOG_DEVICE: &str = "watchdog";
-/// Its agent: a placeholder that only offers meta-data.
+/// The agent of the watchdog's device: a placeholder that only offers meta-data.
 pub const WATCHDOG_AGENT: &str = "fence_watchdog";
 
 /// The name in the history for fencing that was confirmed by hand [CT-9.13].
@@ -186,7 +186,7 @@ impl Fencer {
         self.origin = Duration::from_secs(epoch.saturating_sub(now.as_secs()));
     }
 
-    /// The same with fractions of a second. The DLM fences a node again if the history is dated before its failure.
+    /// Sets the Unix time at `now`, with fractions of a second. The DLM fences again if the history predates a failure.
     pub fn set_exact_calendar(&mut self, now: Duration, calendar: Duration) {
         self.origin = calendar.saturating_sub(now);
     }
@@ -390,9 +390,9 @@ pub struct Status {
 /// A registered device.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DeviceStatus {
-    /// Its id.
+    /// The device's id.
     pub id: String,
-    /// Its agent.
+    /// The device's agent.
     pub agent: String,
     /// Registered by the executor (its resource is started here).
     pub api: bool,

@@ -136,7 +136,7 @@ impl Fencer {
         let nothing = || {
             let unproven = self.watchdog.is_some() && !self.has_watchdog(target);
             let text = if unproven {
-                "No fence device can fence the target, and it has not shown a watchdog that would reset it"
+                "No fence device can fence the target, and it has not reported a watchdog that would reset it"
             } else {
                 "No fence device can fence the target"
             };
@@ -254,7 +254,7 @@ impl Fencer {
         // Check again: the watchdog may have been disabled during the wait.
         let sure = self.operations.get(id).is_some_and(|operation| self.has_watchdog(&operation.record.target));
         if !sure {
-            let reason = "It can no longer be relied on that the target's watchdog has reset it";
+            let reason = "The target's watchdog can no longer be relied on to have reset it";
             return self.conclude(now, id, FenceResult::failed(1, ExecutionStatus::NoFenceDevice, reason));
         }
         let Some(operation) = self.operations.get_mut(id) else { return };
@@ -325,7 +325,7 @@ impl Fencer {
         for id in lost {
             let Some(operation) = self.operations.get_mut(&id) else { continue };
             // The outcome is unknown. Assuming success could start resources while the target still runs them.
-            let result = FenceResult::failed(1, ExecutionStatus::NotConnected, "The node that asked is gone");
+            let result = FenceResult::failed(1, ExecutionStatus::NotConnected, "The requesting node has left");
             operation.record.state = OperationState::Failed;
             operation.record.result = Some(result);
             operation.duplicate_of = None;

@@ -61,7 +61,7 @@ pub struct Verdict {
     pub token: String,
     /// The node that carried it out, or `a human`.
     pub delegate: Option<String>,
-    /// How it ended.
+    /// The result of the fencing.
     pub result: FenceResult,
 }
 
@@ -81,7 +81,7 @@ pub enum Output {
     Run(Call),
     /// Send SIGKILL to a run.
     Kill {
-        /// Which run.
+        /// The id of the run.
         run: RunId,
         /// Group or process.
         scope: KillScope,
@@ -104,7 +104,7 @@ pub enum Output {
     },
     /// The answer to a device call of the executor.
     Device {
-        /// Which call.
+        /// The id of the call.
         run: RunId,
         /// For [`crate::executor::Executor::handle_exit`].
         exit: Exit,

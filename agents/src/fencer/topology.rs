@@ -13,9 +13,9 @@ pub enum LevelTarget {
     Pattern(String),
     /// Nodes with this attribute in the configuration.
     Attribute {
-        /// Its name.
+        /// The attribute's name.
         name: String,
-        /// Its value.
+        /// The attribute's value.
         value: String,
     },
 }
@@ -25,7 +25,7 @@ pub enum LevelTarget {
 pub struct Level {
     /// 1 to 9; lower ones are tried first.
     pub index: u32,
-    /// The nodes it is for.
+    /// The nodes that the level applies to.
     pub target: LevelTarget,
     /// The devices. All of them must succeed.
     pub devices: Vec<String>,

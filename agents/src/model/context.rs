@@ -13,9 +13,9 @@ pub enum Effect {
     Attribute {
         /// Whose.
         node: String,
-        /// Its name.
+        /// The attribute's name.
         name: String,
-        /// Its value.
+        /// The attribute's value.
         value: Option<String>,
         /// Dampening, if the agent gave one.
         dampen_ms: Option<u64>,
@@ -24,9 +24,9 @@ pub enum Effect {
     },
     /// A cluster property was set (`None`: deleted).
     Property {
-        /// Its name.
+        /// The property's name.
         name: String,
-        /// Its value.
+        /// The property's value.
         value: Option<String>,
     },
     /// A node lost its power: it is gone from this instant.

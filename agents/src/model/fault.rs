@@ -26,7 +26,7 @@ pub enum Fault {
     Slow(Duration),
     /// Dies by a signal.
     Crash {
-        /// Its number.
+        /// The signal's number.
         signal: i32,
     },
     /// Does its work and prints so many bytes.
@@ -34,7 +34,7 @@ pub enum Fault {
         /// How many.
         bytes: usize,
     },
-    /// Its file is not there.
+    /// The agent's file is missing.
     Missing,
 }
 
@@ -44,11 +44,11 @@ pub enum Fault {
 pub struct Cue {
     /// On this node.
     pub node: Option<String>,
-    /// Of this resource (or fence device).
+    /// Only for this resource or fence device.
     pub resource: Option<String>,
     /// In this action. `recurring` matches every action that has an interval.
     pub action: Option<String>,
-    /// Not before this instant.
+    /// The earliest time of the fault.
     pub from: Duration,
     /// Only before this instant.
     pub until: Option<Duration>,

@@ -21,7 +21,7 @@ pub struct Instance<'a> {
     pub node: &'a str,
     /// Resource id, as the executor knows it.
     pub resource: &'a str,
-    /// Its role.
+    /// The instance's role.
     pub role: Role,
 }
 
@@ -32,14 +32,14 @@ pub enum Conflict {
     Address {
         /// The address.
         ip: String,
-        /// Who holds it.
+        /// The nodes that hold the address.
         nodes: Vec<String>,
     },
     /// A device with a file system for one node, mounted on several.
     Mount {
         /// The device.
         device: String,
-        /// Who mounted it.
+        /// The nodes that have mounted the device.
         nodes: Vec<String>,
     },
     /// A replicated device that is Primary on more nodes than it may.
@@ -56,9 +56,9 @@ pub enum Conflict {
     },
     /// A virtual machine that runs on several nodes.
     Domain {
-        /// Its name.
+        /// The virtual machine's name.
         name: String,
-        /// Where it runs.
+        /// The nodes that run the virtual machine.
         nodes: Vec<String>,
     },
 }

@@ -68,9 +68,9 @@ impl Context<'_> {
 /// How far an action got.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Progress {
-    /// It is over.
+    /// The action has ended.
     Done(Answer),
-    /// It is not over: [`Agent::resume`] is called at this instant, or earlier after [`Registry::wake`].
+    /// The action continues: [`Agent::resume`] is called at this instant, or earlier after [`Registry::wake`].
     Later(Duration),
 }
 
@@ -98,10 +98,10 @@ pub trait Agent: Send {
     /// Brings the resource fully online; with roles: unpromoted.
     fn start(&mut self, context: &Context<'_>) -> Progress;
 
-    /// Brings it fully down.
+    /// Stops the resource completely.
     fn stop(&mut self, context: &Context<'_>) -> Progress;
 
-    /// Checks it without disturbing it.
+    /// Checks the resource without disturbing it.
     fn monitor(&mut self, context: &Context<'_>) -> Progress;
 
     /// From unpromoted to promoted.

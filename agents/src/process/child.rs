@@ -171,7 +171,7 @@ fn user_of(call: &Call, places: &Places) -> Result<Option<User>, Exit> {
     match User::from_name(name) {
         Ok(Some(user)) => Ok(Some(user)),
         _ => {
-            let reason = format!("this machine has no user '{name}', as whom alert agents run: create it");
+            let reason = format!("this machine has no user '{name}' to run alert agents as: create it");
             Err(Exit::Answered(Answer::failed(ExitStatus::PERM, ExecutionStatus::Done, reason)))
         }
     }
@@ -226,9 +226,9 @@ fn too_long(it: &Invocation) -> String {
     let long = it.environment.iter().find(|(name, value)| name.len() + value.len() + 2 > LONGEST);
     let what = long.map(|(name, value)| {
         let name = name.strip_prefix("OCF_RESKEY_").unwrap_or(name);
-        format!("parameter {name} has {} bytes, and a program can be given {LONGEST} at most", value.len())
+        format!("parameter {name} has {} bytes, but the system's limit is {LONGEST}", value.len())
     });
-    what.unwrap_or_else(|| "all parameters together are longer than what a program can be given".to_owned())
+    what.unwrap_or_else(|| "the total size of the parameters exceeds the system's limit".to_owned())
 }
 
 /// In Pacemaker, the child process detects that a file cannot be executed, and exits with the code for its standard

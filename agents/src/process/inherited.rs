@@ -56,7 +56,7 @@ impl Places {
     }
 }
 
-/// Adds the folders that are not in `PATH` yet. Relative ones would depend on where the service was started.
+/// Adds the directories that are not in `PATH` yet. Relative ones would depend on where the service was started.
 fn add_folders(environment: &mut BTreeMap<String, String>, more: &str) {
     let path = environment.entry("PATH".to_owned()).or_default();
     for folder in more.split(':').filter(|folder| Path::new(folder).is_absolute()) {

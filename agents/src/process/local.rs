@@ -35,7 +35,7 @@ pub enum RunError {
     #[error(transparent)]
     Refused(#[from] RequestError),
     /// The same repeating operation was requested again before its first report, and that request gets the reports.
-    #[error("a later request has taken over this repeating operation")]
+    #[error("a later request has replaced this recurring operation")]
     TakenOver,
     /// The thread for agents is gone.
     #[error("the thread for agents could not be started, or an agent in Rust has panicked")]

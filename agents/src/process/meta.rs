@@ -15,7 +15,7 @@ pub enum MetadataError {
     /// The agent failed, or did not answer in time.
     #[error("{0}: the agent gave no meta-data")]
     Failed(AgentName),
-    /// Its answer is not a meta-data document.
+    /// The agent's answer is not a meta-data document.
     #[error("{agent}: {error}")]
     Document {
         /// The agent.

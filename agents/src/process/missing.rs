@@ -37,10 +37,10 @@ impl Places {
             Standard::Lsb => self.init_dir.join(&agent.type_name).parent().map(PathBuf::from).into_iter().collect(),
             Standard::Service => [&self.init_dir].into_iter().chain(&self.unit_dirs).cloned().collect(),
             Standard::Systemd if !cfg!(feature = "systemd") => return "units need the feature `systemd`".into(),
-            Standard::Systemd if self.unit_dirs.is_empty() => return "systemd does not run here".into(),
+            Standard::Systemd if self.unit_dirs.is_empty() => return "systemd is not running".into(),
             Standard::Systemd => self.unit_dirs.clone(),
             Standard::Stonith => vec![self.fence_dir.clone(), self.plugin_dir.clone()],
-            other => return format!("'{other}' is none of ocf, lsb, service, systemd and stonith"),
+            other => return format!("'{other}' is not one of ocf, lsb, service, systemd or stonith"),
         };
         let shown =
             |dir: &PathBuf| format!("{}{}", dir.display(), if dir.is_dir() { "" } else { ", which does not exist" });

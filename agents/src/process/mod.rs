@@ -96,7 +96,7 @@ pub struct Runner {
     active: ActiveRuns,
     ends: UnboundedSender<(RunId, Exit)>,
     processes: Option<Processes>,
-    /// The folder in which running agents are recorded.
+    /// The directory in which running agents are recorded.
     records: Option<PathBuf>,
     transcriber: Option<Arc<Transcriber>>,
     observations: Arc<Mutex<BTreeMap<RunId, Arc<Observation>>>>,

@@ -111,7 +111,7 @@ fn create_folder(folder: &Path) -> io::Result<()> {
 }
 
 impl Runner {
-    /// From now on, agents that [change a resource](Call::changes_resource) are recorded in this folder while they
+    /// From now on, agents that [change a resource](Call::changes_resource) are recorded in this directory while they
     /// run. One that cannot be recorded runs all the same. Needs Linux's `/proc`.
     pub fn record_in(&mut self, folder: PathBuf) {
         self.records = Some(folder);
@@ -122,7 +122,7 @@ impl Runner {
     /// any other, but its exit says nothing. Call this before any run is started.
     ///
     /// # Errors
-    /// The folder cannot be created or read.
+    /// The directory cannot be created or read.
     pub fn adopt_orphans(&mut self, mut adopt: impl FnMut(&Orphan) -> RunId) -> io::Result<()> {
         let Some(folder) = &self.records else { return Ok(()) };
         let boot = boot_id()?;

@@ -14,7 +14,7 @@ pub const DEFAULT_TIMESTAMP: &str = "%H:%M:%S.%06N";
 /// One configured alert with one of its recipients: one call for each event.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AlertTarget {
-    /// Its id in the configuration.
+    /// The alert's id in the configuration.
     pub id: String,
     /// The agent's full path.
     pub path: String,
@@ -58,11 +58,11 @@ pub struct Moment {
 pub enum AlertEvent {
     /// A node appeared or was lost.
     Node {
-        /// Its name.
+        /// The node's name.
         node: String,
-        /// Its number; 0 = unknown.
+        /// The node's number; 0 = unknown.
         id: u32,
-        /// Whether it is a member now.
+        /// Whether the node is a member now.
         member: bool,
     },
     /// A fencing operation ended.
@@ -71,20 +71,20 @@ pub enum AlertEvent {
         target: String,
         /// `off`, `reboot` or `on`.
         action: String,
-        /// The node that carried it out.
+        /// The node that executed the fencing.
         executioner: Option<String>,
-        /// The client that requested it.
+        /// The client that requested the fencing.
         client: Option<String>,
-        /// The node that owned it.
+        /// The node that owns the operation.
         origin: Option<String>,
-        /// Its id.
+        /// The operation's id.
         reference: String,
-        /// How it ended.
+        /// The result of the fencing.
         result: Answer,
     },
     /// An operation of a resource ended.
     Resource {
-        /// The node that ran it.
+        /// The node that ran the operation.
         node: String,
         /// The resource's id.
         resource: String,
@@ -96,7 +96,7 @@ pub enum AlertEvent {
         rc: ExitStatus,
         /// What was expected.
         target_rc: ExitStatus,
-        /// How far it got.
+        /// The execution status.
         status: ExecutionStatus,
         /// Milliseconds.
         exec_time_ms: u64,
@@ -107,11 +107,11 @@ pub enum AlertEvent {
     Attribute {
         /// The node's name.
         node: String,
-        /// Its number; 0 = unknown.
+        /// The node's number; 0 = unknown.
         id: u32,
         /// The attribute's name.
         name: String,
-        /// Its new value; `None` = none.
+        /// The attribute's new value; `None` = none.
         value: Option<String>,
     },
 }

@@ -16,7 +16,7 @@ pub struct RunId(pub u64);
 /// An agent to be run now. [`super::invocation`] turns it into arguments, environment and standard input.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Call {
-    /// Its number, which the answer repeats.
+    /// The run's number, which the answer repeats.
     pub run: RunId,
     /// The resource, or the fence device.
     pub resource: String,
@@ -58,7 +58,7 @@ impl Call {
 /// The operating system's error, if a program could not be started.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct OsError {
-    /// Its kind, as far as results tell kinds apart [RA-1.6].
+    /// The error's kind, as far as results tell kinds apart [RA-1.6].
     pub kind: OsErrorKind,
     /// The full path of the agent's file, or its type if no path was found.
     pub file: String,
@@ -114,7 +114,7 @@ impl Answer {
 pub enum Exit {
     /// The process exited by itself.
     Exited {
-        /// Its status, unmapped.
+        /// The exit status, unmapped.
         code: u8,
         /// What it wrote to its standard output.
         stdout: String,
@@ -130,7 +130,7 @@ pub enum Exit {
         /// What it wrote to its standard error.
         stderr: String,
     },
-    /// It could not be started.
+    /// The process could not be started.
     NotStarted(OsError),
     /// No process was involved.
     Answered(Answer),

@@ -17,7 +17,7 @@ pub enum Severity {
 /// A mistake in a configured resource.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Finding {
-    /// How serious it is.
+    /// The severity.
     pub severity: Severity,
     /// What is wrong, beginning with the resource id.
     pub text: String,
@@ -26,7 +26,7 @@ pub struct Finding {
 /// A configured operation.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ConfiguredOperation {
-    /// Its action.
+    /// The operation's action.
     pub name: String,
     /// As written.
     pub interval: Option<String>,
@@ -34,7 +34,7 @@ pub struct ConfiguredOperation {
     pub timeout: Option<String>,
     /// As written.
     pub role: Option<String>,
-    /// Its check level.
+    /// The operation's check level.
     pub depth: Option<String>,
 }
 

@@ -18,7 +18,7 @@ pub enum DocumentError {
     /// Elements nested too deep.
     #[error("byte {0}: elements are nested deeper than {DEPTH_LIMIT}")]
     TooDeep(u64),
-    /// Not well formed.
+    /// The XML is not well formed.
     #[error("byte {at}: {what}")]
     Malformed {
         /// Where, in bytes from the beginning.
@@ -37,7 +37,7 @@ pub enum DocumentError {
 /// An element.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Element {
-    /// Its name.
+    /// The element's name.
     pub name: String,
     /// In document order.
     pub attributes: Vec<(String, String)>,
@@ -135,7 +135,7 @@ impl Element {
                     }
                 }
                 Event::End(_) => {
-                    let Some(element) = open.pop() else { return Err(malformed("an end tag without start".into())) };
+                    let Some(element) = open.pop() else { return Err(malformed("an unmatched end tag".into())) };
                     match open.last_mut() {
                         Some(parent) => parent.children.push(Node::Element(element)),
                         None => return Ok(element),

@@ -85,16 +85,16 @@ pub fn fencer_parameters() -> Vec<Parameter> {
             "pcmk_host_check",
             "string",
             Some("dynamic-list"),
-            "How targets are known: static-list, dynamic-list, status, none",
+            "How to find targets: static-list, dynamic-list, status, none",
         ),
         of("pcmk_delay_max", "time", Some("0s"), "Upper bound of base and random delay"),
         of("pcmk_delay_base", "string", Some("0s"), "Delay, for all targets or as node:delay pairs"),
-        of("pcmk_action_limit", "integer", Some("1"), "Actions at one time; negative = any number"),
+        of("pcmk_action_limit", "integer", Some("1"), "Concurrent actions; negative = unlimited"),
     ];
     for action in ["reboot", "off", "on", "list", "monitor", "status"] {
-        list.push(of(&format!("pcmk_{action}_action"), "string", Some(action), "What the agent is told to do instead"));
+        list.push(of(&format!("pcmk_{action}_action"), "string", Some(action), "Alternative action for the agent"));
         list.push(of(&format!("pcmk_{action}_timeout"), "time", Some("60s"), "Timeout instead of the request's"));
-        list.push(of(&format!("pcmk_{action}_retries"), "integer", Some("2"), "How often it is tried in total"));
+        list.push(of(&format!("pcmk_{action}_retries"), "integer", Some("2"), "Maximum number of attempts"));
     }
     list
 }

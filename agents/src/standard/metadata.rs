@@ -9,7 +9,7 @@ use serde::Serialize;
 pub struct Metadata {
     /// The agent's name.
     pub name: String,
-    /// Its own version.
+    /// The agent's own version.
     pub agent_version: Option<String>,
     /// The API it follows (`1.0`, `1.1`); most fence agents do not declare it.
     pub api_version: Option<String>,
@@ -26,7 +26,7 @@ pub struct Metadata {
 /// A parameter.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 pub struct Parameter {
-    /// Its name.
+    /// The parameter's name.
     pub name: String,
     /// Content type: `string`, `boolean`, `integer`, `select`, ...
     #[serde(rename = "type")]
@@ -37,11 +37,11 @@ pub struct Parameter {
     pub required: bool,
     /// Old uniqueness mark; with legacy reload also "a change needs a restart".
     pub unique: bool,
-    /// Its group of parameters, whose values together must be unique in the cluster.
+    /// The group of parameters whose values together must be unique in the cluster.
     pub unique_group: Option<String>,
     /// A change can be applied by `reload-agent`.
     pub reloadable: bool,
-    /// Its value is a secret; `None` = not declared.
+    /// The parameter's value is a secret; `None` = not declared.
     pub private: Option<bool>,
     /// Should not be used any more.
     pub deprecated: bool,
@@ -60,7 +60,7 @@ pub struct Parameter {
 /// An action.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 pub struct Action {
-    /// Its name.
+    /// The action's name.
     pub name: String,
     /// All attributes but the name, in document order and as written.
     pub attributes: Vec<(String, String)>,

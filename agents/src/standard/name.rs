@@ -18,7 +18,7 @@ pub enum Standard {
     Stonith,
     /// Alert agents (internal).
     Alert,
-    /// Anything else, such as the retired `upstart`, `nagios` and `heartbeat`: operations answer "not installed".
+    /// Another standard, such as the retired `upstart`, `nagios` and `heartbeat`: operations answer "not installed".
     Other(String),
 }
 

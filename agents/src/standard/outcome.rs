@@ -17,7 +17,7 @@ pub struct Outcome {
     pub unmapped: u8,
     /// In OCF numbering.
     pub rc: ExitStatus,
-    /// How far it got.
+    /// The execution status.
     pub status: ExecutionStatus,
     /// One line that explains it.
     pub reason: Option<String>,

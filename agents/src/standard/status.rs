@@ -74,7 +74,7 @@ pub enum ExecutionStatus {
     Cancelled = 1,
     /// The timeout passed.
     Timeout = 2,
-    /// The fencer does not support it.
+    /// The fencer does not support the action.
     NotSupported = 3,
     /// Could not run, or killed by a signal.
     Error = 4,

@@ -37,9 +37,9 @@ pub enum Program {
 pub enum Level {
     /// The program has failed.
     Failure,
-    /// It has succeeded, but printed a warning or an error.
+    /// The agent has succeeded, but printed a warning or an error.
     Warning,
-    /// Anything else.
+    /// The run is neither a failure nor a warning.
     #[default]
     #[serde(other)]
     Info,
@@ -60,7 +60,7 @@ pub struct Transcript {
     pub action: String,
     /// For a check that repeats, its interval in milliseconds; 0 if that is not known.
     pub interval_ms: Option<u64>,
-    /// How important it is.
+    /// The severity.
     pub level: Level,
     /// How it ended, such as `exited with status 1`.
     pub end: String,

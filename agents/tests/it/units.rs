@@ -329,8 +329,7 @@ async fn a_failed_start_is_reported() {
     let mut fixture = Fixture::new().await;
     fixture.manager.with(|script| script.conditions = vec!["web.service"]);
     let report = fixture.run("web", "start").await;
-    let reason =
-        "systemd did not start web.service: a condition in its file does not hold (systemctl status web.service)";
+    let reason = "systemd did not start web.service: a condition in its file is not met (systemctl status web.service)";
     assert_eq!(ended(&report), (1, ExecutionStatus::Error, Some(reason)));
     // One that fails right after its start.
     fixture.states("db.service", &["activating", "activating", "failed"]);

@@ -7,9 +7,9 @@ use crate::xml::{Document, XmlNode};
 /// A kind of access to an element.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Mode {
-    /// See it.
+    /// Read access.
     Read,
-    /// Change it.
+    /// Write access.
     Write,
     /// Add something to it, which is also allowed if the element itself is new.
     Create,

@@ -9,7 +9,7 @@ pub fn append(doc: &mut Document, set: XmlNode, id: &str, name: &str, value: &st
     pair
 }
 
-/// The same with the usual id: that of the set, a hyphen, and the name.
+/// Appends a pair to `set` with the usual id: that of the set, a hyphen, and the name.
 pub fn add(doc: &mut Document, set: XmlNode, name: &str, value: &str) -> XmlNode {
     let id = format!("{}-{name}", doc.id(set).unwrap_or("set"));
     append(doc, set, &id, name, value)

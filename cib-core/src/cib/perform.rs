@@ -37,7 +37,7 @@ pub(crate) enum PatchScope {
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Outcome {
-    /// Whether it succeeded.
+    /// Whether the request succeeded.
     pub result: Result<(), Code>,
     /// What a query found. Some failures have an output as well.
     pub output: Option<Document>,

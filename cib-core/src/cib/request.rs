@@ -29,7 +29,7 @@ macro_rules! operations {
                 match name { $($wire => Some(Operation::$variant),)* _ => None }
             }
 
-            /// Whether it changes the document.
+            /// Whether the operation changes the document.
             pub fn modifies(self) -> bool {
                 match self { $(Operation::$variant => $modifies,)* }
             }
@@ -169,7 +169,7 @@ pub struct Request {
     pub user: Option<String>,
     /// The name of the client program.
     pub client: Option<String>,
-    /// The cluster node it comes from.
+    /// The cluster node that the request comes from.
     pub origin: Option<String>,
     /// The cluster node that is to process it; `None` for all.
     pub host: Option<String>,
@@ -208,7 +208,7 @@ impl Request {
         }
     }
 
-    /// Limits it to a section.
+    /// Limits the request to a section.
     #[must_use]
     pub fn section(self, section: impl Into<String>) -> Request {
         Request { section: Some(section.into()), ..self }
@@ -220,7 +220,7 @@ impl Request {
         Request { section: Some(xpath.into()), options: self.options.and(CallOptions::XPATH), ..self }
     }
 
-    /// Gives it an input element.
+    /// Sets the request's input element.
     #[must_use]
     pub fn input(self, input: Document) -> Request {
         Request { input: Some(input), ..self }

@@ -38,9 +38,9 @@ pub fn enforce(doc: &mut Document, pair: XmlNode) -> Vec<String> {
     conflicting_pairs.into_iter().map(|conflicting| remove(doc, conflicting, pair)).collect()
 }
 
-/// The same for a change that was made as XML, from `before` to `after`: for each setting that it has written, the old
-/// value under the other name or with the other lifetime is removed. If the change has written both, they stay, and a
-/// sentence says so.
+/// Like [`enforce`], for a change that was made as XML, from `before` to `after`: for each setting that it has written,
+/// the old value under the other name or with the other lifetime is removed. If the change has written both, they stay,
+/// and a sentence says so.
 pub fn settle(before: &Document, after: &mut Document) -> Vec<String> {
     let is_new = |after: &Document, pair: XmlNode| {
         let old = after.id(pair).and_then(|id| before.find_id(before.root(), id));
@@ -60,7 +60,7 @@ pub fn settle(before: &Document, after: &mut Document) -> Vec<String> {
                 said.push(remove(after, conflicting, pair));
             } else if written[at..].contains(&conflicting) {
                 let (one, other) = (shown(after, pair), shown(after, conflicting));
-                said.push(format!("{one} and {other} are one setting, and its newer name counts: remove one of them"));
+                said.push(format!("{one} and {other} are one setting, and the newer name wins: remove one of them"));
             }
         }
     }

@@ -36,9 +36,9 @@ pub struct AgentMetaData {
 /// A parameter of an agent.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AgentParameter {
-    /// Its name.
+    /// The parameter's name.
     pub name: String,
-    /// Whether it must be given.
+    /// Whether the parameter is required.
     pub required: bool,
     /// Whether no two resources of the agent may have the same value.
     pub unique: bool,
@@ -49,9 +49,9 @@ pub struct AgentParameter {
 /// An operation that an agent offers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AgentAction {
-    /// Its name.
+    /// The action's name.
     pub name: String,
-    /// Its advised attributes, such as `timeout`.
+    /// The action's advised attributes, such as `timeout`.
     pub advised: Vec<(String, String)>,
 }
 

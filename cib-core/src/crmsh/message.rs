@@ -18,7 +18,7 @@ pub enum Level {
 /// A message of a command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Message {
-    /// How serious it is.
+    /// The severity.
     pub level: Level,
     /// Number of the logical line of a file that it is about.
     pub line: Option<usize>,

@@ -8,7 +8,7 @@ use super::pasted::{closes, is_ambiguous, is_hyphen, seen, straight, trimmed};
 pub struct Line {
     /// Number of the logical line; comments count, empty lines do not.
     pub number: usize,
-    /// Its text.
+    /// The line's text.
     pub text: String,
     /// Where each physical piece begins: offset in `text`, physical line, column (both from 1).
     pieces: Vec<(usize, usize, usize)>,
@@ -124,7 +124,7 @@ pub(super) fn is_refused(c: char) -> bool {
 pub struct Token {
     /// The word, quotes removed.
     pub text: String,
-    /// Where it begins, in bytes.
+    /// The token's offset in bytes.
     pub offset: usize,
 }
 

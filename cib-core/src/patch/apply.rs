@@ -51,7 +51,7 @@ pub enum PatchError {
     Misplaced {
         /// Path of the element.
         path: String,
-        /// Where it should stand.
+        /// The expected position.
         position: i32,
     },
     /// The result does not have the digest that the patch set gives.
@@ -63,7 +63,7 @@ pub enum PatchError {
         found: String,
     },
     /// The document is not the one from which the [`Diff`](crate::Diff) was made.
-    #[error("the document is not the one from which this difference was made")]
+    #[error("the document is not the one from which this diff was made")]
     OtherSource,
     /// The text of a [`Diff`](crate::Diff) is not XML.
     #[error(transparent)]

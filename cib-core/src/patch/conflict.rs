@@ -16,14 +16,14 @@ use crate::xml::Document;
 pub struct Conflict {
     /// What is wrong.
     pub kind: ConflictKind,
-    /// Its XPath in the base, or in our document if both added it: `/site/server[@id='a']/@port`.
-    /// For an invalid CIB, the XPath that the invalid element would have.
+    /// The XPath in the base, or in our document if both added it: `/site/server[@id='a']/@port`. For an invalid CIB,
+    /// the XPath that the invalid element would have.
     pub path: String,
     /// The base version.
     pub base: Option<String>,
     /// Our version.
     pub ours: Option<String>,
-    /// Their version.
+    /// The version in their document.
     pub theirs: Option<String>,
 }
 

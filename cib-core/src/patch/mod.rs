@@ -67,7 +67,7 @@ pub enum Operation {
 /// One entry of a patch set.
 #[derive(Clone, Copy, Debug)]
 pub struct Change<'a> {
-    /// Its operation; `None` for a word that is not known.
+    /// The change's operation; `None` for a word that is not known.
     pub operation: Option<Operation>,
     /// The path of the element that is changed. For a creation, that of the parent.
     pub path: &'a str,

@@ -34,7 +34,7 @@ const LABEL_END: &str = " -->";
 pub struct Label {
     /// The cluster's name, with `_` for what a comment cannot hold.
     pub name: String,
-    /// Its identity, once it has one.
+    /// The cluster's identity, once it has one.
     pub id: Option<ClusterId>,
 }
 

@@ -30,14 +30,14 @@ pub enum Message {
         round: u64,
         /// The member that the request comes from.
         origin: MemberId,
-        /// Its number there.
+        /// The request's number at its origin.
         number: u64,
     },
     /// The state of a member's copy, in a synchronization round.
     Offer(Offer),
     /// A member's whole document, which all members take.
     Sync {
-        /// The round it belongs to.
+        /// The synchronization round.
         round: u64,
         /// The document.
         document: Box<Document>,
@@ -121,18 +121,18 @@ pub enum MessageError {
     #[error("message is not XML: {0}")]
     Xml(#[from] XmlError),
     /// XML, but not a message.
-    #[error("element '{0}' is no message")]
+    #[error("element '{0}' is not a message")]
     Unknown(String),
     /// A message without a necessary part.
     #[error("message '{message}' has no usable '{part}'")]
     Malformed {
-        /// Which message.
+        /// The kind of message.
         message: &'static str,
         /// What is missing.
         part: &'static str,
     },
     /// A request that cannot be understood.
-    #[error("request cannot be understood: {0}")]
+    #[error("invalid request: {0}")]
     Request(Code),
 }
 

@@ -92,7 +92,7 @@ impl fmt::Display for MemberId {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct View {
-    /// The same for all its members, and different from that of every other membership, so that a message of one
+    /// A number that all members share, and that differs from that of every other membership, so that a message of one
     /// membership is not taken for an answer in another.
     pub number: u32,
     /// Grows from membership to membership for everybody who is in both (the ring's sequence number will do); above 0.
@@ -109,7 +109,7 @@ pub struct RequestId(pub u64);
 #[non_exhaustive]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Config {
-    /// Its own number.
+    /// This member's id.
     pub member: MemberId,
     /// The name of the cluster node it runs on, for `update-origin`.
     pub node_name: String,
@@ -189,16 +189,16 @@ pub enum Output {
     Overwritten(Changed),
     /// Answer a local request.
     Reply {
-        /// Which one.
+        /// The id of the request.
         id: RequestId,
-        /// Whether it succeeded.
+        /// Whether the request succeeded.
         result: Result<(), Code>,
         /// The answer, if there is one.
         output: Option<Document>,
     },
     /// From here on, all members of the current membership have equal copies.
     Synchronized {
-        /// Its version.
+        /// The version of the copies.
         version: Version,
         /// The member whose copy it was; `None` if all had the same.
         owner: Option<MemberId>,
@@ -217,9 +217,9 @@ pub enum Output {
     Superseded(Tentative),
     /// A request hit a bug in this crate. It was refused on all members alike, and changed nothing.
     Failed {
-        /// The member that it came from.
+        /// The member that made the request.
         origin: MemberId,
-        /// Its operation.
+        /// The request's operation.
         operation: Operation,
         /// The text of the panic.
         why: String,
@@ -234,7 +234,7 @@ pub struct Changed {
     pub patch: Option<Patch>,
     /// Version after the change.
     pub version: Version,
-    /// Its cause.
+    /// The change's cause.
     pub cause: Cause,
     /// Whether anything below `configuration` changed.
     pub configuration: bool,
@@ -246,14 +246,14 @@ pub struct Changed {
 pub enum Cause {
     /// A request.
     Request {
-        /// The member that made it.
+        /// The member that made the request.
         origin: MemberId,
-        /// Its operation.
+        /// The request's operation.
         operation: Operation,
     },
     /// Another member's copy was taken.
     Synchronization {
-        /// The member that it came from.
+        /// The member whose copy was taken.
         owner: MemberId,
     },
 }
@@ -276,7 +276,7 @@ pub enum Phase {
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 pub struct Status<'a> {
-    /// Its phase.
+    /// The replica's phase.
     pub phase: Phase,
     /// Version of its copy.
     pub version: Version,

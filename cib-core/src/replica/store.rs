@@ -10,7 +10,7 @@ use thiserror::Error;
 
 /// The document.
 pub const FILE: &str = "cib.xml";
-/// Its on-disk digest.
+/// The name of the file with the document's on-disk digest.
 pub const SIGNATURE: &str = "cib.xml.sig";
 /// The number of the next backup.
 pub const LAST: &str = "cib.last";
@@ -32,14 +32,14 @@ pub enum Step {
     Link {
         /// The file.
         from: String,
-        /// Its second name.
+        /// The file's second name.
         to: String,
     },
     /// Create a file with this content, or replace its content.
     Write {
         /// The file.
         name: String,
-        /// Its content.
+        /// The file's content.
         content: String,
     },
     /// Wait until the content of a file is durable.
@@ -48,7 +48,7 @@ pub enum Step {
     Rename {
         /// The file.
         from: String,
-        /// Its new name.
+        /// The file's new name.
         to: String,
     },
     /// Wait until the names in the directory are durable.
@@ -58,9 +58,9 @@ pub enum Step {
 /// A file that was found in the directory.
 #[derive(Clone, Debug)]
 pub struct Stored {
-    /// Its name.
+    /// The file's name.
     pub name: String,
-    /// Its content.
+    /// The file's content.
     pub content: Vec<u8>,
     /// When its status last changed, in any unit.
     pub changed: u64,
@@ -86,7 +86,7 @@ pub enum Finding {
     Backup {
         /// The file.
         name: String,
-        /// Version of the document in it.
+        /// The version of the backup's document.
         version: Version,
     },
     /// There was no usable file, so the document is empty.
@@ -193,10 +193,10 @@ pub(super) fn recover(files: &[Stored]) -> Recovered {
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[non_exhaustive]
 pub enum Broken {
-    /// It is not an XML document.
+    /// The file is not an XML document.
     #[error("{0}")]
     Syntax(#[from] XmlError),
-    /// It does not follow the schema that it names.
+    /// The document does not follow the schema that it names.
     #[error("{0}")]
     Schema(#[from] schema::Invalid),
 }

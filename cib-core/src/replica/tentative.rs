@@ -17,7 +17,7 @@ pub struct Tentative {
     pub node: String,
     /// The name of the attribute.
     pub name: String,
-    /// Its value; `None` if it was deleted.
+    /// The attribute's value; `None` if it was deleted.
     pub value: Option<String>,
     /// Its value before the first such change.
     pub(super) base: Option<String>,

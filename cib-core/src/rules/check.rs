@@ -11,11 +11,11 @@ use crate::xml::XmlNode;
 pub enum Effect {
     /// Inside its range.
     InEffect,
-    /// Its date specification matches.
+    /// The rule's date specification matches.
     Satisfied,
-    /// Its range is over.
+    /// The rule's range is over.
     Expired,
-    /// Its range has not begun.
+    /// The rule's range has not begun.
     NotYet,
 }
 
@@ -26,16 +26,16 @@ pub enum CheckError {
     /// No rule has the id.
     #[error("Rule not found")]
     NotFound,
-    /// It has no date expression.
+    /// The rule has no date expression.
     #[error("Rule does not have a date expression")]
     NoDateExpression,
-    /// It has several date expressions.
+    /// The rule has several date expressions.
     #[error("Rule has more than one date expression")]
     SeveralDateExpressions,
-    /// Its date specification names no years, so it may be in effect repeatedly.
+    /// The rule's date specification names no years, so it may be in effect repeatedly.
     #[error("Rule must either not use date_spec, or use date_spec with years=")]
     Recurring,
-    /// Its date expression is malformed.
+    /// The rule's date expression is malformed.
     #[error("Error parsing rule")]
     Malformed,
 }

@@ -86,19 +86,19 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// The same with the attributes of a node.
+    /// This context with the attributes of a node.
     #[must_use]
     pub fn with_node(self, attributes: &'a dyn Values) -> Context<'a> {
         Context { node_attributes: Some(attributes), ..self }
     }
 
-    /// The same with a kind of resource.
+    /// This context with a kind of resource.
     #[must_use]
     pub fn with_resource(self, resource: ResourceKind<'a>) -> Context<'a> {
         Context { resource, ..self }
     }
 
-    /// The same with an operation.
+    /// This context with an operation.
     #[must_use]
     pub fn with_operation(self, name: &'a str, interval_ms: u32) -> Context<'a> {
         Context { operation: Some(OperationKind { name, interval_ms }), ..self }
@@ -118,9 +118,9 @@ pub enum Severity {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "diagnostic")]
 pub struct Remark {
-    /// How serious it is.
+    /// The severity.
     pub severity: Severity,
-    /// Its text.
+    /// The remark's text.
     pub text: String,
 }
 

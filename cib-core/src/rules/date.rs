@@ -42,13 +42,13 @@ pub enum DateError {
         text: String,
     },
     /// The numbers do not name a day.
-    #[error("'{text}' names no day of the calendar")]
+    #[error("'{text}' is not a valid calendar date")]
     NoSuchDay {
         /// The text.
         text: String,
     },
     /// The time of the day is unreadable or out of range.
-    #[error("'{text}' has no valid time of the day")]
+    #[error("'{text}' has no valid time of day")]
     Time {
         /// The text.
         text: String,
@@ -163,7 +163,7 @@ impl DateTime {
         self.offset
     }
 
-    /// The same instant at offset 0.
+    /// This instant in UTC.
     ///
     /// The subtraction of the offset is [`Self::add_seconds`], with its edge at second 86400 [IN-4.3].
     #[must_use]

@@ -19,7 +19,7 @@ pub struct IsoDuration {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum DurationError {
-    /// It does not begin with `P`.
+    /// The text does not begin with `P`.
     #[error("'{text}' does not begin with 'P'")]
     NoMark {
         /// The text.
@@ -42,7 +42,7 @@ pub enum DurationError {
         offset: usize,
     },
     /// Nothing, or only zeros.
-    #[error("'{text}' has no length")]
+    #[error("'{text}' is an empty duration")]
     Empty {
         /// The text.
         text: String,

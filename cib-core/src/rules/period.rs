@@ -6,9 +6,9 @@ use super::duration::{DurationError, IsoDuration};
 /// A stretch of time between two dates.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Period {
-    /// Where it begins.
+    /// The start of the period.
     pub start: DateTime,
-    /// Where it ends.
+    /// The end of the period.
     pub end: DateTime,
 }
 
@@ -22,14 +22,14 @@ pub enum PeriodError {
     /// One of its durations is unreadable.
     #[error(transparent)]
     Duration(#[from] DurationError),
-    /// It has two durations, or a date alone.
+    /// The text has two durations, or a date alone.
     #[error("'{text}' is neither START/END, START/DURATION, DURATION/END nor DURATION")]
     Form {
         /// The text.
         text: String,
     },
     /// An end lies outside the years 1 to 9999.
-    #[error("'{text}' leaves the years 1 to 9999")]
+    #[error("'{text}' is outside the years 1 to 9999")]
     Range {
         /// The text.
         text: String,

@@ -40,7 +40,7 @@ pub struct Violation {
     pub line: u32,
     /// Name of the element.
     pub element: String,
-    /// Its id, if it has one.
+    /// The element's id, if it has one.
     pub id: Option<String>,
     /// What is wrong.
     pub problem: Problem,
@@ -75,7 +75,7 @@ pub enum Problem {
     BadValue {
         /// The attribute.
         attribute: String,
-        /// Its value.
+        /// The attribute's value.
         value: String,
         /// A description of the valid values.
         expected: String,
@@ -101,7 +101,7 @@ pub enum Problem {
     DuplicateId {
         /// The id.
         id: String,
-        /// Where it was first.
+        /// The line of the id's first use.
         line: u32,
     },
     /// A reference to an id that does not exist.
@@ -115,7 +115,7 @@ pub enum Problem {
     /// A name/value pair with a name that is not allowed here.
     #[error("'{0}' is not allowed here")]
     RefusedName(String),
-    /// Anything else, in words.
+    /// Another problem, with its description.
     #[error("{0}")]
     Other(&'static str),
 }

@@ -20,7 +20,7 @@ pub struct XmlError {
 #[non_exhaustive]
 pub enum XmlErrorKind {
     /// The text is not UTF-8, or of a declared encoding that is not supported.
-    #[error("text in an encoding that is not supported: {0}")]
+    #[error("unsupported encoding: {0}")]
     Encoding(String),
     /// The tokenizer refused the text.
     #[error("{0}")]
@@ -58,7 +58,7 @@ pub enum XmlErrorKind {
     #[error("reference '&{0};' is not known (entities are not supported)")]
     BadReference(String),
     /// A document type that is misspelt, repeated, or not before the root element.
-    #[error("a document type is written '<!DOCTYPE', once, before the root element")]
+    #[error("'<!DOCTYPE' must be in capitals and occur once, before the root element")]
     DocumentType,
     /// A limit of [`Limits`](super::Limits) was exceeded.
     #[error("more than {max} {what}")]

@@ -35,22 +35,22 @@ impl Limits {
         Limits { keep_text: false, ..Limits::default() }
     }
 
-    /// The same limits with another one for the nesting of elements.
+    /// Sets the maximum nesting depth of elements.
     pub fn with_depth(self, depth: usize) -> Self {
         Limits { depth, ..self }
     }
 
-    /// The same limits with another one for the size of the text.
+    /// Sets the maximum size of the text.
     pub fn with_bytes(self, bytes: usize) -> Self {
         Limits { bytes, ..self }
     }
 
-    /// The same limits with another one for the attributes of an element.
+    /// Sets the maximum number of attributes of an element.
     pub fn with_attributes(self, attributes: usize) -> Self {
         Limits { attributes, ..self }
     }
 
-    /// The same limits with another one for the number of nodes.
+    /// Sets the maximum number of nodes.
     pub fn with_nodes(self, nodes: usize) -> Self {
         Limits { nodes, ..self }
     }
@@ -82,7 +82,7 @@ impl Document {
         Ok(doc)
     }
 
-    /// The same for an owned text, which becomes part of the document without being copied.
+    /// Parses an owned text, which becomes part of the document without being copied.
     pub fn parse_owned(mut text: String, limits: &Limits) -> Result<Document, XmlError> {
         let (mut doc, made) = Document::tree(&text, limits)?;
         text.push_str(&made);

@@ -21,7 +21,7 @@ pub enum TextError {
     Character {
         /// A name for the text, from the caller.
         what: String,
-        /// Which character of the text it is, from 1.
+        /// The character's position in the text, from 1.
         position: usize,
         /// The character.
         character: char,

@@ -19,7 +19,7 @@ pub struct DeviceSettings {
     pub sync_timeout: Duration,
     /// `master_wins`, if set.
     pub master_wins: bool,
-    /// How it decides.
+    /// How the device decides its vote.
     pub model: DeviceModel,
     /// Heuristics, if there are any.
     pub heuristics: Option<HeuristicsSettings>,

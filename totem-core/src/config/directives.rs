@@ -12,38 +12,38 @@ use super::{Cmap, Config, Parsed, Transport, Value};
 pub enum Remark {
     /// There is no such key or section.
     Unknown {
-        /// Its path, such as `totem.tokn`.
+        /// The key's path, such as `totem.tokn`.
         key: String,
-        /// The first line that uses it.
+        /// The first line that uses the key.
         line: u32,
         /// A known one with nearly the same spelling.
         nearest: Option<&'static str>,
     },
-    /// It has no effect here.
+    /// The setting has no effect here.
     Idle {
-        /// Its path.
+        /// The key's path.
         key: String,
-        /// Its line.
+        /// The key's line.
         line: u32,
         /// Why, or what to do instead.
         why: &'static str,
     },
-    /// Its value means nothing, so the default counts.
+    /// The value is invalid, so the default applies.
     Value {
-        /// Its path.
+        /// The key's path.
         key: String,
-        /// Its line.
+        /// The key's line.
         line: u32,
         /// The value.
         value: String,
-        /// What it could be.
+        /// The allowed values.
         allowed: String,
     },
-    /// It lets two parts of a split cluster both have quorum.
+    /// The setting lets two parts of a split cluster both have quorum.
     Unsafe {
-        /// Its path.
+        /// The key's path.
         key: String,
-        /// Its line.
+        /// The key's line.
         line: u32,
         /// Why, and what to do.
         why: String,
@@ -60,7 +60,7 @@ impl Remark {
         key
     }
 
-    /// Its line in the file.
+    /// The line of the file that the remark is about.
     pub fn line(&self) -> u32 {
         let (Remark::Unknown { line, .. }
         | Remark::Idle { line, .. }
@@ -74,14 +74,14 @@ impl fmt::Display for Remark {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Remark::Unknown { key, line, nearest: Some(nearest) } => {
-                write!(f, "line {line}: {key} is unknown and has no effect. Is '{nearest}' meant?")
+                write!(f, "line {line}: {key} is unknown and has no effect. Did you mean '{nearest}'?")
             }
             Remark::Unknown { key, line, nearest: None } => {
                 write!(f, "line {line}: {key} is unknown and has no effect")
             }
             Remark::Idle { key, line, why } => write!(f, "line {line}: {key} has no effect: {why}"),
             Remark::Value { key, line, value, allowed } => {
-                write!(f, "line {line}: '{value}' means nothing for {key} and has no effect. It can be {allowed}")
+                write!(f, "line {line}: '{value}' is not valid for {key} and has no effect. It can be {allowed}")
             }
             Remark::Unsafe { key, line, why } => {
                 write!(f, "line {line}: DANGER: with {key}, both sides of a network split can have quorum: {why}")
@@ -104,8 +104,8 @@ struct Section {
 const OFF: &[&str] = &["off", "no", "none", "0", ""];
 
 const MONITORING: &str =
-    "nothing watches this value; a resource can, as ocf:pacemaker:SysInfo or ocf:pacemaker:HealthCPU do";
-const NO_DEVICE: &str = "no network device is made; use a tunnel of the system, as WireGuard";
+    "nothing watches this value; use a resource such as ocf:pacemaker:SysInfo or ocf:pacemaker:HealthCPU";
+const NO_DEVICE: &str = "no network device is created; use a tunnel such as WireGuard";
 
 const LINK_KEYS: &[&str] = &[
     "bindnetaddr",
@@ -196,10 +196,10 @@ const SECTIONS: &[Section] = &[
         ],
         idle: &[
             ("downcheck", &[], "an interface that comes back is used at once"),
-            ("heartbeat_failures_allowed", OFF, "a lost node is found by the token alone"),
+            ("heartbeat_failures_allowed", OFF, "the token timeout detects lost nodes"),
             ("knet_compression_level", OFF, "messages are not compressed"),
             ("knet_compression_threshold", OFF, "messages are not compressed"),
-            ("max_network_delay", &[], "it belongs to heartbeat_failures_allowed, which has none either"),
+            ("max_network_delay", &[], "it belongs to heartbeat_failures_allowed, which is also ignored"),
         ],
     },
     Section { path: "totem.interface", keys: LINK_KEYS, idle: &[] },
@@ -279,9 +279,9 @@ const SECTIONS: &[Section] = &[
             "to_syslog",
         ],
         idle: &[
-            ("blackbox", OFF, "nothing is recorded beside the log"),
-            ("fileline", OFF, "lines say what happened, not where in the program"),
-            ("function_name", OFF, "lines say what happened, not where in the program"),
+            ("blackbox", OFF, "there is no blackbox, only the log"),
+            ("fileline", OFF, "log lines do not include source code locations"),
+            ("function_name", OFF, "log lines do not include source code locations"),
         ],
     },
     Section { path: "logging.logger_subsys", keys: LOG_KEYS, idle: &[] },
@@ -295,10 +295,10 @@ const SECTIONS: &[Section] = &[
         path: "system",
         keys: &["priority", "sched_rr"],
         idle: &[
-            ("allow_knet_handle_fallback", OFF, "links need no rights that a fallback could do without"),
+            ("allow_knet_handle_fallback", OFF, "links need no privileges, so there is no fallback"),
             ("move_to_root_cgroup", &["no", "auto"], "the node stays in the control group that it is started in"),
             ("qb_ipc_type", &["native"], "tools reach the node by its control socket"),
-            ("state_dir", &[], "a whole node keeps its state where --state-dir says; it holds for `corosync`"),
+            ("state_dir", &[], "a whole node uses --state-dir; this key applies only to `metronome corosync`"),
         ],
     },
     Section { path: "qb", keys: &[], idle: &[("ipc_type", &["native"], "tools reach the node by its control socket")] },
@@ -409,13 +409,13 @@ fn idle_in(config: &Config, key: &str) -> Option<&'static str> {
     let has_logfile = || config.map.prefixed("logging.").any(|(key, _)| key.ends_with(".logfile"));
     match key.split_once('.')?.0 {
         "totem" if matches!(name, "mcastaddr" | "broadcast") && config.totem.transport != Transport::Udp => {
-            Some("only transport udp sends to a group")
+            Some("only transport udp uses multicast")
         }
         "totem" if plain && (name.starts_with("knet_") || name == "link_mode") => {
-            Some("there are links with transport knet alone")
+            Some("only transport knet supports this setting")
         }
         "quorum" if config.quorum.provider.is_none() => {
-            Some("without `provider: corosync_votequorum` nobody counts votes")
+            Some("without `provider: corosync_votequorum` no votes are counted")
         }
         "totem" if link.is_some_and(|number| config.links.iter().all(|link| link.number != number)) => {
             Some("this node has no address on a link with that number")
@@ -426,12 +426,12 @@ fn idle_in(config: &Config, key: &str) -> Option<&'static str> {
         "quorum" if key.starts_with("quorum.device.") && config.quorum.device.is_none() => {
             Some("device {} names no model")
         }
-        "quorum" if key == "quorum.votes" && !config.implicit_nodes => Some("quorum_votes in the node list counts"),
+        "quorum" if key == "quorum.votes" && !config.implicit_nodes => Some("the node list's quorum_votes is used"),
         "logging" if matches!(key, "logging.to_logfile" | "logging.to_file") && !has_logfile() => {
             Some("no logfile is named")
         }
         "system" if name == "priority" && config.map.get_str("system.sched_rr") != Some("no") => {
-            Some("it counts where sched_rr is no")
+            Some("it applies only with sched_rr: no")
         }
         _ => None,
     }
@@ -500,28 +500,28 @@ mod tests {
     #[test]
     fn slips_are_told_with_the_key_that_was_meant() {
         let cases = [
-            ("totem {\ntokne: 10000\n}\n", "line 2: totem.tokne is unknown and has no effect. Is 'token' meant?"),
+            ("totem {\ntokne: 10000\n}\n", "line 2: totem.tokne is unknown and has no effect. Did you mean 'token'?"),
             ("totem {\nmcastport: 5405\n}\n", "line 2: totem.mcastport is unknown and has no effect"),
             (
                 "quorum {\nTwo_Node: 1\n}\n",
-                "line 2: quorum.Two_Node is unknown and has no effect. Is 'two_node' meant?",
+                "line 2: quorum.Two_Node is unknown and has no effect. Did you mean 'two_node'?",
             ),
             (
                 "totem {\ninterface {\nmcastprt: 5405\n}\n}\n",
-                "line 3: totem.interface.mcastprt is unknown and has no effect. Is 'mcastport' meant?",
+                "line 3: totem.interface.mcastprt is unknown and has no effect. Did you mean 'mcastport'?",
             ),
             (
                 "quorum {\ndevice {\nnet {\nhots: a\n}\n}\n}\n",
-                "line 4: quorum.device.net.hots is unknown and has no effect. Is 'host' meant?",
+                "line 4: quorum.device.net.hots is unknown and has no effect. Did you mean 'host'?",
             ),
             (
                 "nodelist {\nnodes {\nnodeid: 1\nname: a\n}\n}\n",
-                "line 3: nodelist.nodes is unknown and has no effect. Is 'node' meant?",
+                "line 3: nodelist.nodes is unknown and has no effect. Did you mean 'node'?",
             ),
-            ("totm {\nversion: 2\ntoken: 1\n}\n", "line 2: totm is unknown and has no effect. Is 'totem' meant?"),
+            ("totm {\nversion: 2\ntoken: 1\n}\n", "line 2: totm is unknown and has no effect. Did you mean 'totem'?"),
             (
                 "logging {\nlogger_subsys {\nsubsys: CPG\ndebgu: on\n}\n}\n",
-                "line 4: logging.logger_subsys.CPG.debgu is unknown and has no effect. Is 'debug' meant?",
+                "line 4: logging.logger_subsys.CPG.debgu is unknown and has no effect. Did you mean 'debug'?",
             ),
         ];
         for (text, expected) in cases {

@@ -112,7 +112,7 @@ pub enum ParseErrorKind {
         name: String,
         /// `user` or `group`.
         what: &'static str,
-        /// Where it was looked for.
+        /// The file that was searched.
         file: &'static str,
     },
 }
@@ -126,7 +126,7 @@ pub struct Invalid {
     pub problem: Problem,
     /// The wrong key, if there is one.
     pub key: Option<String>,
-    /// Its effective value.
+    /// The key's effective value.
     pub value: Option<String>,
     /// The line that set it, if a line did.
     pub line: Option<u32>,
@@ -196,7 +196,7 @@ pub enum Problem {
     /// The address of another node is neither an address nor a name that resolves to one.
     #[error("failed to parse node address '{0}'")]
     NodeAddress(String),
-    /// The same for this node.
+    /// The address of this node is neither an address nor a name that resolves to one.
     #[error("failed to parse bindnet address '{0}'")]
     BindAddress(String),
     /// `udp` without a group.
@@ -223,7 +223,7 @@ pub enum Problem {
     /// A timer is below the smallest possible one.
     #[error("The {name} parameter ({value} ms) may not be less than ({least} ms).")]
     TimerTooSmall {
-        /// Its name in Corosync.
+        /// The timer's name in Corosync.
         name: &'static str,
         /// Effective value.
         value: u32,
@@ -260,14 +260,14 @@ pub enum Problem {
         /// Node positions.
         second: usize,
     },
-    /// The same, with the addresses.
+    /// One link has both of these IPv4 and IPv6 addresses.
     #[error("Nodes for link {link} have different IP families (compared {other} with {own})")]
     MixedFamilies {
         /// The link.
         link: u8,
         /// The address of another node.
         other: IpAddr,
-        /// That of this node.
+        /// The address of this node.
         own: IpAddr,
     },
     /// No address of this host is in the network that is to be used.
@@ -278,7 +278,7 @@ pub enum Problem {
         /// The interface.
         link: u8,
     },
-    /// Two nodes, one id.
+    /// Two nodes have the same id.
     #[error("Nodeid {id}{generated} appears twice in corosync.conf")]
     DuplicateNodeId {
         /// The id.

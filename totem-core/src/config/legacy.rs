@@ -5,7 +5,7 @@ use super::{Cmap, Warning};
 /// Keys without effect today, and what to know about each.
 const OBSOLETE: &[(&str, &str)] = &[
     ("compatibility", "has no effect: there is no openais to interoperate with"),
-    ("totem.threads", "has no effect: encryption runs where the datagram is made"),
+    ("totem.threads", "has no effect: encryption does not use separate threads"),
     ("totem.thread", "has no effect, and was never a key; perhaps threads was meant"),
     ("totem.vsftype", "has no effect: every partition counts votes, or has no quorum provider"),
     ("totem.nodeid", "is ignored: node ids come from the node list, or from the address"),
@@ -13,7 +13,7 @@ const OBSOLETE: &[(&str, &str)] = &[
     ("totem.rrp_problem_count_timeout", "has no effect: link faults are found by heartbeats"),
     ("totem.rrp_problem_count_threshold", "has no effect: link faults are found by heartbeats"),
     ("totem.rrp_problem_count_mcast_threshold", "has no effect: link faults are found by heartbeats"),
-    ("totem.rrp_autorecovery_check_timeout", "has no effect: links come back by themselves"),
+    ("totem.rrp_autorecovery_check_timeout", "has no effect: links recover automatically"),
     ("totem.crypto_type", "has no effect: see crypto_cipher and crypto_hash"),
     ("totem.crypto_accept", "has no effect: only the configured protection is accepted"),
     ("totem.interface.ringnumber", "has no effect: linknumber names the link, 0 where it is absent"),
@@ -63,7 +63,7 @@ pub(super) fn warnings(map: &Cmap) -> Vec<Warning> {
             if root("user") && root("group") {
                 say(section, "has no effect: the user and group are those that start the program");
             } else {
-                say(section, "names another user than root, which is not followed: start the program as that user");
+                say(section, "names a user other than root, which is ignored: start the program as that user");
             }
         }
     }

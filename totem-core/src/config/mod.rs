@@ -66,7 +66,7 @@ const SEAL: u32 = 96;
 pub enum Mode {
     /// Like Corosync 3.1: no trailing comments, and a node list is required.
     Strict,
-    /// Also accepts files for older releases: trailing comments, no node list, old names for redundant rings.
+    /// Accepts current and older files: trailing comments, no node list, old names for redundant rings.
     #[default]
     Legacy,
 }
@@ -89,7 +89,7 @@ pub enum Warning {
     Obsolete {
         /// The key or section.
         key: String,
-        /// What becomes of it.
+        /// How the setting is treated now.
         becomes: String,
     },
     /// `to_file` or `syslog_level`.
@@ -130,7 +130,7 @@ impl fmt::Display for Warning {
                 f.write_str("no node list: one is made from the member sections")
             }
             Warning::ImplicitNodeList { from_members: false } => {
-                f.write_str("no node list: this node is known by bindnetaddr, others by what they send to the group")
+                f.write_str("no node list: bindnetaddr identifies this node, and others are discovered by multicast")
             }
             Warning::BindAddressWithNodeList => f.write_str(
                 "interface section bindnetaddr is used together with nodelist. Nodelist one is going to be used.",
@@ -140,7 +140,7 @@ impl fmt::Display for Warning {
             }
             Warning::MemberSection { ignored: false } => f.write_str("member section is deprecated."),
             Warning::CryptoWithoutKnet => {
-                f.write_str("encryption with transport udp or udpu works among nodes of this engine only")
+                f.write_str("encryption with transport udp or udpu works only between Metronome nodes")
             }
         }
     }
@@ -170,7 +170,7 @@ pub fn parse(text: &str, mode: Mode, accounts: &Accounts) -> Result<Parsed, Pars
 }
 
 impl Parsed {
-    /// Adds a file of the folder `uidgid.d` [QG-8.3]. It has the same grammar, but only sections `uidgid`.
+    /// Adds a file of the directory `uidgid.d` [QG-8.3]. It has the same grammar, but only sections `uidgid`.
     ///
     /// # Errors
     /// The first line that breaks the grammar, is about something else, or names an account that `accounts` does not

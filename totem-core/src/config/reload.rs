@@ -53,7 +53,7 @@ impl Parsed {
         self.keep(started, |key| is_fixed(key, over_links))
     }
 
-    /// The same for a driver whose sockets follow its redundant links: their ports and keys may change.
+    /// Restores fixed settings except the links' ports and keys, for a driver whose sockets follow its links.
     pub fn keep_fixed_but_links(&mut self, started: &Parsed) -> Vec<String> {
         self.keep(started, |key| is_fixed(key, true) && !key.starts_with("totem.interface."))
     }

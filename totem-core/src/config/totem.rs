@@ -147,7 +147,7 @@ impl CryptoModel {
                 }
                 Some(_) => warnings.push(Warning::Obsolete {
                     key: key.to_owned(),
-                    becomes: "has no effect: crypto_model metronome always uses ChaCha20-Poly1305".to_owned(),
+                    becomes: "has no effect: crypto_model metronome chooses its own cipher".to_owned(),
                 }),
                 None => {}
             }

@@ -39,7 +39,7 @@ fn allowed(config: &Config, key: &str, value: &str) -> Option<String> {
                 }
                 other => other.is_some(),
             };
-            (!known).then(|| "lowest, highest, or ids of listed nodes with blanks between them".to_owned())
+            (!known).then(|| "lowest, highest, or a space-separated list of configured node ids".to_owned())
         }
         _ => None,
     }
@@ -101,7 +101,7 @@ mod tests {
     #[test]
     fn what_cannot_be_meant_is_named_once() {
         for (told, word) in [
-            (remarks(2, "secauth: yes", "", ""), "'yes' means nothing for totem.secauth"),
+            (remarks(2, "secauth: yes", "", ""), "'yes' is not valid for totem.secauth"),
             (remarks(2, "block_unlisted_ips: maybe", "", ""), "yes or no"),
             (remarks(2, "keyfile: /key", "", ""), "nothing is encrypted"),
             (remarks(2, "interface {\nlink_priority: 2\n}", "", ""), "knet_link_priority"),

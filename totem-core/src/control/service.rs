@@ -114,7 +114,7 @@ pub enum ShutdownFlag {
 pub enum ControlOutput {
     /// This node must end at once, without leaving the ring.
     Killed {
-        /// The node that asked for it.
+        /// The requesting node.
         by: NodeId,
         /// Why.
         reason: String,
@@ -123,14 +123,14 @@ pub enum ControlOutput {
     Stop,
     /// Read the configuration again.
     Reload {
-        /// The node that asked for it.
+        /// The requesting node.
         by: NodeId,
     },
     /// A message about a change of keys. With Corosync's encryption, only this node's own messages matter.
     CryptoPhase {
-        /// Its sender.
+        /// The message's sender.
         by: NodeId,
-        /// Its content.
+        /// The message's content.
         said: CryptoPhase,
     },
     /// A tracker is asked whether the node may stop.

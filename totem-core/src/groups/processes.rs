@@ -7,9 +7,9 @@ use crate::wire::NodeId;
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Process {
-    /// Its node.
+    /// The process's node.
     pub node: NodeId,
-    /// Its process id there.
+    /// The process id on its node.
     pub pid: u32,
     /// The group.
     pub group: GroupName,

@@ -22,11 +22,11 @@ const DEFAULT_LIMIT: usize = 64 * 1024 * 1024;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Address {
-    /// Its node.
+    /// The process's node.
     pub node: NodeId,
-    /// Its process id there.
+    /// The process id on its node.
     pub pid: u32,
-    /// Why it is in the list.
+    /// Why the process is in the list.
     pub reason: Reason,
 }
 
@@ -52,7 +52,7 @@ pub enum Output {
         to: ConnectionId,
         /// The group.
         group: GroupName,
-        /// Who is in it now.
+        /// The group's current members.
         members: Vec<Address>,
         /// Who left, and why.
         left: Vec<Address>,
@@ -65,7 +65,7 @@ pub enum Output {
         to: ConnectionId,
         /// The ring.
         ring: RingId,
-        /// Its nodes.
+        /// The ring's members.
         members: Vec<NodeId>,
     },
     /// A line for the log.

@@ -33,11 +33,11 @@ pub enum Reason {
     Join,
     /// By its own request.
     Leave,
-    /// Its node is not in the new ring.
+    /// The process's node is not in the new ring.
     NodeDown,
-    /// Its node has joined the ring.
+    /// The process's node has joined the ring.
     NodeUp,
-    /// It ended without leaving.
+    /// The process ended without leaving.
     ProcessDown,
     /// An unknown number, which is passed on.
     Unknown(u32),
@@ -70,7 +70,7 @@ impl Reason {
     }
 }
 
-/// Which part of a large message.
+/// The position of a part within a large message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Part {
     /// The first part. Whatever was unfinished before is dropped.
@@ -119,7 +119,7 @@ pub enum Message {
     DownList {
         /// Members of the last completed round.
         old_members: u32,
-        /// Those of them that are not in the new ring.
+        /// The old members that are not in the new ring.
         left: Vec<NodeId>,
     },
     /// Function 6.
@@ -132,7 +132,7 @@ pub enum Message {
         source: (NodeId, u64),
         /// Bytes of the whole message.
         total: u32,
-        /// Which part this is.
+        /// The position of a part within a large message.
         part: Part,
         /// Bytes of the part.
         payload: Bytes,

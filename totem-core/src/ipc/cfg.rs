@@ -23,7 +23,7 @@ const SHUTDOWN_TIMEOUT: u32 = 5000;
 pub struct NodeStatus {
     /// The node.
     pub node: NodeId,
-    /// Whether messages reach it.
+    /// Whether messages reach the node.
     pub reachable: bool,
     /// The links for which it has an address.
     pub links: Vec<LinkState>,
@@ -33,7 +33,7 @@ pub struct NodeStatus {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct LinkState {
-    /// Its number.
+    /// The link's number.
     pub number: u8,
     /// Whether the other end answers.
     pub connected: bool,

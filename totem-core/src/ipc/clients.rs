@@ -17,11 +17,11 @@ pub struct ClientId(pub u64);
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Peer {
-    /// What it has connected to.
+    /// The service that the client has connected to.
     pub service: Service,
-    /// Its process id.
+    /// The client's process id.
     pub pid: u32,
-    /// Its effective user.
+    /// The client's effective user.
     pub uid: u32,
     /// The name of its program.
     pub program: String,

@@ -23,7 +23,7 @@ pub struct Message {
 }
 
 impl Message {
-    /// Its bytes, in two pieces. Together they have [`MAX_MESSAGE`](super::MAX_MESSAGE) at most.
+    /// The message's bytes, in two pieces. Together they have [`MAX_MESSAGE`](super::MAX_MESSAGE) at most.
     pub fn pieces(&self) -> [&[u8]; 2] {
         [&self.head, &self.payload]
     }

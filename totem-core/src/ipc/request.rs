@@ -20,7 +20,7 @@ const ENVELOPE: usize = 256;
 #[non_exhaustive]
 pub enum Malformed {
     /// The header names another size.
-    #[error("a request of {have} bytes says that it has {said}")]
+    #[error("a request of {have} bytes declares a size of {said}")]
     Size {
         /// The size in the header.
         said: u32,

@@ -80,7 +80,7 @@ impl Server {
         Server::default()
     }
 
-    /// The same for a member that manages resources itself. Pacemaker's daemons cannot join their groups there, since
+    /// A server for a member that manages resources itself. Pacemaker's daemons cannot join their groups there, since
     /// both would start the same resources.
     pub fn beside_resources() -> Server {
         Server { cpg: Cpg::without_pacemaker(), ..Server::default() }

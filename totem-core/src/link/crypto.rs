@@ -31,9 +31,9 @@ pub struct KeyTooShort {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("Unable to decrypt packet")]
 pub enum Refused {
-    /// It names another key, or another kind of encryption.
+    /// The packet names another key, or another kind of encryption.
     OtherKey,
-    /// It was changed, or made with another key.
+    /// The packet was changed, or made with another key.
     Altered,
 }
 

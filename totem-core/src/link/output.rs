@@ -41,14 +41,14 @@ pub enum Output {
         host: NodeId,
         /// The link.
         link: u8,
-        /// Which of the two.
+        /// Whether the link is up.
         up: bool,
     },
     /// A host can be reached, or no longer.
     Host {
         /// The host.
         host: NodeId,
-        /// Which of the two.
+        /// Whether the host is reachable.
         reachable: bool,
     },
     /// Payload bytes of a fragment from now on.

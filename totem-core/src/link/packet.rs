@@ -23,7 +23,7 @@ pub(super) const DATA_LEN: usize = 14;
 pub enum Body {
     /// Is this link alive? The bytes behind the common header are kept whole: a pong returns them unchanged.
     Ping(Heartbeat),
-    /// It is.
+    /// The reply to a ping.
     Pong(Heartbeat),
     /// Does a packet of this size arrive?
     Probe {
@@ -31,10 +31,10 @@ pub enum Body {
         link: u8,
         /// Size of the IP packet, in the sender's byte order.
         size: [u8; 2],
-        /// Zeros up to that size.
+        /// The number of zeros that pad the probe to its size.
         fill: usize,
     },
-    /// It did.
+    /// The reply to an MTU probe.
     ProbeReply {
         /// Link number.
         link: u8,
@@ -65,11 +65,11 @@ pub struct Data {
     pub sequence: u16,
     /// How it was compressed; 0 is not at all.
     pub compress: u8,
-    /// Whether it goes to all.
+    /// Whether the message goes to all hosts.
     pub broadcast: bool,
     /// How many fragments.
     pub fragments: u8,
-    /// Which one, from 1; 0 if there is only one.
+    /// The fragment's number, from 1; 0 if there is only one.
     pub fragment: u8,
     /// The receiver on the host; 0 is the ring.
     pub channel: i8,
@@ -84,7 +84,7 @@ pub struct Packet {
     pub from: NodeId,
     /// Highest wire version of the sender; 0 means 1.
     pub max_version: u8,
-    /// What it says.
+    /// The packet's content.
     pub body: Body,
 }
 

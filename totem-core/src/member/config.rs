@@ -30,7 +30,7 @@ pub enum Transport {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Peer {
-    /// Its id.
+    /// The node's id.
     pub node: NodeId,
     /// The addresses at which it receives tokens, by link.
     pub addresses: Vec<SocketAddr>,

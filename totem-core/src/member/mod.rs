@@ -48,7 +48,7 @@ use thiserror::Error;
 #[non_exhaustive]
 pub enum Busy {
     /// The services synchronise after a ring change: try again after [`Output::Synchronized`].
-    #[error("the services synchronise")]
+    #[error("the services are synchronising")]
     Synchronising,
     /// Too many messages wait for the token: try again when it has passed.
     #[error("{waiting} messages wait for the token")]

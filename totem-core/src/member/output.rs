@@ -23,7 +23,7 @@ pub enum Output {
         link: LinkIx,
         /// To this address.
         to: SocketAddr,
-        /// These bytes.
+        /// The datagram's bytes.
         datagram: Bytes,
     },
     /// The ring has changed, at this point of the total order.
@@ -34,7 +34,7 @@ pub enum Output {
     Quorum(QuorumChange),
     /// An ordered message of a group this member joined.
     Message {
-        /// Which of the member's connections to groups.
+        /// The group connection that receives this.
         to: ConnectionId,
         /// The group.
         group: GroupName,
@@ -61,7 +61,7 @@ pub enum Output {
         to: ConnectionId,
         /// The ring.
         ring: RingId,
-        /// Its members.
+        /// The ring's members.
         members: Vec<NodeId>,
     },
     /// An output of the configuration service: stop, kill, reload, answers.
@@ -78,9 +78,9 @@ pub enum Output {
     Link {
         /// To this node.
         host: NodeId,
-        /// Its number.
+        /// The link's number.
         link: u8,
-        /// Which of the two.
+        /// Whether the link is up.
         up: bool,
     },
     /// A line of a service for the log.
@@ -93,9 +93,9 @@ pub enum Output {
 pub struct QuorumChange {
     /// Whether this partition may act.
     pub quorate: bool,
-    /// The ring it is about.
+    /// The ring that the decision applies to.
     pub ring: RingId,
-    /// Its members.
+    /// The ring's members.
     pub members: Vec<NodeId>,
 }
 
@@ -103,11 +103,11 @@ pub struct QuorumChange {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct GroupChange {
-    /// Which of the member's connections to groups.
+    /// The group connection that receives this.
     pub to: ConnectionId,
     /// The group.
     pub group: GroupName,
-    /// Who is in it now.
+    /// The group's current members.
     pub members: Vec<Address>,
     /// Who left, and why.
     pub left: Vec<Address>,

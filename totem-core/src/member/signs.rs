@@ -7,14 +7,14 @@
 #[non_exhaustive]
 #[doc(alias = "failure_detector")]
 pub struct Signs {
-    /// Its machine has closed the liveness connection, and it no longer answers pings. ICMP errors do not count.
+    /// The member's liveness connection was closed, and it no longer answers pings. ICMP errors do not count.
     pub closed_ports: bool,
-    /// It was silent on all links until they went down (`knet_ping_timeout`), and for an eighth of the token timeout
-    /// after that.
+    /// The member was silent on all links until they went down (`knet_ping_timeout`), and for an eighth of the token
+    /// timeout after that.
     pub silence: bool,
-    /// It was asked again and again, and silent on all links for much longer than its answers usually take, though for
-    /// no less than three quarters of `knet_ping_timeout`. This needs more pings, and counts only while all members run
-    /// Metronome.
+    /// The member was asked again and again, and silent on all links for much longer than its answers usually take,
+    /// though for no less than three quarters of `knet_ping_timeout`. This needs more pings, and counts only while all
+    /// members run Metronome.
     pub no_answer: bool,
     /// Turns off the [exclusion](super::Exclusion) of badly connected members, in every ring that this member is in. Set
     /// it if partitions act without quorum.

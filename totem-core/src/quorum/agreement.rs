@@ -152,7 +152,7 @@ impl VoteQuorum {
         size == 0 || size >= self.size() || self.is_majority_of(size)
     }
 
-    /// The smallest and the largest size of the cluster, if nodes differ about it and none of the sizes has a majority.
+    /// The smallest and the largest size of the cluster, if nodes disagree and no size has a majority.
     pub(super) fn disputed_sizes(&self) -> Option<(u32, u32)> {
         let agreement = self.agreement.as_ref().filter(|agreement| !agreement.overridden)?;
         let sizes = || self.records.members().map(|member| self.announced(member.node).size).filter(|size| *size > 0);

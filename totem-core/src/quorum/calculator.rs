@@ -9,7 +9,7 @@ use crate::wire::NodeId;
 pub struct Voter {
     /// Who.
     pub id: NodeId,
-    /// Its votes.
+    /// The node's votes.
     pub votes: u32,
     /// How many votes it expects in the whole cluster.
     pub expected: u32,

@@ -17,7 +17,7 @@ pub enum DeviceInput {
     Ring {
         /// The ring.
         ring: RingId,
-        /// Its members.
+        /// The ring's members.
         members: Vec<NodeId>,
     },
     /// Whether the partition is quorate.
@@ -30,7 +30,7 @@ pub enum DeviceInput {
     Received(Bytes),
     /// Result of the checks that were asked for: whether all of them passed.
     Checked(bool),
-    /// Which of the addresses that were asked for answered in time.
+    /// The probed addresses that answered in time.
     Reachable(Vec<IpAddr>),
     /// All slots of the shared disk, as they were read.
     Slots(Vec<Slot>),

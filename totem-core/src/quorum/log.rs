@@ -6,15 +6,15 @@ use std::fmt;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Level {
-    /// Something that ends the service.
+    /// A fatal error.
     Critical,
-    /// Something that failed.
+    /// A failure.
     Error,
-    /// Something that should be looked at.
+    /// A condition that needs attention.
     Warning,
-    /// Something that happens rarely.
+    /// A normal but significant event.
     Notice,
-    /// Something that happens.
+    /// A routine event.
     Info,
     /// Something only developers need.
     Debug,
@@ -24,7 +24,7 @@ pub enum Level {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct LogLine {
-    /// Its severity.
+    /// The severity.
     pub level: Level,
     /// `VOTEQ`, `QUORUM`, `CPG`, `CFG`.
     #[cfg_attr(feature = "serde", serde(deserialize_with = "crate::serialization::static_name"))]

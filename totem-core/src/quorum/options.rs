@@ -32,7 +32,7 @@ impl Roster {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct DeviceOptions {
-    /// Its votes.
+    /// The device's votes.
     pub votes: u32,
     /// How long a vote lasts without a poll.
     pub timeout: Duration,
@@ -46,7 +46,7 @@ pub struct DeviceOptions {
 pub struct Options {
     /// Votes of this node.
     pub votes: u32,
-    /// Votes it expects in the cluster.
+    /// The expected votes of the cluster.
     pub expected_votes: u32,
     /// Whether one of two nodes has quorum alone.
     pub two_node: bool,

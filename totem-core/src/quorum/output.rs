@@ -14,7 +14,7 @@ pub enum Output {
         quorate: bool,
         /// The ring.
         ring: RingId,
-        /// Its members.
+        /// The ring's members.
         members: Vec<NodeId>,
     },
     /// The state, for clients: all nodes ever known.
@@ -28,7 +28,7 @@ pub enum Output {
     NodeList {
         /// The ring.
         ring: RingId,
-        /// Its members.
+        /// The ring's members.
         members: Vec<NodeId>,
     },
     /// The expected votes have changed.
@@ -51,13 +51,13 @@ pub enum Output {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct Info {
-    /// The node that it is about.
+    /// The node's id.
     pub node: NodeId,
-    /// The state of that node.
+    /// The node's state.
     pub state: NodeState,
-    /// Its votes.
+    /// The node's votes.
     pub votes: u32,
-    /// Its expected votes.
+    /// The node's expected votes.
     pub expected: u32,
     /// The highest expected votes of all members.
     pub highest_expected: u32,

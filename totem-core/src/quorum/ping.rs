@@ -11,10 +11,10 @@ use crate::wire::RingId;
 /// How many of the addresses must answer.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum PingRule {
-    /// At least one.
+    /// At least one address must answer.
     #[default]
     Any,
-    /// Every one.
+    /// Every address must answer.
     All,
 }
 

@@ -36,9 +36,9 @@ pub struct Record {
     pub votes: u32,
     /// Expected votes.
     pub expected: u32,
-    /// Its state.
+    /// The node's state.
     pub state: NodeState,
-    /// Its flags.
+    /// The node's flags.
     pub flags: Flags,
 }
 

@@ -13,9 +13,9 @@ pub const SLOT_BYTES: usize = 4096;
 pub struct Slot {
     /// Who.
     pub node: NodeId,
-    /// Its ring.
+    /// The node's ring.
     pub ring: RingId,
-    /// Its ring's members, at most 1009.
+    /// The members of the node's ring, at most 1009.
     pub members: Vec<NodeId>,
     /// Grows with every write. If it does not change, the node is not running.
     pub generation: u64,

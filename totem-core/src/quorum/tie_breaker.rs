@@ -11,7 +11,7 @@ pub enum TieBreaker {
     Off,
     /// The partition with the lowest node id of the last quorate one.
     Lowest,
-    /// The same with the highest id.
+    /// The partition with the highest node id of the last quorate one.
     Highest,
     /// The partition with the first of these nodes that was there before.
     List(Vec<NodeId>),

@@ -19,7 +19,7 @@ pub enum ViewOutput {
     NodeList {
         /// The ring.
         ring: RingId,
-        /// Its members.
+        /// The ring's members.
         members: Vec<NodeId>,
         /// New members since the last round.
         joined: Vec<NodeId>,
@@ -32,7 +32,7 @@ pub enum ViewOutput {
         quorate: bool,
         /// The ring.
         ring: RingId,
-        /// Its members.
+        /// The ring's members.
         members: Vec<NodeId>,
     },
     /// A line for the log.

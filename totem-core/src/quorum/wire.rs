@@ -60,20 +60,20 @@ pub enum Message {
     NodeInfo {
         /// The node that it describes; 0 is the device.
         node: NodeId,
-        /// Its votes.
+        /// The node's votes.
         votes: u32,
-        /// Its expected votes.
+        /// The node's expected votes.
         expected: u32,
-        /// Its flags.
+        /// The node's flags.
         flags: Flags,
     },
     /// Function 1.
     Reconfigure {
-        /// The node it is about.
+        /// The node's id.
         node: NodeId,
         /// The new number.
         value: u32,
-        /// Which number.
+        /// The parameter to change.
         parameter: Parameter,
     },
     /// Function 2.

@@ -50,7 +50,7 @@ pub enum ConfigError {
     Bound {
         /// The field.
         name: &'static str,
-        /// Its value.
+        /// The limit's value.
         found: usize,
         /// Least value.
         least: usize,
@@ -81,7 +81,7 @@ impl Config {
         }
     }
 
-    /// These timers, and Corosync's bounds.
+    /// A configuration with these timers and Corosync's bounds.
     pub fn derive(timers: Timers) -> Self {
         Self {
             kin_factor: Self::kin_factor(timers.window_size, 1500, 2),

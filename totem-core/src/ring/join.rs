@@ -14,7 +14,7 @@ impl Ring {
         }
         if join.ring_seq >= RING_SEQ_LIMIT {
             self.counters.rx_msg_dropped += 1;
-            self.counters.refuse("absurd ring sequence");
+            self.counters.refuse("invalid ring sequence");
             return;
         }
         match join.width {

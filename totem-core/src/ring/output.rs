@@ -56,16 +56,16 @@ pub struct Message {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum Guarantee {
-    /// Same order everywhere.
+    /// All members deliver in the same order.
     #[default]
     Agreed,
-    /// Same order, and delivered only when every member of the ring has the message; between the transitional and the
+    /// Total order, and delivered only when every member of the ring has the message; between the transitional and the
     /// regular change, when every member that is also in the new ring has it. Corosync passes on this mark but delivers
     /// such messages at once ([TM-15]). The guarantee that all members have the message holds with such members, too.
     Safe,
 }
 
-/// Which of the two changes of an installed ring. [TM-14.1]
+/// The kind of a configuration change: transitional or regular. [TM-14.1]
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub enum ConfigurationKind {

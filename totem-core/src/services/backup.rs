@@ -22,7 +22,7 @@ pub struct Backup {
 }
 
 impl Backup {
-    /// The last change that it includes.
+    /// The last change that the backup includes.
     pub fn position(&self) -> Position {
         self.at
     }
@@ -72,7 +72,7 @@ impl Services {
 pub struct Restored {
     /// The state file.
     pub state: Bytes,
-    /// Its commit record. The identity is that of the backup, until the first view chooses a new one.
+    /// The commit record. The identity is that of the backup, until the first view chooses a new one.
     pub commit: Commit,
     /// The last change of the backup. The member's ring sequence must not be lower than its ring.
     pub position: Position,

@@ -19,17 +19,17 @@ pub enum Malformed {
     Format {
         /// The format that was found.
         found: u8,
-        /// The newest one known here.
+        /// The newest format that this release reads.
         known: u8,
     },
-    /// It ends before its last field.
-    #[error("ends within {what}")]
+    /// The input ends before its last field.
+    #[error("truncated in {what}")]
     Short {
         /// The field.
         what: &'static str,
     },
     /// An unknown enum tag.
-    #[error("{found} is no {what}")]
+    #[error("{found} is not a valid {what}")]
     Unknown {
         /// What was to be read.
         what: &'static str,
@@ -40,7 +40,7 @@ pub enum Malformed {
     #[error("a name is not UTF-8")]
     Text,
     /// Something follows the last field.
-    #[error("{0} bytes too many")]
+    #[error("{0} trailing bytes")]
     Trailing(usize),
     /// A snapshot or record does not have the digest that it names.
     #[error("the digest of {what} is wrong")]
@@ -51,9 +51,9 @@ pub enum Malformed {
     /// A registered state does not take its snapshot.
     #[error("state {state:?} refuses its snapshot: {reason}")]
     State {
-        /// Its name.
+        /// The state's name.
         state: String,
-        /// Its error message.
+        /// The state's error message.
         reason: String,
     },
     /// A file is wrong or ends at this offset.

@@ -56,8 +56,8 @@ pub struct Config {
 }
 
 impl Config {
-    /// These voters, and defaults for everything else: leases as long as a ring of default timers needs to notice a
-    /// loss.
+    /// A configuration with these voters, and defaults for everything else: leases as long as a ring of default timers
+    /// needs to notice a loss.
     pub fn new(voters: impl IntoIterator<Item = NodeId>) -> Self {
         let voters: Vec<_> = voters.into_iter().collect();
         Self {
@@ -112,7 +112,7 @@ pub enum ConfigError {
     #[error("a lease must be longer than 0")]
     Lease,
     /// The clock drift is too large.
-    #[error("clocks that are {0} millionths off cannot carry a lease (less than 500000)")]
+    #[error("a clock drift of {0} ppm is too high for leases (must be less than 500000)")]
     Drift(u32),
     /// The transfer size is too small to make progress.
     #[error("{0} bytes per visit of the token are too few for a transfer (at least 4096)")]

@@ -161,7 +161,7 @@ impl Fingerprint {
         self.finish(content)
     }
 
-    /// The same for an external state of about `size` bytes, without a limit. `digest` is called if the state has no
+    /// Reports on an external state of about `size` bytes, without a limit. `digest` is called if the state has no
     /// checksum, has changed, and is [included](Check::includes) in this check. Checks continue until it is.
     pub fn report_paced(
         &mut self,

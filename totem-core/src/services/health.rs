@@ -15,13 +15,13 @@ const BEHIND: u32 = 8;
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug, Error)]
 #[non_exhaustive]
 pub enum StateFault {
-    /// It differs from that of most other members.
+    /// The state differs from that of most other members.
     #[error("it differs from that of the other members, so `apply` is not deterministic or not the same everywhere")]
     Diverged,
     /// Commands of this [state version](super::Config::state_version) are in use, and this member's is lower.
     #[error("commands of state version {0} are in use, and this program is older")]
     Outdated(u32),
-    /// It has panicked or refused a snapshot, for example.
+    /// The state has panicked or refused a snapshot, for example.
     #[error("{0}")]
     Failed(String),
 }
@@ -30,7 +30,7 @@ pub enum StateFault {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Health {
-    /// It has caught up in its last view, and its disk has that state.
+    /// The member has caught up in its last view, and its disk has that state.
     pub caught_up: bool,
     /// The identity of the cluster that its state belongs to.
     pub cluster: Option<ClusterId>,

@@ -71,7 +71,7 @@ impl fmt::Display for Token {
 pub struct Session {
     /// The member.
     pub node: NodeId,
-    /// Where in the order it began.
+    /// The position at which the session began.
     pub opened: Position,
 }
 

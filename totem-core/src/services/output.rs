@@ -20,7 +20,7 @@ pub enum Output {
     },
     /// A request has ended.
     Answer {
-        /// Which.
+        /// The id of the request.
         request: RequestId,
         /// How.
         outcome: Outcome,
@@ -33,7 +33,7 @@ pub enum Output {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Write {
-    /// These bytes go to the end.
+    /// Append these bytes to the file.
     Append(Bytes),
     /// Replace the file atomically: write these bytes to a new file, and rename it.
     Replace(Bytes),
@@ -54,7 +54,7 @@ pub enum Event {
     Taken(Taken),
     /// An entry of the map that is watched was written or deleted.
     Changed {
-        /// Its key.
+        /// The entry's key.
         key: Bytes,
         /// What is there now.
         entry: Option<Entry>,
@@ -63,9 +63,9 @@ pub enum Event {
     },
     /// A snapshot from another member has replaced this member's state. The differences follow as [`Event::Changed`].
     Replaced {
-        /// What it had.
+        /// The position of the old state.
         from: Position,
-        /// What it has.
+        /// The position of the new state.
         to: Position,
     },
     /// An event of a topic that was subscribed to.
@@ -83,7 +83,7 @@ pub enum Event {
     Gap {
         /// Last place before the gap.
         from: Position,
-        /// First place behind it.
+        /// The first position after the gap.
         to: Position,
     },
     /// A member sent a message that cannot be decoded: it runs another version, or another program.
@@ -95,7 +95,7 @@ pub enum Event {
     },
     /// Changes of a state that nobody has registered here pile up.
     Unregistered {
-        /// Its name.
+        /// The state's name.
         state: String,
     },
     /// The next [`Write::Replace`] overwrites a file that is damaged, or has changes that the others do not. Keep that
@@ -107,7 +107,7 @@ pub enum Event {
     /// [`Services::poll_job`](super::Services::poll_job) may have a job now.
     #[non_exhaustive]
     JobDue {
-        /// Its queue.
+        /// The job's queue.
         queue: String,
     },
 }
@@ -136,9 +136,9 @@ pub struct View {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Primary {
-    /// It may.
+    /// The view may change the state.
     Yes,
-    /// It will, when the state has been sent to enough voters.
+    /// The view becomes primary when the state has been sent to enough voters.
     Transferring,
     /// Fewer voters are present than needed.
     NoMajority {
@@ -159,7 +159,7 @@ pub enum Primary {
     /// [`Services::found`](super::Services::found) helps.
     #[non_exhaustive]
     Damaged {
-        /// Those voters.
+        /// The number of voters with damaged or missing files.
         lost: usize,
         /// All voters.
         voters: usize,
@@ -172,9 +172,9 @@ pub enum Primary {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Participant {
-    /// Its node.
+    /// The member's node.
     pub node: NodeId,
-    /// Its incarnation number, which changes with each restart.
+    /// The member's incarnation number, which changes with each restart.
     #[doc(alias = "incarnation")]
     pub run: u64,
 }
@@ -183,7 +183,7 @@ pub struct Participant {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Entry {
-    /// Its value.
+    /// The entry's value.
     pub value: Bytes,
     /// Where in the order it was written: its version.
     pub version: Position,
@@ -197,7 +197,7 @@ pub struct Entry {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Taken {
-    /// The request it answers.
+    /// The request that the message answers.
     pub request: RequestId,
     /// The queue.
     pub queue: String,
@@ -228,7 +228,7 @@ pub enum Standing {
     /// The lease has expired, but no other holder is known: stop acting, and stay ready. The lock is either held again
     /// with the next token of a primary view, or lost.
     Doubtful {
-        /// The token it was held under.
+        /// The token under which the lock was held.
         token: Token,
     },
     /// Released, or granted to another member. This is final.
@@ -243,6 +243,6 @@ pub struct Holder {
     pub session: Session,
     /// The token.
     pub token: Token,
-    /// Whether others share it.
+    /// Whether the lock is shared.
     pub shared: bool,
 }

@@ -406,17 +406,17 @@ impl Batch {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum Outcome {
-    /// It took effect, and stays in every later state of the cluster. For a lock or a receiver: it is in the queue at
-    /// least.
+    /// The request took effect, and stays in every later state of the cluster. For a lock or a receiver: it is in the
+    /// queue at least.
     Done {
         /// Where in the order.
         at: Position,
         /// What a user's state answered; otherwise empty.
         reply: Bytes,
     },
-    /// It certainly has no effect, now or later.
+    /// The request certainly has no effect, now or later.
     Refused(Refusal),
-    /// It was sent, and nobody can say whether it took effect or still will.
+    /// The request was sent, but it is unknown whether it took effect or still will.
     Unknown,
 }
 
@@ -438,10 +438,10 @@ impl Outcome {
 #[derive(Clone, PartialEq, Eq, Error)]
 #[non_exhaustive]
 pub enum NotDone {
-    /// It certainly has no effect.
+    /// The request certainly has no effect.
     #[error(transparent)]
     Refused(#[from] Refusal),
-    /// It may have taken effect, or still may.
+    /// The request may have taken effect, or still may.
     #[error("nobody can say whether it was done: this member was cut off from the others in between")]
     Unknown,
 }
@@ -453,31 +453,31 @@ pub enum Refusal {
     /// The state that it was for refused it.
     #[error("refused: {}", String::from_utf8_lossy(answer))]
     State {
-        /// Its answer.
+        /// The state's answer.
         answer: Bytes,
     },
     /// An entry is not as expected.
     #[error("the entry {} is not as expected", String::from_utf8_lossy(key))]
     Changed {
-        /// Its key.
+        /// The entry's key.
         key: Bytes,
     },
     /// A lock is not free.
     #[error("the lock {name:?} is not free")]
     Taken {
-        /// Its name.
+        /// The lock's name.
         name: String,
     },
     /// The lock that the request relied on is not held under that token.
     #[error("the lock {name:?} is not held under this token")]
     Superseded {
-        /// Its name.
+        /// The lock's name.
         name: String,
     },
     /// A bound of the replicated state.
     #[error("{what}")]
     Limit {
-        /// Which, and by how much, as a sentence.
+        /// A sentence that names the limit and the excess.
         what: String,
     },
     /// There is no such thing, or it belongs to somebody else.
@@ -487,7 +487,7 @@ pub enum Refusal {
         what: String,
     },
     /// The voters cannot be changed so, now.
-    #[error("voters stay as they are: {reason}")]
+    #[error("cannot change the voters: {reason}")]
     Voters {
         /// Why.
         reason: String,
@@ -496,45 +496,45 @@ pub enum Refusal {
     #[error("no majority of the members is present; the view says who is missing")]
     NoMajority,
     /// Too many requests of this member wait already.
-    #[error("{} requests of this member wait already, and no more may", super::requests::WAITING)]
+    #[error("{} requests of this member are pending, which is the limit", super::requests::WAITING)]
     Busy,
-    /// It was not sent within the request timeout.
-    #[error("no majority came together in time")]
+    /// The request was not sent within the request timeout.
+    #[error("timed out waiting for a majority")]
     TimedOut,
-    /// It was withdrawn before it was sent.
-    #[error("withdrawn: it was given up, or this member has left")]
+    /// The request was withdrawn before it was sent.
+    #[error("withdrawn: it was cancelled, or this member has left")]
     Withdrawn,
     /// The cluster is not bootstrapped: no present member has state, but absent voters may. Nothing is stored until
     /// they have joined, or [`Services::found`](super::Services::found) is called. Never sent on the wire.
-    #[error("nothing can be kept yet: members that have not been here since the state began may remember more")]
+    #[error("writes are refused until all members have joined once: an absent one may hold newer data")]
     #[doc(alias = "NotBootstrapped")]
     Unfounded,
     /// This member only has a copy to read. Never sent on the wire.
-    #[error("this member is read_only: it changes nothing, and gets no leases, locks or messages")]
+    #[error("this member is read_only: it cannot write, and gets no leases, locks or messages")]
     ReadOnly,
     /// A lock did not come before its deadline. Never sent on the wire.
     #[error("gave up after {waited:?}: {why}")]
     #[non_exhaustive]
     Overdue {
-        /// How long it was waited for.
+        /// How long the request waited.
         waited: Duration,
         /// Who holds it, or who is missing.
         why: String,
     },
     /// Not all members understand the command yet.
-    #[error("the command needs state version {needed} at all members, and only {agreed} is known of all")]
+    #[error("the command needs state version {needed} at all members, but only {agreed} is confirmed by all")]
     #[non_exhaustive]
     Version {
         /// The version of the command.
         needed: u32,
-        /// The highest one that is accepted.
+        /// The highest accepted version.
         agreed: u32,
     },
     /// A state has stopped at this member, which therefore takes no locks or messages, and cannot read that state.
     #[error("the state '{state}' has stopped at this member: {reason}")]
     #[non_exhaustive]
     Stopped {
-        /// Its name.
+        /// The state's name.
         state: String,
         /// Why.
         reason: String,

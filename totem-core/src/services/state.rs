@@ -69,9 +69,9 @@ pub trait State: Any + Send + Sync {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Context {
-    /// Its position in the total order of all changes.
+    /// The command's position in the total order of all changes.
     pub at: Position,
-    /// Who sent it.
+    /// The session that sent the command.
     pub from: Session,
 }
 

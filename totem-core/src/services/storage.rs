@@ -96,7 +96,7 @@ pub enum Defect {
     #[error("is damaged or missing")]
     Commit,
     /// The files were copied, or written by an older release, or their replacement was interrupted.
-    #[error("is not as this member left it, and may be an old copy")]
+    #[error("was modified or copied, and may be out of date")]
     Unverified,
 }
 

@@ -14,7 +14,7 @@ pub struct Usage {
     pub locks: u64,
     /// Messages in all queues.
     pub messages: u64,
-    /// Their bytes.
+    /// The bytes of the messages in all queues.
     pub message_bytes: u64,
     /// The users' states with their bytes, as far as they [tell](super::State::size_hint).
     pub states: Vec<(String, u64)>,

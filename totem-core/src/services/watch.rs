@@ -45,7 +45,7 @@ impl Services {
         self.committed.undo.entries(&self.replica.ledger.map, prefix)
     }
 
-    /// The same entries, to be read later or on another thread. The call itself is quick even for a million entries.
+    /// The entries with this prefix, to read later or on another thread. The call is quick even for a million.
     pub fn snapshot_entries(&self, prefix: &[u8]) -> impl Iterator<Item = (Bytes, Entry)> + Send + use<> {
         self.committed.undo.snapshot(&self.replica.ledger.map, prefix)
     }

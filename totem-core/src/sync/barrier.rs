@@ -19,7 +19,7 @@ pub enum Step {
         /// The new ring.
         ring: RingId,
     },
-    /// It is the service's turn. Call [`Synchroniser::handle_done`] when it has sent everything.
+    /// The service synchronises now. Call [`Synchroniser::handle_done`] when it has sent everything.
     Process(ServiceId),
     /// Every member has finished with the service.
     Activate(ServiceId),

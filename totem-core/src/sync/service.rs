@@ -93,7 +93,7 @@ pub enum SyncPhase<'a> {
         /// The new ring.
         ring: RingId,
     },
-    /// It is the service's turn to send its state to the others. Repeated at every token until [`Progress::Done`].
+    /// The service sends its state to the others. Repeated at every token until [`Progress::Done`].
     Process,
     /// Every member has finished with this service, so the exchanged state is valid now.
     Activate,
@@ -113,10 +113,10 @@ pub enum Progress {
 /// A state machine above the ring. The member gives it inputs in the total order, and after each input polls
 /// [`poll_send`](Service::poll_send) and [`poll_output`](Service::poll_output) until `None`.
 pub trait Service {
-    /// Its outputs for its users.
+    /// The service's outputs for its users.
     type Output;
 
-    /// Its number on the wire.
+    /// The service's number on the wire.
     fn id(&self) -> ServiceId;
 
     /// Whether it appears in the service build message. [TM-5.4]

@@ -18,7 +18,7 @@ pub enum WireError {
     Magic {
         /// The first two bytes, little endian.
         found: u16,
-        /// Who may have sent it.
+        /// The probable sender.
         guess: Guess,
     },
     /// A header version other than 3.
@@ -100,7 +100,7 @@ pub enum Guess {
     Kronosnet,
     /// First byte 0..5.
     OpenAis,
-    /// Anything else.
+    /// An encrypted or unknown protocol.
     Unknown,
 }
 

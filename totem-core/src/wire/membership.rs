@@ -124,9 +124,9 @@ pub struct CommitToken {
 pub struct CommitEntry {
     /// The member's old ring; zero while not filled in.
     pub ring: RingId,
-    /// Its aru in the old ring.
+    /// The member's aru in the old ring.
     pub aru: u32,
-    /// Highest old-ring sequence it has delivered.
+    /// The highest old-ring sequence that the member has delivered.
     pub high_delivered: u32,
     /// 1 if it has all messages that it knows of.
     pub received: u32,

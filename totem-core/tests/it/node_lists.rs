@@ -158,7 +158,7 @@ fn a_node_that_does_not_fit_costs_the_others_no_ring() {
         ("n3 does not list n2", file(&[1, 3])),
         ("n3 does not list n1", file(&[2, 3])),
         ("n3 lists n2 at 10.0.0.9:5405, but it is at 10.0.0.2:5405", at(&[(1, 1), (2, 9), (3, 3)])),
-        ("n3 waits 10s for a silent member, and n1 1s", File { token: 10_000, ..file(&[1, 2, 3]) }),
+        ("n3 has a token timeout of 10s, and n1 1s", File { token: 10_000, ..file(&[1, 2, 3]) }),
     ];
     for (difference, file) in files {
         let world = joined_by(&file);

@@ -236,7 +236,7 @@ async fn settled(bus: &Bus, action: &str, unit: &str, path: &OwnedObjectPath) ->
         }
         if !is_changing && !is_up {
             let reason = if bus.denies(path, "ConditionResult").await {
-                format!("systemd did not start {unit}: a condition in its file does not hold (systemctl status {unit})")
+                format!("systemd did not start {unit}: a condition in its file is not met (systemctl status {unit})")
             } else {
                 format!("systemd started {unit}, but it is {state} (systemctl status {unit})")
             };

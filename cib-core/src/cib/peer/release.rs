@@ -12,9 +12,9 @@ use crate::xml::{Document, WriteOptions, XmlNode};
 pub struct Release {
     /// The first feature set of the range.
     pub feature_set: &'static str,
-    /// The newest schema that it knows.
+    /// The newest schema that the release knows.
     pub schema: &'static str,
-    /// Whether it executes transactions.
+    /// Whether the release executes transactions.
     pub has_transactions: bool,
     /// Whether it has the frames, the escapes and the CIB operations of Pacemaker 3.
     pub is_version_3: bool,
@@ -62,12 +62,12 @@ impl Release {
         out
     }
 
-    /// Its versioned digest of an element.
+    /// The release's versioned digest of an element.
     pub fn digest(self, doc: &Document, n: XmlNode) -> String {
         digest::versioned_with(doc, n, self.escape())
     }
 
-    /// The same for a whole CIB, which remembers it until the next change.
+    /// The release's versioned digest of a whole CIB, which caches it until the next change.
     pub fn digest_of(self, cib: &Cib) -> String {
         if self.is_version_3 { cib.digest() } else { cib.digest_as_peer() }
     }

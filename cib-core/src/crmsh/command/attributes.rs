@@ -27,7 +27,7 @@ pub(super) fn request<'w>(verb: &str, arguments: &[&'w str]) -> Result<Request<'
         [_, "set", _] => ("Missing value argument to set".to_owned(), arguments),
         [_, word @ ("show" | "delete"), _, _] => (format!("Too many arguments to {word}"), arguments),
         [_, other, ..] => (format!("'{other}'"), arguments),
-        _ => ("set, delete or show, and a name are missing".to_owned(), arguments),
+        _ => ("Expected set, delete or show, and a name".to_owned(), arguments),
     };
     Err(Outcome::default().error(format!("Bad usage: {reason}, command: '{verb} {}'", found.join(" "))))
 }

@@ -75,7 +75,7 @@ pub(super) fn constrain(
 /// Why a lifetime is refused.
 #[derive(Debug, thiserror::Error)]
 enum LifetimeError {
-    #[error("{0}: there is no clock here, and no constraint can end")]
+    #[error("{0}: cannot set a lifetime without the current time")]
     NoClock(String),
     #[error("Invalid lifetime: {0}")]
     Invalid(String),

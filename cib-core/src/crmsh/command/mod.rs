@@ -39,11 +39,11 @@ impl core::fmt::Display for Said {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Outcome {
-    /// Whether it succeeded. A document is changed only then.
+    /// Whether the command succeeded. A document is changed only then.
     pub done: bool,
     /// Whether the document has changed.
     pub changed: bool,
-    /// Its outputs, in order.
+    /// The command's outputs, in order.
     pub said: Vec<Said>,
 }
 
@@ -101,9 +101,9 @@ pub enum Children {
     /// Ask the user.
     #[default]
     Ask,
-    /// Keep them.
+    /// Keep the children's values.
     Never,
-    /// Remove them.
+    /// Remove the children's values.
     Always,
 }
 

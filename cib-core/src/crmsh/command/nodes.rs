@@ -93,10 +93,10 @@ fn permanent(cib: &mut Document, verb: &str, arguments: &[&str], tag: &str, suff
         let transient = settings::transient(cib, cib.id(node).unwrap_or_default(), request.name);
         if let Some(other) = transient.iter().find_map(|&pair| cib.attr(pair, "value")).filter(|other| other != value) {
             let Request { of, name, .. } = request;
-            let remedy = format!("`crm node status-attr {of} delete {name}` ends that");
+            let remedy = format!("`crm node status-attr {of} delete {name}` removes it");
             outcome.message(
                 Level::Warning,
-                format!("{of} has {name}={other} until its reboot, which counts first: {remedy}"),
+                format!("{of} has {name}={other} until its reboot, which takes precedence: {remedy}"),
             );
         }
     }

@@ -32,11 +32,11 @@ pub(super) const REFERENCE: &str = "crmsh-ref";
 /// One object as the text describes it.
 #[derive(Clone, Debug)]
 pub struct Statement {
-    /// Its kind.
+    /// The statement's kind.
     pub keyword: Keyword,
     /// Number of the logical line.
     pub line: usize,
-    /// Comment lines before it.
+    /// The comment lines before the statement.
     pub comments: Vec<String>,
     /// Whether the text was raw XML.
     pub raw: bool,

@@ -13,13 +13,13 @@ use crate::xml::XmlNode;
 /// What happens to the objects that a text does not name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Method {
-    /// They stay.
+    /// Objects that the text does not name are kept.
     Update,
     /// Everything but the nodes is erased first.
     Replace,
-    /// They are removed; sets of properties are merged.
+    /// Objects that the text does not name are removed; sets of properties are merged.
     Push,
-    /// They are removed, and the others are replaced: `edit` and `filter`.
+    /// Objects that the text does not name are removed, and the others are replaced: `edit` and `filter`.
     Edit,
 }
 
@@ -164,7 +164,7 @@ impl Configuration<'_> {
         let lost = update.iter().filter(|(_, object)| !self.doc.is_alive(object.node));
         let lost: Vec<String> = lost.map(|(statement, _)| statement.id().to_owned()).collect();
         for id in &lost {
-            self.error(format!("{id} needs a resource that the text leaves out"));
+            self.error(format!("{id} needs a resource that is not in the input"));
         }
         if !lost.is_empty() {
             return Err(Failed);
@@ -187,7 +187,7 @@ impl Configuration<'_> {
             if self.doc.is_alive(object.node) {
                 fine &= self.check_structure(object);
             } else {
-                self.error(format!("{label} needs a resource that the text leaves out"));
+                self.error(format!("{label} needs a resource that is not in the input"));
                 fine = false;
             }
         }

@@ -35,9 +35,9 @@ use crate::xml::{Document, XmlNode};
 /// One object of the working copy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Object {
-    /// Its kind.
+    /// The object's kind.
     pub keyword: Keyword,
-    /// Its element.
+    /// The object's element.
     pub node: XmlNode,
 }
 

@@ -44,15 +44,15 @@ impl Configuration<'_> {
             Migration::Keep => return false,
             Migration::Drop => {
                 let why = match name.as_str() {
-                    "cluster-infrastructure" | "expected-quorum-votes" => "the cluster keeps it itself",
-                    _ => "there is no such option any more",
+                    "cluster-infrastructure" | "expected-quorum-votes" => "the cluster maintains it",
+                    _ => "the option no longer exists",
                 };
                 self.inform(format!("{name}={value} is left out: {why}"));
                 self.doc.remove(pair);
             }
             Migration::Rename(new) => {
                 let known = has(&new);
-                self.inform(format!("{name} is called {new} today"));
+                self.inform(format!("{name} was renamed to {new}"));
                 if known { self.doc.remove(pair) } else { self.doc.set_attr(pair, "name", &new) }
             }
             Migration::Move(section, new, other) => {
@@ -66,9 +66,9 @@ impl Configuration<'_> {
                 let ruled = self.doc.child(set, "rule").is_some();
                 self.doc.remove(pair);
                 if given || ruled {
-                    self.warn(format!("{name}={value} is left out: {section} {new} is its place today"));
+                    self.warn(format!("{name}={value} is left out: {section} {new} has replaced it"));
                 } else {
-                    self.inform(format!("{name} is a default today: {section} {new}={value}"));
+                    self.inform(format!("{name} is now a default: {section} {new}={value}"));
                     self.execute_words(&[section.to_owned(), format!("{new}={value}")]);
                 }
             }

@@ -127,7 +127,7 @@ impl Lexer<'_> {
 
     fn literal(&self, quote: char) -> Result<(Token, usize), XPathError> {
         let rest = &self.chars[self.at + 1..];
-        let end = rest.iter().position(|&c| c == quote).ok_or_else(|| self.error("string without end"))?;
+        let end = rest.iter().position(|&c| c == quote).ok_or_else(|| self.error("unterminated string"))?;
         Ok((Token::Literal(rest[..end].iter().collect()), end + 2))
     }
 

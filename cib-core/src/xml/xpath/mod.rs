@@ -38,11 +38,11 @@ pub enum Found<'a> {
     Node(XmlNode),
     /// An attribute.
     Attribute {
-        /// Its element.
+        /// The attribute's element.
         element: XmlNode,
-        /// Its name.
+        /// The attribute's name.
         name: &'a str,
-        /// Its value.
+        /// The attribute's value.
         value: &'a str,
     },
 }
@@ -74,7 +74,7 @@ pub enum XPathError {
     Unsupported {
         /// Column in characters, from 1.
         column: usize,
-        /// What it is.
+        /// The unsupported feature.
         what: String,
     },
     /// The expression is nested too deeply or too long.

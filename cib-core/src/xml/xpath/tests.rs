@@ -79,7 +79,7 @@ fn errors_have_a_position() {
     assert_eq!(found("//a["), syntax(5, "an expression expected"));
     assert_eq!(found("//a[1"), syntax(6, "']' expected"));
     assert_eq!(found("a b"), syntax(3, "an operator or the end expected"));
-    assert_eq!(found("'a"), syntax(1, "string without end"));
+    assert_eq!(found("'a"), syntax(1, "unterminated string"));
     assert_eq!(found("//x[$v]"), Err(XPathError::Unsupported { column: 5, what: "a variable".into() }));
     assert_eq!(found("//x:y"), Err(XPathError::Unsupported { column: 3, what: "namespace prefix 'x'".into() }));
     assert_eq!(found("f(1)"), Err(XPathError::Unsupported { column: 1, what: "function 'f'".into() }));

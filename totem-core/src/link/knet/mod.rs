@@ -177,7 +177,7 @@ impl Host {
 pub struct Refusals {
     /// Altered, cut off, or encrypted with another key.
     pub unauthenticated: u64,
-    /// They name another key or kind of encryption. Only counted with native encryption.
+    /// Packets that name another key or kind of encryption. Only counted with native encryption.
     pub other_key: u64,
     /// Received before, or from an earlier boot of the sender. Only counted with native encryption.
     pub replayed: u64,
@@ -205,7 +205,7 @@ pub struct LinkStatus {
     pub host: NodeId,
     /// The link.
     pub link: u8,
-    /// Its remote address.
+    /// The link's remote address.
     pub remote: SocketAddr,
     /// Whether the other end answers in time.
     pub connected: bool,
@@ -213,9 +213,9 @@ pub struct LinkStatus {
     pub in_use: bool,
     /// The largest payload that is known to arrive.
     pub mtu: u32,
-    /// How often it came up.
+    /// How often the link came up.
     pub ups: u32,
-    /// How often it went down.
+    /// How often the link went down.
     pub downs: u32,
 }
 
@@ -292,7 +292,7 @@ impl Knet {
         Self::with_ports(settings, BTreeMap::new(), now)
     }
 
-    /// The same with other ports for some hosts, by host and link. Several members on one machine need that.
+    /// A link layer with custom ports, by host and link. Several members on one machine need that.
     pub fn with_ports(settings: Settings, ports: BTreeMap<(NodeId, u8), u16>, now: Duration) -> Self {
         let Settings { config, protection, interface_mtu, seed } = settings;
         let slots = Slots::new(protection);

@@ -21,7 +21,7 @@ impl Knet {
         self.receive(now, None, from, datagram);
     }
 
-    /// The same with the number of the [socket](Self::sockets), which tells old paths from new ones while links
+    /// Takes a datagram with the number of its [socket](Self::sockets), which tells old paths from new ones while links
     /// [change](Self::hand_over).
     pub fn handle_datagram_at(&mut self, now: Duration, socket: u8, from: SocketAddr, datagram: &Bytes) {
         self.receive(now, Some(socket), from, datagram);
@@ -39,7 +39,7 @@ impl Knet {
                 return self.warn_unreadable(
                     now,
                     from,
-                    "cannot be decrypted: its key, crypto_cipher or crypto_hash is another one",
+                    "cannot be decrypted: its key, crypto_cipher or crypto_hash is different",
                 );
             }
         };
@@ -53,7 +53,7 @@ impl Knet {
             _ => {
                 self.refusals.malformed += 1;
                 if self.slots.sending().is_none() {
-                    self.warn_unreadable(now, from, "cannot be read: it may encrypt them, and crypto is off here");
+                    self.warn_unreadable(now, from, "cannot be read: it may be encrypted, and crypto is off here");
                 }
                 return;
             }
@@ -109,7 +109,7 @@ impl Knet {
         if host.next_warning <= now && !self.follows {
             host.next_warning = now + WARNING_INTERVAL * (1 << host.warnings.saturating_sub(1).min(10));
             host.warnings += 1;
-            let text = format!("host: {id}: what comes from {from} {what}");
+            let text = format!("host: {id}: traffic from {from} {what}");
             self.log(Level::Error, text);
         }
     }
@@ -175,7 +175,7 @@ impl Knet {
                     if let Some(host) = self.hosts.get_mut(&id) {
                         host.window.reset(0);
                     }
-                    self.log(Level::Info, format!("host: {id} has proven its start {:016x}", envelope.boot));
+                    self.log(Level::Info, format!("host: {id} has verified boot id {:016x}", envelope.boot));
                 }
                 Some(false) => {}
                 // It comes too late.

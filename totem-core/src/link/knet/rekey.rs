@@ -206,7 +206,7 @@ impl Knet {
             let silent = |(id, _): &(&NodeId, _)| !rekeying.announced.contains(id);
             let reachable = self.hosts.iter().filter(|(_, h)| h.reachable);
             let names: Vec<String> = reachable.filter(silent).map(|(id, _)| id.to_string()).collect();
-            self.give_up(&format!("nothing was announced by nodes [{}]", names.join(" ")));
+            self.give_up(&format!("no key was announced by nodes [{}]", names.join(" ")));
         }
     }
 }

@@ -60,8 +60,8 @@ impl Knet {
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.copied <= now) else { return };
         host.copied = now + WARNING_INTERVAL;
         let text = format!(
-            "host: {id} runs twice: what comes from {source} has its identity, too, and is not listened to. If a copy \
-             of its machine runs there, stop it; otherwise somebody repeats recorded packets"
+            "host: {id} runs twice: traffic from {source} has its identity, too, and is ignored. If a copy \
+             of its machine runs there, stop it; otherwise somebody is replaying packets"
         );
         self.log(Level::Error, text);
     }

@@ -17,7 +17,7 @@ pub enum PathFault {
     Broken,
     /// Packets are lost or late much more often than on other paths.
     Lossy,
-    /// It has failed repeatedly, and has to work for a while before it is used again.
+    /// The path has failed repeatedly, and has to work for a while before it is used again.
     Flapping,
 }
 
@@ -29,7 +29,7 @@ pub struct Exclusion {
     pub node: String,
     /// The members at the other ends of its bad paths.
     pub others: Vec<String>,
-    /// What is wrong with those paths.
+    /// What is wrong with the bad paths.
     pub fault: PathFault,
 }
 

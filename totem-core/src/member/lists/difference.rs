@@ -27,18 +27,18 @@ pub enum Difference {
         listed: SocketAddr,
         /// Who says something else: the node itself, if it was heard.
         other: String,
-        /// What it says.
+        /// The address according to `other`.
         at: SocketAddr,
     },
     /// A member has a different token timeout.
     Token {
         /// The member.
         by: String,
-        /// Its token timeout.
+        /// The member's token timeout.
         token: Duration,
-        /// Another one.
+        /// A member that it differs from.
         other: String,
-        /// That one's token timeout.
+        /// The token timeout of `other`.
         at: Duration,
     },
     /// What comes from a node's address cannot be decrypted.
@@ -86,15 +86,15 @@ impl fmt::Display for Difference {
                 write!(f, "{by} lists {node} at {listed}, and {other} at {at}")
             }
             Self::Token { by, token, other, at } => {
-                write!(f, "{by} waits {token:?} for a silent member, and {other} {at:?}")
+                write!(f, "{by} has a token timeout of {token:?}, and {other} {at:?}")
             }
             Self::Key { node, from } => {
-                write!(f, "{node} has another key or secret: what comes from {from} cannot be read")
+                write!(f, "{node} has another key or secret: traffic from {from} cannot be read")
             }
             Self::Stranger { from, listed: Some(node) } => {
-                write!(f, "whoever sends from {from} is not called {node}, as that address is listed here")
+                write!(f, "the sender at {from} is not called {node}, as that address is listed here")
             }
-            Self::Stranger { from, listed: None } => write!(f, "whoever sends from {from} is not listed here"),
+            Self::Stranger { from, listed: None } => write!(f, "the sender at {from} is not listed here"),
             Self::Unanswered { node } => {
                 write!(
                     f,
@@ -105,7 +105,7 @@ impl fmt::Display for Difference {
             Self::Blocked(unreachable) => unreachable.fmt(f),
             Self::Excluded(exclusion) => exclusion.fmt(f),
             Self::Apart { node, other } => {
-                write!(f, "{node} and {other} cannot be in one ring until that is mended")
+                write!(f, "{node} and {other} cannot be in one ring until that is fixed")
             }
         }
     }

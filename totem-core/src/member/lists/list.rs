@@ -35,9 +35,9 @@ const LONGEST: usize = 64;
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 #[non_exhaustive]
 pub struct Listed {
-    /// Its name.
+    /// The node's name.
     pub name: String,
-    /// Where it receives, by link.
+    /// The node's addresses, by link.
     pub addresses: BTreeMap<u8, SocketAddr>,
 }
 

@@ -18,7 +18,7 @@ pub enum Symptom {
     Silent,
     /// The node's process accepts TCP connections, but no datagram comes from it.
     OnlyTcp,
-    /// Its datagrams arrive, but it answers none.
+    /// The member's datagrams arrive, but it answers none.
     OneWay,
     /// The network reports that datagrams to it are administratively prohibited.
     Rejected,
@@ -34,7 +34,7 @@ pub enum Symptom {
 pub struct Unreachable {
     /// The node.
     pub node: String,
-    /// Its address and UDP port.
+    /// The node's address and UDP port.
     pub at: SocketAddr,
     /// What is known.
     pub symptom: Symptom,

@@ -19,7 +19,7 @@ pub struct ClientOptions {
     pub nodes: Vec<NodeId>,
     /// How the arbiter decides.
     pub algorithm: Algorithm,
-    /// Which partition it prefers.
+    /// The partition that the client prefers in a tie.
     pub preference: Preference,
     /// `device.timeout`.
     pub timeout: Duration,

@@ -11,7 +11,7 @@ pub struct Report {
     pub node: NodeId,
     /// The node list of its configuration; absent until it was sent.
     pub configured: Option<Vec<NodeId>>,
-    /// Its ring and the ring's members; absent until they were sent.
+    /// The client's ring and the ring's members; absent until they were sent.
     pub membership: Option<(RingId, Vec<NodeId>)>,
     /// The result of its heuristics.
     pub heuristics: Heuristics,

@@ -14,17 +14,17 @@ pub enum Kind {
     StartTls = 2,
     /// The client sends its node id and options.
     Init = 3,
-    /// Whether the server accepts that.
+    /// The server accepts or refuses `Init`.
     InitReply = 4,
     /// The server refuses a message.
     ServerError = 5,
     /// The client changes an option.
     SetOption = 6,
-    /// Confirms it.
+    /// The server confirms `SetOption`.
     SetOptionReply = 7,
     /// Is the server there?
     EchoRequest = 8,
-    /// It is.
+    /// The server answers `EchoRequest`.
     EchoReply = 9,
     /// A list of nodes from the client.
     NodeList = 10,
@@ -36,7 +36,7 @@ pub enum Kind {
     AskForVoteReply = 13,
     /// The server has made a decision.
     VoteInfo = 14,
-    /// Confirms it.
+    /// The client confirms `VoteInfo`.
     VoteInfoReply = 15,
     /// The result of the client's heuristics has changed.
     HeuristicsChange = 16,
@@ -77,7 +77,7 @@ impl Kind {
 pub enum Vote {
     /// The partition gets the votes.
     Ack = 1,
-    /// It does not.
+    /// The partition does not get the votes.
     Nack = 2,
     /// The server needs further messages of the client.
     AskLater = 3,
@@ -110,7 +110,7 @@ pub enum Preference {
     Lowest,
     /// The one with the highest node id.
     Highest,
-    /// The one with this node.
+    /// The partition with this node.
     Node(NodeId),
 }
 

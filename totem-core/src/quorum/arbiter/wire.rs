@@ -79,7 +79,7 @@ impl Message {
         }
     }
 
-    /// The same with a sequence number.
+    /// A message with only a sequence number.
     pub fn numbered(kind: Kind, sequence: u32) -> Message {
         Message { sequence: Some(sequence), ..Message::new(kind) }
     }

@@ -61,8 +61,8 @@ impl Services {
         }
     }
 
-    /// Gives up a claim. `end` is `None` if this member certainly does not have the job. Otherwise it is sent when the
-    /// others can be reached, however long that takes.
+    /// Gives up a claim. `end` is `None` if this member certainly does not have the job. A given `end` is kept
+    /// until the other members are reachable, and then sent; there is no timeout.
     pub fn release_job(&mut self, claim: &JobClaim, end: Option<&AttemptEnd>) {
         if let Some(end) = end {
             self.request_quietly(claim.end(end));

@@ -96,9 +96,9 @@ pub struct JobClaim {
 pub enum AttemptEnd {
     /// The job is deleted.
     Done,
-    /// It is delayed, or becomes a dead letter with this reason.
+    /// The job is delayed, or becomes a dead letter with this reason.
     Failed(String),
-    /// The same, without a result from the worker.
+    /// The attempt has failed without a result from the worker.
     Abandoned,
     /// No worker has seen it, so the attempt does not count.
     Unseen,

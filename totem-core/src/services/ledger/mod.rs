@@ -386,7 +386,7 @@ impl Ledger {
             voters.remove(&node);
         }
         if node.0 == 0 || voters.is_empty() {
-            return refuse("nobody would be left to vote");
+            return refuse("no voters would remain");
         }
         if !majority(&voters, &self.ready) {
             return refuse("too few of the new voters are here and have the state");

@@ -200,7 +200,7 @@ fn a_copy_beside_the_first_machine_is_reported() {
         let copy = world.machines[&2].snapshot(2, world.key, inputs, world.now);
         world.machines.insert(12, copy);
         world.run(6 * SECOND, "after");
-        let told = format!("1: host: 2 runs twice: what comes from {address} has");
+        let told = format!("1: host: 2 runs twice: traffic from {address} has");
         assert!(world.log.iter().any(|line| line.starts_with(&told)), "{:#?}", world.log);
         let less = world.heard(1, "after", 2).min(world.heard(1, "after", 12));
         assert!(less < 40, "{less}");
