@@ -142,7 +142,10 @@ fn requoted(word: &str) -> String {
 fn batch_from_stdin(session: &mut Session) {
     match reading::text("-") {
         Ok(text) => session.run_batch(&text),
-        Err(error) => session.print_error(Error::Command(format!("standard input: {error}"))),
+        Err(error) => {
+            session.print_error(Error::Command(format!("standard input: {error}")));
+            session.failed = true;
+        }
     }
 }
 

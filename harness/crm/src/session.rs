@@ -40,7 +40,7 @@ pub(super) struct Session {
     current: String,
     /// The name of the running command.
     pub(super) command: &'static str,
-    failed: bool,
+    pub(super) failed: bool,
     over: bool,
     /// Whether the line was written as a line, and not made of the words of a command line.
     written: bool,

@@ -35,11 +35,16 @@ impl Shell {
         self.0.path()
     }
 
-    fn metronome(&self, words: &[&str]) -> Output {
+    fn command(&self, words: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_metronome"));
         command.args(words).env("CIB_file", self.folder().join("cib.xml")).env("CIB_shadow_dir", self.folder());
         command.env("CRM_CONFIG_FILE", self.folder().join("crm.conf"));
-        command.env_remove("CIB_shadow").env("TZ", "UTC").env("LC_ALL", "C").output().expect("the program runs")
+        command.env_remove("CIB_shadow").env("TZ", "UTC").env("LC_ALL", "C");
+        command
+    }
+
+    fn metronome(&self, words: &[&str]) -> Output {
+        self.command(words).output().expect("the program runs")
     }
 
     /// The output of these lines, and whether all of them succeeded.
@@ -71,6 +76,15 @@ fn status_is_that_of_the_monitor() {
         Full List of Resources:\n  * A\t(ocf:pacemaker:Dummy):\t Started n1\n";
     assert_eq!(text, expected);
     assert_eq!(shell.metronome(&["crm_mon", "--include=nonsense"]).status.code(), Some(64));
+}
+
+#[test]
+fn unreadable_standard_input_is_a_failure() {
+    let shell = Shell::new();
+    let directory = std::fs::File::open(shell.folder()).expect("a directory");
+    let output = shell.command(&["crm"]).stdin(directory).output().expect("the program runs");
+    assert_eq!(output.status.code(), Some(1), "{output:?}");
+    assert!(String::from_utf8_lossy(&output.stderr).contains("standard input: "), "{output:?}");
 }
 
 #[test]
