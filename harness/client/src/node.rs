@@ -4,7 +4,7 @@ use crate::clock::{self, Timer};
 use cib_core::cib::{Code, Operation, Request as CibRequest, settings};
 use cib_core::patch::{Ordered, diff_without_version};
 use cib_core::xml::{Document, Limits};
-use harness_drive::cluster::{Answer, NodeReport, Request};
+use harness_drive::cluster::{Answer, AttributeRow, NodeReport, Request};
 use harness_drive::control::{self, About, Client, Question, Reply, Unanswered, socket_path};
 use harness_drive::users::groups_of;
 use policy_core::coordinator::attributes::{Request as Change, SyncPoint, Update};
@@ -244,21 +244,24 @@ impl NodeClient {
         !failing.is_empty() && self.status().is_ok_and(|report| report.online.iter().all(fails))
     }
 
+    /// The transient attributes of all nodes, or only those with this name.
+    #[doc(hidden)]
+    pub fn attributes(&self, name: Option<&str>) -> Result<Vec<AttributeRow>, ClientError> {
+        match self.ask(Request::Attributes { name: name.map(str::to_owned), node: None })? {
+            Answer::Attributes(rows) => Ok(rows),
+            _ => Err(ClientError::unexpected_reply()),
+        }
+    }
+
     /// The nodes that say that they cannot store changes.
     pub fn failing_disks(&self) -> Vec<String> {
-        match self.ask(Request::Attributes { name: Some(DISK_FAILURE.to_owned()), node: None }) {
-            Ok(Answer::Attributes(rows)) => {
-                rows.into_iter().filter(|row| row.value.is_some()).map(|row| row.node).collect()
-            }
-            _ => Vec::new(),
-        }
+        let rows = self.attributes(Some(DISK_FAILURE)).unwrap_or_default();
+        rows.into_iter().filter(|row| row.value.is_some()).map(|row| row.node).collect()
     }
 
     /// The nodes that others have excluded because of network faults.
     pub fn excluded_nodes(&self) -> Vec<String> {
-        let Ok(Answer::Attributes(rows)) = self.ask(Request::Attributes { name: None, node: None }) else {
-            return Vec::new();
-        };
+        let rows = self.attributes(None).unwrap_or_default();
         let set = rows.iter().filter(|row| row.value.is_some());
         set.filter_map(|row| row.name.strip_prefix(policy_core::display::report::EXCLUDED)).map(str::to_owned).collect()
     }

@@ -145,7 +145,7 @@ impl Refusal {
 pub(super) fn random() -> io::Result<String> {
     let mut bytes = [0; 16];
     std::fs::File::open("/dev/urandom")?.read_exact(&mut bytes)?;
-    Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
+    Ok(harness_drive::control::to_hex(&bytes))
 }
 
 /// Compares two secrets in a time that does not depend on where they differ.

@@ -53,7 +53,7 @@ use error::Error;
 pub use help::TEXTS;
 use invocation::Invocation;
 pub use invocation::described;
-pub use monitor::TOOL as CRM_MON;
+pub use monitor::{TOOL as CRM_MON, crm_mon};
 use session::Session;
 use store::Store;
 
@@ -183,11 +183,6 @@ fn interactive(mut session: Session) -> ExitCode {
     session.leave_all();
     println!("bye");
     ExitCode::SUCCESS
-}
-
-/// `crm_mon`: show the status of a cluster.
-pub fn crm_mon(args: &[String]) -> ExitCode {
-    monitor::crm_mon(args)
 }
 
 /// Reads an answer to a question from the terminal.

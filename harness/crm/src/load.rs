@@ -10,6 +10,7 @@ use super::commit::property;
 use super::configure::words;
 use super::error::{Error, Result, fail, ok_if};
 use super::session::Session;
+use harness_shell::internal::texts::error_text;
 use harness_tool::file::write_configuration;
 use harness_tool::reading;
 
@@ -19,7 +20,7 @@ fn read_text(path: &str, xml: bool) -> Result<String> {
     text.map_err(|error| {
         let mut reason = error.to_string();
         if let Some(code) = error.raw_os_error() {
-            reason = format!("[Errno {code}] {}: '{path}'", reason.split(" (os error").next().unwrap_or_default());
+            reason = format!("[Errno {code}] {}: '{path}'", error_text(&error));
         }
         Error::General(format!("could not open {path}: {reason}"))
     })

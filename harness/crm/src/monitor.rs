@@ -251,8 +251,8 @@ fn modern(words: &[String]) -> Vec<String> {
     modern
 }
 
-/// `crm_mon`.
-pub(super) fn crm_mon(words: &[String]) -> ExitCode {
+/// `crm_mon`: show the status of a cluster.
+pub fn crm_mon(words: &[String]) -> ExitCode {
     let (words, around) = (&modern(words)[..], Surroundings::of_process());
     let args = match TOOL.begin(words) {
         Ok((args, _)) => args,
@@ -392,10 +392,9 @@ fn look(args: &Arguments, around: &Surroundings, output: &mut Output) -> Result<
     wanted(args, output.form())?;
     let source = source(args, around);
     let cib = source.read_state().map_err(|error| {
-        let detail = error.detail().map(|detail| format!(" ({detail})")).unwrap_or_default();
         let text = match source.node() {
             Some(_) => format!("Connection to cluster failed: {error}"),
-            None => format!("Could not connect to the CIB: {}{detail}", error.code().text()),
+            None => format!("Could not connect to the CIB: {}", error.reason()),
         };
         (error.code().exit(), text)
     })?;

@@ -4,7 +4,7 @@ use cib_core::xml::{Document, Limits};
 
 use super::error::{Error, Result, ok_if};
 use super::session::Session;
-use harness_shell::internal::texts::{simulate, simulated, status_text};
+use harness_shell::internal::texts::{actions, simulate, simulated, status_text};
 
 /// The output of `crm_simulate` for a transition.
 fn transition(cib: &Document, scores: bool, utilization: bool) -> Result<String> {
@@ -12,11 +12,6 @@ fn transition(cib: &Document, scores: bool, utilization: bool) -> Result<String>
     words.extend(scores.then_some("-s"));
     words.extend(utilization.then_some("-U"));
     Ok(simulated(cib, &words)?.0)
-}
-
-/// The lines of the transition summary in the output of `crm_simulate`.
-fn actions(text: &str) -> impl Iterator<Item = &str> {
-    text.lines().skip_while(|line| *line != "Transition Summary:").skip(1).take_while(|line| line.starts_with("  * "))
 }
 
 /// The output of `crm_simulate` for a saved input, or only the actions in it.

@@ -16,6 +16,7 @@ mod compat;
 pub mod conformance;
 mod daemons;
 mod difference;
+mod failure;
 mod fence_agents;
 pub mod history;
 #[doc(hidden)]
@@ -37,3 +38,8 @@ mod startup;
 pub mod state;
 mod texts;
 pub mod travel;
+
+/// A tokio runtime on the calling thread.
+fn runtime() -> std::io::Result<tokio::runtime::Runtime> {
+    tokio::runtime::Builder::new_current_thread().enable_all().build()
+}

@@ -2,6 +2,7 @@
 
 use super::cib_tools::tool::{Arguments, Finished};
 use super::page::{Head, page};
+use crate::failure::Failure;
 use cib_core::cib::exit_text;
 use cib_core::xml::{Document, Kind, Style, XmlNode};
 use policy_core::display::report::{Chunk, Report, printable};
@@ -193,6 +194,15 @@ impl Output {
     pub fn refuse(mut self, text: &str, code: u8) -> Finished {
         self.complain(&format!("{}: {text}", self.tool));
         self.finish(code)
+    }
+
+    /// Ends with the result of a command.
+    pub(crate) fn end(self, result: Result<(), Failure>) -> Finished {
+        match result {
+            Ok(()) => self.finish(0),
+            Err(Failure { text, code, .. }) if text.is_empty() => self.finish(code),
+            Err(Failure { text, code, .. }) => self.refuse(&text, code),
+        }
     }
 
     /// Returns the output with this exit code.

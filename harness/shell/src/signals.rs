@@ -60,7 +60,7 @@ pub fn ends(count: usize) -> io::Result<Pin<Box<dyn Future<Output = ()> + Send>>
 
 /// Calls `act` for each request, in a thread of its own, until one is to end. For services without a tokio runtime.
 pub fn watch(mut act: impl FnMut(SignalRequest) + Send + 'static) -> io::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = crate::runtime()?;
     let (mut end, mut hangup) = {
         let _inside = runtime.enter();
         hold()?;

@@ -88,6 +88,12 @@ impl Unavailable {
         }
     }
 
+    /// The text of the code, followed by the details if there are any.
+    pub fn reason(&self) -> String {
+        let detail = self.detail().map(|detail| format!(" ({detail})")).unwrap_or_default();
+        format!("{}{detail}", self.code().text())
+    }
+
     /// Details that the text of the code does not have: which file is damaged, and where.
     pub fn detail(&self) -> Option<String> {
         match self {

@@ -1,11 +1,10 @@
-//! A CIB as text, as the cluster shell shows it.
+//! Texts that several commands show, such as a CIB in the language of the cluster shell.
 
 use crate::command_line::UsageError;
 use crate::scheduler::{arguments, run};
 use cib_core::crmsh::Configuration;
 use cib_core::xml::Document;
 use harness_client::clock::local_now;
-use policy_core::display::report::Chunk;
 
 /// The configuration in the language of the shell.
 pub fn configuration_text(cib: &Document) -> String {
@@ -41,9 +40,30 @@ pub fn simulate(cib: &str, words: &[&str]) -> Result<run::Outcome, UsageError> {
 /// The standard output and exit code of `crm_simulate` with these arguments for this CIB.
 pub fn simulated(cib: &Document, words: &[&str]) -> Result<(String, u8), UsageError> {
     let outcome = simulate(&cib.write(), words)?;
-    let out = outcome.report.chunks().iter().filter_map(|chunk| match chunk {
-        Chunk::Out(text) => Some(text.as_str()),
-        Chunk::Err(_) => None,
-    });
-    Ok((out.collect(), outcome.exit))
+    Ok((outcome.report.output(), outcome.exit))
+}
+
+/// The text of a system error without its number, as in the C library.
+pub fn error_text(error: &std::io::Error) -> String {
+    error.to_string().split(" (os error").next().unwrap_or_default().to_owned()
+}
+
+/// Quotes a path as one word of a shell.
+pub(crate) fn quoted(path: &std::path::Path) -> String {
+    format!("'{}'", path.display().to_string().replace('\'', r"'\''"))
+}
+
+/// The lines of the transition summary in the output of `crm_simulate`.
+pub fn actions(text: &str) -> impl Iterator<Item = &str> {
+    text.lines().skip_while(|line| *line != "Transition Summary:").skip(1).take_while(|line| line.starts_with("  * "))
+}
+
+/// The values of an option, as `--list-options` shows them.
+pub(crate) fn possible_values(kind: &str, choices: &[&str], default: Option<&str>) -> String {
+    if choices.is_empty() {
+        let default = default.map_or("no default".to_owned(), |default| format!("default: \"{default}\""));
+        return format!("{kind} ({default})");
+    }
+    let shown = |&value: &&str| format!("\"{value}\"{}", if default == Some(value) { " (default)" } else { "" });
+    choices.iter().map(shown).collect::<Vec<_>>().join(", ")
 }

@@ -3,7 +3,8 @@
 use crate::help::wrap;
 use clap::Parser;
 use clap::error::ErrorKind;
-use std::process::ExitCode;
+use std::fmt::Display;
+use std::process::{ExitCode, Termination};
 
 /// Reads the arguments of a subcommand. If it is not to run, this prints help or an error, and returns the exit status
 /// as error: 0 after `--help`, 2 for a wrong command line.
@@ -18,4 +19,21 @@ pub fn read<A: Parser>(args: &[String]) -> Result<A, ExitCode> {
         };
         ExitCode::from(if error.use_stderr() { 2 } else { 0 })
     })
+}
+
+/// Reads the arguments of a subcommand, and runs it. An error is printed after `name`, and gives the exit status 1.
+#[doc(hidden)]
+pub fn run<A: Parser, T: Termination, E: Display>(
+    name: &str,
+    args: &[String],
+    command: impl FnOnce(&A) -> Result<T, E>,
+) -> ExitCode {
+    match read(args).map(|arguments| command(&arguments)) {
+        Ok(Ok(done)) => done.report(),
+        Ok(Err(error)) => {
+            eprintln!("{name}: {error}");
+            ExitCode::FAILURE
+        }
+        Err(code) => code,
+    }
 }

@@ -9,6 +9,7 @@ use crate::snapshot::{Form, Resource, Snapshot, State};
 use crate::texts::t;
 use crate::timeline::{self, Bar, Lane, Now, Sign};
 use cib_core::xml::Document;
+use harness_client::history::time_of_day;
 use harness_node::journal::Entry;
 use jiff::Timestamp;
 use maud::{Markup, html};
@@ -104,7 +105,7 @@ fn ticks(selection: &Selection) -> Markup {
                 @for at in moments.filter(|at| (6.0..94.0).contains(&place(selection, *at))) {
                     @let moment = Timestamp::from_millisecond(at).unwrap_or_default();
                     text x={ (place(selection, at)) "%" } y="12" data-time=(moment) data-days[width > DAY] {
-                        @if width > DAY { (moment.strftime("%m-%d").to_string()) } @else { (parts::clock(at)) }
+                        @if width > DAY { (moment.strftime("%m-%d").to_string()) } @else { (time_of_day(at)) }
                     }
                 }
             }
@@ -144,7 +145,7 @@ fn node(selection: &Selection, lane: &Lane<'_>) -> Markup {
                         ) + 2.0, place(selection, begin) + 7.0);
                     a href=(selection.at(begin, begin + length)) {
                         title {
-                            (parts::clock(worst.entry.time))
+                            (time_of_day(worst.entry.time))
                             " " (t!(key)) @if heap.len() > 1 { ". " (t!("and-more", count = heap.len() - 1)) }
                         }
                         rect.slot x={ (place(selection, begin)) "%" } width={ (100 / SLOTS) "%" } height="26" {}
@@ -189,7 +190,7 @@ fn resources(selection: &Selection, lane: &Lane<'_>, ids: &[&str], most: usize) 
             div.lane {
                 span { (parts::resource(resource)) }
                 @let interval = |bar: &Bar| html! {
-                    (parts::clock(bar.from.max(selection.from))) " – " (parts::clock(bar.to.min(selection.to)))
+                    (time_of_day(bar.from.max(selection.from))) " – " (time_of_day(bar.to.min(selection.to)))
                 };
                 @let bars = joined(selection, bars);
                 svg width="100%" height="16" role="img"

@@ -6,6 +6,7 @@ use super::{Context, Page, lanes};
 use crate::snapshot::Snapshot;
 use crate::texts::t;
 use crate::timeline::Bar;
+use harness_client::history::time_of_day;
 use maud::html;
 
 /// The maximum numbers of resources for each node, and of events on each side of the moment.
@@ -54,10 +55,5 @@ pub(super) fn page(visit: &Context<'_>, snapshot: &Snapshot) -> Option<Page> {
         }
         @if !after.is_empty() { (section("afterwards", parts::incident_list(after.iter().take(EVENTS)))) }
     };
-    Some(Page {
-        title: t!("moment-title", time = parts::clock(at)),
-        menu: "/history",
-        live: journal.is_coming,
-        content,
-    })
+    Some(Page { title: t!("moment-title", time = time_of_day(at)), menu: "/history", live: journal.is_coming, content })
 }

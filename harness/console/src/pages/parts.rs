@@ -8,7 +8,7 @@ use crate::texts::{self, t};
 use crate::watch::View;
 use agents::transcript::Transcript;
 use cib_core::crmsh::Configuration;
-use harness_client::history::without_secrets;
+use harness_client::history::{day_and_time, time_of_day, without_secrets};
 use harness_node::journal::incident::{Incident, find_incidents};
 use harness_node::journal::{Entry, Kind, Severity};
 use jiff::tz::TimeZone;
@@ -69,21 +69,12 @@ pub(crate) fn milliseconds(time: SystemTime) -> i64 {
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
-fn local(time: i64) -> Zoned {
-    Timestamp::from_millisecond(time).unwrap_or_default().to_zoned(TimeZone::system())
-}
-
 /// A moment. The script turns it into the viewer's time; without one it is that of this machine.
 pub(crate) fn time(at: i64) -> Markup {
-    let local = local(at);
-    let same_day = local.date() == Zoned::now().date();
-    let shown = local.strftime(if same_day { "%H:%M:%S" } else { "%Y-%m-%d %H:%M:%S" });
-    html! { time datetime=(Timestamp::from_millisecond(at).unwrap_or_default()) { (shown) } }
-}
-
-/// A moment as a text, in the time of this machine.
-pub(crate) fn clock(at: i64) -> String {
-    local(at).strftime("%H:%M:%S").to_string()
+    let moment = Timestamp::from_millisecond(at).unwrap_or_default();
+    let same_day = moment.to_zoned(TimeZone::system()).date() == Zoned::now().date();
+    let shown = if same_day { time_of_day(at) } else { day_and_time(at) };
+    html! { time datetime=(moment) { (shown) } }
 }
 
 /// The zone of this machine.

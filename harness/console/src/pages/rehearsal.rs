@@ -5,6 +5,7 @@ use super::{Context, Page};
 use crate::exchange::Reply;
 use crate::locked;
 use crate::texts::t;
+use harness_client::history::time_of_day;
 use harness_sim::rehearsal::{Problem, Rehearsal, RehearsalError, Report};
 use maud::{Markup, html};
 use std::sync::Arc;
@@ -98,7 +99,7 @@ fn mark(problem: Option<Problem>) -> Mark {
 fn findings(report: &Report, time: i64) -> Markup {
     let failure = |&at: &usize| link(&report.runs[at].failure, &report.runs[at].failure);
     html! {
-        p { strong lang="en" { (report.summary()) ". " } (t!("rehearsal-time", time = parts::clock(time))) }
+        p { strong lang="en" { (report.summary()) ". " } (t!("rehearsal-time", time = time_of_day(time))) }
         ul.options {
             @for finding in &report.findings {
                 li {

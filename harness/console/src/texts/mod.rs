@@ -7,6 +7,7 @@ mod reasons;
 pub(super) use reasons::{details, outcome, reason};
 
 use crate::pages::parts;
+use harness_client::history::time_of_day;
 use harness_node::journal::sentence::{self, Sentence, Word};
 use harness_node::journal::texts::{Piece, Texts, pieces};
 use maud::{Markup, html};
@@ -86,7 +87,7 @@ fn written(sentence: &Sentence, links: bool) -> Markup {
         Word::Resource(id) if links => parts::resource(id.split(':').next().unwrap_or(id)),
         Word::Node(name) if links => parts::node(name),
         Word::Time(time) if links => parts::time(*time),
-        Word::Time(time) => html! { (parts::clock(*time)) },
+        Word::Time(time) => html! { (time_of_day(*time)) },
         Word::Resource(text) | Word::Node(text) | Word::Text(text) => html! { (text) },
         Word::Span(milliseconds) => span(*milliseconds),
         Word::Part(part) => written(part, links),

@@ -100,8 +100,8 @@ fn keeps(doc: &mut Document, configuration: XmlNode, name: &str, value: &str, no
     false
 }
 
-/// The first set of a section; makes one if there is none.
-fn set(doc: &mut Document, section: XmlNode, tag: &str, id: &str) -> XmlNode {
+/// The first set of a section or resource; makes one if there is none.
+pub(super) fn set(doc: &mut Document, section: XmlNode, tag: &str, id: &str) -> XmlNode {
     doc.child(section, tag).unwrap_or_else(|| {
         let set = doc.append(section, tag);
         doc.set_attr(set, "id", id);

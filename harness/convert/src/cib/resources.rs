@@ -83,12 +83,8 @@ pub(super) fn convert(doc: &mut Document, configuration: XmlNode, notes: &mut No
 
 /// The set of this kind; makes one if there is none.
 fn set(doc: &mut Document, resource: XmlNode, tag: &str) -> XmlNode {
-    doc.child(resource, tag).unwrap_or_else(|| {
-        let id = format!("{}-{tag}", doc.id(resource).unwrap_or_default());
-        let set = doc.append(resource, tag);
-        doc.set_attr(set, "id", &id);
-        set
-    })
+    let id = format!("{}-{tag}", doc.id(resource).unwrap_or_default());
+    super::options::set(doc, resource, tag, &id)
 }
 
 /// Collects meta attributes from all places where old documents have them.

@@ -29,7 +29,7 @@ pub(super) fn lines(text: &str) -> Vec<Line> {
 }
 
 /// Whether a text has a line with a host and resources, at least one of which is an address or has arguments.
-pub(super) fn is_one(text: &str) -> bool {
+pub(crate) fn is_haresources(text: &str) -> bool {
     let is_address = |word: &str| word.split('/').next().is_some_and(|ip| ip.parse::<std::net::IpAddr>().is_ok());
     let is_line = |line: &Line| {
         !line.node.contains("::")

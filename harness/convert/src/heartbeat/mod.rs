@@ -4,6 +4,8 @@ mod ha_cf;
 mod haresources;
 mod stonith;
 
+pub(super) use haresources::is_haresources;
+
 use super::model::{Cluster, Conversion, MOVE_BACK, Notes, Pairs, Primitive, REACH, Ring, STAY, pair};
 use super::write;
 use ha_cf::HaCf;
@@ -38,11 +40,6 @@ pub(super) fn convert(ha_cf: Option<&str>, haresources: Option<&str>, has_cib: b
     conversion.ring = Some(config.ring);
     conversion.notes = notes;
     conversion
-}
-
-/// Whether a text is a `haresources`.
-pub(super) fn is_haresources(text: &str) -> bool {
-    haresources::is_one(text)
 }
 
 /// The resource for a word of `haresources`, if a single agent can run it.

@@ -12,16 +12,12 @@ use super::option_list;
 use super::places::{LookupError, Node, Pair, Place, node};
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
 use crate::command_line::{Group, Opt, Takes, Tool, USAGE};
+use crate::failure::{BAD_DATA, Failure, MULTIPLE, NO_SUCH};
 use crate::output::Output;
 use crate::source::Source;
 use harness_client::{ClientError, NodeClient};
 use harness_node::agent_writes;
 use policy_core::coordinator::attributes::{SyncPoint, Update};
-
-/// A name or value that the configuration cannot hold.
-const BAD_DATA: u8 = 65;
-const NO_SUCH: u8 = 105;
-const MULTIPLE: u8 = 109;
 
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
@@ -111,28 +107,15 @@ pub fn crm_attribute(args: &[String]) -> ExitCode {
     run(args, &Surroundings::of_process()).exit()
 }
 
-/// An error message, and the exit code.
-pub(super) struct Failure(String, u8);
-
 fn failure<T>(text: impl Into<String>, code: u8) -> Result<T, Failure> {
-    Err(Failure(text.into(), code))
-}
-
-impl From<Code> for Failure {
-    fn from(code: Code) -> Failure {
-        Failure(format!("Error performing operation: {}", code.text()), code.exit())
-    }
+    Err(Failure::new(text, code))
 }
 
 impl From<LookupError> for Failure {
     fn from(error: LookupError) -> Failure {
         match error {
             LookupError::Code(code) => code.into(),
-            LookupError::NoCib(error) => {
-                let detail = error.detail().map(|detail| format!(" ({detail})")).unwrap_or_default();
-                let code = error.code();
-                Failure(format!("Could not connect to the CIB: {}{detail}", code.text()), code.exit())
-            }
+            LookupError::NoCib(error) => Failure::unavailable("Could not connect to the CIB", &error),
         }
     }
 }
@@ -145,11 +128,8 @@ pub(super) fn run(words: &[String], around: &Surroundings) -> Finished {
         }
         let source = Source::of(around, args.value("socket"));
         let mut call = Call { args, around, source, output: &mut output };
-        match call.carry_out() {
-            Ok(()) => output.finish(0),
-            Err(Failure(text, code)) if text.is_empty() => output.finish(code),
-            Err(Failure(text, code)) => output.refuse(&text, code),
-        }
+        let result = call.carry_out();
+        output.end(result)
     })
 }
 
@@ -211,7 +191,7 @@ impl<'a> Call<'a> {
             (Some(_), Some(_)) => return failure("Error: --name and --pattern cannot be used at the same time", USAGE),
             (_, Some(pattern)) => {
                 let regex = RegexBuilder::new(pattern).unicode(false).size_limit(1 << 20).build();
-                let wrong = |error| Failure(format!("Error: '{pattern}' is not a valid pattern: {error}"), USAGE);
+                let wrong = |error| Failure::new(format!("Error: '{pattern}' is not a valid pattern: {error}"), USAGE);
                 Wanted::Matching(regex.map_err(wrong)?)
             }
             (name, None) => Wanted::Named { name, id: self.args.value("id").map(str::to_owned) },
@@ -237,7 +217,7 @@ impl<'a> Call<'a> {
                 let resource = given.or(self.around.variable("OCF_RESOURCE_INSTANCE")).ok_or_else(|| {
                     let text =
                         "-p/--promotion must be called from an OCF resource agent or with a resource ID specified";
-                    Failure(text.to_owned(), USAGE)
+                    Failure::usage(text)
                 })?;
                 let is_number = |number: &str| !number.is_empty() && number.bytes().all(|b| b.is_ascii_digit());
                 let resource = resource.rsplit_once(':').filter(|(_, n)| is_number(n)).map_or(resource, |(id, _)| id);
@@ -281,18 +261,15 @@ impl<'a> Call<'a> {
     /// The node that is meant: from the command line, else from the agent's environment, else the one that runs here.
     fn node(&self) -> Result<Node, Failure> {
         let given = self.args.value("node").filter(|name| !matches!(*name, "" | "auto" | "localhost"));
-        let meta = |name: &str| self.around.variable(&format!("OCF_RESKEY_CRM_meta_{name}"));
-        let host = meta("container_attribute_target").filter(|target| target.eq_ignore_ascii_case("host"));
-        let host = host.and_then(|_| meta("physical_host")).or_else(|| meta("on_node"));
-        let name = match (given.or(host), self.source.node()) {
+        let name = match (given.or(self.around.node_of_agent()), self.source.node()) {
             (Some(name), _) => name.to_owned(),
             (None, Some(live)) => {
-                let answer = live.status().map_err(|error| Failure(error.to_string(), error.code().exit()))?;
+                let answer = live.status().map_err(|error| Failure::new(error.to_string(), error.code().exit()))?;
                 answer.name
             }
             (None, None) => nix::unistd::gethostname().unwrap_or_default().to_string_lossy().into_owned(),
         };
-        node(&self.source, &name)?.ok_or_else(|| Failure(format!("Could not map name={name} to a UUID"), NO_SUCH))
+        node(&self.source, &name)?.ok_or_else(|| Failure::new(format!("Could not map name={name} to a UUID"), NO_SUCH))
     }
 
     /// The attributes that are meant, and whether there are any at all.
@@ -399,7 +376,10 @@ impl<'a> Call<'a> {
             Failure::from(code)
         })?;
         let said = self.source.enforce(TOOL.name, &pair.id, &pair.name).map_err(|error| {
-            Failure(format!("{} is set, but another value may overrule it: {error}", pair.name), error.code().exit())
+            Failure::new(
+                format!("{} is set, but another value may overrule it: {error}", pair.name),
+                error.code().exit(),
+            )
         })?;
         said.iter().for_each(|text| self.output.info(text));
         // Other attributes may have both lifetimes on purpose: the permanent value applies until an agent reports a
@@ -459,7 +439,8 @@ impl<'a> Call<'a> {
         pair: &Pair,
         value: Option<&str>,
     ) -> Result<(), Failure> {
-        let failed = |error: ClientError| Failure(format!("Error performing operation: {error}"), error.code().exit());
+        let failed =
+            |error: ClientError| Failure::new(format!("Error performing operation: {error}"), error.code().exit());
         let (set, wait) = (self.args.value("set-name").map(str::to_owned), self.args.value("wait"));
         let update = Update {
             set,

@@ -54,9 +54,9 @@ pub fn is_deprecation(message: &Message) -> bool {
     message.text.contains("deprecated and will be removed in a future release")
 }
 
-/// The message for the schema `none` [CB-5.7].
-const NO_SCHEMA: &str = "Schema validation of configuration is disabled (support for validate-with set to \"none\" is \
-                         deprecated and will be removed in a future release)";
+/// The message for the schema `none` [CB-5.7], [SM-2.5].
+pub(crate) const NO_SCHEMA: &str = "Schema validation of configuration is disabled (support for validate-with set to \
+    \"none\" is deprecated and will be removed in a future release)";
 
 /// Checks a document from `name`, which has a status section, for the time `now`.
 pub fn check(doc: &mut Document, name: &str, now: DateTime) -> Findings {

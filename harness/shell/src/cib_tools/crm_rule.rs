@@ -7,12 +7,10 @@ use cib_core::xml::{Document, Limits};
 
 use super::tool::{Arguments, Finished, Surroundings};
 use crate::command_line::{Group, Opt, Takes, Tool, USAGE};
+use crate::failure::BAD_DATA;
 use crate::output::Output;
 use crate::source::Source;
 use harness_client::clock::local_now;
-
-/// An argument is wrong.
-const BAD_DATA: u8 = 65;
 
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
@@ -64,10 +62,9 @@ fn read(args: &Arguments, around: &Surroundings) -> Result<Document, (String, u8
             let wrong = |_| (format!("Couldn't parse input string: {text}"), BAD_DATA);
             Document::parse_with(text, &Limits::file()).map_err(wrong)
         }
-        None => Source::of(around, args.value("socket")).read().map_err(|error| {
-            let detail = error.detail().map(|detail| format!(" ({detail})")).unwrap_or_default();
-            (format!("CIB query failed: {}{detail}", error.code().text()), error.code().exit())
-        }),
+        None => Source::of(around, args.value("socket"))
+            .read()
+            .map_err(|error| (format!("CIB query failed: {}", error.reason()), error.code().exit())),
     }
 }
 

@@ -5,6 +5,7 @@ use std::process::ExitCode;
 use super::checker::{self, Verdict};
 use super::tool::{Arguments, Finished, Surroundings, Unreadable};
 use crate::command_line::{Group, Opt, Takes, Tool};
+use crate::failure::BAD_DATA;
 use crate::output::Output;
 use crate::source::{Source, Unavailable};
 use cib_core::cib::Code;
@@ -45,7 +46,6 @@ pub const TOOL: Tool = Tool {
 };
 
 const INVALID: u8 = 78;
-const BAD_DATA: u8 = 65;
 
 /// An error message, and the exit code.
 type Failure = (String, u8);

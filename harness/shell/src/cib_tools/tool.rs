@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
 pub use crate::compat::{OptionSpec, Takes};
+use crate::failure::Failure;
 use crate::output::{Form, Output};
 use crate::page::is_page;
 use cib_core::cib::Code;
@@ -38,6 +39,13 @@ impl Surroundings {
     /// An environment variable that is not empty.
     pub fn variable(&self, name: &str) -> Option<&str> {
         self.environment.get(name).map(String::as_str).filter(|value| !value.is_empty())
+    }
+
+    /// The node whose attributes the calling agent uses.
+    pub(crate) fn node_of_agent(&self) -> Option<&str> {
+        let meta = |name: &str| self.variable(&format!("OCF_RESKEY_CRM_meta_{name}"));
+        let host = meta("container_attribute_target").filter(|target| target.eq_ignore_ascii_case("host"));
+        host.and_then(|_| meta("physical_host")).or_else(|| meta("on_node"))
     }
 
     /// A file name, relative to the directory.
@@ -231,6 +239,11 @@ impl Report {
     pub fn refuse(mut self, text: &str, code: u8) -> Finished {
         self.error(text);
         self.finish(code)
+    }
+
+    /// Ends with the result of a command.
+    pub(crate) fn end(self, result: Result<(), Failure>) -> Finished {
+        self.output.end(result)
     }
 
     /// Returns the output with this exit code.

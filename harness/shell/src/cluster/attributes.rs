@@ -2,22 +2,16 @@
 
 use crate::cib_tools::tool::{Arguments, Surroundings};
 use crate::command_line::{Group, Opt, Takes, Tool, USAGE};
+use crate::failure::{BAD_DATA, NO_CLUSTER, NO_SUCH};
 use crate::output::Output;
 use cib_core::xml::check_text;
 use harness_client::{ClientError, NodeClient};
-use harness_drive::cluster::{Answer, AttributeRow, Request};
 use harness_drive::control::Question;
 use policy_core::coordinator::attributes::{Request as Change, SyncPoint, Update};
 use std::process::ExitCode;
 
-/// The node has refused the request.
-const NO_SUCH: u8 = 105;
 /// A query for an attribute that no node has had.
 const UNKNOWN_ATTRIBUTE: u8 = 78;
-/// A name or value that the configuration cannot hold.
-const BAD_DATA: u8 = 65;
-/// No cluster.
-const NO_CLUSTER: u8 = 102;
 
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
@@ -143,7 +137,7 @@ fn serve(args: &Arguments, around: &Surroundings, live: &NodeClient, output: &mu
 /// Shows the value of one node, or those of all. A value that is unset is shown as empty.
 fn show(live: &NodeClient, name: &str, of: Option<String>, output: &mut Output) -> Result<(), Failed> {
     let mut rows: Vec<_> =
-        values(live, name)?.into_iter().map(|row| (row.node, row.value.unwrap_or_default())).collect();
+        live.attributes(Some(name))?.into_iter().map(|row| (row.node, row.value.unwrap_or_default())).collect();
     if rows.is_empty() {
         return Err(Failed(format!("Could not query value of {name}: attribute does not exist"), UNKNOWN_ATTRIBUTE));
     }
@@ -161,19 +155,9 @@ fn show(live: &NodeClient, name: &str, of: Option<String>, output: &mut Output) 
 /// The node that is meant: from the command line, else from the agent's environment, else the one that is asked.
 fn node(args: &Arguments, around: &Surroundings, live: &NodeClient) -> Result<String, Failed> {
     let given = args.value("node").filter(|name| !matches!(*name, "" | "localhost"));
-    let meta = |name: &str| around.variable(&format!("OCF_RESKEY_CRM_meta_{name}"));
-    let host = meta("container_attribute_target").filter(|target| target.eq_ignore_ascii_case("host"));
-    let host = host.and_then(|_| meta("physical_host")).or_else(|| meta("on_node"));
-    match given.or(host) {
+    match given.or(around.node_of_agent()) {
         Some(name) => Ok(name.to_owned()),
         None => Ok(live.status()?.name),
-    }
-}
-
-fn values(live: &NodeClient, name: &str) -> Result<Vec<AttributeRow>, Failed> {
-    match live.ask(Request::Attributes { name: Some(name.to_owned()), node: None })? {
-        Answer::Attributes(rows) => Ok(rows),
-        _ => Err(ClientError::unexpected_reply().into()),
     }
 }
 

@@ -1,8 +1,9 @@
 //! The part of `stonith_admin` about fence devices and their agents. Agents are run on this machine, even if no node
 //! runs here.
 
-use super::fencing::{Failure, NO_DEVICE, TOO_LATE};
+use super::fencing::NO_DEVICE;
 use crate::cib_tools::tool::{Arguments, Report as Output, escape};
+use crate::failure::{Failure, TOO_LATE};
 use agents::process::{Listing, run_once};
 use agents::standard::{AgentName, Call, Exit, Metadata, RunId, Standard};
 use harness_client::resource_agents::places;
@@ -83,8 +84,7 @@ pub(super) fn metadata(args: &Arguments, timeout_s: u64, output: &mut Output) ->
         places.metadata_timeout = Duration::from_secs(timeout_s);
     }
     let text = wait(places.metadata(&agent))?;
-    let text =
-        text.map_err(|error| Failure { code: NO_DEVICE, text: format!("Can't get fence agent meta-data: {error}") })?;
+    let text = text.map_err(|error| Failure::new(format!("Can't get fence agent meta-data: {error}"), NO_DEVICE))?;
     output.document("metadata", &format!("{}\n", text.trim_end()));
     Ok(())
 }
@@ -144,13 +144,11 @@ pub(super) fn validate(args: &Arguments, timeout_s: u64, output: &mut Output) ->
         let verdict = if valid { "succeeded" } else { "failed" };
         output.document("", &format!("Validation of {name} {verdict}\n{stdout}{stderr}"));
     }
-    if valid { Ok(()) } else { Err(Failure { code, text: String::new() }) }
+    if valid { Ok(()) } else { Err(Failure::silent(code)) }
 }
 
 fn wait<T>(future: impl Future<Output = T>) -> Result<T, Failure> {
-    let failure = |error: std::io::Error| Failure { code: 1, text: error.to_string() };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(failure)?;
-    Ok(runtime.block_on(future))
+    Ok(crate::runtime().map_err(|error| Failure::new(error.to_string(), 1))?.block_on(future))
 }
 
 #[cfg(test)]

@@ -2,7 +2,8 @@
 
 use super::devices;
 use crate::cib_tools::tool::{Arguments, Report as Output, STATUS_API, Surroundings, escape};
-use crate::command_line::{Group, Opt, Takes, Tool, USAGE};
+use crate::command_line::{Group, Opt, Takes, Tool};
+use crate::failure::{Failure, TOO_LATE};
 use agents::fencer::FenceResult;
 use agents::standard::ExecutionStatus;
 use cib_core::crmsh::node_name;
@@ -16,14 +17,10 @@ use policy_core::display::report::{Fencing, FencingState, Report, Wording, lates
 use std::process::ExitCode;
 use std::time::Duration;
 
-/// No cluster.
-const NO_CLUSTER: u8 = 102;
 /// The action failed.
 const FAILED: u8 = 1;
 /// There is no such device or agent.
 pub(super) const NO_DEVICE: u8 = 105;
-/// The exit status after a timeout.
-pub(super) const TOO_LATE: u8 = 124;
 /// The default of how long fencing may take, in seconds.
 const TIMEOUT: u64 = 120;
 
@@ -163,48 +160,25 @@ pub fn stonith_admin(args: &[String]) -> ExitCode {
     let around = Surroundings::of_process();
     TOOL.run(args, &around, |args, output| {
         let mut output = Output::on(TOOL.name, output).of_api(STATUS_API);
-        match carry_out(args, &mut output) {
-            Ok(()) => output.finish(0),
-            Err(Failure { code, text }) if text.is_empty() => output.finish(code),
-            Err(Failure { code, text }) => output.refuse(&text, code),
-        }
+        let result = carry_out(args, &mut output);
+        output.end(result)
     })
     .exit()
 }
 
-/// Why a command failed.
-pub(super) struct Failure {
-    /// The exit status.
-    pub(super) code: u8,
-    /// The error message; empty if the exit status is enough.
-    pub(super) text: String,
-}
-
-impl Failure {
-    pub(super) fn usage(text: impl Into<String>) -> Self {
-        Self { code: USAGE, text: text.into() }
-    }
-
-    /// The failure of an agent or operation. `what` says what could not be done.
-    fn of(what: &str, result: &FenceResult) -> Self {
-        let (code, kind) = match result.status {
-            ExecutionStatus::NoFenceDevice => (NO_DEVICE, "No such device"),
-            ExecutionStatus::NotInstalled => (NO_DEVICE, "No such agent"),
-            ExecutionStatus::Timeout => (TOO_LATE, "Timer expired"),
-            _ => (FAILED, "it failed"),
-        };
-        Self { code, text: with_reason(what, kind, result.reason.as_deref()) }
-    }
+/// The failure of an agent or operation. `what` says what could not be done.
+fn failure_of(what: &str, result: &FenceResult) -> Failure {
+    let (code, kind) = match result.status {
+        ExecutionStatus::NoFenceDevice => (NO_DEVICE, "No such device"),
+        ExecutionStatus::NotInstalled => (NO_DEVICE, "No such agent"),
+        ExecutionStatus::Timeout => (TOO_LATE, "Timer expired"),
+        _ => (FAILED, "it failed"),
+    };
+    Failure::new(with_reason(what, kind, result.reason.as_deref()), code)
 }
 
 fn with_reason(what: &str, kind: &str, reason: Option<&str>) -> String {
     reason.map_or_else(|| format!("{what}: {kind}"), |reason| format!("{what}: {kind} ({reason})"))
-}
-
-impl From<ClientError> for Failure {
-    fn from(error: ClientError) -> Self {
-        Self { code: NO_CLUSTER, text: error.to_string() }
-    }
 }
 
 fn carry_out(args: &Arguments, output: &mut Output) -> Result<(), Failure> {
@@ -233,7 +207,7 @@ fn carry_out(args: &Arguments, output: &mut Output) -> Result<(), Failure> {
                 }
                 FencingReply::Ended(result) if !result.is_ok() => {
                     let what = if listed { "Couldn't list targets" } else { "The device does not answer" };
-                    Err(Failure::of(what, &result))
+                    Err(failure_of(what, &result))
                 }
                 _ => Ok(()),
             };
@@ -263,7 +237,7 @@ fn deregister(live: &NodeClient, device: &str) -> Result<(), Failure> {
     ask(live, FencingQuestion::Deregister { device: device.to_owned() }, TIMEOUT)?;
     match ask(live, FencingQuestion::Devices, TIMEOUT)? {
         FencingReply::Devices(left) if left.iter().any(|id| id == device) => {
-            Err(Failure { code: FAILED, text: format!("{device} is in the configuration: stop or delete it there") })
+            Err(Failure::new(format!("{device} is in the configuration: stop or delete it there"), FAILED))
         }
         _ => Ok(()),
     }
@@ -281,7 +255,7 @@ fn confirm(live: &NodeClient, target: String, output: &mut Output) -> Result<(),
     }
     match live.ask(Request::ConfirmDown { target })? {
         Answer::Fenced { ok: false, reason } => {
-            Err(Failure { code: FAILED, text: reason.unwrap_or_else(|| "it failed".to_owned()) })
+            Err(Failure::new(reason.unwrap_or_else(|| "it failed".to_owned()), FAILED))
         }
         _ => Ok(()),
     }
@@ -318,7 +292,7 @@ fn fence(live: &NodeClient, args: &Arguments, option: &str, target: &str, timeou
         _ => return Err(ClientError::unexpected_reply().into()),
     };
     let verb = if option == "unfence" { "unfence" } else { "fence" };
-    if result.is_ok() { Ok(()) } else { Err(Failure::of(&format!("Couldn't {verb} {target}"), &result)) }
+    if result.is_ok() { Ok(()) } else { Err(failure_of(&format!("Couldn't {verb} {target}"), &result)) }
 }
 
 /// The value of an option as a whole number.

@@ -8,7 +8,7 @@ use tokio::signal::unix::{SignalKind, signal};
 /// Runs a command, passes on requests to end, and reaps orphans: to an agent, a zombie looks like a running service.
 /// Returns the command's exit status.
 pub(super) fn supervise(command: &mut Command) -> io::Result<ExitCode> {
-    tokio::runtime::Builder::new_current_thread().enable_all().build()?.block_on(async {
+    crate::runtime()?.block_on(async {
         let (mut exits, mut end) = (signal(SignalKind::child())?, crate::signals::ends(1)?);
         let child = Pid::from_child(&command.spawn()?);
         loop {

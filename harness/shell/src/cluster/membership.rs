@@ -1,18 +1,12 @@
 //! `crm_node` on a running node: its name and id, the nodes of its cluster, and removing a node that is gone for good.
 
 use crate::cib_tools::tool::{Arguments, Report, STATUS_API, Surroundings, escape};
-use crate::command_line::{Group, Opt, Takes, Tool, USAGE};
+use crate::command_line::{Group, Opt, Takes, Tool};
+use crate::failure::{Failure, NO_SUCH, UNSAFE};
 use cib_core::cib::{Operation, Request as CibRequest};
 use cib_core::xml::{Document, XmlNode};
 use harness_client::{ClientError, NodeClient};
 use std::process::ExitCode;
-
-/// No cluster.
-const NO_CLUSTER: u8 = 102;
-/// There is no such node.
-const NO_SUCH: u8 = 105;
-/// The node still runs.
-const UNSAFE: u8 = 107;
 
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
@@ -68,26 +62,15 @@ pub fn crm_node(args: &[String]) -> ExitCode {
     let around = Surroundings::of_process();
     TOOL.run(args, &around, |args, output| {
         let mut output = Report::on(TOOL.name, output).of_api(STATUS_API);
-        match carry_out(args, &mut output) {
-            Ok(()) => output.finish(0),
-            Err(Failure(text, code)) => output.refuse(&text, code),
-        }
+        let result = carry_out(args, &mut output);
+        output.end(result)
     })
     .exit()
 }
 
-/// An error message, and the exit code.
-struct Failure(String, u8);
-
-impl From<ClientError> for Failure {
-    fn from(silent: ClientError) -> Failure {
-        Failure(silent.to_string(), NO_CLUSTER)
-    }
-}
-
 fn carry_out(args: &Arguments, output: &mut Report) -> Result<(), Failure> {
     let Some((command, value)) = args.options.iter().rev().find(|(name, _)| COMMANDS.contains(name)) else {
-        return Err(Failure("no command given: `crm_node --help` lists them".to_owned(), USAGE));
+        return Err(Failure::usage("no command given: `crm_node --help` lists them"));
     };
     let value = value.as_deref().unwrap_or_default();
     let live = NodeClient::at(args.value("socket"));
@@ -106,7 +89,7 @@ fn carry_out(args: &Arguments, output: &mut Report) -> Result<(), Failure> {
         "name-for-id" => {
             let members = members()?;
             let found = members.iter().find(|member| member.id == value);
-            let name = &found.ok_or_else(|| Failure(format!("no node has the id {value}"), NO_SUCH))?.name;
+            let name = &found.ok_or_else(|| Failure::new(format!("no node has the id {value}"), NO_SUCH))?.name;
             output.line(name, "node-info", "uname");
         }
         "remove" => remove(&live, value, &report.online, args.has("force"))?,
@@ -166,12 +149,12 @@ fn remove(live: &NodeClient, name: &str, online: &[String], force: bool) -> Resu
     };
     let entries: Vec<XmlNode> = cib.descendants(cib.root()).filter(is_meant).collect();
     if entries.iter().any(|&entry| has_joined(&cib, entry) || online.iter().any(|name| is_named(entry, name))) {
-        return Err(Failure(format!("'{name}' is still a member of the cluster: stop it there first"), UNSAFE));
+        return Err(Failure::new(format!("'{name}' is still a member of the cluster: stop it there first"), UNSAFE));
     }
     if !force {
         let text = "The supplied command is considered dangerous.  To prevent accidental destruction of the cluster, \
                     the --force flag is required in order to proceed.";
-        return Err(Failure(text.to_owned(), USAGE));
+        return Err(Failure::usage(text));
     }
     if entries.is_empty() {
         eprintln!("crm_node: no node is called '{name}', so there is nothing to remove");
@@ -184,7 +167,7 @@ fn remove(live: &NodeClient, name: &str, online: &[String], force: bool) -> Resu
         input.set_attr(root, "id", cib.id(entry).unwrap_or_default());
         let mut request = CibRequest::new(Operation::Delete).section(section).input(input);
         request.client = Some("crm_node".to_owned());
-        live.perform(&request)?.result.map_err(|code| Failure(format!("'{name}': {}", code.text()), code.exit()))?;
+        live.perform(&request)?.result.map_err(|code| Failure::of(&format!("'{name}'"), code))?;
     }
     Ok(())
 }

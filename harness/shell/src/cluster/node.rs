@@ -587,7 +587,7 @@ fn launch_supervisor() -> io::Result<UnixStream> {
 fn supervise(arguments: &Arguments) -> Result<(), Problem> {
     let socket = arguments.socket.clone().unwrap_or_else(socket_path);
     let places = places(arguments, &socket)?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = crate::runtime()?;
     let _inside = runtime.enter();
     signals::hold()?;
     let mut log = log(true);

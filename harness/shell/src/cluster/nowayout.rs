@@ -53,7 +53,7 @@ fn say(text: &str) {
 
 /// Feeds the watchdog until a node asks for it, or this process is told to end.
 pub(super) fn keep(device: &Path, timeout: Duration, state: &Path) -> io::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = crate::runtime()?;
     let _inside = runtime.enter();
     signals::hold()?;
     let mut end = signals::ends(1)?;

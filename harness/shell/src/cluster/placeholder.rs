@@ -37,7 +37,7 @@ fn main_process(unit: &str) -> io::Result<Option<Pid>> {
 }
 
 fn follow(name: &str, unit: &str) -> io::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = crate::runtime()?;
     let _inside = runtime.enter();
     signals::hold()?;
     let (mut end, mut hangup) = (signals::ends(1)?, signals::hangup()?);

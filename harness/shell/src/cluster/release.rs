@@ -3,7 +3,6 @@
 use clap::Parser;
 use harness_client::{ClientError, NodeClient};
 use harness_drive::control::{About, Question, Reply};
-use std::fmt::Display;
 use std::process::ExitCode;
 
 /// Show which release of Metronome the node on this machine runs, and the newest formats that it knows. After new
@@ -18,28 +17,21 @@ pub struct Arguments {
 
 /// `release`: show which release runs here.
 pub fn release(args: &[String]) -> ExitCode {
-    let arguments: Arguments = match harness_tool::options::read(args) {
-        Ok(arguments) => arguments,
-        Err(code) => return code,
-    };
-    match NodeClient::at(arguments.socket.as_deref()).inquire(Question::About) {
-        // The first release does not name itself, which is how the client recognises it.
-        Ok(Reply::About(about)) | Err(ClientError::OlderRelease(about)) => {
-            println!("{}", line(&about));
-            for (host, release) in &about.hosts {
-                let product = if release == harness_node::pacemaker_remote::DAEMON { "" } else { "Metronome " };
-                println!("remote host {host} runs {product}{release}");
+    harness_tool::options::run("release", args, |arguments: &Arguments| {
+        match NodeClient::at(arguments.socket.as_deref()).inquire(Question::About) {
+            // The first release does not name itself, which is how the client recognises it.
+            Ok(Reply::About(about)) | Err(ClientError::OlderRelease(about)) => {
+                println!("{}", line(&about));
+                for (host, release) in &about.hosts {
+                    let product = if release == harness_node::pacemaker_remote::DAEMON { "" } else { "Metronome " };
+                    println!("remote host {host} runs {product}{release}");
+                }
+                Ok(())
             }
-            ExitCode::SUCCESS
+            Ok(_) => Err("unexpected reply from the node".to_owned()),
+            Err(error) => Err(error.to_string()),
         }
-        Ok(_) => fail("unexpected reply from the node"),
-        Err(silent) => fail(silent),
-    }
-}
-
-fn fail(reason: impl Display) -> ExitCode {
-    eprintln!("release: {reason}");
-    ExitCode::FAILURE
+    })
 }
 
 fn line(about: &About) -> String {

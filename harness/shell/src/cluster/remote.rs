@@ -79,7 +79,7 @@ fn run(arguments: &Arguments) -> Result<(), Problem> {
     };
     places.inherit(std::env::vars_os());
     tools::offer(&mut places, &arguments.state_dir.join("tools"), &control)?;
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = crate::runtime()?;
     let _inside = runtime.enter();
     signals::hold()?;
     let host = HostAdapters {

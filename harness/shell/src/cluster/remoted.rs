@@ -32,16 +32,10 @@ struct Arguments {
 
 /// `pacemaker-remoted`: run agents for a cluster, also as the first process of a container.
 pub fn pacemaker_remoted(args: &[String]) -> ExitCode {
-    match harness_tool::options::read(args).map(run) {
-        Ok(Ok(code)) | Err(code) => code,
-        Ok(Err(error)) => {
-            eprintln!("pacemaker-remoted: {error}");
-            ExitCode::FAILURE
-        }
-    }
+    harness_tool::options::run("pacemaker-remoted", args, run)
 }
 
-fn run(arguments: Arguments) -> io::Result<ExitCode> {
+fn run(arguments: &Arguments) -> io::Result<ExitCode> {
     let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
     let options = [
         ("port", arguments.port.map(|port| port.to_string()).or_else(|| variable("PCMK_remote_port"))),
@@ -52,8 +46,8 @@ fn run(arguments: Arguments) -> io::Result<ExitCode> {
     let mut command = Command::new(harness_tool::program::path()?);
     command.arg0("metronome").arg("remote");
     command.args(options.into_iter().filter_map(|(name, value)| Some(format!("--{name}={}", value?))));
-    if let Some(path) = arguments.logfile {
-        let log = File::options().create(true).append(true).open(&path);
+    if let Some(path) = &arguments.logfile {
+        let log = File::options().create(true).append(true).open(path);
         let log = log.map_err(|error| io::Error::other(format!("{}: {error}", path.display())))?;
         command.stdout(log.try_clone()?).stderr(log);
     }

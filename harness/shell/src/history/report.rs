@@ -147,20 +147,9 @@ pub struct ReportOptions {
 
 /// `crm_report`: collect the history of all nodes in one archive.
 pub fn crm_report(args: &[String]) -> ExitCode {
-    let arguments: Arguments = match harness_tool::options::read(args) {
-        Ok(arguments) => arguments,
-        Err(code) => return code,
-    };
-    match collected(&arguments, args) {
-        Ok(said) => {
-            harness_tool::print(&said);
-            ExitCode::SUCCESS
-        }
-        Err(error) => {
-            eprintln!("crm_report: {error}");
-            ExitCode::FAILURE
-        }
-    }
+    harness_tool::options::run("crm_report", args, |arguments: &Arguments| {
+        collected(arguments, args).map(|said| harness_tool::print(&said))
+    })
 }
 
 fn collected(arguments: &Arguments, args: &[String]) -> Result<String, ReportError> {

@@ -105,7 +105,7 @@ fn spawn<T>(ends: &Sender<End>, work: impl FnOnce(Sender<End>) -> T + Send + 'st
 
 /// Turns termination signals into a clean shutdown.
 fn watch_signals(ends: Sender<End>) -> io::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let runtime = crate::runtime()?;
     runtime.block_on(async {
         let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
         let mut hangup = signal(SignalKind::hangup())?;

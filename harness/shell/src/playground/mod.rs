@@ -70,18 +70,10 @@ enum Part {
 
 /// `playground`: run a cluster of three nodes on this machine.
 pub fn playground(args: &[String], open: OpenConsole) -> ExitCode {
-    let arguments: Arguments = match harness_tool::options::read(args) {
-        Ok(arguments) => arguments,
-        Err(code) => return code,
-    };
-    let done = match arguments.part {
-        Some(part) => play(part, &arguments),
+    harness_tool::options::run("playground", args, |arguments: &Arguments| match arguments.part {
+        Some(part) => play(part, arguments),
         None if arguments.words.is_empty() => foreground::run(arguments.seconds, open),
         None => foreground::one(arguments.at.as_deref(), &arguments.words),
-    };
-    done.unwrap_or_else(|text| {
-        eprintln!("playground: {text}");
-        ExitCode::FAILURE
     })
 }
 

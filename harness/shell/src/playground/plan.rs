@@ -1,12 +1,13 @@
 //! Creates a playground: chooses its addresses, and writes its configurations and agents.
 
+use crate::texts::quoted;
 use harness_client::playground::Folder;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, Permissions};
 use std::io::{self, ErrorKind};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, UdpSocket};
 use std::os::unix::fs::PermissionsExt;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 /// The maximum length of a socket's path: unix(7).
 const LONGEST_SOCKET: usize = 107;
@@ -102,11 +103,6 @@ pub(super) fn pairs() -> impl Iterator<Item = (usize, usize)> {
     (0..MACHINES.len()).flat_map(|one| (0..MACHINES.len()).map(move |other| (one, other)))
 }
 
-/// A path as one word of a shell.
-fn quoted(path: &Path) -> String {
-    format!("'{}'", path.display().to_string().replace('\'', r"'\''"))
-}
-
 /// Writes everything that the machines need to start.
 ///
 /// # Errors
@@ -139,6 +135,7 @@ pub(super) fn populate(place: &Folder) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::path::Path;
     use totem_core::config::{Config, Host, Mode};
 
     #[test]

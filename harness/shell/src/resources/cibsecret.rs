@@ -5,9 +5,10 @@ use super::command_line::{Group, Opt, Takes, Tool, USAGE};
 use super::crm_resource;
 use super::crmadmin::configured;
 use super::output::Output;
-use super::state::{Failure, NO_SUCH};
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
+use crate::failure::{BAD_DATA, EXISTS, Failure, NO_SUCH};
 use crate::source::Source;
+use crate::texts::quoted;
 use agents::process::Places;
 use cib_core::patch::digest::md5_hex;
 use harness_client::playground::current;
@@ -22,11 +23,9 @@ use std::process::{Command, ExitCode, Stdio};
 const SECRET: &str = "lrm://";
 const FAILED: u8 = 1;
 const NOT_INSTALLED: u8 = 5;
-const BAD_DATA: u8 = 65;
 const NOT_WRITTEN: u8 = 73;
 const NOT_CONFIGURED: u8 = 78;
 const MISMATCH: u8 = 104;
-const EXISTS: u8 = 108;
 
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
@@ -357,11 +356,6 @@ fn ssh(node: &str, line: &str, input: Option<&[u8]>) -> io::Result<bool> {
         pipe.write_all(input)?;
     }
     Ok(child.wait()?.success())
-}
-
-/// Quotes a path for a shell.
-fn quoted(path: &Path) -> String {
-    format!("'{}'", path.display().to_string().replace('\'', "'\\''"))
 }
 
 #[cfg(test)]

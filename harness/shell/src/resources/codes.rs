@@ -1,5 +1,6 @@
 //! Numbers and names of results, for `crm_error` [TR-3.1, TR-15].
 
+use crate::texts::error_text;
 use cib_core::cib::{Code, exit_text};
 use nix::errno::Errno;
 
@@ -141,8 +142,7 @@ impl Numbers {
 
 /// An error of the operating system, in the C library's words.
 fn system(code: i32) -> Described {
-    let text = std::io::Error::from_raw_os_error(code).to_string();
-    let text = text.strip_suffix(&format!(" (os error {code})")).unwrap_or(&text).to_owned();
+    let text = error_text(&std::io::Error::from_raw_os_error(code));
     let name = match Errno::from_raw(code) {
         Errno::UnknownErrno => None,
         // Codes that only the kernel or other systems use have no name.

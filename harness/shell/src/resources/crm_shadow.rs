@@ -3,8 +3,10 @@
 use super::command_line::{Group, Opt, Takes, Tool, USAGE};
 use super::output::Output;
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
+use crate::failure::NO_SUCH;
 use crate::shadow::{self, Part, Shadow};
 use crate::source::{Source, Unavailable};
+use crate::texts::error_text;
 use cib_core::cib::empty;
 use cib_core::patch::{Ordered, diff};
 use cib_core::xml::Document;
@@ -15,8 +17,6 @@ use std::process::{Command, ExitCode};
 
 /// There is no editor.
 const NOT_CONFIGURED: u8 = 6;
-/// A file is missing or wrong.
-const NO_SUCH: u8 = 105;
 const NO_INPUT: u8 = 66;
 const NO_PROGRAM: u8 = 72;
 const CANNOT_CREATE: u8 = 73;
@@ -90,7 +90,7 @@ pub fn crm_shadow(args: &[String]) -> ExitCode {
         None => code,
         Some(Next { mut command, failure, code }) => {
             let error = command.exec();
-            Finished { stderr: format!("crm_shadow: {failure}: {}\n", plain(&error)), code, ..Finished::default() }
+            Finished { stderr: format!("crm_shadow: {failure}: {}\n", error_text(&error)), code, ..Finished::default() }
                 .exit()
         }
     }
@@ -102,12 +102,6 @@ struct Next {
     command: Command,
     failure: String,
     code: u8,
-}
-
-/// The text of a system error without its number.
-fn plain(error: &io::Error) -> String {
-    let text = error.to_string();
-    text.split(" (os error").next().unwrap_or_default().to_owned()
 }
 
 /// An error message, and the exit code.
@@ -203,7 +197,7 @@ impl Shadows<'_> {
     fn must_exist(&self, name: &str) -> Result<(), Failure> {
         self.shadow(name).find().map_err(|error| {
             let code = if error.kind() == io::ErrorKind::PermissionDenied { 4 } else { NO_SUCH };
-            (format!("Could not access shadow instance '{name}': {}", plain(&error)), code)
+            (format!("Could not access shadow instance '{name}': {}", error_text(&error)), code)
         })
     }
 
@@ -227,13 +221,11 @@ impl Shadows<'_> {
 
     fn real(&self) -> Result<Document, Failure> {
         self.behind().read().map_err(|error| {
-            let (code, detail) =
-                (error.code(), error.detail().map(|detail| format!(" ({detail})")).unwrap_or_default());
             let what = match error {
                 Unavailable::Refused(_) => "Could not query the non-shadow CIB",
                 _ => "Could not connect to CIB",
             };
-            (format!("{what}: {}{detail}", code.text()), code.exit())
+            (format!("{what}: {}", error.reason()), error.code().exit())
         })
     }
 
@@ -298,7 +290,7 @@ impl Shadows<'_> {
 
     fn store(&self, name: &str, cib: &Document, verb: &str) -> Result<(), Failure> {
         self.shadow(name).store(cib).map_err(|error| {
-            (format!("Could not {verb} the shadow instance '{name}': {}", plain(&error)), CANNOT_CREATE)
+            (format!("Could not {verb} the shadow instance '{name}': {}", error_text(&error)), CANNOT_CREATE)
         })
     }
 
@@ -316,7 +308,7 @@ impl Shadows<'_> {
         self.must_force("delete", name)?;
         match self.shadow(name).delete() {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {
-                return Err((format!("Could not remove shadow instance '{name}': {}", plain(&error)), 1));
+                return Err((format!("Could not remove shadow instance '{name}': {}", error_text(&error)), 1));
             }
             _ => {}
         }

@@ -2,8 +2,9 @@
 
 use super::command_line::{Group, Opt, Takes, Tool, USAGE};
 use super::output::Output;
-use super::state::{Failure, NO_SUCH, Reading, change, date};
+use super::state::{Reading, change, date};
 use crate::cib_tools::tool::{Arguments, Surroundings};
+use crate::failure::{Failure, NO_SUCH, UNSAFE};
 use crate::source::Source;
 use cib_core::cib::{CallOptions, Code, Operation, Request};
 use cib_core::rules::parse_boolean;
@@ -16,7 +17,6 @@ use std::process::ExitCode;
 
 /// The ticket is granted.
 const FORBIDDEN: u8 = 4;
-const UNSAFE: u8 = 107;
 
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
@@ -96,11 +96,8 @@ pub fn crm_ticket(args: &[String]) -> ExitCode {
         let source = Source::of(&around, args.value("socket"));
         let judged = args.value("xml-file").map(|file| Source::file(&around, file));
         let mut tickets = Tickets { args, source, judged, output };
-        match tickets.carry_out().map_err(|failure| failure.reported(&mut tickets.output)) {
-            Ok(()) => tickets.output.finish(0),
-            Err(Failure { text, code, .. }) if text.is_empty() => tickets.output.finish(code),
-            Err(Failure { text, code, .. }) => tickets.output.refuse(&text, code),
-        }
+        let result = tickets.carry_out().map_err(|failure| failure.reported(&mut tickets.output));
+        tickets.output.end(result)
     })
     .exit()
 }

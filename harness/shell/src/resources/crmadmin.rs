@@ -2,8 +2,9 @@
 
 use super::command_line::{Group, Opt, Takes, Tool, USAGE};
 use super::output::Output;
-use super::state::{Failure, date};
+use super::state::date;
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
+use crate::failure::Failure;
 use crate::source::{Source, Unavailable};
 use cib_core::xml::{Document, XmlNode};
 use std::process::ExitCode;

@@ -1,56 +1,12 @@
-//! Reads the CIB for these tools [TR-1.7]. Also has their error type.
+//! Reads the CIB for these tools [TR-1.7].
 
-use super::output::Output;
+use crate::failure::Failure;
 use crate::source::{Source, Unavailable};
 use cib_core::cib::{Code, Request};
 use cib_core::xml::Document;
 use harness_client::clock::local_now;
 use policy_core::scheduler::model::Model;
 use policy_core::{Options, prepare};
-
-/// Something does not exist.
-pub(super) const NO_SUCH: u8 = 105;
-
-/// An error: a message if one is needed, and the exit code.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Failure {
-    /// The message; empty if the exit code is enough.
-    pub(super) text: String,
-    pub(super) code: u8,
-    /// Whether the message is printed separately, before the tool's last line.
-    aside: bool,
-}
-
-impl Failure {
-    pub(super) fn new(text: impl Into<String>, code: u8) -> Failure {
-        Failure { text: text.into(), code, aside: false }
-    }
-
-    /// An exit code without a message.
-    pub(super) fn silent(code: u8) -> Failure {
-        Failure::new("", code)
-    }
-
-    /// An error of the CIB. `what` says what could not be done.
-    pub(super) fn of(what: &str, code: Code) -> Failure {
-        Failure::new(format!("{what}: {}", code.text()), code.exit())
-    }
-
-    /// Prints a message that comes before the tool's last line.
-    pub(super) fn reported(self, output: &mut Output) -> Failure {
-        if !self.aside {
-            return self;
-        }
-        output.complain(&self.text);
-        Failure::silent(self.code)
-    }
-
-    /// There is no CIB.
-    pub(super) fn unavailable(what: &str, error: &Unavailable) -> Failure {
-        let detail = error.detail().map(|detail| format!(" ({detail})")).unwrap_or_default();
-        Failure::new(format!("{what}: {}{detail}", error.code().text()), error.code().exit())
-    }
-}
 
 /// A CIB, with the scheduler's model of it.
 pub(super) struct Reading {

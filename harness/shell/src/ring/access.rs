@@ -2,6 +2,7 @@
 
 use harness_drive::control::{Answer, Client, Request, socket_path};
 use std::io::ErrorKind;
+use std::process::ExitCode;
 use totem_core::config::CsError;
 
 /// Why a tool cannot use the ring. `message` is the tool's own wording.
@@ -27,4 +28,15 @@ pub(super) fn connect(words: impl FnOnce(CsError) -> String) -> Result<Client, C
         }
         _ => Err(ConnectError::Denied { message: words(CsError::Access) }),
     }
+}
+
+/// Prints an error, and returns the exit status 1.
+pub(super) fn fail(text: impl AsRef<str>) -> ExitCode {
+    eprintln!("{}", text.as_ref());
+    ExitCode::from(1)
+}
+
+/// The name of an error code of the ring, or else its number.
+pub(super) fn error_text(code: u8) -> String {
+    CsError::from_code(code).map_or_else(|| code.to_string(), |e| e.to_string())
 }

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 use totem_core::config::CsError;
 use totem_core::member::DIFFERENCES;
 
+use super::access::{connect, fail};
 use crate::command_line::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
 use harness_drive::control::{Answer, Client, LinkReport, MapName, NodeRow, Request, TypedValue, socket_path};
@@ -125,10 +126,7 @@ fn node_id(text: &str) -> Option<u32> {
 pub fn corosync_cfgtool(args: &[String]) -> ExitCode {
     let words = match getopt::words(&OPTIONS, args) {
         Ok(words) => words,
-        Err(error) => {
-            eprintln!("{error}");
-            return ExitCode::from(1);
-        }
+        Err(error) => return fail(error),
     };
     let (mut action, mut brief, mut force) = (Action::None, false, false);
     for word in words {
@@ -163,7 +161,7 @@ pub fn corosync_cfgtool(args: &[String]) -> ExitCode {
         Action::Kill(id) => println!("Killing node {id}"),
         _ => {}
     }
-    let connected = super::access::connect(|error| {
+    let connected = connect(|error| {
         let in_words = matches!(action, Action::Reload | Action::Reopen);
         let error = if in_words { error.to_string() } else { error.code().to_string() };
         format!("Could not initialize corosync configuration API error {error}")
@@ -229,10 +227,7 @@ fn run(client: &mut Client, action: Action, brief: bool, force: bool) -> std::io
             println!("{}", addresses.join(" "));
             ExitCode::SUCCESS
         }
-        (Action::Addresses(id), _) => {
-            eprintln!("Could not get node address for nodeid {id}");
-            ExitCode::from(1)
-        }
+        (Action::Addresses(id), _) => fail(format!("Could not get node address for nodeid {id}")),
         (Action::Reload, Answer::Error(code)) => {
             eprintln!("Could not reload configuration. Error {}", text(code));
             explain_reload(false);
@@ -247,10 +242,7 @@ fn run(client: &mut Client, action: Action, brief: bool, force: bool) -> std::io
             eprintln!("Could not kill node (error = {})", text(code));
             ExitCode::from(1)
         }
-        (Action::Shutdown, Answer::Error(code)) => {
-            eprintln!("Could not shutdown (error = {code})");
-            ExitCode::from(1)
-        }
+        (Action::Shutdown, Answer::Error(code)) => fail(format!("Could not shutdown (error = {code})")),
         (_, Answer::Error(code)) => {
             eprintln!("{TOOL}: {}", text(code));
             ExitCode::from(1)

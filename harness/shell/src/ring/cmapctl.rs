@@ -4,9 +4,10 @@ use std::collections::BTreeMap;
 use std::io::{BufRead, Read, Write};
 use std::process::ExitCode;
 
-use totem_core::config::{CsError, Value, ValueError};
+use totem_core::config::{Value, ValueError};
 use totem_core::groups::escape;
 
+use super::access::{connect, error_text, fail};
 use crate::command_line::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
 use harness_drive::control::{Answer, Client, Event, MapName, Request, TypedValue, from_hex, socket_path, to_hex};
@@ -93,15 +94,6 @@ pub(super) fn typed(kind: &str, text: &str) -> Result<TypedValue, InvalidValue> 
     }
 }
 
-fn error_text(code: u8) -> String {
-    CsError::from_code(code).map_or_else(|| code.to_string(), |e| e.to_string())
-}
-
-fn fail(text: impl AsRef<str>) -> ExitCode {
-    eprintln!("{}", text.as_ref());
-    ExitCode::from(1)
-}
-
 /// The arguments of the command line.
 struct Invocation {
     action: Action,
@@ -168,7 +160,7 @@ pub fn corosync_cmapctl(args: &[String]) -> ExitCode {
     if changes && asked.map == MapName::Stats {
         return fail("The stats map cannot be changed: -C resets its counters");
     }
-    let mut client = match super::access::connect(|error| format!("Failed to initialize the cmap API. Error {error}")) {
+    let mut client = match connect(|error| format!("Failed to initialize the cmap API. Error {error}")) {
         Ok(client) => client,
         Err(error) => return fail(error.to_string()),
     };

@@ -2,6 +2,7 @@
 //! names.
 
 use crate::startup::Cause;
+use crate::texts::error_text;
 use harness_drive::names::{resolve, with_accounts};
 use harness_drive::node::{ConfFile, Reader, Rereading};
 use harness_drive::transport::{self, host, host_called};
@@ -149,9 +150,7 @@ fn unreachable(config: &Config) -> Option<String> {
 }
 
 fn unreadable(path: &Path, error: &io::Error) -> Refused {
-    let reason = error.to_string();
-    let reason = reason.split(" (os error").next().unwrap_or_default();
-    Refused::new(format!("Can't read file {}: {reason}", path.display()), 8)
+    Refused::new(format!("Can't read file {}: {}", path.display(), error_text(error)), 8)
 }
 
 fn bytes_of(path: &Path) -> Result<Vec<u8>, Refused> {

@@ -4,6 +4,7 @@ use std::process::ExitCode;
 
 use totem_core::groups::escape;
 
+use super::access::{connect, fail};
 use crate::command_line::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
 use harness_drive::control::{Answer, GroupRow, Request, from_hex};
@@ -76,10 +77,7 @@ pub(super) fn table(rows: &[GroupRow], display: Display) -> Vec<u8> {
 pub fn corosync_cpgtool(args: &[String]) -> ExitCode {
     let words = match getopt::words(&OPTIONS, args) {
         Ok(words) => words,
-        Err(error) => {
-            eprintln!("{error}");
-            return ExitCode::from(1);
-        }
+        Err(error) => return fail(error),
     };
     let mut display = Display::default();
     for word in words {
@@ -95,7 +93,7 @@ pub fn corosync_cpgtool(args: &[String]) -> ExitCode {
         }
     }
     let words = |error: CsError| format!("Could not initialize corosync cpg API error {}", error.code());
-    let answer = super::access::connect(words).map(|mut client| client.ask(Request::Groups));
+    let answer = connect(words).map(|mut client| client.ask(Request::Groups));
     let Ok(Ok(Answer::Groups(rows))) = answer else {
         eprintln!("{}", answer.err().map_or_else(|| words(CsError::Library), |error| error.to_string()));
         return ExitCode::from(1);

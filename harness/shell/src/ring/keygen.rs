@@ -6,6 +6,7 @@ use std::process::ExitCode;
 
 use crate::command_line::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
+use crate::texts::error_text;
 use harness_client::playground::current;
 use harness_drive::control::socket_path;
 
@@ -35,12 +36,6 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
 fn fail(status: u8, text: String) -> ExitCode {
     eprintln!("{TOOL}: {text}");
     ExitCode::from(status)
-}
-
-/// The text of an error without its number, as in the C library.
-fn reason(error: &std::io::Error) -> String {
-    let text = error.to_string();
-    text.split(" (os error").next().unwrap_or(&text).to_owned()
 }
 
 /// `corosync-keygen`: make an authentication key.
@@ -102,10 +97,10 @@ fn renew_key(source: &str, size: usize, force: bool) -> Result<ExitCode, (u8, St
 
 fn draw(source: &str, size: usize) -> Result<Vec<u8>, (u8, String)> {
     let mut random =
-        std::fs::File::open(source).map_err(|e| (1, format!("Failed to open random source: {}", reason(&e))))?;
+        std::fs::File::open(source).map_err(|e| (1, format!("Failed to open random source: {}", error_text(&e))))?;
     let mut key = vec![0; size];
     // Corosync never ends if the source has too few bytes.
-    random.read_exact(&mut key).map_err(|e| (1, format!("Could not read {source}: {}", reason(&e))))?;
+    random.read_exact(&mut key).map_err(|e| (1, format!("Could not read {source}: {}", error_text(&e))))?;
     Ok(key)
 }
 
@@ -117,12 +112,12 @@ fn write_key(file: &str, source: &str, size: usize) -> Result<ExitCode, (u8, Str
         .truncate(true)
         .mode(0o600)
         .open(file)
-        .map_err(|e| (2, format!("Could not create {file}: {}", reason(&e))))?;
+        .map_err(|e| (2, format!("Could not create {file}: {}", error_text(&e))))?;
     println!("Writing corosync key to {file}.");
     out.set_permissions(std::fs::Permissions::from_mode(0o400))
-        .map_err(|e| (3, format!("Failed to set key file permissions to 0400: {}", reason(&e))))?;
-    out.write_all(&key).map_err(|e| (4, format!("Could not write {file}: {}", reason(&e))))?;
-    out.sync_all().map_err(|e| (5, format!("Could not close {file}: {}", reason(&e))))?;
+        .map_err(|e| (3, format!("Failed to set key file permissions to 0400: {}", error_text(&e))))?;
+    out.write_all(&key).map_err(|e| (4, format!("Could not write {file}: {}", error_text(&e))))?;
+    out.sync_all().map_err(|e| (5, format!("Could not close {file}: {}", error_text(&e))))?;
     Ok(ExitCode::SUCCESS)
 }
 

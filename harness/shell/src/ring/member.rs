@@ -64,17 +64,7 @@ pub struct Arguments {
 
 /// `ring`: run a ring member on real sockets.
 pub fn ring(args: &[String]) -> ExitCode {
-    let arguments: Arguments = match harness_tool::options::read(args) {
-        Ok(arguments) => arguments,
-        Err(code) => return code,
-    };
-    match run(&arguments) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(e) => {
-            eprintln!("ring: {e}");
-            ExitCode::FAILURE
-        }
-    }
+    harness_tool::options::run("ring", args, run)
 }
 
 /// A burst of messages that is being sent: the group, how many are left, and the size of each in bytes.

@@ -6,6 +6,7 @@ use std::process::ExitCode;
 
 use totem_core::config::CsError;
 
+use super::access::{connect, error_text, fail};
 use crate::command_line::getopt::{self, Word};
 use crate::command_line::{Opt, Takes};
 use harness_drive::control::{Answer, Client, Event, QuorumReport, QuorumRow, Request, socket_path};
@@ -163,11 +164,6 @@ fn date(time: Timestamp) -> String {
     time.strftime("%a %b %e %H:%M:%S %Y").to_string()
 }
 
-fn fail(text: &str) -> ExitCode {
-    eprintln!("{text}");
-    ExitCode::from(1)
-}
-
 /// `corosync-quorumtool`: show votes and quorum.
 pub fn corosync_quorumtool(args: &[String]) -> ExitCode {
     let words = match getopt::words(&OPTIONS, args) {
@@ -222,11 +218,11 @@ pub fn corosync_quorumtool(args: &[String]) -> ExitCode {
             _ => {}
         }
     }
-    let mut client = match super::access::connect(|_| "Cannot initialize CMAP service".to_owned()) {
+    let mut client = match connect(|_| "Cannot initialize CMAP service".to_owned()) {
         Ok(client) => client,
-        Err(error) => return fail(&error.to_string()),
+        Err(error) => return fail(error.to_string()),
     };
-    run(&mut client, action, node, display).unwrap_or_else(|error| fail(&format!("{TOOL}: {error}")))
+    run(&mut client, action, node, display).unwrap_or_else(|error| fail(format!("{TOOL}: {error}")))
 }
 
 fn report(client: &mut Client) -> std::io::Result<QuorumReport> {
@@ -238,8 +234,7 @@ fn report(client: &mut Client) -> std::io::Result<QuorumReport> {
 
 fn run(client: &mut Client, action: Action, node: u32, display: Display) -> std::io::Result<ExitCode> {
     let now = report(client)?;
-    let without = |what: &str| Ok(fail(&format!("You cannot {what}, corosync is not using votequorum")));
-    let error_text = |code: u8| CsError::from_code(code).map_or_else(|| code.to_string(), |e| e.to_string());
+    let without = |what: &str| Ok(fail(format!("You cannot {what}, corosync is not using votequorum")));
     match action {
         Action::Status => {
             if now.votes.is_none() {
@@ -257,19 +252,19 @@ fn run(client: &mut Client, action: Action, node: u32, display: Display) -> std:
         Action::SetVotes(_) if now.votes.is_none() => without("change node votes"),
         Action::Unregister if now.votes.is_none() => without("unregister quorum device"),
         Action::SetExpected(votes) => Ok(match client.ask(Request::SetExpected { votes })? {
-            Answer::Error(code) => fail(&format!("Unable to set expected votes: {}", error_text(code))),
+            Answer::Error(code) => fail(format!("Unable to set expected votes: {}", error_text(code))),
             _ => ExitCode::SUCCESS,
         }),
         Action::SetVotes(votes) => Ok(match client.ask(Request::SetVotes { node, votes })? {
             Answer::Error(code) => {
                 let shown = if node == 0 { now.node } else { node };
-                fail(&format!("Unable to set votes {votes} for nodeid: {shown}: {}", error_text(code)))
+                fail(format!("Unable to set votes {votes} for nodeid: {shown}: {}", error_text(code)))
             }
             _ => ExitCode::SUCCESS,
         }),
         Action::Unregister => Ok(match client.ask(Request::UnregisterDevice)? {
             Answer::Error(code) if code != CsError::NotExist.code() => {
-                fail(&format!("Unable to unregister quorum device: {}", error_text(code)))
+                fail(format!("Unable to unregister quorum device: {}", error_text(code)))
             }
             _ => ExitCode::SUCCESS,
         }),

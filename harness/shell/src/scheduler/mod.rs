@@ -83,15 +83,11 @@ fn print(arguments: &arguments::Arguments, args: &[String], outcome: &run::Outco
             print_report(outcome);
             return outcome.exit;
         }
-        let of = |error: bool| {
-            let chunks = outcome.report.chunks().iter();
-            chunks.filter_map(move |chunk| match chunk {
-                Chunk::Err(text) if error => Some(text.as_str()),
-                Chunk::Out(text) if !error => Some(text.as_str()),
-                _ => None,
-            })
-        };
-        let finished = Finished { stdout: of(false).collect(), stderr: of(true).collect(), code: outcome.exit };
+        let errors = outcome.report.chunks().iter().filter_map(|chunk| match chunk {
+            Chunk::Err(text) => Some(text.as_str()),
+            Chunk::Out(_) => None,
+        });
+        let finished = Finished { stdout: outcome.report.output(), stderr: errors.collect(), code: outcome.exit };
         return send(finished, arguments);
     };
     let mut output = Output::new("crm_simulate", args, Some("xml")).of_api(STATUS_API);

@@ -1,6 +1,7 @@
 //! Runs `crm_simulate` without files or streams [SM-3].
 
 use super::arguments::Arguments;
+use crate::cib_tools::checker::NO_SCHEMA;
 use cib_core::rules::{DateTime, parse_integer};
 use cib_core::schema::UpgradeError;
 use cib_core::xml::{Document, Limits, XmlError};
@@ -52,10 +53,6 @@ pub struct Outcome {
     /// The graph itself, if a picture is asked for.
     pub made: Option<Graph>,
 }
-
-/// The message for the schema `none` [SM-2.5].
-const NO_SCHEMA: &str = "Schema validation of configuration is disabled (support for validate-with set to \"none\" is \
-                         deprecated and will be removed in a future release)";
 
 /// Reads a CIB and upgrades it to the newest schema [SM-2.2].
 ///

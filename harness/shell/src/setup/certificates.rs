@@ -30,14 +30,7 @@ pub struct Arguments {
 
 /// `certificates`: make certificates for an arbiter.
 pub fn certificates(args: &[String]) -> ExitCode {
-    match harness_tool::options::read(args).map(|arguments| make(&arguments)) {
-        Ok(Ok(())) => ExitCode::SUCCESS,
-        Ok(Err(error)) => {
-            eprintln!("certificates: {error}");
-            ExitCode::FAILURE
-        }
-        Err(code) => code,
-    }
+    harness_tool::options::run("certificates", args, make)
 }
 
 fn make(Arguments { clusters, days, folder }: &Arguments) -> io::Result<()> {

@@ -56,7 +56,7 @@ impl Device {
             timeout_ms: STATUS_TIMEOUT.as_secs() * 1000,
             parameters: parameters.into(),
         };
-        let why = match super::transport::runtime()?.block_on(run_once(&call, &places(), STATUS_TIMEOUT)) {
+        let why = match crate::runtime()?.block_on(run_once(&call, &places(), STATUS_TIMEOUT)) {
             Exit::Exited { code: 0, .. } => return Ok(()),
             Exit::Exited { code: 2, .. } => {
                 "says that the machine is off: does it belong to another machine?".to_owned()

@@ -114,22 +114,13 @@ const EXAMPLES: &str = "Examples:
 
 /// `setup`.
 pub fn setup(args: &[String]) -> ExitCode {
-    let arguments: Arguments = match harness_tool::options::read(args) {
-        Ok(arguments) => arguments,
-        Err(code) => return code,
-    };
-    if !nix::unistd::Uid::effective().is_root() {
-        eprintln!("setup: only root can add this machine to a cluster");
-        return ExitCode::from(4);
-    }
-    match run(&arguments) {
-        Ok(true) => ExitCode::SUCCESS,
-        Ok(false) => ExitCode::FAILURE,
-        Err(error) => {
-            eprintln!("setup: {error}");
-            ExitCode::FAILURE
+    harness_tool::options::run("setup", args, |arguments: &Arguments| {
+        if !nix::unistd::Uid::effective().is_root() {
+            eprintln!("setup: only root can add this machine to a cluster");
+            return Ok(ExitCode::from(4));
         }
-    }
+        run(arguments).map(|done| if done { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    })
 }
 
 /// Carries out the command. Returns whether everything was done; an error is about this machine or the command line.

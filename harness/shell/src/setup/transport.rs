@@ -139,14 +139,10 @@ pub(super) fn say(machine: &str, line: &str) {
     println!("{machine}: {}", policy_core::display::report::printable(line));
 }
 
-pub(super) fn runtime() -> Result<tokio::runtime::Runtime, SetupError> {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(SetupError::from)
-}
-
 /// Prints a code, and waits until the machine has fetched its files.
 fn hand_out(own: IpAddr, machine: &Located, message: &[u8]) -> Result<TaskResult, SetupError> {
     let name = &machine.name;
-    runtime()?.block_on(async {
+    crate::runtime()?.block_on(async {
         let listener = TcpListener::bind((own, PORT)).await.map_err(|error| SetupError::Listen { own, error })?;
         let code = Code::new(own)?;
         println!("On {name}, within {} minutes:\n\n    metronome setup --join {code}\n", VALID.as_secs() / 60);
@@ -169,7 +165,7 @@ fn hand_out(own: IpAddr, machine: &Located, message: &[u8]) -> Result<TaskResult
 pub(super) fn join(code: &str, replace: bool, start: bool) -> Result<(), Problem> {
     let code: Code = if code == "-" { asked()?.parse()? } else { code.parse()? };
     let host = harness_drive::transport::host();
-    runtime()?.block_on(async {
+    crate::runtime()?.block_on(async {
         let hello = TaskResult { said: host.name, done: true, ..TaskResult::default() };
         let mut other = follow(&code, invitation::PORT, hello.encode().as_bytes()).await?;
         let message = other.receive().await.map_err(|error| SetupError::Disconnected { error })?;

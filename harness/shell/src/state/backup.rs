@@ -30,33 +30,23 @@ pub struct Arguments {
 
 /// `backup`: save the state of a node.
 pub fn backup(args: &[String]) -> ExitCode {
-    let arguments: Arguments = match harness_tool::options::read(args) {
-        Ok(arguments) => arguments,
-        Err(code) => return code,
-    };
-    let node = node_name(&arguments.config);
-    let file = arguments.file.display();
-    if !arguments.force && !may_write(&arguments.file) {
-        eprintln!(
-            "backup: {file} exists already, and nothing was saved: choose another name, or overwrite it with --force"
-        );
-        return ExitCode::FAILURE;
-    }
-    match file::write_private(&arguments.file, |out| save(&arguments.state_dir, &node, out)) {
-        Ok(about) => {
-            eprintln!("Saved the state of {node} in {file}: {}.", contents(&about));
-            eprintln!("It holds the passwords of the configuration: only its owner may read it.");
-            ExitCode::SUCCESS
+    harness_tool::options::run("backup", args, |arguments: &Arguments| {
+        let node = node_name(&arguments.config);
+        let file = arguments.file.display();
+        if !arguments.force && !may_write(&arguments.file) {
+            return Err(format!(
+                "{file} exists already, and nothing was saved: choose another name, or overwrite it with --force"
+            ));
         }
-        Err(BackupError::Write(error)) => {
-            eprintln!("backup: {file}: {error}; the file is unchanged");
-            ExitCode::FAILURE
-        }
-        Err(error) => {
-            eprintln!("backup: {error}");
-            ExitCode::FAILURE
-        }
-    }
+        let saved = file::write_private(&arguments.file, |out| save(&arguments.state_dir, &node, out));
+        let about = saved.map_err(|error| match error {
+            BackupError::Write(error) => format!("{file}: {error}; the file is unchanged"),
+            error => error.to_string(),
+        })?;
+        eprintln!("Saved the state of {node} in {file}: {}.", contents(&about));
+        eprintln!("It holds the passwords of the configuration: only its owner may read it.");
+        Ok(())
+    })
 }
 
 /// Whether writing the file destroys nothing, or the user agrees to it.

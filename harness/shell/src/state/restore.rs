@@ -28,38 +28,21 @@ pub struct Arguments {
 
 /// `restore`: put a saved state back.
 pub fn restore(args: &[String]) -> ExitCode {
-    let arguments: Arguments = match harness_tool::options::read(args) {
-        Ok(arguments) => arguments,
-        Err(code) => return code,
-    };
-    if arguments.state_dir == Path::new(STATE)
-        && let Err(reason) = current::ensure_outside()
-    {
-        eprintln!("restore: {STATE}: {reason}");
-        return ExitCode::FAILURE;
-    }
-    let shown = arguments.file.display();
-    let file = match File::open(&arguments.file) {
-        Ok(file) => file,
-        Err(error) => {
-            eprintln!("restore: {shown}: {error}");
-            return ExitCode::FAILURE;
+    harness_tool::options::run("restore", args, |arguments: &Arguments| -> Result<(), String> {
+        if arguments.state_dir == Path::new(STATE) {
+            current::ensure_outside().map_err(|reason| format!("{STATE}: {reason}"))?;
         }
-    };
-    match put_back(&arguments.state_dir, file) {
-        Ok(restored) => {
-            eprint!("{}", summary(&restored, &arguments));
-            ExitCode::SUCCESS
-        }
-        Err(RestoreError::Disk(DiskError::InUse(directory))) => {
-            eprintln!("restore: {}: a node uses this state directory: stop it first", directory.display());
-            ExitCode::FAILURE
-        }
-        Err(error) => {
-            eprintln!("restore: {shown}: {error}");
-            ExitCode::FAILURE
-        }
-    }
+        let shown = arguments.file.display();
+        let file = File::open(&arguments.file).map_err(|error| format!("{shown}: {error}"))?;
+        let restored = put_back(&arguments.state_dir, file).map_err(|error| match error {
+            RestoreError::Disk(DiskError::InUse(directory)) => {
+                format!("{}: a node uses this state directory: stop it first", directory.display())
+            }
+            error => format!("{shown}: {error}"),
+        })?;
+        eprint!("{}", summary(&restored, arguments));
+        Ok(())
+    })
 }
 
 /// A description of the result.

@@ -38,25 +38,14 @@ enum Action {
 
 /// `upgrade`: see and confirm the upgrade of a cluster.
 pub fn upgrade(args: &[String]) -> ExitCode {
-    let arguments: Arguments = match harness_tool::options::read(args) {
-        Ok(arguments) => arguments,
-        Err(code) => return code,
-    };
-    let live = NodeClient::at(arguments.socket.as_deref());
-    let told = match arguments.action {
-        None => ask(&live, Question::Upgrade),
-        Some(Action::Confirm { without }) => confirm(&live, without),
-    };
-    match told {
-        Ok(status) => {
-            println!("{status}");
-            ExitCode::SUCCESS
-        }
-        Err(error) => {
-            eprintln!("upgrade: {error}");
-            ExitCode::FAILURE
-        }
-    }
+    harness_tool::options::run("upgrade", args, |arguments: &Arguments| {
+        let live = NodeClient::at(arguments.socket.as_deref());
+        let told = match &arguments.action {
+            None => ask(&live, Question::Upgrade),
+            Some(Action::Confirm { without }) => confirm(&live, without.clone()),
+        };
+        told.map(|status| println!("{status}"))
+    })
 }
 
 fn ask(live: &NodeClient, question: Question) -> Result<Status, ClientError> {

@@ -27,8 +27,7 @@ pub(super) fn changed(document: &str, changes: &[String]) -> Result<Done, Travel
     let after = outcome.result.filter(|_| outcome.exit == run::exit::OK);
     let message = told.lines().last().unwrap_or_default().trim_start_matches("crm_simulate: ");
     let after = after.ok_or_else(|| TravelError::Simulate { output: message.to_owned() })?;
-    let summary = told.lines().skip_while(|line| *line != "Transition Summary:").skip(1);
-    let actions = summary.take_while(|line| line.starts_with("  * ")).map(|line| format!("{line}\n")).collect();
+    let actions = crate::texts::actions(&told).map(|line| format!("{line}\n")).collect();
     Ok(Done { actions, after })
 }
 

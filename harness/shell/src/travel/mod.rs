@@ -99,17 +99,7 @@ trait Run {
 
 /// `travel`: step through what happened.
 pub fn travel(args: &[String]) -> ExitCode {
-    let arguments: Arguments = match harness_tool::options::read(args) {
-        Ok(arguments) => arguments,
-        Err(code) => return code,
-    };
-    match run_commands(&arguments) {
-        Ok(code) => code,
-        Err(text) => {
-            eprintln!("travel: {text}");
-            ExitCode::FAILURE
-        }
-    }
+    harness_tool::options::run("travel", args, run_commands)
 }
 
 fn run_commands(arguments: &Arguments) -> Result<ExitCode, TravelError> {

@@ -25,17 +25,9 @@ pub(crate) struct Arguments {
 
 /// `manual`: write the manual pages.
 pub fn manual(args: &[String]) -> ExitCode {
-    let arguments: Arguments = match harness_tool::options::read(args) {
-        Ok(arguments) => arguments,
-        Err(code) => return code,
-    };
-    match write(&arguments.directory) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("manual: {}: {error}", arguments.directory.display());
-            ExitCode::FAILURE
-        }
-    }
+    harness_tool::options::run("manual", args, |Arguments { directory }: &Arguments| {
+        write(directory).map_err(|error| format!("{}: {error}", directory.display()))
+    })
 }
 
 fn write(directory: &Path) -> io::Result<()> {

@@ -44,22 +44,14 @@ pub struct Arguments {
 
 /// `metrics`: serve metrics to Prometheus.
 pub fn metrics(args: &[String]) -> ExitCode {
-    let arguments: Arguments = match harness_tool::options::read(args) {
-        Ok(arguments) => arguments,
-        Err(code) => return code,
-    };
-    let mut counts = Counts::new(NodeClient::at(arguments.socket.as_deref()), !arguments.once);
-    if arguments.once {
-        harness_tool::print(&counts.text());
-        return ExitCode::SUCCESS;
-    }
-    match serve(arguments.listen, counts) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("metrics: {}: {error}", arguments.listen);
-            ExitCode::FAILURE
+    harness_tool::options::run("metrics", args, |arguments: &Arguments| {
+        let mut counts = Counts::new(NodeClient::at(arguments.socket.as_deref()), !arguments.once);
+        if arguments.once {
+            harness_tool::print(&counts.text());
+            return Ok(());
         }
-    }
+        serve(arguments.listen, counts).map_err(|error| format!("{}: {error}", arguments.listen))
+    })
 }
 
 fn serve(at: SocketAddr, counts: Counts) -> io::Result<()> {

@@ -1,15 +1,14 @@
 //! Lists the agents of this machine [TR-5.6, RA-9].
 
-use super::super::state::{Failure, NO_SUCH};
 use super::Call;
+use crate::failure::{Failure, NO_SUCH};
 use agents::process::{Listing, Places};
 use agents::standard::{AgentName, Standard};
 use std::future::Future;
 
 /// Waits for an asynchronous function.
 pub(super) fn wait<T>(future: impl Future<Output = T>) -> Result<T, Failure> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-    Ok(runtime.map_err(|error| Failure::new(error.to_string(), 71))?.block_on(future))
+    Ok(crate::runtime().map_err(|error| Failure::new(error.to_string(), 71))?.block_on(future))
 }
 
 pub(super) fn list(call: &mut Call<'_>, command: &str, value: &str) -> Result<(), Failure> {

@@ -1,7 +1,7 @@
 //! Makes the cluster forget failures and histories, and probe resources again [TR-8].
 
-use super::super::state::Failure;
 use super::{Call, Subject, locate};
+use crate::failure::{Failure, NO_CLUSTER};
 use crate::source::Source;
 use cib_core::rules::parse_interval;
 use harness_client::{ClientError, NodeClient};
@@ -11,7 +11,6 @@ use policy_core::scheduler::model::{
 };
 use std::collections::BTreeSet;
 
-const NO_CLUSTER: u8 = 102;
 const SOFTWARE: u8 = 70;
 
 /// Limits a clean-up to failures of one operation.
@@ -189,7 +188,7 @@ fn of_resource(call: &mut Call<'_>, subject: &Subject, refresh: bool) -> Result<
 
 pub(super) fn fail(call: &mut Call<'_>, subject: &Subject) -> Result<(), Failure> {
     let (m, r) = (subject.model(), subject.resource()?);
-    let node = subject.node.ok_or_else(|| super::usage("Must supply a node name with -N/--node"))?;
+    let node = subject.node.ok_or_else(|| Failure::usage("Must supply a node name with -N/--node"))?;
     let (name, place) = (call.name().to_owned(), m.node_name(node));
     let Some(live) = call.cluster()? else {
         call.output.complain(&format!("Dry run: skipping fail of {name} on {place} due to CIB_file"));

@@ -1,7 +1,7 @@
 //! Shows the constraints between a resource, nodes and other resources [TR-5.9].
 
-use super::super::state::Failure;
 use super::{Call, Subject};
+use crate::failure::Failure;
 use policy_core::display::report::Report;
 use policy_core::scheduler::config::constraints;
 use policy_core::scheduler::model::{Colocation, Model, ResourceIx, Role, sym};

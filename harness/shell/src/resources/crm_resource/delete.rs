@@ -1,13 +1,16 @@
 //! Deletes a resource from the configuration [TR-6.8].
 
-use super::super::state::{Failure, change};
-use super::{Call, usage};
+use super::super::state::change;
+use super::Call;
+use crate::failure::Failure;
 use cib_core::cib::{Operation, Request};
 use cib_core::xml::Document;
 
 pub(super) fn delete(call: &mut Call<'_>) -> Result<(), Failure> {
-    let element =
-        call.args.value("resource-type").ok_or_else(|| usage("You need to specify a resource type with -t"))?;
+    let element = call
+        .args
+        .value("resource-type")
+        .ok_or_else(|| Failure::usage("You need to specify a resource type with -t"))?;
     let name = call.name();
     // Deleting what does not exist succeeds, so a wrong type would go unnoticed.
     if let Ok(cib) = call.source.read_configuration()
@@ -21,7 +24,7 @@ pub(super) fn delete(call: &mut Call<'_>) -> Result<(), Failure> {
     let mut input = Document::new("resources");
     let root = input.root();
     let added = input.try_append(root, element).and_then(|element| input.try_set_attr(element, "id", name));
-    added.map_err(|error| usage(error.to_string()))?;
+    added.map_err(|error| Failure::usage(error.to_string()))?;
     let input = input.children(root).next().map(|element| input.fragment(element)).unwrap_or(input);
     let request = Request::new(Operation::Delete).section("resources").input(input);
     change(&call.source, request, "crm_resource")

@@ -1,7 +1,7 @@
 //! Shows digests of a resource's parameters. The resource is restarted when they change [TR-5.11].
 
-use super::super::state::Failure;
 use super::{Call, Subject};
+use crate::failure::Failure;
 use policy_core::scheduler::model::{Entry, EntryIx, Model, NodeIx, ResourceIx, Task, TextMap};
 use policy_core::scheduler::placement::hashing::table_order;
 use policy_core::scheduler::status::digest::{Digested, digests};
@@ -9,7 +9,7 @@ use policy_core::scheduler::status::order::newer;
 
 pub(super) fn show(call: &mut Call<'_>, subject: &mut Subject) -> Result<(), Failure> {
     let r = subject.resource()?;
-    let node = subject.node.ok_or_else(|| super::usage("Must supply a node name with -N/--node"))?;
+    let node = subject.node.ok_or_else(|| Failure::usage("Must supply a node name with -N/--node"))?;
     let m = &mut subject.reading.model;
     if !m[r].is_primitive() {
         return Err(Failure::silent(3));

@@ -1,7 +1,8 @@
 //! Lists resources, the configuration of one, and operations [TR-5.1 … TR-5.4, TR-5.7].
 
-use super::super::state::{Failure, NO_SUCH, date};
+use super::super::state::date;
 use super::{Call, Subject};
+use crate::failure::{Failure, NO_SUCH};
 use cib_core::xml::{Document, Style, XmlNode as Element};
 use policy_core::display::report::{self, execution_status_text, printable};
 use policy_core::scheduler::config::constraints;

@@ -1,7 +1,7 @@
 //! Shows where a resource runs, and why it does not run [TR-5.8, TR-5.10].
 
-use super::super::state::Failure;
 use super::{Call, Subject};
+use crate::failure::Failure;
 use cib_core::xml::XmlNode as Element;
 use policy_core::scheduler::model::{HealthStrategy, Kind, Model, NodeIx, ResourceFlags, ResourceIx, Role, sym};
 

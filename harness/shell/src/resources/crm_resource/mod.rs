@@ -17,8 +17,9 @@ mod wait;
 
 use super::command_line::USAGE;
 use super::output::Output;
-use super::state::{Failure, NO_SUCH, Reading};
+use super::state::Reading;
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
+use crate::failure::{Failure, NO_SUCH};
 use crate::source::Source;
 use cib_core::cib::exit_text;
 use cib_core::xml::Document;
@@ -99,16 +100,10 @@ fn closing(code: u8) -> String {
 
 fn end(output: Output, done: Result<(), Failure>) -> Finished {
     match done {
-        Ok(()) => output.finish(0),
-        Err(Failure { text, code: code @ (0 | USAGE), .. }) if text.is_empty() => output.finish(code),
-        Err(Failure { text, code: code @ (0 | USAGE), .. }) => output.refuse(&text, code),
+        Ok(()) | Err(Failure { code: 0 | USAGE, .. }) => output.end(done),
         Err(Failure { text, code, .. }) if text.is_empty() => output.refuse(&closing(code), code),
         Err(Failure { text, code, .. }) => output.refuse(&format!("{text}\n{}", closing(code)), code),
     }
-}
-
-fn usage(text: impl Into<String>) -> Failure {
-    Failure::new(text, USAGE)
 }
 
 impl Call<'_> {
@@ -121,21 +116,21 @@ impl Call<'_> {
         let (command, value) = command.unwrap_or((&COMMANDS[0], None));
         let value = value.unwrap_or_default();
         if args.has("expired") && command.name != "clear" {
-            return Err(usage("--expired requires --clear or -U"));
+            return Err(Failure::usage("--expired requires --clear or -U"));
         }
         self.overrides = self.words()?;
         if ["class", "provider", "agent"].iter().any(|option| args.has(option)) {
             return run::by_options(self, command.name);
         }
         if args.has("option") {
-            return Err(usage("--option must be used with --validate and without -r"));
+            return Err(Failure::usage("--option must be used with --validate and without -r"));
         }
         let needs = |what| command.needs.contains(what);
         if needs('R') && args.value("resource").is_none() && !(command.name == "clear" && args.has("expired")) {
-            return Err(usage("Must supply a resource ID with -r/--resource"));
+            return Err(Failure::usage("Must supply a resource ID with -r/--resource"));
         }
         if needs('N') && args.value("node").is_none() {
-            return Err(usage("Must supply a node name with -N/--node"));
+            return Err(Failure::usage("Must supply a node name with -N/--node"));
         }
         if !needs('S') {
             return self.without_status(command, value);
@@ -189,11 +184,11 @@ impl Call<'_> {
             let count = words.len();
             let lines: Vec<String> =
                 words.iter().enumerate().map(|(at, word)| format!("[{} of {count}] {word}", at + 1)).collect();
-            return Err(usage(format!("non-option ARGV-elements:\n{}", lines.join("\n"))));
+            return Err(Failure::usage(format!("non-option ARGV-elements:\n{}", lines.join("\n"))));
         }
         let pair = |word: &String| {
             let pair = word.split_once('=').filter(|(name, _)| !name.is_empty());
-            let pair = pair.ok_or_else(|| usage(format!("Error parsing '{word}' as a name=value pair")))?;
+            let pair = pair.ok_or_else(|| Failure::usage(format!("Error parsing '{word}' as a name=value pair")))?;
             Ok((pair.0.to_owned(), pair.1.to_owned()))
         };
         words.iter().map(pair).collect()
@@ -235,7 +230,7 @@ impl Subject {
 
     /// The resource, for a command that needs one.
     fn resource(&self) -> Result<ResourceIx, Failure> {
-        self.resource.ok_or_else(|| usage("Must supply a resource ID with -r/--resource"))
+        self.resource.ok_or_else(|| Failure::usage("Must supply a resource ID with -r/--resource"))
     }
 }
 

@@ -1,14 +1,11 @@
 //! Moves resources by constraints, and removes these again [TR-7].
 
-use super::super::state::Failure;
-use super::{Call, Subject, usage};
+use super::{Call, Subject};
+use crate::failure::{EXISTS, Failure, MULTIPLE};
 use cib_core::cib::moves::{self, Order};
 use cib_core::rules::{DateStyle, IsoDuration};
 use harness_client::clock::local_now;
 use policy_core::scheduler::model::{Kind, Model, NodeIx, ResourceFlags, ResourceIx, Role};
-
-const MULTIPLE: u8 = 109;
-const EXISTS: u8 = 108;
 
 /// The nodes where a resource counts as active. If it needs no fencing, only nodes that are online and clean count.
 pub(crate) fn active_nodes(m: &Model, r: ResourceIx) -> Vec<NodeIx> {
@@ -78,7 +75,7 @@ pub(super) fn ban(call: &mut Call<'_>, subject: &Subject) -> Result<(), Failure>
             let r = subject.resource()?;
             let promoted = m[r].is(ResourceFlags::PROMOTABLE).then(|| promoted_nodes(m, r));
             moves::source_node(call.name(), &active_nodes(m, r), promoted.as_deref())
-                .map_err(|error| usage(error.to_string()))?
+                .map_err(|error| Failure::usage(error.to_string()))?
         }
     };
     call.ban_from(m.node_name(node))

@@ -1,7 +1,8 @@
 //! Lists the options that every resource has, and every fence device [TR-5.5, TR-A].
 
-use super::super::state::Failure;
 use super::Call;
+use crate::failure::Failure;
+use crate::texts::possible_values;
 
 /// An option: its name, type, default and description, and whether it is for experts.
 pub(crate) struct Row {
@@ -132,7 +133,8 @@ pub(super) fn show(call: &mut Call<'_>, kind: &str) -> Result<(), Failure> {
             for row in rows {
                 report.blank();
                 report.item(format_args!("{}: {}", row.name, row.about));
-                report.nest(|report| report.item(format_args!("Possible values: {}", values(row))));
+                let values = possible_values(row.kind, &row.choices(), row.default.as_deref());
+                report.nest(|report| report.item(format_args!("Possible values: {values}")));
             }
             if title.is_some() {
                 report.close();
@@ -141,17 +143,6 @@ pub(super) fn show(call: &mut Call<'_>, kind: &str) -> Result<(), Failure> {
     });
     call.output.report(None, &report);
     Ok(())
-}
-
-fn values(row: &Row) -> String {
-    let default = row.default.as_deref();
-    let choices = row.choices();
-    if choices.is_empty() {
-        let default = default.map_or("no default".to_owned(), |default| format!("default: \"{default}\""));
-        return format!("{} ({default})", row.kind);
-    }
-    let shown = |&value: &&str| format!("\"{value}\"{}", if default == Some(value) { " (default)" } else { "" });
-    choices.iter().map(shown).collect::<Vec<_>>().join(", ")
 }
 
 fn elements(call: &mut Call<'_>, name: &str, (short, long): (&str, &str), rows: &[Row]) {

@@ -1,16 +1,13 @@
 //! Shows and changes parameters, meta-attributes and utilization of a resource [TR-6].
 
-use super::super::state::{Failure, change};
-use super::{Call, Subject, usage};
+use super::super::state::change;
+use super::{Call, Subject};
+use crate::failure::{BAD_DATA, Failure, MULTIPLE, NO_SUCH};
 use cib_core::cib::{CallOptions, Operation, Request, pairs};
 use cib_core::xml::{Document, XmlNode as Element, check_text};
 use policy_core::scheduler::config::{constraints, parameters};
 use policy_core::scheduler::model::{Kind, Model, ResourceIx, Score, base_name};
 use std::collections::BTreeSet;
-
-const NO_SUCH: u8 = super::NO_SUCH;
-const MULTIPLE: u8 = 109;
-const BAD_DATA: u8 = 65;
 
 /// The kind of values. If several options select one, the last counts.
 fn kind(call: &Call<'_>) -> &'static str {
@@ -328,7 +325,7 @@ fn tell(call: &mut Call<'_>, changed: &[Changed], (name, kind, value): (&str, &s
 
 pub(super) fn set(call: &mut Call<'_>, subject: &mut Subject, name: &str) -> Result<(), Failure> {
     let value = call.args.value("parameter-value").filter(|value| !value.is_empty());
-    let value = value.ok_or_else(|| usage("You need to supply a value with the -v option"))?.to_owned();
+    let value = value.ok_or_else(|| Failure::usage("You need to supply a value with the -v option"))?.to_owned();
     match kind(call) {
         "element" => attribute(call, subject, name, Some(&value)),
         kind => alter(call, subject, (name, kind, Some(&value))).map(|_| ()),

@@ -1,9 +1,11 @@
 //! Restarts a resource with everything that depends on it [TR-9].
 
-use super::super::state::{Failure, Reading};
+use super::super::state::Reading;
 use super::wait::{PAUSE, pending, timeout};
 use super::{Call, Subject, find, parameters};
+use crate::failure::{Failure, TOO_LATE};
 use cib_core::cib::moves::Order;
+use cib_core::cib::pairs;
 use harness_client::clock::local_now;
 use policy_core::display::report::Report;
 use policy_core::display::simulate::{Copy, execute};
@@ -12,7 +14,6 @@ use policy_core::scheduler::model::{Kind, Model, NodeIx, ResourceFlags, Resource
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-const TOO_LATE: u8 = 124;
 const UNMANAGED: u8 = 113;
 /// How much longer than the timeout of its operations a step waits.
 const SLACK: Duration = Duration::from_secs(5);
@@ -88,11 +89,7 @@ pub(super) fn restart(call: &mut Call<'_>, subject: &Subject) -> Result<(), Fail
 fn has_own_role(subject: &Subject, r: ResourceIx) -> bool {
     let (cib, m) = (&subject.reading.stored, subject.model());
     let own = cib.find_id(cib.root(), m.text(m[r].xml_id));
-    let mut pairs = own
-        .into_iter()
-        .flat_map(|own| cib.children_named(own, "meta_attributes"))
-        .flat_map(|set| cib.children_named(set, "nvpair"));
-    pairs.any(|pair| cib.attr(pair, "name") == Some("target-role"))
+    own.is_some_and(|own| !pairs::named(cib, own, "meta_attributes", "target-role").is_empty())
 }
 
 struct Restart<'a, 'c> {

@@ -1,9 +1,9 @@
 //! Runs an agent on this machine without the cluster [TR-10].
 
-use super::super::state::Failure;
 use super::agents::wait as run_to_end;
 use super::wait::timeout;
-use super::{Call, Subject, usage};
+use super::{Call, Subject};
+use crate::failure::{Failure, UNSAFE};
 use agents::process::{Found, Places, run_once};
 use agents::standard::outcome::{outcome, timed_out};
 use agents::standard::{AgentName, Answer, Call as Run, ExecutionStatus, Exit, ExitStatus, Outcome, RunId, Standard};
@@ -17,7 +17,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 const UNSUPPORTED: u8 = 3;
-const UNSAFE: u8 = 107;
 /// The default timeout of an agent.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(20);
 /// The timeout of an action that only an administrator runs, such as a backup, unless it has an `op`.
@@ -41,7 +40,7 @@ pub(super) fn by_options(call: &mut Call<'_>, command: &str) -> Result<(), Failu
     let args = call.args;
     let (class, provider, agent) = (args.value("class"), args.value("provider"), args.value("agent"));
     let ocf = class == Some("ocf");
-    let refuse = |text: &str| Err(usage(text));
+    let refuse = |text: &str| Err(Failure::usage(text));
     if args.has("resource") {
         return refuse("--class, --agent, and --provider cannot be used with -r/--resource");
     }
@@ -62,7 +61,7 @@ pub(super) fn by_options(call: &mut Call<'_>, command: &str) -> Result<(), Failu
         type_name: agent.to_owned(),
     };
     if let Found::Missing(_) = harness_client::resource_agents::places().find(&name) {
-        return Err(usage(if class == "stonith" {
+        return Err(Failure::usage(if class == "stonith" {
             format!("{agent} is not a known fencing agent")
         } else {
             format!("{name} is not a known resource agent")

@@ -1,7 +1,8 @@
 //! Waits until the cluster has nothing left to do [TR-9.7].
 
-use super::super::state::{Failure, Reading};
+use super::super::state::Reading;
 use super::Call;
+use crate::failure::{Failure, TOO_LATE};
 use cib_core::rules::parse_milliseconds;
 use harness_client::clock::Timer;
 use policy_core::scheduler::graph::ElementKind;
@@ -12,7 +13,6 @@ use std::time::Duration;
 pub(super) const PAUSE: Duration = Duration::from_secs(2);
 /// The default timeout.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(3600);
-const TOO_LATE: u8 = 124;
 
 /// The value of `--timeout` in whole seconds, at least one.
 pub(super) fn timeout(call: &Call<'_>) -> Option<Duration> {
