@@ -40,6 +40,7 @@
 #[path = "../behaviour/rustdoc.rs"]
 pub mod behaviour;
 
+mod compat;
 pub mod executor;
 pub mod fencer;
 mod host;

@@ -55,6 +55,7 @@
 #[path = "../behaviour/rustdoc.rs"]
 pub mod behaviour;
 
+mod compat;
 pub mod config;
 pub mod control;
 pub mod deadlines;

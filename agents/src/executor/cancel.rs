@@ -7,13 +7,12 @@ use crate::standard::{ExitStatus, Standard};
 use core::time::Duration;
 
 impl Executor {
-    pub(super) fn cancel_operation(
-        &mut self,
-        now: Duration,
-        id: &str,
-        action: &str,
-        interval_ms: u64,
-    ) -> Result<(), CancelError> {
+    /// Cancels an operation of the resource `id` [RA-8.7]: its report, if it comes, says `cancelled`.
+    ///
+    /// # Errors
+    /// The resource is unknown, or there is nothing to cancel: a running operation that does not repeat cannot be
+    /// cancelled.
+    pub fn cancel(&mut self, now: Duration, id: &str, action: &str, interval_ms: u64) -> Result<(), CancelError> {
         let resource = self.resources.get(id).ok_or_else(|| CancelError::UnknownResource(id.to_owned()))?;
         let matching = |key: &&OpKey| self.ops.get(key).is_some_and(|op| op.matches(action, interval_ms));
         let queued = resource.pending.iter().find(matching).copied();
@@ -27,7 +26,9 @@ impl Executor {
     }
 
     /// Cancels the recurring operations of a resource: started ones first, then queued ones.
-    pub(super) fn cancel_all_recurring(&mut self, now: Duration, id: &str) {
+    ///
+    /// The controller does so before most operations [RA-8.8].
+    pub fn cancel_recurring(&mut self, now: Duration, id: &str) {
         let Some(resource) = self.resources.get(id) else { return };
         let keys: Vec<OpKey> = resource.recurring.iter().chain(&resource.pending).copied().collect();
         for key in keys {

@@ -157,20 +157,6 @@ impl Executor {
         self.accept(now, operation)
     }
 
-    /// Cancels the operation with this key [RA-8.7]: its report, if it comes, says `cancelled`.
-    ///
-    /// # Errors
-    /// The resource is unknown, or there is nothing to cancel: a running operation that does not repeat cannot be
-    /// cancelled.
-    pub fn cancel(&mut self, now: Duration, resource: &str, action: &str, interval_ms: u64) -> Result<(), CancelError> {
-        self.cancel_operation(now, resource, action, interval_ms)
-    }
-
-    /// Cancels every recurring operation of a resource; the controller does so before most operations [RA-8.8].
-    pub fn cancel_recurring(&mut self, now: Duration, resource: &str) {
-        self.cancel_all_recurring(now, resource);
-    }
-
     /// Handles the exit of a run. Runs that are no longer awaited are ignored.
     pub fn handle_exit(&mut self, now: Duration, run: RunId, exit: Exit) {
         if let Some(op) = self.runs.remove(&run) {

@@ -114,7 +114,7 @@ impl Executor {
         }
         // Cancel before queueing the stop: a hung monitor would delay it, and a later one would report a failure.
         if operation.action == "stop" {
-            self.cancel_all_recurring(now, &id);
+            self.cancel_recurring(now, &id);
         }
         self.enqueue(now, call, agent, operation);
         self.pump(now, &id);

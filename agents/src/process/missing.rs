@@ -8,13 +8,9 @@ use std::path::PathBuf;
 const OFFERED: usize = 3;
 
 impl Places {
-    /// Describes where a missing agent was searched for, and suggests similar ones. `None` if the agent exists.
-    pub fn why_missing(&self, agent: &AgentName) -> Option<String> {
-        self.why_missing_among(agent, Vec::new())
-    }
-
-    /// The same, with additional agents that are not files.
-    pub(super) fn why_missing_among(&self, agent: &AgentName, mut known: Vec<AgentName>) -> Option<String> {
+    /// Describes where a missing agent was searched for, and suggests similar ones, also among the `known` agents that
+    /// are not files. `None` if the agent exists.
+    pub(crate) fn why_missing_among(&self, agent: &AgentName, mut known: Vec<AgentName>) -> Option<String> {
         let is_there = match self.find(agent) {
             Found::Missing(_) => known.contains(agent),
             Found::Unit => cfg!(feature = "systemd") && self.has_unit(&agent.type_name),

@@ -56,24 +56,9 @@ impl Standard {
         matches!(self, Self::Ocf | Self::Stonith)
     }
 
-    /// Whether instances of one clone may differ.
-    pub fn has_unique_clones(&self) -> bool {
-        matches!(self, Self::Ocf | Self::Stonith)
-    }
-
     /// Whether agents of this standard can be promoted.
     pub fn is_promotable(&self) -> bool {
         matches!(self, Self::Ocf)
-    }
-
-    /// Whether `monitor` is called as `status`.
-    pub fn monitors_by_status(&self) -> bool {
-        matches!(self, Self::Lsb | Self::Systemd | Self::Service)
-    }
-
-    /// Whether tools may run the agent directly.
-    pub fn runs_directly(&self) -> bool {
-        matches!(self, Self::Ocf | Self::Lsb | Self::Stonith)
     }
 }
 

@@ -25,7 +25,7 @@ mod render;
 pub use permissions::{Mode, Permissions};
 pub use render::{Marking, RenderError, render};
 
-use crate::xml::{Document, Found, XPath, XmlNode};
+use crate::xml::{Document, XPath, XmlNode};
 
 /// The right that a rule gives for the elements it matches.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -46,13 +46,7 @@ impl Rule {
     /// The elements that the rule marks: matched ones, and those of matched attributes, texts and comments.
     pub(crate) fn elements(&self, doc: &Document) -> Vec<XmlNode> {
         let found = self.xpath.as_ref().map(|xpath| xpath.select(doc).unwrap_or_default()).unwrap_or_default();
-        let element = |found: Found<'_>| match found {
-            Found::Document => Some(doc.root()),
-            Found::Attribute { element, .. } => Some(element),
-            Found::Node(n) if doc.is_element(n) => Some(n),
-            Found::Node(n) => doc.parent(n),
-        };
-        found.into_iter().filter_map(element).collect()
+        found.into_iter().filter_map(|it| it.nearest_element(doc)).collect()
     }
 }
 

@@ -160,12 +160,6 @@ impl Cib {
         self.perform_with_scope(request, holder, PatchScope::Everything)
     }
 
-    /// As [`Self::try_perform`], with the error as text.
-    #[deprecated(note = "use `try_perform`, which has a typed error")]
-    pub fn perform_guarded(&mut self, request: &Request, holder: Holder) -> Result<Outcome, String> {
-        self.try_perform(request, holder).map_err(|error| error.to_string())
-    }
-
     /// As [`Self::try_perform`], optionally without a patch set.
     pub(crate) fn perform_with_scope(
         &mut self,

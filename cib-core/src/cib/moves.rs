@@ -3,6 +3,8 @@
 
 use core::fmt;
 
+#[allow(deprecated, reason = "the released path")]
+pub use crate::compat::node_to_leave;
 use crate::rules::DateTime;
 use crate::xml::{Document, XmlNode};
 
@@ -69,12 +71,7 @@ impl<'a> Order<'a> {
         let role = if self.promoted { promoted_role(cib) } else { "Started" };
         let path = ["configuration", "constraints"].into_iter();
         let section = path.fold(cib.root(), |at, name| cib.child(at, name).unwrap_or_else(|| cib.append(at, name)));
-        let mut add = |parent: XmlNode, element: &str, attributes: &[(&str, &str)]| {
-            let element = cib.append(parent, element);
-            attributes.iter().for_each(|(name, value)| cib.set_attr(element, name, value));
-            element
-        };
-        let location = add(section, "rsc_location", &[("id", &id), ("rsc", name), ("role", role)]);
+        let location = cib.append_with(section, "rsc_location", &[("id", &id), ("rsc", name), ("role", role)]);
         let Some(end) = self.end else {
             cib.set_attr(location, "node", self.node);
             return cib.set_attr(location, "score", score);
@@ -84,7 +81,7 @@ impl<'a> Order<'a> {
         } else {
             ["rule", "expr", "lifetime-end"].map(|part| format!("cli-prefer-{part}-{name}"))
         };
-        let rule = add(location, "rule", &[("id", &rule), ("score", score), ("boolean-op", "and")]);
+        let rule = cib.append_with(location, "rule", &[("id", &rule), ("score", score), ("boolean-op", "and")]);
         let node = [
             ("id", expression.as_str()),
             ("attribute", "#uname"),
@@ -92,8 +89,8 @@ impl<'a> Order<'a> {
             ("value", self.node),
             ("type", "string"),
         ];
-        add(rule, "expression", &node);
-        add(rule, "date_expression", &[("id", &date), ("operation", "lt"), ("end", end)]);
+        cib.append_with(rule, "expression", &node);
+        cib.append_with(rule, "date_expression", &[("id", &date), ("operation", "lt"), ("end", end)]);
     }
 }
 
@@ -115,12 +112,6 @@ pub fn source_node<N: Copy>(resource: &str, active: &[N], promoted: Option<&[N]>
         ([node], _) | (_, Some([node])) => Ok(*node),
         _ => Err(NoSourceNode { resource: resource.into(), active: active.len(), promoted: promoted.map(<[N]>::len) }),
     }
-}
-
-/// As [`source_node`], with the error as text.
-#[deprecated(note = "use `source_node`, which has a typed error")]
-pub fn node_to_leave<N: Copy>(resource: &str, active: &[N], promoted: Option<&[N]>) -> Result<N, String> {
-    source_node(resource, active, promoted).map_err(|error| error.to_string())
 }
 
 /// A resource cannot be moved without a target, because it runs on no node or on several.

@@ -36,7 +36,7 @@ pub(super) fn select_input(request: &Request) -> Option<Input<'_>> {
     }
 }
 
-fn is_whole(section: Option<&str>) -> bool {
+pub(super) fn is_whole(section: Option<&str>) -> bool {
     section.is_none_or(|s| s.eq_ignore_ascii_case("all") || s.eq_ignore_ascii_case("cib"))
 }
 

@@ -34,11 +34,7 @@ pub fn fill(doc: &mut Document, pair: XmlNode, id: &str, name: &str, value: &str
 /// The set of `owner` with this id. It is added if there is none. `kind` is its element, such as `meta_attributes`.
 pub fn set(doc: &mut Document, owner: XmlNode, kind: &str, id: &str) -> XmlNode {
     let known = doc.children_named(owner, kind).find(|&set| doc.id(set) == Some(id));
-    known.unwrap_or_else(|| {
-        let set = doc.append(owner, kind);
-        doc.set_attr(set, "id", id);
-        set
-    })
+    known.unwrap_or_else(|| doc.append_with(owner, kind, &[("id", id)]))
 }
 
 /// The pairs of this name in the sets of `owner` of one kind, in the order of the document.

@@ -63,8 +63,7 @@ fn by_xpath(doc: &Document, xpath: &str, options: CallOptions) -> Result<Documen
                 Found::Document => doc.root(),
                 Found::Node(n) => n,
             };
-            let path = out.append(root, "xpath-query-path");
-            out.set_attr(path, "id", &path_of(doc, n));
+            out.append_with(root, "xpath-query-path", &[("id", &path_of(doc, n))]);
         } else if let Some(n) = element(f) {
             if shallow {
                 out.copy_bare(root, doc, n);

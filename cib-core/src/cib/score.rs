@@ -1,5 +1,7 @@
 //! Arithmetic on scores in attribute values [CB-6.6].
 
+use crate::rules::Score;
+
 /// The greatest score.
 pub const INFINITY: i32 = 1_000_000;
 
@@ -31,13 +33,7 @@ pub fn parse_score(text: &str) -> Option<i32> {
 }
 
 pub(super) fn add(a: i32, b: i32) -> i32 {
-    if a <= -INFINITY || b <= -INFINITY {
-        -INFINITY
-    } else if a >= INFINITY || b >= INFINITY {
-        INFINITY
-    } else {
-        (a + b).clamp(-INFINITY, INFINITY)
-    }
+    (Score::from(a) + Score::from(b)).get()
 }
 
 #[cfg(test)]

@@ -203,7 +203,8 @@ fn starts_comment(before: &str, from: &str) -> bool {
     !pair && !compared && !attribute
 }
 
-fn is_word_of(word: &str, words: &[&str]) -> bool {
+/// Whether `word` is one of `words`, in any case.
+pub(super) fn is_word_of(word: &str, words: &[&str]) -> bool {
     words.iter().any(|known| word.eq_ignore_ascii_case(known))
 }
 

@@ -215,9 +215,7 @@ impl Changes {
                 doc.append_valid(list, "change-attr", &[("name", name), ("operation", "set"), ("value", value)]);
             }
             for name in &attrs.unset {
-                let attr = doc.append(list, "change-attr");
-                doc.set_attr(attr, "name", name);
-                doc.set_attr(attr, "operation", "unset");
+                doc.append_with(list, "change-attr", &[("name", name), ("operation", "unset")]);
             }
             let result = doc.append(change, "change-result");
             doc.copy_bare(result, new, n);

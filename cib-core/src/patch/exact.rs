@@ -243,8 +243,7 @@ impl<'a> Comparison<'a> {
     }
 
     fn edit(&mut self, operation: Operation, path: &str, node: XmlNode, before: Option<XmlNode>) -> XmlNode {
-        let edit = self.edits.append(self.edits.root(), word(operation));
-        self.edits.set_attr(edit, "path", path);
+        let edit = self.edits.append_with(self.edits.root(), word(operation), &[("path", path)]);
         for (name, n) in ["node", "before"].into_iter().zip(core::iter::once(node).chain(before)) {
             self.edits.set_attr(edit, name, &self.numbers[n.index()].to_string());
         }

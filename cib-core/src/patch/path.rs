@@ -13,12 +13,7 @@ pub fn path_of(doc: &Document, n: XmlNode) -> String {
 }
 
 pub(super) fn push_path(doc: &Document, n: XmlNode, out: &mut String) {
-    let mut nodes: SmallVec<[XmlNode; 16]> = SmallVec::new();
-    let mut at = Some(n);
-    while let Some(n) = at {
-        nodes.push(n);
-        at = doc.parent(n);
-    }
+    let nodes: SmallVec<[XmlNode; 16]> = core::iter::successors(Some(n), |&n| doc.parent(n)).collect();
     nodes.iter().rev().for_each(|&n| push_step(doc, n, out));
 }
 

@@ -80,12 +80,8 @@ fn is_int(text: &str) -> bool {
 
 /// The significant digits of a number of 0 or more; empty for 0.
 fn natural(text: &str) -> Option<&str> {
-    let digits = text.strip_prefix(['+', '-']).unwrap_or(text);
-    if digits.is_empty() || !digits.bytes().all(|b| b.is_ascii_digit()) {
-        return None;
-    }
-    let significant = digits.trim_start_matches('0');
-    (!text.starts_with('-') || significant.is_empty()).then_some(significant)
+    let significant = text.trim_start_matches(['+', '-']).trim_start_matches('0');
+    (is_int(text) && (!text.starts_with('-') || significant.is_empty())).then_some(significant)
 }
 
 #[cfg(test)]

@@ -162,6 +162,14 @@ impl Document {
         n
     }
 
+    /// Appends an element as last child, and sets its attributes in the order given.
+    #[doc(hidden)]
+    pub fn append_with(&mut self, parent: XmlNode, name: &str, attrs: &[(&str, &str)]) -> XmlNode {
+        let n = self.append(parent, name);
+        attrs.iter().for_each(|(name, value)| self.set_attr(n, name, value));
+        n
+    }
+
     /// Appends an element with attributes whose names differ, and whose values are known to be valid.
     pub(crate) fn append_valid(&mut self, parent: XmlNode, name: &str, attrs: &[(&str, &str)]) -> XmlNode {
         let n = self.append(parent, name);

@@ -52,9 +52,10 @@ pub use walk::{Attributes, Children, Descendants, Nodes};
 pub use write::{Style, escape_attribute};
 pub use xpath::{Found, XPath, XPathError};
 
-/// The name of [`XmlNode`] in the first release. It was changed because the cluster's nodes had the same name.
-#[deprecated(since = "0.2.0", note = "renamed `XmlNode`")]
-pub type NodeIx = XmlNode;
+#[allow(deprecated, reason = "the released path")]
+pub use crate::compat::NodeIx;
+#[doc(hidden)]
+pub use names::{is_name_char, is_name_start};
 
 pub(crate) use names::is_name;
 pub(crate) use text::comment;

@@ -27,11 +27,7 @@ pub(super) fn write(cib: &mut Document, declarations: &[Declaration]) -> Result<
 }
 
 pub(super) fn score_text(score: i32) -> String {
-    match score {
-        INFINITY.. => "INFINITY".to_owned(),
-        _ if score <= -INFINITY => "-INFINITY".to_owned(),
-        _ => score.to_string(),
-    }
+    cib_core::rules::Score::from(score).to_string()
 }
 
 fn create(cib: &mut Document, mut objects: Vec<&Object>) -> Result<(), ClusterError> {

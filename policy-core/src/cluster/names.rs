@@ -52,9 +52,7 @@ impl Names {
         let nodes = super::settings::section(cib, "nodes");
         let is_free = |id: &String| cib.children(nodes).all(|node| cib.id(node) != Some(id));
         let id = std::iter::successors(Some(name.to_owned()), |id| Some(format!("{id}-0"))).find(is_free);
-        let node = cib.append(nodes, "node");
-        cib.set_attr(node, "uname", name);
-        cib.set_attr(node, "id", &id.unwrap_or_default());
+        let node = cib.append_with(nodes, "node", &[("uname", name), ("id", &id.unwrap_or_default())]);
         match self.nodes.iter_mut().find(|(known, _)| known.eq_ignore_ascii_case(name)) {
             Some((_, element)) => cib.set_attr(*element.insert(node), "type", "remote"),
             None => self.nodes.push((name.to_owned(), Some(node))),

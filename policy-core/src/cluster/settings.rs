@@ -133,9 +133,7 @@ impl<'a> Sets<'a> {
         }
         let set = self.plain_sets(owner, kind).next();
         let set = set.unwrap_or_else(|| self.new_set(owner, kind));
-        let pair = self.cib.append(set, "nvpair");
-        self.cib.set_attr(pair, "name", name);
-        self.cib.set_attr(pair, "value", value);
+        let pair = self.cib.append_with(set, "nvpair", &[("name", name), ("value", value)]);
         self.identify(pair, &format!("{}-{name}", self.cib.id(set).unwrap_or_default()));
     }
 

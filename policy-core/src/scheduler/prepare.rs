@@ -132,11 +132,7 @@ fn add_transient(doc: &mut Document, id: &str, name: &str, value: &str) {
     for (name, set) in [("transient_attributes", id.to_owned()), ("instance_attributes", format!("status-{id}"))] {
         at = match doc.child(at, name) {
             Some(known) => known,
-            None => {
-                let new = doc.append(at, name);
-                doc.set_attr(new, "id", &set);
-                new
-            }
+            None => doc.append_with(at, name, &[("id", &set)]),
         };
     }
     let known = doc.children_named(at, "nvpair").find(|&n| doc.attr(n, "name") == Some(name));

@@ -411,11 +411,6 @@ impl Ring {
         if self.waiting { self.sync.has_room(size) } else { self.normal.has_room(size) }
     }
 
-    /// Asks for a token visit soon, although nothing is to be sent yet. [TM-13.3]
-    pub fn request_token(&mut self) {
-        self.cancel_hold();
-    }
-
     /// Synchronisation after the last regular configuration has ended: ordinary messages flow again. [TM-14.3] step 5
     pub fn handle_synchronized(&mut self) {
         if self.outputs.synchronized() {

@@ -70,7 +70,7 @@ impl Ring {
     }
 
     /// [TM-12]: asks for the token if it is held and this node has something to send, once for each visit.
-    pub(super) fn cancel_hold(&mut self) {
+    pub(crate) fn cancel_hold(&mut self) {
         if std::mem::take(&mut self.token_held) {
             self.counters.token_hold_cancel_tx += 1;
             self.multicast(Datagram::new(self.me, Body::HoldCancel(HoldCancel { ring: self.ring })).encode());

@@ -99,12 +99,6 @@ impl Cib {
         Release::V2_1_5.perform(self, request)
     }
 
-    /// As [`Self::try_perform_as_peer`], with the error as text.
-    #[deprecated(note = "use `try_perform_as_peer`, which has a typed error")]
-    pub fn perform_as_peer(&mut self, request: &Request) -> Result<Outcome, String> {
-        self.try_perform_as_peer(request).map_err(|error| error.to_string())
-    }
-
     /// Turns a request that is meant for [`perform`](Self::perform) into one that has its effect among peers.
     ///
     /// Plain requests pass at the cost of their input and XPath. A transaction, and whatever else peers would misread,

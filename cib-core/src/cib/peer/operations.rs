@@ -3,11 +3,11 @@
 use super::sum::successor;
 use super::work::{Count, Work};
 use super::{MAY_DELETE, Release, patch};
-use crate::cib::operations::{Done, Failure, Input, failed, select_input};
+use crate::cib::operations::{Done, Failure, Input, failed, is_whole, select_input};
 use crate::cib::section::Section;
 use crate::cib::{CallOptions, Code, Operation, Request, Version};
 use crate::schema;
-use crate::xml::{Document, Found, Kind, XmlNode};
+use crate::xml::{Document, Kind, XmlNode};
 
 pub(super) fn run(work: &mut Work<'_>, request: &Request) -> Done {
     let input = || input_of(request).ok_or(Code::Einval);
@@ -45,10 +45,6 @@ fn next(doc: &Document, name: &str) -> String {
     doc.attr(doc.root(), name).and_then(successor).unwrap_or(1).to_string()
 }
 
-fn is_whole(section: &str) -> bool {
-    section.eq_ignore_ascii_case("all") || section.eq_ignore_ascii_case("cib")
-}
-
 fn input_of(request: &Request) -> Option<Input<'_>> {
     match Section::named(request.section.as_deref()) {
         Section::Unknown => request.input.as_ref().map(|input| (input, input.root())),
@@ -80,7 +76,7 @@ fn child(work: &mut Work<'_>, parent: XmlNode, name: &str, id: Option<&str>) -> 
 // --- create
 
 fn create(work: &mut Work<'_>, request: &Request, (input, node): Input<'_>) -> Done {
-    if request.section.as_deref().is_none_or(is_whole) || input.name(node) == "cib" {
+    if is_whole(request.section.as_deref()) || input.name(node) == "cib" {
         return Ok(match request.options.has(CallOptions::XPATH) {
             true => at_matches(work, request),
             false => modify(work, request, (input, node)),
@@ -232,13 +228,7 @@ fn delete(work: &mut Work<'_>, request: &Request, (input, node): Input<'_>) {
 
 /// The elements that an XPath finds. An attribute stands for its element.
 fn elements(doc: &Document, xpath: &str) -> Vec<XmlNode> {
-    let element = |found| match found {
-        Found::Document => Some(doc.root()),
-        Found::Attribute { element, .. } => Some(element),
-        Found::Node(n) if doc.is_element(n) => Some(n),
-        Found::Node(n) => doc.parent(n),
-    };
-    let mut found: Vec<XmlNode> = doc.select(xpath).into_iter().filter_map(element).collect();
+    let mut found: Vec<XmlNode> = doc.select(xpath).into_iter().filter_map(|it| it.nearest_element(doc)).collect();
     found.dedup();
     found
 }

@@ -67,10 +67,7 @@ fn entry(cib: &mut Document, name: &str) -> Option<XmlNode> {
     let name = &*node_name(cib, name)?.to_owned();
     let configuration = cib.child(cib.root(), "configuration")?;
     let section = cib.child(configuration, "nodes").unwrap_or_else(|| cib.append(configuration, "nodes"));
-    let node = cib.append(section, "node");
-    for (attribute, value) in [("id", name), ("uname", name), ("type", "remote")] {
-        cib.set_attr(node, attribute, value);
-    }
+    let node = cib.append_with(section, "node", &[("id", name), ("uname", name), ("type", "remote")]);
     Some(node)
 }
 
@@ -127,11 +124,7 @@ fn until_reboot(cib: &mut Document, verb: &str, arguments: &[&str]) -> Outcome {
     };
     let transient = match cib.child(state, "transient_attributes") {
         Some(transient) => transient,
-        None => {
-            let transient = cib.append(state, "transient_attributes");
-            cib.set_attr(transient, "id", &id);
-            transient
-        }
+        None => cib.append_with(state, "transient_attributes", &[("id", &id)]),
     };
     change(cib, transient, "instance_attributes", &format!("status-{id}"), "status", &request)
 }

@@ -33,8 +33,7 @@ pub(super) fn user(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let root = p.root();
     while p.peek().is_some() {
         if let Some(role) = p.take(|token| token.strip_prefix("role:").map(str::to_owned)) {
-            let node = p.doc.append(root, "role_ref");
-            p.doc.set_attr(node, "id", &role);
+            p.doc.append_with(root, "role_ref", &[("id", &role)]);
         } else {
             let right = right(p)?;
             old_right(p, root, right)?;
@@ -49,8 +48,7 @@ pub(super) fn target(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let root = p.root();
     while p.peek().is_some() {
         let role = p.identifier()?;
-        let node = p.doc.append(root, "role");
-        p.doc.set_attr(node, "id", &role);
+        p.doc.append_with(root, "role", &[("id", &role)]);
     }
     Ok(())
 }
@@ -80,8 +78,7 @@ fn permission(p: &mut Parser<'_>, root: XmlNode, right: &str) -> Result<(), Pars
     .flatten()
     .collect();
     for (index, part) in parts.into_iter().enumerate() {
-        let node = p.doc.append(root, "acl_permission");
-        p.doc.set_attr(node, "kind", right);
+        let node = p.doc.append_with(root, "acl_permission", &[("kind", right)]);
         if let Some(id) = id.as_deref().filter(|_| index == 0) {
             p.doc.set_attr(node, "id", id);
         }

@@ -42,8 +42,7 @@ fn select(p: &mut Parser<'_>, root: XmlNode) -> Result<(), ParseError> {
             let attributes = p.doc.append(node, "select_attributes");
             while !p.accept("}") {
                 let name = p.identifier()?;
-                let attribute = p.doc.append(attributes, "attribute");
-                p.doc.set_attr(attribute, "name", &name);
+                p.doc.append_with(attributes, "attribute", &[("name", &name)]);
             }
         } else {
             return Ok(());
@@ -54,9 +53,7 @@ fn select(p: &mut Parser<'_>, root: XmlNode) -> Result<(), ParseError> {
 fn recipient(p: &mut Parser<'_>, root: XmlNode, id: &str) -> Result<(), ParseError> {
     let braced = p.accept("{");
     let value = p.expect("Expected recipient", |token| Some(token.to_owned()))?;
-    let node = p.doc.append(root, "recipient");
-    p.doc.set_attr(node, "id", id);
-    p.doc.set_attr(node, "value", &value);
+    let node = p.doc.append_with(root, "recipient", &[("id", id), ("value", &value)]);
     p.description(node);
     p.sets(node, &SETS, if braced { &["}", "to"] } else { &["to"] })?;
     if braced && !p.accept("}") {

@@ -1,15 +1,15 @@
 //! Groups, clones, bundles, tags [SH-4.4 to SH-4.6, SH-4.12].
 
 use super::REFERENCE;
-use super::cursor::{ParseError, Parser, is_word, is_word_of};
+use super::cursor::{ParseError, Parser, is_word};
+use crate::crmsh::text::is_word_of;
 use crate::xml::XmlNode;
 
 const SETS: [(&str, &str); 2] = [("params", "instance_attributes"), ("meta", "meta_attributes")];
 const CONTAINERS: [&str; 5] = ["docker", "podman", "rkt", "network", "storage"];
 
 fn reference(p: &mut Parser<'_>, parent: XmlNode, id: &str) {
-    let node = p.doc.append(parent, REFERENCE);
-    p.doc.set_attr(node, "id", id);
+    p.doc.append_with(parent, REFERENCE, &[("id", id)]);
 }
 
 fn finish(p: &mut Parser<'_>, members: &[String]) -> Result<(), ParseError> {
@@ -59,8 +59,7 @@ pub(super) fn tag(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let mut any = false;
     while !any || p.peek().is_some() {
         let member = p.resource()?;
-        let node = p.doc.append(root, "obj_ref");
-        p.doc.set_attr(node, "id", &member);
+        p.doc.append_with(root, "obj_ref", &[("id", &member)]);
         any = true;
     }
     Ok(())

@@ -234,11 +234,6 @@ impl<'a> Parser<'a> {
     }
 }
 
-/// Whether `token` is one of `words`, in any case.
-pub(super) fn is_word_of(token: &str, words: &[&str]) -> bool {
-    words.iter().any(|word| token.eq_ignore_ascii_case(word))
-}
-
 /// The value of `NAME=VALUE` with this name, in any case, the value not empty.
 pub(super) fn option<'t>(token: &'t str, name: &str) -> Option<&'t str> {
     let (own, value) = token.split_once('=')?;

@@ -1,6 +1,7 @@
 //! Nodes [SH-4.1].
 
-use super::cursor::{ParseError, Parser, is_word_of, leading_id};
+use super::cursor::{ParseError, Parser, leading_id};
+use crate::crmsh::text::is_word_of;
 
 pub(super) fn node(p: &mut Parser<'_>) -> Result<(), ParseError> {
     let id = p.take(|token| leading_id(token).map(str::to_owned));

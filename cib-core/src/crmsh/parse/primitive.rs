@@ -102,8 +102,7 @@ fn preferred_provider(mut providers: Vec<String>) -> String {
 /// Reads one `op` clause after its keyword.
 fn operation(p: &mut Parser<'_>, operations: XmlNode) -> Result<(), ParseError> {
     let name = p.identifier()?;
-    let op = p.doc.append(operations, "op");
-    p.doc.set_attr(op, "name", &name);
+    let op = p.doc.append_with(operations, "op", &[("name", &name)]);
     let mut pairs = p.pairs(&[]);
     if !pairs.iter().any(|pair| pair.name.as_deref() == Some("interval")) {
         let zero = Pair { name: Some("interval".to_owned()), value: Some("0".to_owned()), ..Pair::default() };

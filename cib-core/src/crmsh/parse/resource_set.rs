@@ -163,8 +163,7 @@ impl Sets {
             p.doc.set_attr(set, self.kind.word(), qualifier);
         }
         for id in self.open.drain(..) {
-            let reference = p.doc.append(set, "resource_ref");
-            p.doc.set_attr(reference, "id", &id);
+            p.doc.append_with(set, "resource_ref", &[("id", &id)]);
         }
         self.qualifier = None;
     }

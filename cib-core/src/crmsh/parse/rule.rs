@@ -1,7 +1,8 @@
 //! Rules and dates [SH-3.5, SH-3.6].
 
-use super::cursor::{IdSpec, ParseError, Parser, id_spec, is_word_of, role_option, score};
+use super::cursor::{IdSpec, ParseError, Parser, id_spec, role_option, score};
 use super::set::score_attribute;
+use crate::crmsh::text::is_word_of;
 use crate::xml::XmlNode;
 
 const TYPES: [&str; 4] = ["string", "integer", "number", "version"];
@@ -69,18 +70,14 @@ fn simple(p: &mut Parser<'_>, rule: XmlNode) -> Result<(), ParseError> {
     }
     if let Some(word) = p.take(|token| is_word_of(token, &["defined", "not_defined"]).then(|| token.to_owned())) {
         let attribute = p.identifier()?;
-        let node = p.doc.append(rule, "expression");
-        p.doc.set_attr(node, "operation", &word);
-        p.doc.set_attr(node, "attribute", &attribute);
+        p.doc.append_with(rule, "expression", &[("operation", &word), ("attribute", &attribute)]);
         return Ok(());
     }
     let attribute = p.identifier()?;
     let message = "Expected ((string|integer|number|version):)?(lt|gt|lte|gte|eq|ne)";
     let (kind, operator) = p.expect(message, typed_operator).map_err(|fault| fault.expecting(&OPERATORS))?;
     let (source, value) = p.expect(expected_value(p), sourced_value)?;
-    let node = p.doc.append(rule, "expression");
-    p.doc.set_attr(node, "operation", &operator);
-    p.doc.set_attr(node, "attribute", &attribute);
+    let node = p.doc.append_with(rule, "expression", &[("operation", &operator), ("attribute", &attribute)]);
     if let Some(kind) = kind {
         p.doc.set_attr(node, "type", &kind);
     }

@@ -1,7 +1,8 @@
 //! Pairs and attribute sets [SH-3.3, SH-3.4], scores and roles [SH-3.7, SH-3.9].
 
-use super::cursor::{IdSpec, ParseError, Parser, SET_WORDS, id_spec, is_word_of, score};
+use super::cursor::{IdSpec, ParseError, Parser, SET_WORDS, id_spec, score};
 use super::rule;
+use crate::crmsh::text::is_word_of;
 use crate::xml::XmlNode;
 
 /// A pair as written.

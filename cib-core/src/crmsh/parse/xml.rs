@@ -69,8 +69,7 @@ pub(super) fn refer_to_statements(statements: &mut [Statement]) {
             if let ("primitive" | "group", Some(id)) =
                 (element.name(member), element.id(member).and_then(|id| ids.get(id)))
             {
-                let reference = element.append(root, REFERENCE);
-                element.set_attr(reference, "id", id);
+                let reference = element.append_with(root, REFERENCE, &[("id", id)]);
                 element.relocate(reference, root, Some(member));
                 element.remove(member);
             }

@@ -142,8 +142,7 @@ impl Configuration<'_> {
                     return Err(Failed);
                 }
                 let section = self.section(keyword.section());
-                let node = self.doc.append(section, keyword.element());
-                self.doc.set_attr(node, "id", &id);
+                let node = self.doc.append_with(section, keyword.element(), &[("id", &id)]);
                 let object = Object { keyword, node };
                 self.register(object);
                 object

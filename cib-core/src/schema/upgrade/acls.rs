@@ -55,6 +55,5 @@ fn user(doc: &mut Document, acls: XmlNode, user: XmlNode, rules: &[XmlNode]) {
     let role = doc.insert(acls, position, "acl_role");
     doc.set_attr(role, "id", &id);
     rules.iter().for_each(|&rule| doc.relocate(rule, role, None));
-    let reference = doc.append(user, "role");
-    doc.set_attr(reference, "id", &id);
+    doc.append_with(user, "role", &[("id", &id)]);
 }

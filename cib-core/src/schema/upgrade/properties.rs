@@ -1,6 +1,6 @@
 //! Cluster properties on the way from 2.10 to 3.0 [CB-5.5].
 
-use super::tree::{append, attr, children, configuration, pair, plain_set, remove_if_empty};
+use super::tree::{attr, children, configuration, pair, plain_set, remove_if_empty};
 use crate::schema::grammar::REFUSED_INFRASTRUCTURE;
 use crate::xml::{Document, XmlNode};
 
@@ -89,7 +89,7 @@ fn place(doc: &mut Document, configuration: XmlNode, set: XmlNode, moved: XmlNod
     } else {
         let target = doc.append(configuration, section);
         let id = format!("_2TO3_-{}", section.replace('_', "-"));
-        Some(append(doc, target, "meta_attributes", &[("id", &id)]))
+        Some(doc.append_with(target, "meta_attributes", &[("id", &id)]))
     };
     let name = attr(doc, moved, "name");
     match home.filter(|&home| pair(doc, home, &name).is_none()) {

@@ -1,7 +1,7 @@
 //! 2.10 → 3.0 [CB-5.5].
 
 use super::properties;
-use super::tree::{above, all, append, attr, children, move_pair, pair, plain_set, remove_if_empty};
+use super::tree::{above, all, attr, children, move_pair, pair, plain_set, remove_if_empty};
 use crate::cib::pairs;
 use crate::xml::{Document, XmlNode};
 
@@ -196,7 +196,7 @@ fn requires(doc: &mut Document, resource: XmlNode, ops: &[XmlNode]) {
     };
     if let Some((op, value)) = attribute.filter(|_| !defined) {
         let id = format!("_2TO3_{}-meta", attr(doc, resource, "id"));
-        let set = append(doc, resource, "meta_attributes", &[("id", &id)]);
+        let set = doc.append_with(resource, "meta_attributes", &[("id", &id)]);
         let id = format!("_2TO3_{op}-meta-requires");
         pairs::append(doc, set, &id, "requires", &value);
     } else if !defined {
@@ -260,13 +260,13 @@ fn instance_to_meta(doc: &mut Document, op: XmlNode) {
             let home = match rule {
                 Some(rule) => {
                     let id = format!("_2TO3_{}", attr(doc, set, "id"));
-                    let home = append(doc, op, "meta_attributes", &[("id", &id)]);
+                    let home = doc.append_with(op, "meta_attributes", &[("id", &id)]);
                     doc.duplicate(home, None, rule);
                     home
                 }
                 None => plain_set(doc, op, "meta_attributes").unwrap_or_else(|| {
                     let id = format!("_2TO3_{}-meta", attr(doc, op, "id"));
-                    append(doc, op, "meta_attributes", &[("id", &id)])
+                    doc.append_with(op, "meta_attributes", &[("id", &id)])
                 }),
             };
             moved.into_iter().for_each(|pair| move_pair(doc, pair, home));

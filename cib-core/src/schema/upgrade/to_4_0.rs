@@ -4,7 +4,7 @@ use core::cmp::Reverse;
 use hashbrown::{HashMap, HashSet};
 
 use super::removals;
-use super::tree::{NVSETS, above, all, append, attr, children, configuration, is_one_of};
+use super::tree::{NVSETS, above, all, attr, children, configuration, is_one_of};
 use crate::cib::pairs;
 use crate::xml::{Document, XmlNode};
 
@@ -229,7 +229,7 @@ fn ping_nodes(doc: &mut Document) {
                 ("score", "-INFINITY"),
                 ("resource-discovery", "never"),
             ];
-            append(doc, constraints, "rsc_location", &attributes);
+            doc.append_with(constraints, "rsc_location", &attributes);
         }
     }
 }
@@ -314,8 +314,8 @@ fn lifetimes(doc: &mut Document, state: &State, warnings: &mut Vec<String>) {
     let constraints = configuration(doc).and_then(|c| doc.child(c, "constraints"));
     let (Some(constraints), false) = (constraints, kept.is_empty()) else { return };
     let id = format!("{PREFIX}coloc-order-lifetime-rules");
-    let location = append(doc, constraints, "rsc_location", &[("id", &id), ("rsc-pattern", "a^")]);
-    let outer = append(doc, location, "rule", &[("id", &format!("{id}-rule")), ("score", "-INFINITY")]);
+    let location = doc.append_with(constraints, "rsc_location", &[("id", &id), ("rsc-pattern", "a^")]);
+    let outer = doc.append_with(location, "rule", &[("id", &format!("{id}-rule")), ("score", "-INFINITY")]);
     for &(_, rule) in &kept {
         doc.relocate(rule, outer, None);
     }
@@ -331,21 +331,21 @@ fn location_lifetime(doc: &mut Document, location: XmlNode, lifetime: XmlNode) {
     doc.remove_attr(location, "node");
     doc.remove_attr(location, "score");
     let both = format!("{PREFIX}{id}-lifetime-and-rule");
-    let both = append(doc, location, "rule", &[("id", &both), ("boolean-op", "and")]);
+    let both = doc.append_with(location, "rule", &[("id", &both), ("boolean-op", "and")]);
     match own {
         Some(rule) => doc.relocate(rule, both, None),
         None => {
             let id = format!("{PREFIX}{id}-node-score-rule");
-            let rule = append(doc, both, "rule", &[("id", &id), ("score", &score)]);
+            let rule = doc.append_with(both, "rule", &[("id", &id), ("score", &score)]);
             let expr = format!("{id}-expr");
             let attributes = [("id", expr.as_str()), ("attribute", "#uname"), ("operation", "eq"), ("value", &node)];
-            append(doc, rule, "expression", &attributes);
+            doc.append_with(rule, "expression", &attributes);
         }
     }
     let rules = children(doc, lifetime, &["rule"]);
     let home = if rules.len() > 1 {
         let id = format!("{PREFIX}{id}-lifetime-or-rule");
-        append(doc, both, "rule", &[("id", &id), ("boolean-op", "or")])
+        doc.append_with(both, "rule", &[("id", &id), ("boolean-op", "or")])
     } else {
         both
     };

@@ -38,13 +38,6 @@ pub(super) fn plain_set(doc: &Document, parent: XmlNode, name: &str) -> Option<X
     doc.children_named(parent, name).find(|&set| doc.child(set, "rule").is_none() && doc.attr(set, "id-ref").is_none())
 }
 
-/// Appends an element with attributes.
-pub(super) fn append(doc: &mut Document, parent: XmlNode, name: &str, attributes: &[(&str, &str)]) -> XmlNode {
-    let n = doc.append(parent, name);
-    attributes.iter().for_each(|(name, value)| doc.set_attr(n, name, value));
-    n
-}
-
 /// Removes a set that has neither pairs nor a reference.
 pub(super) fn remove_if_empty(doc: &mut Document, set: XmlNode) {
     if doc.child(set, "nvpair").is_none() && doc.attr(set, "id-ref").is_none() {

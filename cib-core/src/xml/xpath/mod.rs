@@ -48,6 +48,16 @@ pub enum Found<'a> {
 }
 
 impl Found<'_> {
+    /// The element that matched or that holds the match; for the document, its root.
+    pub(crate) fn nearest_element(self, doc: &Document) -> Option<XmlNode> {
+        match self {
+            Found::Document => Some(doc.root()),
+            Found::Attribute { element, .. } => Some(element),
+            Found::Node(n) if doc.is_element(n) => Some(n),
+            Found::Node(n) => doc.parent(n),
+        }
+    }
+
     /// The node, where a node (not an attribute, not the document) was found.
     pub fn element(&self) -> Option<XmlNode> {
         match *self {

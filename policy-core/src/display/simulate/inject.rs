@@ -4,7 +4,7 @@ use super::record::Outcome;
 use super::state::{Agent, Target};
 use super::{Copy, parse_key};
 use crate::display::report::Report;
-use crate::scheduler::model::{Element, Model};
+use crate::scheduler::model::Model;
 use cib_core::cib::pairs;
 use cib_core::rules::parse_integer;
 
@@ -150,17 +150,11 @@ fn set_watchdog(copy: &mut Copy<'_>, value: &str) {
             .children_named(config, "cluster_property_set")
             .find(|&s| copy.cib.id(s) == Some("cib-bootstrap-options"));
         let set = set.unwrap_or_else(|| {
-            let set = copy.cib.append(config, "cluster_property_set");
-            copy.cib.set_attr(set, "id", "cib-bootstrap-options");
-            set
+            copy.cib.append_with(config, "cluster_property_set", &[("id", "cib-bootstrap-options")])
         });
-        append_pair(copy, set, "cib-bootstrap-options-have-watchdog", "have-watchdog", value);
+        pairs::append(copy.cib, set, "cib-bootstrap-options-have-watchdog", "have-watchdog", value);
     }
     copy.reconfigured();
-}
-
-fn append_pair(copy: &mut Copy<'_>, set: Element, id: &str, name: &str, value: &str) {
-    pairs::append(copy.cib, set, id, name, value);
 }
 
 fn set_ticket(copy: &mut Copy<'_>, id: &str, attribute: &str, value: &str) {
@@ -170,11 +164,7 @@ fn set_ticket(copy: &mut Copy<'_>, id: &str, attribute: &str, value: &str) {
         None => copy.cib.append(status, "tickets"),
     };
     let known = copy.cib.children_named(tickets, "ticket_state").find(|&t| copy.cib.id(t) == Some(id));
-    let ticket = known.unwrap_or_else(|| {
-        let ticket = copy.cib.append(tickets, "ticket_state");
-        copy.cib.set_attr(ticket, "id", id);
-        ticket
-    });
+    let ticket = known.unwrap_or_else(|| copy.cib.append_with(tickets, "ticket_state", &[("id", id)]));
     if copy.cib.attr(ticket, attribute) != Some(value) {
         copy.cib.set_attr(ticket, attribute, value);
         copy.changed();

@@ -46,8 +46,7 @@ impl Copy<'_> {
         let state = match by_id {
             Some(found) => found,
             None => {
-                let state = self.cib.append(status, "node_state");
-                self.cib.set_attr(state, "id", &id);
+                let state = self.cib.append_with(status, "node_state", &[("id", &id)]);
                 self.changed();
                 state
             }
@@ -86,9 +85,7 @@ impl Copy<'_> {
             return;
         }
         if let Some(nodes) = self.cib.path(self.cib.root(), &["configuration", "nodes"]) {
-            let node = self.cib.append(nodes, "node");
-            self.cib.set_attr(node, "id", name);
-            self.cib.set_attr(node, "uname", name);
+            self.cib.append_with(nodes, "node", &[("id", name), ("uname", name)]);
             self.reconfigured();
         }
     }
@@ -171,9 +168,7 @@ impl Copy<'_> {
         }
         let lrm = self.child_or_new(state, "lrm", Some(&node_id));
         let resources = self.child_or_new(lrm, "lrm_resources", None);
-        let history = self.cib.append(resources, "lrm_resource");
-        self.cib.set_attr(history, "id", id);
-        self.cib.set_attr(history, "class", class);
+        let history = self.cib.append_with(resources, "lrm_resource", &[("id", id), ("class", class)]);
         if let Some(provider) = agent.provider {
             self.cib.set_attr(history, "provider", provider);
         }

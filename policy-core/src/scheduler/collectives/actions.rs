@@ -2,9 +2,7 @@
 
 use super::notifications::{self, Around};
 use crate::scheduler::actions::{create_pseudo, of};
-use crate::scheduler::model::{
-    ActionFlags, ActionIx, ActionKey, Kind, Kinds, Model, NotifyWhen, ResourceFlags, ResourceIx, Task,
-};
+use crate::scheduler::model::{ActionFlags, ActionIx, ActionKey, Kind, Kinds, Model, ResourceFlags, ResourceIx, Task};
 use crate::scheduler::placement::compatible::instances;
 
 /// The priority of completion actions.
@@ -169,9 +167,4 @@ fn bundle(m: &mut Model, b: ResourceIx) {
             m[action].priority = priority;
         }
     }
-}
-
-/// The key of a notification pseudo-action.
-pub(super) fn notify_key(when: NotifyWhen, operation: Task) -> ActionKey {
-    ActionKey::Notify { when, operation }
 }

@@ -1,11 +1,11 @@
 //! Notifications of clones: the pseudo-actions around an operation, and when notifications are created [CL-14.1] to
 //! [CL-14.3], [CL-14.7].
 
-use super::actions::{INFINITY, notify_key};
+use super::actions::INFINITY;
 use super::notify::{Kept, Keys, notify_leaves};
 use crate::scheduler::actions::{create_pseudo, set_meta};
 use crate::scheduler::model::{
-    ActionFlags, ActionIx, Kinds, Model, Notifications, NotifyWhen, ResourceFlags, ResourceIx, Task,
+    ActionFlags, ActionIx, ActionKey, Kinds, Model, Notifications, NotifyWhen, ResourceFlags, ResourceIx, Task,
 };
 
 /// The operations for which there are notifications, in their order.
@@ -104,7 +104,7 @@ fn pseudo(m: &mut Model, r: ResourceIx, when: NotifyWhen, names: (Task, Task), l
         NotifyWhen::Pre | NotifyWhen::Post => Task::Notify,
         NotifyWhen::ConfirmedPre | NotifyWhen::ConfirmedPost => Task::Notified,
     };
-    let a = create_pseudo(m, r, notify_key(when, names.0), task, like.optional, like.runnable);
+    let a = create_pseudo(m, r, ActionKey::Notify { when, operation: names.0 }, task, like.optional, like.runnable);
     m[a].priority = like.priority;
     let kind = match when {
         NotifyWhen::Pre | NotifyWhen::ConfirmedPre => "pre",

@@ -1,10 +1,9 @@
 //! The notifications themselves: their content and their receivers [CL-14.4] to [CL-14.6].
 
-use super::actions::notify_key;
 use super::notifications::Around;
 use crate::scheduler::actions::{create, first};
 use crate::scheduler::model::{
-    ActionIx, Kinds, Level, Model, NodeFlags, NodeIx, NotifyWhen, ResourceIx, Role, Symbol, Task, sym,
+    ActionIx, ActionKey, Kinds, Level, Model, NodeFlags, NodeIx, NotifyWhen, ResourceIx, Role, Symbol, Task, sym,
 };
 use crate::scheduler::placement::queries::launcher_of;
 
@@ -257,7 +256,7 @@ fn make(
     let Some((x, y)) = between else { return };
     if m[node].online() && m[x].runnable() {
         let optional = m[x].optional();
-        let a = create(m, p, notify_key(when, around.task()), Task::Notify, Some(node), optional);
+        let a = create(m, p, ActionKey::Notify { when, operation: around.task() }, Task::Notify, Some(node), optional);
         let meta: Vec<(Symbol, Symbol)> = m[x].meta.iter().collect();
         for (name, value) in meta {
             m[a].meta.set_if_absent(name, value);

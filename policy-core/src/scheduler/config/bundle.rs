@@ -1,5 +1,7 @@
 //! Bundles and their expansion into replicas [IN-12.3] to [IN-12.7] [ST-19.3].
 
+use cib_core::xml::{is_name_char, is_name_start};
+
 use super::bundle_settings::{Settings, add_defaults, addresses, control_port, host_entries, settings};
 use super::implied::{Connection, append_connection, append_op, append_set};
 use super::resources::{attach, holder, resource};
@@ -161,11 +163,7 @@ fn adopt(m: &mut Model, bundle: ResourceIx, part: ResourceIx, number: u32) {
 
 fn new_primitive(m: &mut Model, id: &str, provider: &str, agent: &str) -> Element {
     let holder = holder(m);
-    let element = m.config.append(holder, "primitive");
-    for (name, value) in [("id", id), ("class", "ocf"), ("provider", provider), ("type", agent)] {
-        m.config.set_attr(element, name, value);
-    }
-    element
+    m.config.append_with(holder, "primitive", &[("id", id), ("class", "ocf"), ("provider", provider), ("type", agent)])
 }
 
 /// The container [ST-19.5].
@@ -337,17 +335,6 @@ pub fn valid_id(text: &str) -> String {
         }
     }
     id
-}
-
-fn is_name_start(c: char) -> bool {
-    matches!(c, ':' | '_' | 'A'..='Z' | 'a'..='z'
-        | '\u{C0}'..='\u{D6}' | '\u{D8}'..='\u{F6}' | '\u{F8}'..='\u{2FF}' | '\u{370}'..='\u{37D}'
-        | '\u{37F}'..='\u{1FFF}' | '\u{200C}'..='\u{200D}' | '\u{2070}'..='\u{218F}' | '\u{2C00}'..='\u{2FEF}'
-        | '\u{3001}'..='\u{D7FF}' | '\u{F900}'..='\u{FDCF}' | '\u{FDF0}'..='\u{FFFD}' | '\u{10000}'..='\u{EFFFF}')
-}
-
-fn is_name_char(c: char) -> bool {
-    is_name_start(c) || matches!(c, '-' | '.' | '0'..='9' | '\u{B7}' | '\u{300}'..='\u{36F}' | '\u{203F}'..='\u{2040}')
 }
 
 #[cfg(test)]

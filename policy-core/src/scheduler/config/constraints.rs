@@ -107,15 +107,13 @@ fn expand_sets(m: &mut Model, constraint: Element) -> Element {
 
 fn add_members(m: &mut Model, set: Element, members: &[String]) {
     for member in members {
-        let reference = m.config.append(set, "resource_ref");
-        m.config.set_attr(reference, "id", member);
+        m.config.append_with(set, "resource_ref", &[("id", member)]);
     }
 }
 
 /// Adds a set for `name` to a copied constraint: a non-sequential one with its members, or one with the resource.
 fn add_set(m: &mut Model, constraint: Element, name: &str, members: Option<&[String]>) -> Element {
-    let set = m.config.append(constraint, "resource_set");
-    m.config.set_attr(set, "id", name);
+    let set = m.config.append_with(constraint, "resource_set", &[("id", name)]);
     match members {
         Some(members) => {
             m.config.set_attr(set, "sequential", "false");

@@ -87,11 +87,8 @@ fn guest_of(m: &mut Model, section: Element, element: Element) -> Option<Element
 
 /// Appends the element of a connection [ST-19.2].
 pub(super) fn append_connection(m: &mut Model, parent: Element, of: &Connection<'_>) -> Element {
-    let doc = &mut m.config;
-    let primitive = doc.append(parent, "primitive");
-    for (name, value) in [("id", of.name), ("class", "ocf"), ("provider", "pacemaker"), ("type", "remote")] {
-        doc.set_attr(primitive, name, value);
-    }
+    let attributes = [("id", of.name), ("class", "ocf"), ("provider", "pacemaker"), ("type", "remote")];
+    let primitive = m.config.append_with(parent, "primitive", &attributes);
     let meta = [
         ("internal_rsc", Some("true")),
         ("container", Some(of.launcher)),
@@ -114,8 +111,7 @@ pub(super) fn append_connection(m: &mut Model, parent: Element, of: &Connection<
 /// Appends a set of the pairs that have a value.
 pub(super) fn append_set(m: &mut Model, parent: Element, kind: &str, id: &str, pairs: &[(&str, Option<&str>)]) {
     let doc = &mut m.config;
-    let set = doc.append(parent, kind);
-    doc.set_attr(set, "id", id);
+    let set = doc.append_with(parent, kind, &[("id", id)]);
     for &(name, value) in pairs {
         let Some(value) = value else { continue };
         pairs::add(doc, set, name, value);
@@ -125,10 +121,7 @@ pub(super) fn append_set(m: &mut Model, parent: Element, kind: &str, id: &str, p
 /// Appends an operation.
 pub(super) fn append_op(m: &mut Model, parent: Element, id: &str, interval: &str, name: &str, timeout: Option<&str>) {
     let doc = &mut m.config;
-    let op = doc.append(parent, "op");
-    doc.set_attr(op, "id", id);
-    doc.set_attr(op, "interval", interval);
-    doc.set_attr(op, "name", name);
+    let op = doc.append_with(parent, "op", &[("id", id), ("interval", interval), ("name", name)]);
     if let Some(timeout) = timeout {
         doc.set_attr(op, "timeout", timeout);
     }

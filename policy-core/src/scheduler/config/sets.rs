@@ -201,12 +201,5 @@ fn refers(doc: &Document, element: Element) -> bool {
 }
 
 fn is_inside(doc: &Document, element: Element, ancestor: Element) -> bool {
-    let mut at = Some(element);
-    while let Some(n) = at {
-        if n == ancestor {
-            return true;
-        }
-        at = doc.parent(n);
-    }
-    false
+    std::iter::successors(Some(element), |&n| doc.parent(n)).any(|n| n == ancestor)
 }
