@@ -395,11 +395,12 @@ fn open(config: &Config, home: InitialAddresses) -> Result<Handle, JoinError> {
     // Without a state directory there is nothing to persist, so all sequence numbers count as reserved.
     member.keep_stock(found.ring, if store.is_some() { found.ring + STOCK } else { u64::MAX });
     let (core, shared) = Core::new(services, roster, clock::Clock::System);
-    let log = move |line: &str| {
+    let log_ring_line = Box::new(move |line: &_| {
         let roster = shared.roster.borrow().clone();
         roster.log_ring_line(line);
-    };
-    let engine = Engine { core, ring: ring::Parts { member, transport, log: Arc::new(log) }, listener };
+    });
+    let engine =
+        Engine { core, ring: ring::Parts { member, transport, log: config.warnings(), log_ring_line }, listener };
     Ok(engine.start(|done| store.map(|store| store.serve(done)).transpose())?)
 }
 

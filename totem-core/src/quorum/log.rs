@@ -39,6 +39,16 @@ impl LogLine {
     }
 }
 
+/// Parts of texts that a fleet replaces or filters by. A line is exhaustive, so it cannot carry a type for them.
+#[doc(hidden)]
+impl LogLine {
+    pub const NO_ACTIVE_LINKS: &str = "has no active links";
+    pub const RUNS_TWICE: &str = "runs twice";
+    pub const OTHER_KEYS: &str = "other keys";
+    pub const KEYS_UNCHANGED: &str = "keys are not changed";
+    pub const SAME_SETTINGS: &str = "All members need the same list, timers and key";
+}
+
 impl fmt::Display for LogLine {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "[{}] {}", self.subsystem, self.text)

@@ -6,14 +6,6 @@ use harness_node::timeline::Kind;
 use std::io;
 use std::time::Duration;
 
-/// Log lines about a command begin with this and its name.
-const PREFIX: &str = "heuristic ";
-
-/// The kind of a device's line in the log of a node.
-pub(crate) fn kind_of(line: &str) -> Kind {
-    if line.starts_with(PREFIX) { Kind::Quorum } else { Kind::Detail }
-}
-
 /// Runs all commands at once. Those that do not end within the limit are killed with their children.
 pub(super) fn run(
     runner: &CheckRunner,
@@ -21,7 +13,7 @@ pub(super) fn run(
     limit: Duration,
 ) -> io::Result<Vec<Transcript>> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let start = |(name, words)| runtime.spawn(runner.clone().run(format!("{PREFIX}{name}"), words, limit));
+    let start = |(name, words)| runtime.spawn(runner.clone().run(format!("heuristic {name}"), words, limit));
     let tasks: Vec<_> = commands.into_iter().filter(|(_, words)| !words.is_empty()).map(start).collect();
     tasks.into_iter().map(|task| Ok(runtime.block_on(task)?)).collect()
 }
@@ -29,6 +21,11 @@ pub(super) fn run(
 /// Whether every command has ended with status 0 in time.
 pub(super) fn have_passed(runs: &[Transcript]) -> bool {
     runs.iter().all(|run| run.level != Level::Failure)
+}
+
+/// The log lines about a command, with their kind in the log of a node.
+pub(super) fn log_lines(run: &Transcript) -> impl Iterator<Item = (Kind, String)> {
+    run.log_lines().map(|line| (Kind::Quorum, line))
 }
 
 #[cfg(test)]
@@ -53,8 +50,8 @@ mod tests {
     fn a_failure_is_logged_with_its_output() {
         let words = ["sh", "-c", "echo no route for $1 >&2; exit 2", "--password", "hunter2"].map(str::to_owned);
         let runs = run(&CheckRunner::default(), vec![("gw".to_owned(), words.into())], Duration::from_secs(60));
-        let lines: Vec<String> = runs.unwrap()[0].log_lines().collect();
+        let (kinds, lines): (Vec<_>, Vec<_>) = log_lines(&runs.unwrap()[0]).unzip();
         assert_eq!(lines, ["heuristic gw exited with status 2", "heuristic gw | no route for ****"]);
-        assert!(lines.iter().all(|line| kind_of(line) == Kind::Quorum));
+        assert_eq!(kinds, [Kind::Quorum; 2]);
     }
 }

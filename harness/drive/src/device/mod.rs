@@ -29,13 +29,13 @@ use crate::priority;
 use agents::process::CheckRunner;
 use agents::transcript::{Level, LogFilter, Transcript};
 use bytes::Bytes;
+use harness_node::timeline::Kind;
 use totem_core::config::{Config, CsError, DeviceModel, DeviceSettings, HeuristicsSettings, NetSettings};
 use totem_core::member::{Member, Output};
 use totem_core::quorum::arbiter::{ArbiterClient, ClientOptions};
 use totem_core::quorum::{Device, DeviceInput, DeviceOutput, Output as VoteOutput, PingTarget, SharedDisk};
 use totem_core::wire::NodeId;
 
-pub(crate) use checks::kind_of;
 use tls::{Opened, Stream, TlsMode};
 
 /// The name under which the device registers, as Corosync's does.
@@ -108,7 +108,7 @@ pub struct DeviceDriver {
     reporter: Reporter,
     events: Receiver<WorkerEvent>,
     woken: UnixStream,
-    log: Vec<String>,
+    log: Vec<(Kind, String)>,
 }
 
 impl DeviceDriver {
@@ -177,7 +177,15 @@ impl DeviceDriver {
 
     /// Lines for the log since the last call.
     pub fn take_log(&mut self) -> Vec<String> {
+        self.take_log_with_kinds().into_iter().map(|(_, line)| line).collect()
+    }
+
+    pub(crate) fn take_log_with_kinds(&mut self) -> Vec<(Kind, String)> {
         std::mem::take(&mut self.log)
+    }
+
+    fn log_detail(&mut self, line: String) {
+        self.log.push((Kind::Detail, line));
     }
 
     /// Takes an output of the ring member.
@@ -193,7 +201,7 @@ impl DeviceDriver {
                 self.registration = match result {
                     Ok(()) => Registration::Done,
                     Err(error) => {
-                        self.log.push(format!("the quorum device was not registered: {error}"));
+                        self.log_detail(format!("the quorum device was not registered: {error}"));
                         Registration::Refused
                     }
                 };
@@ -239,11 +247,11 @@ impl DeviceDriver {
             Some(Ok(false)) => Registration::Asked,
             Some(Err(CsError::TryAgain)) => Registration::Due(now + REGISTER_RETRY),
             Some(Err(error)) => {
-                self.log.push(format!("the quorum device was not registered: {error}"));
+                self.log_detail(format!("the quorum device was not registered: {error}"));
                 Registration::Refused
             }
             None => {
-                self.log.push("a quorum device needs quorum.provider: corosync_votequorum".to_owned());
+                self.log_detail("a quorum device needs quorum.provider: corosync_votequorum".to_owned());
                 Registration::Refused
             }
         };
@@ -266,7 +274,7 @@ impl DeviceDriver {
                 }
             }
             WorkerEvent::Connected(Err(error)) => {
-                self.log.push(format!("can't connect to the arbiter: {error}"));
+                self.log_detail(format!("can't connect to the arbiter: {error}"));
                 DeviceInput::Disconnected
             }
             WorkerEvent::Certificates(certificates) => return self.warn_of(&certificates),
@@ -285,7 +293,7 @@ impl DeviceDriver {
                 Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
                 Err(e) if e.kind() == io::ErrorKind::WouldBlock => return,
                 Err(error) => {
-                    self.log.push(format!("the connection to the arbiter has ended: {error}"));
+                    self.log_detail(format!("the connection to the arbiter has ended: {error}"));
                     return self.disconnect(now);
                 }
             }
@@ -350,7 +358,7 @@ impl DeviceDriver {
                         let answered = ping::ask(&targets, timeout).unwrap_or_default();
                         reporter.report(WorkerEvent::Device(DeviceInput::Reachable(answered)));
                     });
-                    self.log.extend(started.err().map(|error| format!("cannot ping: {error}")));
+                    self.log.extend(started.err().map(|error| (Kind::Detail, format!("cannot ping: {error}"))));
                 }
             }
             DeviceOutput::WriteSlot(slot) => {
@@ -358,7 +366,7 @@ impl DeviceDriver {
                     disk.write(slot);
                 }
             }
-            DeviceOutput::Log(text) => self.log.push(text),
+            DeviceOutput::Log(text) => self.log_detail(text),
         }
     }
 
@@ -396,7 +404,7 @@ impl DeviceDriver {
 
     fn warn_of(&mut self, certificates: &[Summary]) {
         let advice = |warning| format!("{warning}: `metronome setup --renew --arbiter` renews the certificates");
-        self.log.extend(certificates::warnings(certificates).map(advice));
+        self.log.extend(certificates::warnings(certificates).map(|warning| (Kind::Detail, advice(warning))));
     }
 
     /// Runs the configured heuristics, unless they run already. They may take longer when the device waits for them
@@ -422,12 +430,12 @@ impl DeviceDriver {
     /// Logs new failures and warnings of the heuristics. Returns whether they have passed.
     fn end_checks(&mut self, now: Duration, runs: io::Result<Vec<Transcript>>) -> bool {
         self.checking = false;
-        let Ok(runs) = runs.map_err(|error| self.log.push(format!("cannot run the heuristics: {error}"))) else {
+        let Ok(runs) = runs.map_err(|error| self.log_detail(format!("cannot run the heuristics: {error}"))) else {
             return false;
         };
         let passed = checks::have_passed(&runs);
         let new = runs.into_iter().filter_map(|run| self.check_filter.admit(now, run));
-        new.filter(|run| run.level != Level::Info).for_each(|run| self.log.extend(run.log_lines()));
+        new.filter(|run| run.level != Level::Info).for_each(|run| self.log.extend(checks::log_lines(&run)));
         passed
     }
 }

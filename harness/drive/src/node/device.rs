@@ -1,6 +1,7 @@
 //! The quorum device of a node, as part of the ring's loop.
 
 use crate::device::DeviceDriver;
+use harness_node::timeline::Kind;
 use std::io;
 use std::os::fd::BorrowedFd;
 use std::time::Duration;
@@ -84,9 +85,13 @@ impl DeviceSlot {
 
     /// Does what is due. Returns lines for the log.
     pub fn work(&mut self, now: Duration, member: &mut Member) -> Vec<String> {
+        self.work_with_kinds(now, member).into_iter().map(|(_, line)| line).collect()
+    }
+
+    pub(crate) fn work_with_kinds(&mut self, now: Duration, member: &mut Member) -> Vec<(Kind, String)> {
         self.has_events = false;
         let Some(driver) = &mut self.driver else { return Vec::new() };
         driver.work(now, member);
-        driver.take_log()
+        driver.take_log_with_kinds()
     }
 }

@@ -612,7 +612,7 @@ impl<'g> Driver<'g> {
                 self.drain();
             }
             Some(RingEvent::Event(event)) => self.note_event(&event),
-            Some(RingEvent::Device(line)) => self.note(crate::device::kind_of(&line), format!("quorum device: {line}")),
+            Some(RingEvent::Device(kind, line)) => self.note(kind, format!("quorum device: {line}")),
             Some(RingEvent::Reloaded(Ok(config))) => self.reloaded(&config),
             Some(RingEvent::Reloaded(Err(error))) => self.not_reloaded(&error.into()),
             Some(RingEvent::Admin(from, message)) => self.handle_admin_message(from, message),

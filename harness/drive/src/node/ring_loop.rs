@@ -23,6 +23,7 @@ use crate::transport::Transport;
 use crate::{keys, priority};
 use bytes::Bytes;
 use harness_node::admin::{self, ROLLBACK_TIMEOUT, RingStatus};
+use harness_node::timeline::Kind;
 use harness_node::{Event, NodeEvent, RingMember, RingOutput, Wish};
 use std::collections::VecDeque;
 use std::io;
@@ -73,7 +74,7 @@ pub(super) enum RingEvent {
     Store(u64),
     Event(NodeEvent),
     /// A line of the quorum device for the log.
-    Device(String),
+    Device(Kind, String),
     /// The result of a reload.
     Reloaded(Result<Box<Config>, RingError>),
     /// A message of this node to the group of admin RPC.
@@ -344,7 +345,7 @@ impl Driver for RingLoop {
         let (log, has_device) = (sockets.send(), sockets.has_device());
         log.into_iter().for_each(|line| self.take(Output::Log(line)));
         if let Some(line) = has_device.then(|| self.device.stand_aside()).flatten() {
-            self.emit(RingEvent::Device(line));
+            self.emit(RingEvent::Device(Kind::Detail, line));
         }
     }
 
@@ -358,8 +359,8 @@ impl Driver for RingLoop {
         let of_device = &ready[1 + usize::from(self.sockets.is_some())..];
         let due = of_device.contains(&true) || self.device.poll_timeout().is_some_and(|at| at <= now);
         if due {
-            for line in self.device.work(now, self.member.member()) {
-                self.emit(RingEvent::Device(line));
+            for (kind, line) in self.device.work_with_kinds(now, self.member.member()) {
+                self.emit(RingEvent::Device(kind, line));
             }
         }
         due || self.sockets.is_some()

@@ -28,7 +28,7 @@ pub const PORT: u16 = 3121;
 /// The longest key for `pacemaker-remoted`, in bytes: the limit of OpenSSL 3.
 pub(crate) const LONGEST_TLS_KEY: usize = 512;
 
-/// The answer of a node of the first release to a question that it does not know.
+/// The answer of a node of the first release to a question that it does not know. The text is part of the wire format.
 const NOT_UNDERSTOOD: &str = "not understood";
 
 /// A message over a connection, in either direction. There can be no new kinds, because the first release ends a

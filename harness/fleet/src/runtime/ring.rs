@@ -26,7 +26,7 @@ use totem_core::config::{Config, ControlOutput, CryptoPhase};
 use totem_core::groups::ConnectionId;
 use totem_core::link::Lapse;
 use totem_core::member::{Busy, Lists, Member, NodeList, Output, Signs};
-use totem_core::quorum::Level;
+use totem_core::quorum::{Level, LogLine};
 use totem_core::ring::{Guarantee, Visit};
 use totem_core::services::Services;
 use totem_core::wire::NodeId;
@@ -129,6 +129,7 @@ pub(crate) struct Parts {
     pub(crate) member: Member,
     pub(crate) transport: Transport,
     pub(crate) log: Log,
+    pub(crate) log_ring_line: Box<dyn Fn(&LogLine) + Send + Sync>,
 }
 
 /// Wakes the event loop while it blocks on the sockets.
@@ -148,7 +149,7 @@ impl Ring {
     /// Starts the ring. `wakeups` interrupts the event loop's waits. `disk` persists ring sequence numbers, and
     /// acknowledges them through the `stored` channel.
     pub(crate) fn start(
-        Parts { mut member, transport, log }: Parts,
+        Parts { mut member, transport, log, log_ring_line }: Parts,
         connection: Option<ConnectionId>,
         wakeups: Ordered<()>,
         disk: Option<mpsc::Sender<Job>>,
@@ -169,6 +170,7 @@ impl Ring {
             stored: stored.1,
             shared: shared.clone(),
             log,
+            log_ring_line,
             disk,
             refused: None,
             events: Vec::new(),
@@ -328,6 +330,7 @@ struct Loop {
     stored: Ordered<u64>,
     shared: Arc<Shared>,
     log: Log,
+    log_ring_line: Box<dyn Fn(&LogLine) + Send + Sync>,
     disk: Option<mpsc::Sender<Job>>,
     /// A message that the ring cannot accept yet. Later ones stay queued in the services.
     refused: Option<(Bytes, Guarantee)>,
@@ -424,7 +427,7 @@ impl Driver for Loop {
             Output::Control(ControlOutput::CryptoPhase { by, said }) => {
                 keys::phase(&mut self.member, clock::now(), by, said);
             }
-            Output::Log(line) if line.level <= Level::Notice => (self.log)(&line.to_string()),
+            Output::Log(line) if line.level <= Level::Notice => (self.log_ring_line)(&line),
             Output::Message { .. } | Output::Configuration(_) | Output::Synchronized(_) | Output::Group(_) => {
                 self.flush_visit();
                 self.shared.behind.add(&output);

@@ -3,6 +3,7 @@
 use crate::Config;
 use crate::config::member_list::Roster;
 use crate::runtime::engine::Log;
+use totem_core::quorum::LogLine;
 use totem_core::wire::NodeId;
 
 /// The severity of a log line.
@@ -73,7 +74,7 @@ pub(crate) use spanned;
 
 impl Roster {
     /// Logs a line from the ring.
-    pub(crate) fn log_ring_line(&self, line: &str) {
+    pub(crate) fn log_ring_line(&self, line: &LogLine) {
         if let Some(line) = reworded(line, |node| self.name(node)) {
             self.config.emit(Level::Warn, &line);
         }
@@ -82,12 +83,10 @@ impl Roster {
 
 /// Rewrites a Corosync-style log line with member names. Returns `None` if the view already reports it, or it does not
 /// apply to fleets.
-fn reworded(line: &str, name: impl Fn(NodeId) -> String) -> Option<String> {
-    let Some((part, text)) = line.strip_prefix('[').and_then(|line| line.split_once("] ")) else {
-        return Some(line.to_owned());
-    };
-    if !matches!(part, "KNET" | "TOTEM")
-        || ["All members need the same", "PMTUD"].iter().any(|words| text.contains(words))
+fn reworded(line: &LogLine, name: impl Fn(NodeId) -> String) -> Option<String> {
+    let LogLine { subsystem, text, .. } = line;
+    if !matches!(*subsystem, "KNET" | "TOTEM")
+        || [LogLine::SAME_SETTINGS, "PMTUD"].iter().any(|words| text.contains(words))
     {
         return None;
     }
@@ -102,10 +101,10 @@ fn reworded(line: &str, name: impl Fn(NodeId) -> String) -> Option<String> {
         }
     }
     let ours = [
-        ("has no active links", "cannot be reached"),
-        ("runs twice", "has a new address, or runs twice"),
-        ("other keys", "another secret"),
-        ("keys are", "the secret is"),
+        (LogLine::NO_ACTIVE_LINKS, "cannot be reached"),
+        (LogLine::RUNS_TWICE, "has a new address, or runs twice"),
+        (LogLine::OTHER_KEYS, "another secret"),
+        (LogLine::KEYS_UNCHANGED, "the secret is not changed"),
         ("this node", "this member"),
     ];
     Some(ours.iter().fold(words.join(" "), |text, (theirs, ours)| text.replace(theirs, ours)))
@@ -117,14 +116,17 @@ mod tests {
 
     #[test]
     fn ring_log_lines_use_member_names() {
-        let worded = |line| reworded(line, |node| format!("n{}", node.0 % 4));
-        assert_eq!(worded("[KNET] host: 55571 has no active links").unwrap(), "n3 cannot be reached");
+        let level = totem_core::quorum::Level::Warning;
+        let worded = |subsystem, text: &str| {
+            reworded(&LogLine { level, subsystem, text: text.into() }, |node| format!("n{}", node.0 % 4))
+        };
+        assert_eq!(worded("KNET", "host: 55571 has no active links").unwrap(), "n3 cannot be reached");
         assert_eq!(
-            worded("[KNET] by the clock of host 6: it was paused").unwrap(),
+            worded("KNET", "by the clock of host 6: it was paused").unwrap(),
             "by the clock of n2: it was paused"
         );
-        assert_eq!(worded("[KNET] node 5 has loaded other keys").unwrap(), "n1 has loaded another secret");
-        assert_eq!(worded("[QUORUM] Members[2]: 5 6"), None);
-        assert_eq!(worded("sockets cannot be read").unwrap(), "sockets cannot be read");
+        assert_eq!(worded("KNET", "node 5 has loaded other keys").unwrap(), "n1 has loaded another secret");
+        assert_eq!(worded("QUORUM", "Members[2]: 5 6"), None);
+        assert_eq!(worded("TOTEM", "sockets cannot be read").unwrap(), "sockets cannot be read");
     }
 }

@@ -1,11 +1,10 @@
 //! Recovers typed values from texts, for journals up to release 0.4.0 and for released types that have only a text.
 
 use crate::journal::{Edit, Entry, Kind, Severity, Topic};
+use crate::timeline::ATTENTION;
 use crate::{Event, NodeEvent, RefusalReason, RefusedOperation};
 use agents::executor::ToleratedTimeout;
 use totem_core::quorum::LogLine;
-
-const ATTENTION: &str = "Attention: ";
 
 /// The inverse of [`NodeEvent::released`].
 pub(super) fn typed(event: &Event) -> NodeEvent {

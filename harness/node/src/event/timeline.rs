@@ -59,7 +59,7 @@ impl Kind {
     }
 }
 
-/// The prefix of messages on which an administrator has to act.
+/// The prefix of messages on which an administrator has to act. Stored journals have it, so it cannot change.
 pub(crate) const ATTENTION: &str = "Attention: ";
 
 impl NodeEvent {

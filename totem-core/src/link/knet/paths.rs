@@ -9,7 +9,7 @@ use crate::config::LinkMode;
 use crate::link::heartbeat::Change;
 use crate::link::mtu::{self, Search, Step};
 use crate::link::packet::{self, Body, Packet};
-use crate::quorum::Level;
+use crate::quorum::{Level, LogLine};
 use crate::wire::NodeId;
 
 impl Knet {
@@ -221,7 +221,7 @@ impl Knet {
             self.outputs.push_back(Output::Host { host: id, reachable });
             if !reachable {
                 self.replay.lose(id);
-                self.log(Level::Warning, format!("host: {id} has no active links"));
+                self.log(Level::Warning, format!("host: {id} {}", LogLine::NO_ACTIVE_LINKS));
             }
             self.follow_rekeying();
         }

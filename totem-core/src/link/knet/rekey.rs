@@ -13,7 +13,7 @@
 
 use super::Knet;
 use crate::link::crypto::Guard;
-use crate::quorum::Level;
+use crate::quorum::{Level, LogLine};
 use crate::wire::NodeId;
 use std::time::Duration;
 
@@ -97,7 +97,7 @@ impl Knet {
         let switched = self.slots.in_use() == rekeying.slot;
         match rekeying.name {
             Some(ours) if ours != name => {
-                let text = format!("node {by} has loaded other keys");
+                let text = format!("node {by} has loaded {}", LogLine::OTHER_KEYS);
                 if switched {
                     self.log(Level::Error, text);
                 } else {
@@ -146,7 +146,7 @@ impl Knet {
 
     /// Keeps the keys in use, and forgets the new ones.
     fn give_up(&mut self, why: &str) {
-        self.log(Level::Error, format!("keys are not changed: {why}"));
+        self.log(Level::Error, format!("{}: {why}", LogLine::KEYS_UNCHANGED));
         self.slots.clean_up();
         self.rekeying = None;
     }

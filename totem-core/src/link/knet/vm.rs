@@ -10,7 +10,7 @@ use super::{Knet, WARNING_INTERVAL};
 use crate::link::output::Lapse;
 use crate::link::packet::{self, Heartbeat};
 use crate::link::sealed::CHALLENGE;
-use crate::quorum::Level;
+use crate::quorum::{Level, LogLine};
 use crate::wire::NodeId;
 
 impl Knet {
@@ -60,8 +60,9 @@ impl Knet {
         let Some(host) = self.hosts.get_mut(&id).filter(|host| host.copied <= now) else { return };
         host.copied = now + WARNING_INTERVAL;
         let text = format!(
-            "host: {id} runs twice: traffic from {source} has its identity, too, and is ignored. If a copy \
-             of its machine runs there, stop it; otherwise somebody is replaying packets"
+            "host: {id} {}: traffic from {source} has its identity, too, and is ignored. If a copy \
+             of its machine runs there, stop it; otherwise somebody is replaying packets",
+            LogLine::RUNS_TWICE
         );
         self.log(Level::Error, text);
     }

@@ -654,7 +654,7 @@ impl Member {
         let mut all = lists.differences();
         all.retain(|difference| !matches!(difference, Difference::Excluded(_)));
         for difference in all.difference(&lists.logged) {
-            let text = format!("{difference}. All members need the same list, timers and key");
+            let text = format!("{difference}. {}", LogLine::SAME_SETTINGS);
             self.outputs.push_back(Output::Log(LogLine::new(Level::Warning, "TOTEM", text)));
         }
         if all != lists.logged {
