@@ -116,6 +116,7 @@ impl Shrinker {
     /// Keeps a smaller scenario if it is valid and fails in the same way.
     fn accepts(&mut self, lines: &[String]) -> bool {
         let Some(script) = Script::read(&lines.join("\n")).ok().filter(|_| self.runs > 0) else { return false };
+        let script = Script { launcher: self.best.launcher, ..script };
         let Ok(outcome) = script.run(self.seed, &RunOptions::default()) else { return false };
         self.runs -= 1;
         let is_same = |b: &Broken| b.invariant == self.broken.invariant && b.signature() == self.broken.signature();
@@ -230,6 +231,30 @@ fn effect_of_step(script: &Script, step: &Step) -> Option<(Damage, bool)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::tools::{Launcher, Progress, Tool};
+    use harness_node::{Services, ServicesOutput};
+    use std::sync::atomic::{AtomicBool, Ordering};
+
+    #[test]
+    fn a_candidate_runs_its_commands_and_keeps_the_launcher() {
+        static HAS_RUN: AtomicBool = AtomicBool::new(false);
+        struct Command;
+        impl Tool for Command {
+            fn resume(&mut self, _: Option<&mut Services>, _: Duration, _: Duration) -> Progress {
+                HAS_RUN.store(true, Ordering::Relaxed);
+                Progress::Exited(0, String::new())
+            }
+
+            fn handle_output(&mut self, _: &ServicesOutput) {}
+        }
+        let mut best = Script::read("nodes a b\nat 20s crm_node -l\nby 25s a fenced\n").unwrap();
+        let broken = best.run(1, &RunOptions::default()).unwrap().broken.unwrap();
+        best.launcher = Some(Launcher::new(|_| Box::new(Command)));
+        let mut shrinker = Shrinker { best, seed: 1, runs: 1, broken, damage: None };
+        assert!(shrinker.accepts(&shrinker.lines()));
+        assert!(HAS_RUN.load(Ordering::Relaxed));
+        assert!(shrinker.best.launcher.is_some());
+    }
 
     #[test]
     fn events_steps_resources_and_nodes_are_left_out() {
