@@ -49,6 +49,8 @@ mod config;
 mod embedded;
 mod event;
 mod fencing;
+#[doc(hidden)]
+pub mod hex;
 pub mod journal;
 mod ownership;
 #[doc(hidden)]

@@ -1,6 +1,7 @@
 //! The authority on an arbiter's machine. It signs the arbiter's certificate, and one for each cluster.
 
 use super::{ARBITER_NAME, AUTHORITY, DAY, SERVER, nss, unusable};
+use crate::os::files::with_path;
 use harness_file::Replacement;
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
@@ -124,5 +125,5 @@ pub fn save(path: &Path, content: &[u8], mode: u32) -> io::Result<()> {
         new.file().set_permissions(Permissions::from_mode(mode))?;
         new.commit().map(drop)
     };
-    write().map_err(|error: io::Error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))
+    write().map_err(|error| with_path(path, &error))
 }

@@ -74,15 +74,12 @@ pub fn socket_path() -> PathBuf {
 
 /// Bytes as hexadecimal digits.
 pub fn to_hex(bytes: &[u8]) -> String {
-    bytes.iter().flat_map(|b| [b >> 4, b & 15]).filter_map(|digit| char::from_digit(digit.into(), 16)).collect()
+    harness_node::hex::encode(bytes)
 }
 
 /// Bytes from hexadecimal digits.
 pub fn from_hex(text: &str) -> Option<Vec<u8>> {
-    if !text.len().is_multiple_of(2) || !text.is_ascii() {
-        return None;
-    }
-    (0..text.len()).step_by(2).map(|i| u8::from_str_radix(&text[i..i + 2], 16).ok()).collect()
+    harness_node::hex::decode(text)
 }
 
 #[cfg(test)]

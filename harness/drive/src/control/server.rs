@@ -1,5 +1,6 @@
 //! A node's side of the control socket.
 
+use crate::os::files::ignoring;
 use std::fs::Permissions;
 use std::io::{self, Read, Write};
 use std::os::fd::{AsFd, BorrowedFd};
@@ -40,10 +41,10 @@ pub(crate) fn listen(path: &Path) -> io::Result<UnixListener> {
     secure_directory(directory)?;
     // It is made in a directory that is closed to others, until its own permissions are set.
     let hidden = directory.join(format!(".{}", std::process::id()));
-    ignore_missing(std::fs::remove_dir_all(&hidden))?;
+    ignoring(std::fs::remove_dir_all(&hidden), io::ErrorKind::NotFound)?;
     std::fs::DirBuilder::new().mode(0o700).create(&hidden)?;
     let made = make(&hidden.join("s"), path);
-    ignore_missing(std::fs::remove_dir_all(&hidden))?;
+    ignoring(std::fs::remove_dir_all(&hidden), io::ErrorKind::NotFound)?;
     made
 }
 
@@ -71,11 +72,6 @@ fn secure_directory(directory: &Path) -> io::Result<()> {
         std::fs::set_permissions(directory, Permissions::from_mode(wanted & 0o7777))?;
     }
     Ok(())
-}
-
-/// Treats a missing file as removed.
-fn ignore_missing(removed: io::Result<()>) -> io::Result<()> {
-    removed.or_else(|error| if error.kind() == io::ErrorKind::NotFound { Ok(()) } else { Err(error) })
 }
 
 impl Server {

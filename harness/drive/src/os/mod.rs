@@ -6,6 +6,7 @@ pub mod threads;
 cfg_if::cfg_if! {
     if #[cfg(feature = "node")] {
         pub mod calendar;
+        pub(crate) mod files;
         pub mod names;
         pub mod notify;
         pub mod priority;

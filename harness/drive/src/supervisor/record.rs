@@ -6,6 +6,7 @@
 //! means that anything may be active.
 
 use super::json_line;
+use crate::os::files::{with_path, with_suffix};
 use harness_file::Replacement;
 use harness_node::supervisor::{Message, NodeState};
 use serde::{Deserialize, Serialize};
@@ -42,9 +43,7 @@ fn boot_id() -> String {
 }
 
 fn path_of(socket: &Path) -> PathBuf {
-    let mut path = socket.as_os_str().to_owned();
-    path.push(".active");
-    path.into()
+    with_suffix(socket, ".active")
 }
 
 /// Where the running agents of the node or remote host with this control socket are recorded.
@@ -137,7 +136,7 @@ impl Record {
         let written = self.write_whole().map_err(|error| {
             // An empty file needs no space, and is not mistaken for the truth.
             let _ = File::create(&self.path);
-            io::Error::new(error.kind(), format!("{}: {error}", self.path.display()))
+            with_path(&self.path, &error)
         });
         self.file = Some(written?);
         Ok(())

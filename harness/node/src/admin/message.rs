@@ -4,6 +4,7 @@
 //! added in both places and to the conversions there.
 
 use super::PushError;
+use crate::hex;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
@@ -78,7 +79,7 @@ pub struct Content {
 impl Content {
     /// The SHA-256 of the bytes, in hexadecimal digits.
     pub fn digest(&self) -> String {
-        to_hex(&Sha256::digest(&self.bytes))
+        hex::encode(&Sha256::digest(&self.bytes))
     }
 
     /// Whether a `corosync.conf` contains the key itself. Zero bytes are ignored, for UTF-16.
@@ -100,26 +101,16 @@ impl fmt::Debug for Content {
     }
 }
 
-pub(super) fn to_hex(bytes: &[u8]) -> String {
-    bytes
-        .iter()
-        .flat_map(|byte| [byte >> 4, byte & 15])
-        .filter_map(|digit| char::from_digit(digit.into(), 16))
-        .collect()
-}
-
 impl Serialize for Content {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.serialize_str(&to_hex(&self.bytes))
+        serializer.serialize_str(&hex::encode(&self.bytes))
     }
 }
 
 impl<'de> Deserialize<'de> for Content {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Content, D::Error> {
         let text = String::deserialize(deserializer)?;
-        let byte = |at| u8::from_str_radix(text.get(at..at + 2)?, 16).ok();
-        let bytes: Option<Vec<u8>> = (0..text.len()).step_by(2).map(byte).collect();
-        bytes.map(Content::from).ok_or_else(|| de::Error::custom("not hexadecimal digits"))
+        hex::decode(&text).map(Content::from).ok_or_else(|| de::Error::custom("not hexadecimal digits"))
     }
 }
 

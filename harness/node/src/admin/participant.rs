@@ -1,8 +1,8 @@
 //! A node's side of a push: executes requests, and rolls back a change that is not committed.
 
-use super::message::to_hex;
 use super::undo::{Replacement, UndoRecord};
 use super::{Content, Host, ROLLBACK_TIMEOUT, Request, Response, RingStatus, Step, Validated, overlap};
+use crate::hex;
 use sha2::{Digest, Sha256};
 use std::io;
 use std::path::PathBuf;
@@ -180,7 +180,7 @@ fn prepare(
         None => host.read_key(&config)?,
     };
     // Salted with the id, because the digest may cross a ring that is not encrypted yet.
-    let digest = |key: &Content| to_hex(&Sha256::digest([&id.to_le_bytes(), &key.bytes[..]].concat()));
+    let digest = |key: &Content| hex::encode(&Sha256::digest([&id.to_le_bytes(), &key.bytes[..]].concat()));
     let key_digest = secret.as_ref().map(digest);
     risks.extend(ring.loss_of_quorum(&config));
     let overlap = overlap::risk(&ring.config, &config);

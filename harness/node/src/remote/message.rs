@@ -22,12 +22,12 @@
 //! **To change a kind**, append a new field to its struct, and read it with [`field`], which gives `None` if an older
 //! sender leaves it out. **To retire a kind**, stop sending it; its name is never used again.
 
+use crate::wire::{MAX_NAME_LEN, encoded};
 use agents::executor::ToleratedTimeout;
 use agents::transcript::Transcript;
 use bytes::Bytes;
 use policy_core::coordinator::controller::{AgentKey, AgentMeta, Operation, Report};
 use serde::{Deserialize, Serialize};
-use std::fmt;
 use std::time::Duration;
 
 /// The newest format of the connection between cluster nodes and remote hosts that this release speaks.
@@ -96,38 +96,28 @@ impl Introduction {
 }
 
 /// Why a message was ignored.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub(crate) enum Unread {
     /// This release does not know its kind.
+    #[error("of the kind '{0}', which this release does not know")]
     Kind(String),
     /// The message is truncated or corrupt.
+    #[error("that is incomplete or damaged")]
     Cut,
 }
-
-impl fmt::Display for Unread {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Unread::Kind(kind) => write!(f, "of the kind '{kind}', which this release does not know"),
-            Unread::Cut => f.write_str("that is incomplete or damaged"),
-        }
-    }
-}
-
-/// Names of unknown kinds are shown up to this length.
-const MAX_NAME_LEN: usize = 40;
 
 impl Later {
     /// Writes the message.
     pub(crate) fn encode(&self) -> Named {
         match self {
             Later::Introduction(Introduction { format, release, node }) => {
-                Named { kind: "introduction".to_owned(), body: bytes_of(&(format, release, node)) }
+                Named { kind: "introduction".to_owned(), body: encoded(&(format, release, node)) }
             }
             Later::ToleratedTimeout(timeout) => Named {
                 kind: "tolerated-timeout".to_owned(),
                 body: serde_json::to_vec(timeout).expect("texts and numbers"),
             },
-            Later::CheckWatchdog(timeout) => Named { kind: "check-watchdog".to_owned(), body: bytes_of(timeout) },
+            Later::CheckWatchdog(timeout) => Named { kind: "check-watchdog".to_owned(), body: encoded(timeout) },
             Later::Transcript(transcript) => Named {
                 kind: "transcript".to_owned(),
                 body: serde_json::to_vec(transcript).expect("texts and numbers"),
@@ -165,12 +155,8 @@ fn field<T: for<'de> Deserialize<'de>>(body: &mut &[u8]) -> Result<Option<T>, Un
     Ok(Some(value))
 }
 
-fn bytes_of(message: &impl Serialize) -> Vec<u8> {
-    postcard::to_allocvec(message).expect("writing to memory cannot fail")
-}
-
 pub(crate) fn encode(message: &impl Serialize) -> Bytes {
-    Bytes::from(bytes_of(message))
+    Bytes::from(encoded(message))
 }
 
 /// Reads a message of the other side.
@@ -273,7 +259,7 @@ mod tests {
         let introduction = Later::Introduction(Introduction::here(Some("n1")));
         let mut named = introduction.encode();
         assert_eq!(Later::decode(&named).as_ref(), Ok(&introduction));
-        named.body.extend(bytes_of(&"what a later release adds"));
+        named.body.extend(encoded(&"what a later release adds"));
         assert_eq!(Later::decode(&named), Ok(introduction));
         named.body.truncate(3);
         assert_eq!(Later::decode(&named), Err(Unread::Cut));

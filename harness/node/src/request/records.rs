@@ -80,7 +80,7 @@ mod bytes {
         if !to.is_human_readable() {
             return to.serialize_bytes(bytes);
         }
-        to.serialize_str(&bytes.iter().map(|byte| format!("{byte:02x}")).collect::<String>())
+        to.serialize_str(&crate::hex::encode(bytes))
     }
 
     pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<u8>, D::Error> {

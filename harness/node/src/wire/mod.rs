@@ -43,7 +43,6 @@ use crate::upgrade::{Confirmation, Introduction};
 use crate::wire::batching::Orders;
 use policy_core::coordinator::{attributes, controller};
 use serde::{Deserialize, Serialize};
-use std::fmt;
 
 /// The oldest format that this release speaks.
 pub(crate) const OLDEST: u32 = 1;
@@ -150,27 +149,20 @@ impl<'a> Fields<'a> {
 }
 
 /// Why a message was ignored.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, thiserror::Error)]
 pub enum Unread {
     /// This release does not know its kind.
+    #[error("of the kind '{0}', which this release does not know")]
     Kind(String),
     /// The payload does not begin like any message.
+    #[error("in a format that this release does not know")]
     Format,
     /// The payload is truncated or corrupt.
+    #[error("of the kind '{0}' that is incomplete or damaged")]
     Cut(String),
     /// The payload came in one of Pacemaker's groups; with the reason.
+    #[error("in Pacemaker's protocol that cannot be used: {0}")]
     Pacemakers(String),
-}
-
-impl fmt::Display for Unread {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Unread::Kind(kind) => write!(f, "of the kind '{kind}', which this release does not know"),
-            Unread::Format => f.write_str("in a format that this release does not know"),
-            Unread::Cut(kind) => write!(f, "of the kind '{kind}' that is incomplete or damaged"),
-            Unread::Pacemakers(why) => write!(f, "in Pacemaker's protocol that cannot be used: {why}"),
-        }
-    }
 }
 
 /// Where a message is found. Only an outer one may be packed.
@@ -181,7 +173,7 @@ enum Layer {
 }
 
 /// Names of unknown kinds are shown up to this length.
-const MAX_NAME_LEN: usize = 40;
+pub(crate) const MAX_NAME_LEN: usize = 40;
 
 impl Message {
     /// Writes the message in a format that all members read.
@@ -307,7 +299,7 @@ impl Envelope {
     }
 }
 
-fn encoded(value: &impl Serialize) -> Vec<u8> {
+pub(crate) fn encoded(value: &impl Serialize) -> Vec<u8> {
     postcard::to_allocvec(value).expect("writing to memory cannot fail")
 }
 

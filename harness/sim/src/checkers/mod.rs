@@ -322,13 +322,14 @@ pub(crate) fn calendar(now: Duration) -> i64 {
 
 /// How many histories the status will have: one for each resource on each node.
 fn history_size(cib: &Document, members: usize) -> usize {
-    let hosts = members + resources(cib).filter(|&n| cib.attr(n, "type") == Some("remote")).count();
-    hosts * resources(cib).count()
+    let hosts =
+        members + section(cib, "resources", "primitive").filter(|&n| cib.attr(n, "type") == Some("remote")).count();
+    hosts * section(cib, "resources", "primitive").count()
 }
 
 /// Ids of all primitives.
 pub(crate) fn primitives(cib: &Document) -> Vec<String> {
-    resources(cib)
+    section(cib, "resources", "primitive")
         .filter(|&n| cib.attr(n, "class") != Some("stonith"))
         .filter_map(|n| cib.id(n))
         .map(str::to_owned)
@@ -337,11 +338,12 @@ pub(crate) fn primitives(cib: &Document) -> Vec<String> {
 
 /// Ids of all fence devices.
 pub(crate) fn switches(cib: &Document) -> Vec<String> {
-    let fencing = resources(cib).filter(|&n| cib.attr(n, "class") == Some("stonith"));
+    let fencing = section(cib, "resources", "primitive").filter(|&n| cib.attr(n, "class") == Some("stonith"));
     fencing.filter_map(|n| cib.id(n)).map(str::to_owned).collect()
 }
 
-fn resources(cib: &Document) -> impl Iterator<Item = XmlNode> + '_ {
-    let top = cib.path(cib.root(), &["configuration", "resources"]);
-    top.into_iter().flat_map(|t| cib.descendants(t)).filter(|&n| cib.name(n) == "primitive")
+/// The elements with this name in a section of the configuration.
+fn section<'c>(cib: &'c Document, section: &str, name: &'c str) -> impl Iterator<Item = XmlNode> + use<'c> {
+    let all = cib.path(cib.root(), &["configuration", section]).into_iter().flat_map(|it| cib.descendants(it));
+    all.filter(move |&it| cib.name(it) == name)
 }

@@ -64,9 +64,7 @@ impl<'a> Words<'a> {
     }
 
     pub(super) fn next(&mut self, what: &str) -> Result<&'a str, ScenarioError> {
-        let word = self.peek().ok_or_else(|| self.expected(what))?;
-        self.at += 1;
-        Ok(word)
+        self.parsed(what, Some)
     }
 
     pub(super) fn accept(&mut self, word: &str) -> bool {
@@ -95,7 +93,7 @@ impl<'a> Words<'a> {
         &self.text[from..]
     }
 
-    pub(super) fn parsed<T>(&mut self, what: &str, read: impl Fn(&str) -> Option<T>) -> Result<T, ScenarioError> {
+    pub(super) fn parsed<T>(&mut self, what: &str, read: impl Fn(&'a str) -> Option<T>) -> Result<T, ScenarioError> {
         let value = self.peek().and_then(read).ok_or_else(|| self.expected(what))?;
         self.at += 1;
         Ok(value)

@@ -2,6 +2,7 @@
 
 use super::access::{Access, AclEntry};
 use crate::control::errand::Content;
+use crate::os::files::with_path;
 use harness_file::Replacement;
 use harness_node::admin::{self, MAX_FILE_SIZE};
 use rustix::fs::{Mode, OFlags};
@@ -10,17 +11,6 @@ use std::fs;
 use std::io::{self, ErrorKind, Read, Write};
 use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
-
-/// The path with something added to its name.
-pub(super) fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
-    let mut name = path.as_os_str().to_owned();
-    name.push(suffix);
-    name.into()
-}
-
-pub(super) fn with_path(path: &Path, error: &io::Error) -> io::Error {
-    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
-}
 
 /// The permissions of the directories around a file, the innermost first.
 fn folders_around(path: &Path) -> io::Result<Vec<Access>> {

@@ -1,6 +1,7 @@
 //! The [`Storage`] of a real node. Its undo record is `corosync.conf.rollback`.
 
-use super::files::{File, with_path, with_suffix};
+use super::files::File;
+use crate::os::files::{with_path, with_suffix};
 use harness_node::admin::{self, Storage};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};

@@ -11,6 +11,7 @@
 //! know.
 
 use super::{DiskError, LOCK};
+use crate::os::files::ignoring;
 use rustix::fs::{CWD, RenameFlags, renameat_with};
 use rustix::io::Errno;
 use std::fs::{self, File};
@@ -192,10 +193,6 @@ pub(super) fn remove(path: &Path) -> io::Result<()> {
         _ => fs::remove_file(path),
     };
     ignoring(removed, ErrorKind::NotFound)
-}
-
-pub(super) fn ignoring(result: io::Result<()>, kind: ErrorKind) -> io::Result<()> {
-    result.or_else(|error| if error.kind() == kind { Ok(()) } else { Err(error) })
 }
 
 #[cfg(test)]

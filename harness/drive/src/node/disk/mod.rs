@@ -12,8 +12,9 @@ pub(super) mod takeover;
 pub(crate) use failure::{describe, is_disk_failure};
 
 use crate::locked::Locked;
+use crate::os::files::ignoring;
 use cib_core::replica::store::{PEERS, SIGNATURE};
-use format::{FORMAT, Format, NEXT_FORMAT, ignoring};
+use format::{FORMAT, Format, NEXT_FORMAT};
 use harness_node::{Persist, Stored};
 use mirror::{Mirror, Paths};
 use rustix::fs::{Access, access};

@@ -4,6 +4,7 @@
 //! Bundles and relations between sets are not judged.
 
 use crate::Simulation;
+use crate::checkers::section;
 use crate::world::observer::base_name;
 use agents::model::Role;
 use agents::standard::Call;
@@ -54,11 +55,6 @@ impl<'c> End<'c> {
     fn leaves_role(self, call: &Call) -> bool {
         self.contains(&call.resource) && call.action == if self.role == Role::Promoted { "demote" } else { "stop" }
     }
-}
-
-fn section<'c>(cib: &'c Document, section: &str, name: &'c str) -> impl Iterator<Item = XmlNode> + use<'c> {
-    let all = cib.path(cib.root(), &["configuration", section]).into_iter().flat_map(|it| cib.descendants(it));
-    all.filter(move |&it| cib.name(it) == name)
 }
 
 /// The neighbours in a group or set.
