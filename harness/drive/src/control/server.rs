@@ -1,8 +1,7 @@
 //! A node's side of the control socket.
 
-use crate::os::files::ignoring;
 use std::fs::Permissions;
-use std::io::{self, Read, Write};
+use std::io::{self, Read};
 use std::os::fd::{AsFd, BorrowedFd};
 use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::os::unix::net::{UnixListener, UnixStream};
@@ -10,6 +9,7 @@ use std::path::{Path, PathBuf};
 
 use super::line::{self, Lines};
 use super::{About, Answer, Event, Question, Reply, Request};
+use crate::os::files::{ignoring, write_unsent};
 
 /// The most tools that can be connected at once.
 const MAX_TOOLS: usize = 256;
@@ -175,15 +175,6 @@ impl Tool {
     }
 
     fn flush(&mut self) {
-        while !self.output.is_empty() {
-            match self.stream.write(&self.output) {
-                Ok(n) => drop(self.output.drain(..n)),
-                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-                Err(error) => {
-                    self.open &= error.kind() == io::ErrorKind::WouldBlock;
-                    return;
-                }
-            }
-        }
+        self.open &= write_unsent(&mut self.stream, &mut self.output).is_ok();
     }
 }

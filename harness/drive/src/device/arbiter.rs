@@ -1,6 +1,7 @@
 //! The arbiter on TCP: one thread, one loop, many clusters [QG-4.4].
 
-use std::io::{self, Read, Write};
+use crate::os::files::write_unsent;
+use std::io::{self, Read};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::os::fd::AsFd;
 use std::time::{Duration, Instant};
@@ -242,16 +243,8 @@ impl Connection {
     }
 
     fn flush(&mut self) {
-        while !self.unsent.is_empty() && !self.lost {
-            match self.stream.write(&self.unsent) {
-                Ok(n) => drop(self.unsent.drain(..n)),
-                Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
-                Err(e) if e.kind() == io::ErrorKind::WouldBlock => {
-                    self.lost = self.unsent.len() > MAX_UNSENT;
-                    return;
-                }
-                Err(_) => self.lost = true,
-            }
+        if !self.lost {
+            self.lost = write_unsent(&mut self.stream, &mut self.unsent).is_err() || self.unsent.len() > MAX_UNSENT;
         }
     }
 }

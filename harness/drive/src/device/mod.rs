@@ -25,6 +25,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use std::time::Duration;
 
 use crate::certificates::{self, DAY, OF_NODE, Summary};
+use crate::os::files::write_unsent;
 use crate::priority;
 use agents::process::CheckRunner;
 use agents::transcript::{Level, LogFilter, Transcript};
@@ -314,16 +315,11 @@ impl DeviceDriver {
 
     fn flush(&mut self, now: Duration) {
         self.flush_at = None;
-        while let (Some(stream), false) = (&mut self.stream, self.unsent.is_empty()) {
-            match stream.write(&self.unsent) {
-                Ok(n) => drop(self.unsent.drain(..n)),
-                Err(e) if e.kind() == io::ErrorKind::Interrupted => {}
-                Err(e) if e.kind() == io::ErrorKind::WouldBlock && self.unsent.len() <= MAX_UNSENT => {
-                    self.flush_at = Some(now + FLUSH_RETRY);
-                    return;
-                }
-                Err(_) => return self.disconnect(now),
-            }
+        let Some(stream) = &mut self.stream else { return };
+        if write_unsent(stream, &mut self.unsent).is_err() || self.unsent.len() > MAX_UNSENT {
+            self.disconnect(now);
+        } else if !self.unsent.is_empty() {
+            self.flush_at = Some(now + FLUSH_RETRY);
         }
     }
 
