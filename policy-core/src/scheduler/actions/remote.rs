@@ -81,6 +81,11 @@ pub fn remote_orderings(m: &mut Model) {
         if m.strict.enabled && m[a].key == ActionKey::of(Task::Monitor) && is_frozen(m, connection) {
             continue;
         }
+        // The fail count of a removed resource is cleared before its stop, which a move of the connection waits for.
+        let precedes_stop = task == Task::ClearFailcount && m[r].is(ResourceFlags::REMOVED);
+        if m.strict.enabled && precedes_stop && connection_state(m, connection) == Connection::Alive {
+            continue;
+        }
         if m[node].is_guest() {
             order_on_guest(m, a, task, node, connection);
         } else {
