@@ -34,7 +34,7 @@ SECRET = "a secret of the checks, 32 bytes"
 TIMEOUT = 40
 # Less than the interval of the periodic MTU search, which must not be what repairs a path.
 RECOVERY = 20
-UNREADABLE = re.compile(r"cannot (be )?(read|used|decode)|unreadable|malformed|not underst|damaged|diverge|panicked")
+UNREADABLE = re.compile(r"cannot (be )?(read|used?|decode)|unreadable|malformed|not underst|damaged|diverge|panicked")
 MANIFEST = """[workspace]
 [package]
 name = "line_member"

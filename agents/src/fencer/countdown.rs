@@ -56,7 +56,7 @@ impl Fencer {
             self.start_countdown(now, id);
         } else if countdown.was_away {
             // It feeds its watchdog again, and may still run its resources.
-            let reason = "The target has rejoined the cluster before its watchdog timeout expired";
+            let reason = "The target has rejoined the cluster before its watchdog was certain to reset it";
             self.conclude(now, id, FenceResult::failed(1, ExecutionStatus::Error, reason));
         }
     }

@@ -93,20 +93,16 @@ fn regression_scenarios_hold() {
     assert!(count >= 3);
 }
 
-/// The scenario that shows a bug without random faults, if there is one.
-fn scenario_for(bug: Bug) -> Option<&'static str> {
-    match bug {
-        Bug::IgnoreOffers => Some("pacemaker-three.scenario"),
-        Bug::IgnoreUnfinished => Some("slow-start.scenario"),
-        Bug::ExceedLimits | Bug::DropAction | Bug::InventFailures | Bug::IgnoreTimers => Some("limits.scenario"),
-        _ => None,
-    }
+/// All bugs but those that test the ownership record.
+fn bugs_for_checkers() -> impl Iterator<Item = Bug> {
+    let all = Bug::names().into_iter().filter_map(Bug::of_name);
+    all.filter(|bug| !matches!(bug, Bug::FalsifyStatus | Bug::FalsifyStatusWithoutRecord))
 }
 
 /// Every checker works: each rule that is broken on purpose is found by the checker of its invariant.
 #[test]
 fn broken_rules_are_found() {
-    for &bug in Bug::ALL.iter().filter(|&&bug| scenario_for(bug).is_none()) {
+    for bug in bugs_for_checkers().filter(|bug| !Bug::ALL.contains(bug)) {
         let mut scenario = read("web-faults.scenario");
         scenario.inject(bug);
         let options = RunOptions { faults: Some(Faults::standard()), stable_at_end: true, ..RunOptions::default() };
@@ -129,13 +125,17 @@ fn broken_rules_are_found() {
 #[test]
 fn every_rule_has_a_bug_that_it_finds() {
     for &bug in Bug::ALL {
-        let Some(mut script) = scenario_for(bug).map(read) else { continue };
+        let mut script = read(match bug {
+            Bug::IgnoreOffers => "pacemaker-three.scenario",
+            Bug::IgnoreUnfinished => "slow-start.scenario",
+            _ => "limits.scenario",
+        });
         script.bug = Some(bug);
         let script = Script::read(&script.write()).expect("it was written");
         let broken = script.run(1, &RunOptions::default()).expect("a valid scenario").broken;
         assert_eq!(broken.as_ref().and_then(|b| b.invariant), Some(bug.breaks()), "{bug:?}: {broken:?}");
     }
-    let rules = Vec::from_iter(Bug::ALL.iter().map(|bug| bug.breaks()));
+    let rules = Vec::from_iter(bugs_for_checkers().map(Bug::breaks));
     assert!((1..=13).all(|rule| rules.contains(&rule)), "{rules:?}");
 }
 

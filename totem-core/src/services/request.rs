@@ -506,7 +506,7 @@ pub enum Refusal {
     Withdrawn,
     /// The cluster is not bootstrapped: no present member has state, but absent voters may. Nothing is stored until
     /// they have joined, or [`Services::found`](super::Services::found) is called. Never sent on the wire.
-    #[error("writes are refused until all members have joined once: an absent one may hold newer data")]
+    #[error("writes are refused until all voters have joined once: an absent one may hold newer data")]
     #[doc(alias = "NotBootstrapped")]
     Unfounded,
     /// This member only has a copy to read. Never sent on the wire.

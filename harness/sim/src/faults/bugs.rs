@@ -46,8 +46,18 @@ pub enum Bug {
 }
 
 impl Bug {
-    /// The bugs that a checker must find.
+    /// The bugs that a checker finds without random faults.
     pub const ALL: &[Bug] = &[
+        Bug::ExceedLimits,
+        Bug::DropAction,
+        Bug::InventFailures,
+        Bug::IgnoreTimers,
+        Bug::IgnoreOffers,
+        Bug::IgnoreUnfinished,
+    ];
+
+    /// The bugs that each host injects, through its disk or its [`Tampering`](super::tampering::Tampering).
+    const PER_HOST: &[Bug] = &[
         Bug::AcknowledgeEarly,
         Bug::OutOfOrder,
         Bug::DivergeCopy,
@@ -57,12 +67,6 @@ impl Bug {
         Bug::StartAnywhere,
         Bug::LoseResults,
         Bug::HalfJoined,
-        Bug::ExceedLimits,
-        Bug::DropAction,
-        Bug::InventFailures,
-        Bug::IgnoreTimers,
-        Bug::IgnoreOffers,
-        Bug::IgnoreUnfinished,
     ];
 
     /// The bugs that test the ownership record.
@@ -98,12 +102,12 @@ impl Bug {
     /// The names of all bugs.
     #[doc(hidden)]
     pub fn names() -> Vec<&'static str> {
-        Self::ALL.iter().chain(Self::OF_STATUS).map(|bug| bug.name()).collect()
+        Self::PER_HOST.iter().chain(Self::ALL).chain(Self::OF_STATUS).map(|bug| bug.name()).collect()
     }
 
     /// The bug with this name.
     pub fn of_name(name: &str) -> Option<Bug> {
-        Self::ALL.iter().chain(Self::OF_STATUS).copied().find(|bug| bug.name() == name)
+        Self::PER_HOST.iter().chain(Self::ALL).chain(Self::OF_STATUS).copied().find(|bug| bug.name() == name)
     }
 
     /// The safety invariant whose checker must find this bug.
@@ -111,20 +115,8 @@ impl Bug {
         self.name_and_rule().1
     }
 
-    /// Whether each host injects it, through its disk or its [`Tampering`](super::tampering::Tampering).
     pub(crate) fn is_per_host(self) -> bool {
-        matches!(
-            self,
-            Bug::AcknowledgeEarly
-                | Bug::OutOfOrder
-                | Bug::DivergeCopy
-                | Bug::RecoverUnfenced
-                | Bug::Deaf
-                | Bug::ForgetFailures
-                | Bug::StartAnywhere
-                | Bug::LoseResults
-                | Bug::HalfJoined
-        )
+        Self::PER_HOST.contains(&self)
     }
 
     /// Runs a computation of a node.
