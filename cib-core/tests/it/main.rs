@@ -1,6 +1,7 @@
 //! Tests of the public interface. They are one program, because each further one would link the whole crate again.
 
 mod any_xml;
+mod cluster;
 mod corpus;
 mod corpus_diff;
 mod corpus_schema;

@@ -1,87 +1,50 @@
-//! Replicas on an ordered channel.
+//! Replicas agree, and keep acknowledged changes, through partitions and restarts.
 
 use core::time::Duration;
-use std::collections::{BTreeMap, VecDeque};
 
+use crate::cluster::Cluster;
 use crate::support::{Random, request};
 use cib_core::cib::{CallOptions, Operation, Request, Version};
 use cib_core::replica::store::{self, Stored};
 use cib_core::replica::{Config, MemberId, Output, Phase, Replica, RequestId, View};
 use cib_core::xml::Document;
+use testnet::{Group, Partition};
 
 const NOW: Duration = Duration::from_secs(1);
 
-/// A partition: its members, and their undelivered broadcasts.
-type Partition = (Vec<MemberId>, VecDeque<(MemberId, Vec<u8>)>);
+fn config(m: u32) -> Config {
+    Config::new(MemberId(m), format!("node{m}"))
+}
 
-struct Cluster {
-    replicas: BTreeMap<MemberId, Replica>,
-    channels: Vec<Partition>,
-    replies: Vec<(MemberId, RequestId, bool)>,
-    now: Duration,
+fn needing_quorum(m: u32) -> Config {
+    config(m).with_quorum_for_configuration()
 }
 
 impl Cluster {
+    /// Members with empty disks that have not met yet.
+    fn apart(count: u32, config: impl Fn(u32) -> Config) -> Cluster {
+        let replicas = (1..=count).map(|m| (m, Replica::recover(config(m), &[], NOW).0)).collect();
+        Cluster { replicas, now: NOW, ..Cluster::default() }
+    }
+
     fn new(count: u32) -> Cluster {
-        let members: Vec<MemberId> = (1..=count).map(MemberId).collect();
-        let replica = |&m: &MemberId| (m, Replica::recover(Config::new(m, format!("node{m}")), &[], NOW).0);
-        let replicas = members.iter().map(replica).collect();
-        let mut cluster = Cluster { replicas, channels: Vec::new(), replies: Vec::new(), now: NOW };
-        cluster.partition(&[members]);
+        let mut cluster = Cluster::apart(count, config);
+        cluster.partition(&[&Vec::from_iter(1..=count)]);
         cluster
     }
 
-    /// Forms new memberships. In-flight messages are delivered first, as the channel promises.
-    fn partition(&mut self, parts: &[Vec<MemberId>]) {
-        self.channels = parts.iter().map(|members| (members.clone(), VecDeque::new())).collect();
+    /// Forms new memberships. Messages in flight are lost.
+    fn partition(&mut self, parts: &[&[u32]]) {
+        self.regroup(parts.iter().map(|members| members.to_vec()));
         for members in parts {
-            for m in members {
-                self.replicas.get_mut(m).unwrap().handle_peers(self.now, members);
-            }
+            let ids: Vec<_> = members.iter().copied().map(MemberId).collect();
+            members.iter().for_each(|&m| self.replica(m).handle_peers(NOW, &ids));
         }
         self.drain();
-    }
-
-    fn drain(&mut self) {
-        for (members, channel) in &mut self.channels {
-            for &m in members.iter() {
-                while let Some(output) = self.replicas.get_mut(&m).unwrap().poll_output() {
-                    match output {
-                        Output::Broadcast(bytes) => channel.push_back((m, bytes)),
-                        Output::Reply { id, result, .. } => self.replies.push((m, id, result.is_ok())),
-                        _ => {}
-                    }
-                }
-            }
-        }
-    }
-
-    /// Delivers the next message of each part to all its members.
-    fn step(&mut self) -> bool {
-        let mut any = false;
-        for i in 0..self.channels.len() {
-            if let Some((from, bytes)) = self.channels[i].1.pop_front() {
-                any = true;
-                for m in self.channels[i].0.clone() {
-                    self.replicas.get_mut(&m).unwrap().handle_message(self.now, from, &bytes).unwrap();
-                }
-            }
-        }
-        self.drain();
-        any
-    }
-
-    fn settle(&mut self) {
-        for _ in 0..10_000 {
-            if !self.step() {
-                return;
-            }
-        }
-        panic!("the members never come to rest");
     }
 
     fn check(&self, seed: u64) {
-        for (members, _) in &self.channels {
+        for Partition { members, .. } in &self.channel {
             let digests: Vec<_> =
                 members.iter().map(|m| (self.replicas[m].cib().version(), self.replicas[m].cib().digest())).collect();
             assert!(digests.windows(2).all(|w| w[0] == w[1]), "seed {seed}: {digests:?}");
@@ -96,43 +59,28 @@ fn members_agree_whatever_happens() {
         let mut random = Random::new(seed);
         let count = 2 + random.below(4) as u32;
         let mut cluster = Cluster::new(count);
-        let members: Vec<MemberId> = (1..=count).map(MemberId).collect();
+        let members: Vec<u32> = (1..=count).collect();
         let mut asked = 0;
         for _ in 0..40 {
             match random.below(10) {
                 0 => {
                     let split = random.below(members.len() + 1);
                     let (a, b) = members.split_at(split);
-                    let parts: Vec<Vec<MemberId>> =
-                        [a, b].into_iter().filter(|p| !p.is_empty()).map(<[MemberId]>::to_vec).collect();
                     // Messages are delivered in the membership in which they were sent.
-                    if random.chance(50) {
-                        cluster.settle();
-                    } else {
-                        while cluster.channels.iter().any(|(_, c)| !c.is_empty()) {
-                            cluster.step();
-                        }
-                    }
-                    cluster.partition(&parts);
+                    cluster.settle();
+                    cluster.partition(&[a, b]);
                 }
                 1..=4 => {
                     let m = random.pick(&members);
                     asked += 1;
-                    cluster.replicas.get_mut(&m).unwrap().handle_request(
-                        cluster.now,
-                        RequestId(asked),
-                        request(&mut random),
-                    );
-                    cluster.drain();
+                    cluster.request(m, asked, request(&mut random));
                 }
-                _ => {
-                    cluster.step();
-                }
+                _ => cluster.step(),
             }
         }
         cluster.settle();
         cluster.check(seed);
-        cluster.partition(&[members]);
+        cluster.partition(&[&members]);
         cluster.settle();
         cluster.check(seed);
         assert_eq!(cluster.replies.len() as u64, asked, "seed {seed}: every request is answered once");
@@ -143,22 +91,17 @@ fn members_agree_whatever_happens() {
 fn a_joiner_gets_the_newest_copy() {
     let mut cluster = Cluster::new(3);
     cluster.settle();
-    cluster.partition(&[vec![MemberId(1), MemberId(2)], vec![MemberId(3)]]);
+    cluster.partition(&[&[1, 2], &[3]]);
     cluster.settle();
     for i in 0..3 {
-        cluster.replicas.get_mut(&MemberId(2)).unwrap().handle_request(
-            NOW,
-            RequestId(i),
-            Request::new(Operation::Bump),
-        );
-        cluster.drain();
+        cluster.request(2, i, Request::new(Operation::Bump));
     }
     cluster.settle();
-    assert_eq!(cluster.replicas[&MemberId(3)].cib().version(), Version::new(0, 0, 0));
-    cluster.partition(&[vec![MemberId(1), MemberId(2), MemberId(3)]]);
+    assert_eq!(cluster.replicas[&3].cib().version(), Version::new(0, 0, 0));
+    cluster.partition(&[&[1, 2, 3]]);
     cluster.settle();
     cluster.check(0);
-    assert_eq!(cluster.replicas[&MemberId(3)].cib().version(), Version::new(0, 3, 3));
+    assert_eq!(cluster.replicas[&3].cib().version(), Version::new(0, 3, 3));
 }
 
 #[test]
@@ -166,29 +109,22 @@ fn a_different_copy_of_the_same_version_is_found_and_replaced() {
     let mut cluster = Cluster::new(2);
     cluster.settle();
     // Both change on their own, alike in version and different in content; then one is told that nothing happened.
-    let mut odd = cluster.replicas[&MemberId(1)].cib().document().clone();
+    let mut odd = cluster.replicas[&1].cib().document().clone();
     let root = odd.root();
     odd.set_attr(root, "execution-date", "1");
     let stored = Stored { name: "cib.xml".into(), content: odd.write().into_bytes(), changed: 1 };
-    let (replica, _) = Replica::recover(Config::new(MemberId(2), "node2"), &[stored], NOW);
-    cluster.replicas.insert(MemberId(2), replica);
-    cluster.partition(&[vec![MemberId(1), MemberId(2)]]);
+    let (replica, _) = Replica::recover(config(2), &[stored], NOW);
+    cluster.replicas.insert(2, replica);
+    cluster.partition(&[&[1, 2]]);
     cluster.settle();
     cluster.check(0);
-    assert!(
-        cluster.replicas[&MemberId(2)]
-            .cib()
-            .attr(cluster.replicas[&MemberId(2)].cib().root(), "execution-date")
-            .is_none()
-    );
+    assert!(cluster.replicas[&2].cib().attr(cluster.replicas[&2].cib().root(), "execution-date").is_none());
     // While nothing changes, the primary compares digests.
-    cluster.replicas.get_mut(&MemberId(1)).unwrap().handle_request(NOW, RequestId(1), Request::new(Operation::Bump));
-    cluster.drain();
+    cluster.request(1, 1, Request::new(Operation::Bump));
     cluster.settle();
-    let due = cluster.replicas[&MemberId(1)].poll_timeout().expect("a check is due");
+    let due = cluster.replicas[&1].poll_timeout().expect("a check is due");
     cluster.now = due;
-    cluster.replicas.get_mut(&MemberId(1)).unwrap().handle_timeout(due);
-    cluster.drain();
+    cluster.replica(1).handle_timeout(due);
     cluster.settle();
     cluster.check(0);
 }
@@ -202,17 +138,13 @@ struct PartialDelivery {
 impl PartialDelivery {
     /// Three members with quorum; member 1 has applied a change that the others have not delivered.
     fn new() -> PartialDelivery {
-        let mut cluster = Cluster::new(3);
-        for (&m, replica) in &mut cluster.replicas {
-            let config = Config::new(m, format!("node{m}")).with_quorum_for_configuration();
-            *replica = Replica::recover(config, &[], NOW).0;
-        }
-        cluster.partition(&[(1..=3).map(MemberId).collect()]);
+        let mut cluster = Cluster::apart(3, needing_quorum);
+        cluster.partition(&[&[1, 2, 3]]);
         cluster.quorum(&[1, 2, 3], true);
         cluster.settle();
         cluster.bump(1, 1);
-        let (from, change) = cluster.channels[0].1.pop_front().unwrap();
-        cluster.replicas.get_mut(&MemberId(1)).unwrap().handle_message(NOW, from, &change).unwrap();
+        let (from, change) = cluster.channel[0].pending.pop_front().unwrap();
+        cluster.handle_message(1, from, &change);
         cluster.drain();
         assert_eq!(cluster.replies, [], "the others do not have it yet");
         PartialDelivery { cluster, change }
@@ -221,7 +153,7 @@ impl PartialDelivery {
     /// These members lose the others, and then deliver the change.
     fn part(&mut self, members: &[u32]) {
         for &m in members {
-            let replica = self.cluster.replicas.get_mut(&MemberId(m)).unwrap();
+            let replica = self.cluster.replica(m);
             replica.handle_parting(NOW, false);
             replica.handle_message(NOW, MemberId(1), &self.change).unwrap();
         }
@@ -231,21 +163,18 @@ impl PartialDelivery {
 impl Cluster {
     fn quorum(&mut self, members: &[u32], quorate: bool) {
         for &m in members {
-            self.replicas.get_mut(&MemberId(m)).unwrap().handle_quorum(self.now, quorate);
+            self.replica(m).handle_quorum(NOW, quorate);
         }
         self.drain();
     }
 
     fn bump(&mut self, m: u32, id: u64) {
-        let replica = self.replicas.get_mut(&MemberId(m)).unwrap();
-        replica.handle_request(self.now, RequestId(id), Request::new(Operation::Bump));
-        self.drain();
+        self.request(m, id, Request::new(Operation::Bump));
     }
 
     /// Forms these partitions, with or without quorum.
     fn meet(&mut self, parts: &[(&[u32], bool)]) {
-        let members = |ids: &[u32]| ids.iter().map(|&m| MemberId(m)).collect();
-        self.partition(&parts.iter().map(|(ids, _)| members(ids)).collect::<Vec<_>>());
+        self.partition(&parts.iter().map(|(ids, _)| *ids).collect::<Vec<_>>());
         for (ids, quorate) in parts {
             self.quorum(ids, *quorate);
         }
@@ -253,7 +182,7 @@ impl Cluster {
     }
 
     fn epoch(&self, m: u32) -> i32 {
-        self.replicas[&MemberId(m)].cib().version().epoch
+        self.replicas[&m].cib().version().epoch
     }
 }
 
@@ -274,9 +203,8 @@ fn a_change_outlives_its_sender() {
 fn requests_are_applied_after_the_incarnation_goes_back() {
     let mut cluster = Cluster::new(3);
     let begin = |cluster: &mut Cluster, m: u32, incarnation: u32| {
-        let config =
-            Config::new(MemberId(m), format!("node{m}")).with_quorum_for_configuration().with_incarnation(incarnation);
-        cluster.replicas.insert(MemberId(m), Replica::recover(config, &[], NOW).0);
+        let config = needing_quorum(m).with_incarnation(incarnation);
+        cluster.replicas.insert(m, Replica::recover(config, &[], NOW).0);
     };
     (1..=3).for_each(|m| begin(&mut cluster, m, 1_700_000_000));
     cluster.meet(&[(&[1, 2, 3], true)]);
@@ -284,7 +212,7 @@ fn requests_are_applied_after_the_incarnation_goes_back() {
     cluster.settle();
     assert_eq!(cluster.epoch(1), 5);
     begin(&mut cluster, 3, 7);
-    cluster.partition(&[(1..=3).map(MemberId).collect()]);
+    cluster.partition(&[&[1, 2, 3]]);
     cluster.quorum(&[1, 2, 3], true);
     // One request before the copies are compared, one while they are, one after that.
     cluster.bump(3, 6);
@@ -315,8 +243,8 @@ fn a_held_change_is_dropped_if_the_majority_continued_without_it() {
     let mut torn = PartialDelivery::new();
     torn.part(&[2]);
     // member 1 crashed before anything was on disk, and member 3 never had the change
-    let config = Config::new(MemberId(1), "node1").with_quorum_for_configuration().with_incarnation(1);
-    torn.cluster.replicas.insert(MemberId(1), Replica::recover(config, &[], NOW).0);
+    let config = needing_quorum(1).with_incarnation(1);
+    torn.cluster.replicas.insert(1, Replica::recover(config, &[], NOW).0);
     torn.cluster.meet(&[(&[2], false), (&[1, 3], true)]);
     torn.cluster.bump(3, 2);
     torn.cluster.settle();
@@ -329,10 +257,10 @@ fn a_held_change_is_dropped_if_the_majority_continued_without_it() {
 fn an_own_change_is_answered_when_quorum_is_lost() {
     let mut torn = PartialDelivery::new();
     torn.cluster.bump(2, 2);
-    let (from, change) = torn.cluster.channels[0].1.pop_front().unwrap();
-    let replica = torn.cluster.replicas.get_mut(&MemberId(2)).unwrap();
+    let (from, change) = torn.cluster.channel[0].pending.pop_front().unwrap();
+    let replica = torn.cluster.replica(2);
     replica.handle_parting(NOW, false);
-    replica.handle_message(NOW, from, &change).unwrap();
+    replica.handle_message(NOW, MemberId(from), &change).unwrap();
     torn.cluster.drain();
     assert_eq!(torn.cluster.replies, [], "nobody knows yet");
     torn.cluster.meet(&[(&[2], false), (&[1], false), (&[3], false)]);
@@ -343,16 +271,12 @@ fn an_own_change_is_answered_when_quorum_is_lost() {
 #[test]
 fn requests_wait_during_a_transitional_configuration() {
     for quorate in [true, false] {
-        let mut cluster = Cluster::new(3);
-        for (&m, replica) in &mut cluster.replicas {
-            let config = Config::new(m, format!("node{m}")).with_quorum_for_configuration();
-            *replica = Replica::recover(config, &[], NOW).0;
-        }
+        let mut cluster = Cluster::apart(3, needing_quorum);
         cluster.meet(&[(&[1, 2, 3], true)]);
         // One request is in flight when the membership ends, the other comes a moment later.
         cluster.bump(3, 1);
         for m in [2, 3] {
-            cluster.replicas.get_mut(&MemberId(m)).unwrap().handle_parting(NOW, false);
+            cluster.replica(m).handle_parting(NOW, false);
         }
         cluster.bump(2, 2);
         assert_eq!(cluster.replies, [], "nobody knows yet");
@@ -372,13 +296,17 @@ fn a_change_is_acknowledged_when_all_present_members_have_it_on_disk() {
     {
         let PartialDelivery { mut cluster, change } = PartialDelivery::new();
         for m in [2, 3] {
-            cluster.replicas.get_mut(&MemberId(m)).unwrap().handle_message(NOW, MemberId(1), &change).unwrap();
+            cluster.handle_message(m, 1, &change);
         }
         cluster.drain();
-        assert_eq!((cluster.channels[0].1.len(), cluster.replies.as_slice()), (2, [].as_slice()), "on three disks");
+        assert_eq!(
+            (cluster.channel[0].pending.len(), cluster.replies.as_slice()),
+            (2, [].as_slice()),
+            "on three disks"
+        );
         if rest.len() < 3 {
             // The message of member 3 is lost together with the member.
-            cluster.channels[0].1.pop_back();
+            cluster.channel[0].pending.pop_back();
         }
         cluster.step();
         assert_eq!(cluster.replies, []);
@@ -398,17 +326,17 @@ fn a_majority_suffices_after_the_confirmation_timeout() {
         [(Some(3), None, true), (Some(3), Some(MemberId(1)), false), (Some(4), None, false), (None, None, false)]
     {
         let PartialDelivery { mut cluster, change } = PartialDelivery::new();
-        cluster.replicas.get_mut(&MemberId(1)).unwrap().handle_unable(NOW, failed_disk.as_slice());
-        cluster.replicas.get_mut(&MemberId(1)).unwrap().set_voters(voters);
+        cluster.replica(1).handle_unable(NOW, failed_disk.as_slice());
+        cluster.replica(1).set_voters(voters);
         for m in [2, 3] {
-            cluster.replicas.get_mut(&MemberId(m)).unwrap().handle_message(NOW, MemberId(1), &change).unwrap();
+            cluster.handle_message(m, 1, &change);
         }
         cluster.drain();
-        cluster.channels[0].1.pop_back();
+        cluster.channel[0].pending.pop_back();
         cluster.settle();
         assert_eq!(cluster.replies, []);
         let later = NOW + Duration::from_secs(1);
-        cluster.replicas.get_mut(&MemberId(1)).unwrap().handle_timeout(later);
+        cluster.replica(1).handle_timeout(later);
         cluster.drain();
         assert_eq!(!cluster.replies.is_empty(), acknowledged, "{voters:?}");
     }
@@ -418,16 +346,16 @@ fn a_majority_suffices_after_the_confirmation_timeout() {
 fn nobody_waits_for_the_disk_of_a_member_that_cannot_store() {
     let PartialDelivery { mut cluster, change } = PartialDelivery::new();
     for m in [2, 3] {
-        cluster.replicas.get_mut(&MemberId(m)).unwrap().handle_message(NOW, MemberId(1), &change).unwrap();
+        cluster.handle_message(m, 1, &change);
     }
     cluster.drain();
     // Member 3 never says that it has the change on disk.
-    cluster.channels[0].1.pop_back();
+    cluster.channel[0].pending.pop_back();
     cluster.settle();
     assert_eq!(cluster.replies, []);
     let unable = |cluster: &mut Cluster, members: &[u32]| {
         let members: Vec<MemberId> = members.iter().copied().map(MemberId).collect();
-        cluster.replicas.get_mut(&MemberId(1)).unwrap().handle_unable(NOW, &members);
+        cluster.replica(1).handle_unable(NOW, &members);
         cluster.drain();
     };
     unable(&mut cluster, &[3]);
@@ -443,31 +371,26 @@ fn nobody_waits_for_the_disk_of_a_member_that_cannot_store() {
 #[test]
 fn a_copy_that_was_read_from_disk_does_not_take_the_status_from_the_others() {
     for ahead in [0, 1] {
-        let quorate = |m| Config::new(m, format!("node{m}")).with_quorum_for_configuration();
-        let mut cluster = Cluster::new(3);
-        for (&m, replica) in &mut cluster.replicas {
-            *replica = Replica::recover(quorate(m), &[], NOW).0;
-        }
+        let mut cluster = Cluster::apart(3, needing_quorum);
         cluster.meet(&[(&[1, 2, 3], true)]);
         let merge = |section: &str, xml: &str| {
             let input = Document::parse(xml).unwrap();
             Request::new(Operation::Modify).section(section).options(CallOptions::MAY_CREATE).input(input)
         };
         for request in [merge("status", "<node_state id='3'/>"), merge("tags", "<tag id='t'><obj_ref id='x'/></tag>")] {
-            cluster.replicas.get_mut(&MemberId(2)).unwrap().handle_request(NOW, RequestId(1), request);
-            cluster.drain();
+            cluster.request(2, 1, request);
             cluster.settle();
         }
-        let mut disk = store::stored_form(cluster.replicas[&MemberId(1)].cib().document());
-        assert_eq!(cluster.replicas[&MemberId(2)].cib().version(), Version::new(0, 1, 0), "as on disk");
+        let mut disk = store::stored_form(cluster.replicas[&1].cib().document());
+        assert_eq!(cluster.replicas[&2].cib().version(), Version::new(0, 1, 0), "as on disk");
         let root = disk.root();
         disk.set_attr(root, "epoch", &(1 + ahead).to_string());
         let stored = Stored { name: "cib.xml".into(), content: disk.write().into_bytes(), changed: 1 };
-        let back = Replica::recover(quorate(MemberId(1)).with_incarnation(1), &[stored], NOW).0;
-        cluster.replicas.insert(MemberId(1), back);
+        let back = Replica::recover(needing_quorum(1).with_incarnation(1), &[stored], NOW).0;
+        cluster.replicas.insert(1, back);
         cluster.meet(&[(&[1], false), (&[2, 3], true)]);
         cluster.meet(&[(&[1, 2], true), (&[3], false)]);
-        let (one, two) = (cluster.replicas[&MemberId(1)].cib(), cluster.replicas[&MemberId(2)].cib());
+        let (one, two) = (cluster.replicas[&1].cib(), cluster.replicas[&2].cib());
         assert_eq!((one.version(), one.digest()), (two.version(), two.digest()), "{ahead}");
         assert_eq!(one.version(), Version::new(0, 1 + ahead, ahead));
         assert_eq!(one.select("//node_state[@id='3']").len(), 1, "{ahead}: what was known of member 3 is lost");
@@ -478,11 +401,7 @@ fn a_copy_that_was_read_from_disk_does_not_take_the_status_from_the_others() {
 /// elsewhere.
 #[test]
 fn own_changes_without_quorum_do_not_outweigh_acknowledged_ones() {
-    let mut cluster = Cluster::new(3);
-    for (&m, replica) in &mut cluster.replicas {
-        let config = Config::new(m, format!("node{m}")).with_quorum_for_configuration().with_own_clients(&["crmd"]);
-        *replica = Replica::recover(config, &[], NOW).0;
-    }
+    let mut cluster = Cluster::apart(3, |m| needing_quorum(m).with_own_clients(&["crmd"]));
     cluster.meet(&[(&[1, 2], true), (&[3], false)]);
     let option = |name: &str| {
         let text = format!(
@@ -496,23 +415,21 @@ fn own_changes_without_quorum_do_not_outweigh_acknowledged_ones() {
     let mut write = |cluster: &mut Cluster, m: u32, name: &str, client: &str| {
         id += 1;
         let request = option(name).from(format!("node{m}"), client);
-        let replica = cluster.replicas.get_mut(&MemberId(m)).unwrap();
-        replica.handle_request(NOW, RequestId(id), request);
-        cluster.drain();
+        cluster.request(m, id, request);
         cluster.settle();
     };
     for name in ["dc-version", "cluster-name", "last-lrm-refresh"] {
         write(&mut cluster, 3, name, "crmd");
     }
     assert_eq!(cluster.epoch(3), 0);
-    assert!(!cluster.replicas[&MemberId(3)].cib().select("//nvpair[@id='dc-version']").is_empty());
+    assert!(!cluster.replicas[&3].cib().select("//nvpair[@id='dc-version']").is_empty());
     write(&mut cluster, 3, "wanted", "crm");
     write(&mut cluster, 1, "wanted", "crm");
     assert_eq!(cluster.replies.iter().map(|r| r.2).collect::<Vec<_>>(), [true, true, true, false, true]);
     cluster.meet(&[(&[1, 2, 3], true)]);
     cluster.check(0);
     for m in 1..=3 {
-        let cib = cluster.replicas[&MemberId(m)].cib();
+        let cib = cluster.replicas[&m].cib();
         assert_eq!(cib.version().epoch, 1);
         assert!(!cib.select("//nvpair[@id='wanted']").is_empty(), "what was acknowledged is kept");
     }
@@ -528,8 +445,7 @@ fn requests_of_one_member_are_never_reordered() {
         for asked in 1..=12 {
             let state = Document::parse(&format!("<node_state id='1' crmd='{asked}'/>")).unwrap();
             let write = Request::new(Operation::Modify).section("status").options(CallOptions::MAY_CREATE).input(state);
-            cluster.replicas.get_mut(&MemberId(2)).unwrap().handle_request(NOW, RequestId(asked), write);
-            cluster.drain();
+            cluster.request(2, asked, write);
             for _ in 0..random.below(4) {
                 cluster.step();
             }
@@ -544,7 +460,7 @@ fn requests_of_one_member_are_never_reordered() {
         }
         cluster.settle();
         cluster.check(seed);
-        let cib = cluster.replicas[&MemberId(1)].cib();
+        let cib = cluster.replicas[&1].cib();
         assert_eq!(cib.select("//node_state[@crmd='12']").len(), 1, "seed {seed}: an older write came last");
         let answered: Vec<u64> = cluster.replies.iter().map(|(_, id, _)| id.0).collect();
         assert_eq!(answered, (1..=12).collect::<Vec<_>>(), "seed {seed}");
@@ -553,7 +469,7 @@ fn requests_of_one_member_are_never_reordered() {
 
 #[test]
 fn a_full_disk_costs_one_backup_however_often_it_is_tried() {
-    let (mut replica, _) = Replica::recover(Config::new(MemberId(1), "node1"), &[], NOW);
+    let (mut replica, _) = Replica::recover(config(1), &[], NOW);
     replica.handle_peers(NOW, &[MemberId(1)]);
     let mut backups = Vec::new();
     for (number, stored) in [(1, true), (2, false), (3, false), (4, true), (5, true)] {

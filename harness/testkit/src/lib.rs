@@ -1,5 +1,6 @@
-//! Finds the data that this workspace's tests read. It is only a development dependency, and has no stable API.
+//! The data and the seeds of this workspace's tests. It is only a development dependency, and has no stable API.
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
@@ -21,4 +22,26 @@ pub fn corpus(name: &str) -> PathBuf {
     let directory = Path::new(ROOT).join("../..").join(corpora).join(name);
     assert!(directory.is_dir(), "no corpus at {}: see METRONOME_CORPUS in docs/testing.md", directory.display());
     directory
+}
+
+/// The seeds of a sweep: those in `METRONOME_SEEDS`, which is one seed or `FROM..TO`, or else `default`.
+///
+/// # Panics
+/// If the variable has another form, or its range is empty.
+#[must_use]
+pub fn seeds(default: Range<u64>) -> Range<u64> {
+    let Ok(text) = std::env::var("METRONOME_SEEDS") else { return default };
+    let number = |text: &str| text.parse::<u64>().expect("METRONOME_SEEDS must be one seed or FROM..TO");
+    let seeds = match text.split_once("..") {
+        Some((from, to)) => number(from)..number(to),
+        None => number(&text)..number(&text) + 1,
+    };
+    assert!(!seeds.is_empty(), "METRONOME_SEEDS is an empty range");
+    seeds
+}
+
+/// Whether runs should print a trace, because `METRONOME_SEEDS` selects a single seed.
+#[must_use]
+pub fn wants_trace() -> bool {
+    seeds(0..0).count() == 1
 }

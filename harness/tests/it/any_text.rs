@@ -4,215 +4,50 @@
 //! `METRONOME_TEXTS=N` sends N texts from new seeds instead of a few from a fixed one; the seed of a failure is in its
 //! message.
 
-use agents::standard::{Call, Exit, RunId};
+use crate::nodes::{Cluster, NAMES, address, conf};
 use bytes::Bytes;
 use cib_core::cib::{CallOptions, Operation, Request as CibRequest};
 use cib_core::xml::{Document, storable};
-use harness::node::{Event, Node, NodeConfig, Output, RemoteEvent, Request, Stored, empty_cib};
+use harness::node::{Node, NodeConfig, RemoteEvent, Request, Stored, empty_cib};
 use policy_core::coordinator::attributes::{SyncPoint, Update};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use std::cmp::Reverse;
-use std::collections::{BTreeSet, BinaryHeap, VecDeque};
-use std::net::{IpAddr, SocketAddr};
+use std::collections::BTreeSet;
+use std::net::SocketAddr;
 use std::time::Duration;
+use testnet::Driver;
 
-const NAMES: [&str; 3] = ["n1", "n2", "n3"];
 const CRM: &str =
     "primitive web ocf:lab:web\nprimitive power stonith:fence_lab\nproperty dc-deadtime=1s no-quorum-policy=stop\n";
 
-fn conf(names: &[&str]) -> String {
-    let node = |(i, name): (usize, &&str)| {
-        format!(" node {{\n  ring0_addr: 10.0.0.{0}\n  name: {name}\n  nodeid: {0}\n }}\n", i + 1)
-    };
-    let nodes: String = names.iter().enumerate().map(node).collect();
-    format!(
-        "totem {{\n version: 2\n transport: udpu\n token: 1000\n\
-         }}\nquorum {{\n provider: corosync_votequorum\n\
-         }}\nnodelist {{\n{nodes}}}\n"
-    )
-}
-
-fn address(node: usize) -> IpAddr {
-    [10, 0, 0, node as u8 + 1].into()
-}
-
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-enum SimEvent {
-    Datagram { from: usize, bytes: Vec<u8> },
-    Ended { run: RunId },
-}
-
-/// Three nodes, a network with constant delay, and a simulated agent.
-struct Cluster {
-    now: Duration,
-    nodes: Vec<Node>,
-    /// Future events: time, order, node, event.
-    queue: BinaryHeap<Reverse<(Duration, u64, usize, SimEvent)>>,
-    order: u64,
-    calls: Vec<(RunId, usize, Call)>,
-    running: BTreeSet<(usize, String)>,
-    /// The agent's error text, if it cannot start; this is then so on all nodes but the last.
-    complaint: Option<String>,
-    /// Its meta-data.
-    meta_data: String,
-    /// Nodes that have left, which is allowed only if errors are expected.
-    left: BTreeSet<usize>,
-    observed: bool,
-    /// The latest log lines of the nodes.
-    log: VecDeque<String>,
-    /// Parameters that the last start got.
-    started_with: Vec<(String, String)>,
-}
-
 impl Cluster {
-    fn new() -> Cluster {
-        // Panics are not caught, as in every simulation.
-        Cluster { observed: true, ..Cluster::with(|config| config.observed = true) }
-    }
-
-    fn with(settings: impl Fn(&mut NodeConfig)) -> Cluster {
+    fn serving() -> Cluster {
         let mut cib = empty_cib();
         cib_core::crmsh::configure(&mut cib, CRM).expect("valid text");
-        let node = |i: usize| {
-            let mut config =
-                NodeConfig::new(NAMES[i], &[address(i)], &conf(&NAMES), Duration::from_secs(1 << 30)).unwrap();
-            config.initial_cib = Some(cib.write());
-            settings(&mut config);
-            Node::new(config, Stored::default(), Duration::ZERO).expect("a node")
-        };
-        let mut cluster = Cluster {
-            now: Duration::ZERO,
-            nodes: (0..3).map(node).collect(),
-            queue: BinaryHeap::new(),
-            order: 0,
-            calls: Vec::new(),
-            running: BTreeSet::new(),
-            complaint: None,
-            meta_data: String::new(),
-            log: VecDeque::new(),
-            started_with: Vec::new(),
-            left: BTreeSet::new(),
-            observed: false,
-        };
+        let mut cluster = Cluster::stopped(3, conf(&NAMES, "token: 1000", ""), 500);
+        for at in 0..3 {
+            // Panics are not caught, as in every simulation.
+            cluster.boot(at, |config| (config.observed, config.initial_cib) = (true, Some(cib.write()))).unwrap();
+        }
         cluster.pass(40);
-        assert_eq!(cluster.services(), 1, "{}", cluster.nodes[0].status_text(cluster.now));
+        cluster.assert_runs_once("");
         cluster
     }
 
-    /// On how many nodes the service runs.
-    fn services(&self) -> usize {
-        self.running.iter().filter(|(_, resource)| resource == "web").count()
+    fn assert_runs_once(&mut self, text: &str) {
+        let count = self.active().into_iter().filter(|resource| *resource == "web").count();
+        assert_eq!(count, 1, "{text:?}: {}", self.with(0, |node, now| node.status_text(now)));
     }
 
-    fn later(&mut self, node: usize, sim_event: SimEvent) {
-        self.order += 1;
-        self.queue.push(Reverse((self.now + Duration::from_micros(500), self.order, node, sim_event)));
-    }
-
-    fn drain(&mut self, node: usize) {
-        while let Some(output) = self.nodes[node].poll_output() {
-            match output {
-                Output::Transmit { to, datagram, .. } => {
-                    for other in (0..3).filter(|&other| address(other) == to.ip()) {
-                        self.later(other, SimEvent::Datagram { from: node, bytes: datagram.to_vec() });
-                    }
-                }
-                Output::Run(call) => {
-                    self.later(node, SimEvent::Ended { run: call.run });
-                    self.calls.push((call.run, node, call));
-                }
-                Output::Event(Event::Order(_)) => {}
-                Output::Event(event) => {
-                    self.log.push_back(format!("{} {}: {event:?}", self.now.as_secs_f64(), NAMES[node]));
-                    if self.log.len() > 60 {
-                        self.log.pop_front();
-                    }
-                }
-                Output::Exit { code } => {
-                    assert!(!self.observed, "{} ends with {code}: {:#?}", NAMES[node], self.log);
-                    self.left.insert(node);
-                }
-                Output::Reset => panic!("{} resets itself", NAMES[node]),
-                _ => {}
-            }
-        }
-    }
-
-    fn answer(&mut self, node: usize, call: &Call) -> Exit {
-        let here = (node, call.resource.clone());
-        match call.action.as_str() {
-            "meta-data" | "metadata" => {
-                return Exit::Exited { code: 0, stdout: self.meta_data.clone(), stderr: String::new() };
-            }
-            "start" if node < 2 && self.complaint.is_some() && call.resource == "web" => {
-                return Exit::reason(5, self.complaint.as_deref().unwrap_or_default());
-            }
-            "start" => {
-                if call.resource == "web" {
-                    self.started_with = call.parameters.iter().map(|(n, v)| (n.clone(), v.clone())).collect();
-                }
-                self.running.insert(here);
-            }
-            "stop" => {
-                self.running.remove(&here);
-            }
-            "monitor" if !self.running.contains(&here) && call.resource == "web" => return Exit::code(7),
-            _ => {}
-        }
-        Exit::code(0)
-    }
-
-    /// Lets time pass.
+    /// Lets time pass, in which no node may end.
     fn pass(&mut self, seconds: u64) {
-        let end = self.now + Duration::from_secs(seconds);
-        (0..3).for_each(|node| self.drain(node));
-        loop {
-            let timer = (0..3)
-                .filter(|n| !self.left.contains(n))
-                .filter_map(|n| Some((self.nodes[n].poll_timeout()?, n)))
-                .min();
-            let queued = self.queue.peek().map(|next| next.0.0);
-            let at = timer.map(|t| t.0).into_iter().chain(queued).min().unwrap_or(end);
-            if at > end {
-                break;
-            }
-            self.now = self.now.max(at);
-            let node = if queued == Some(at) {
-                let Reverse((_, _, node, sim_event)) = self.queue.pop().expect("looked at above");
-                if self.left.contains(&node) {
-                    continue;
-                }
-                match sim_event {
-                    SimEvent::Datagram { from, bytes } => {
-                        self.nodes[node].handle_datagram(
-                            self.now,
-                            0,
-                            SocketAddr::new(address(from), 5405),
-                            bytes.into(),
-                        );
-                    }
-                    SimEvent::Ended { run } => {
-                        let at = self.calls.iter().position(|c| (c.0, c.1) == (run, node)).expect("it was begun");
-                        let call = self.calls.swap_remove(at).2;
-                        let exit = self.answer(node, &call);
-                        self.nodes[node].handle_exit(self.now, run, exit);
-                    }
-                }
-                node
-            } else {
-                let node = timer.expect("it is due").1;
-                self.nodes[node].handle_timeout(self.now);
-                node
-            };
-            self.drain(node);
-        }
-        self.now = end;
+        self.run(Duration::from_secs(seconds));
+        assert_eq!([0, 1, 2].map(|at| self.machines[at].exit), [None; 3], "{:#?}", self.log);
     }
 
     /// Sends a request to a node. A refusal must have a reason.
     fn ask(&mut self, node: usize, request: Request) -> bool {
-        match self.nodes[node].request(self.now, request) {
+        match self.with(node, |node, now| node.request(now, request)) {
             Ok(()) => true,
             Err(error) => {
                 assert!(!error.to_string().is_empty());
@@ -223,7 +58,7 @@ impl Cluster {
 
     /// Whether all copies of the CIB have an element with these attributes.
     fn all_hold(&self, element: &str, attributes: &[(&str, &str)]) -> bool {
-        self.nodes.iter().all(|node| {
+        self.nodes().all(|node| {
             let cib = node.cib();
             cib.descendants(cib.root()).any(|n| {
                 cib.name(n) == element && attributes.iter().all(|(name, value)| cib.attr(n, name) == Some(value))
@@ -232,10 +67,10 @@ impl Cluster {
     }
 
     fn check(&self, entry_point: &str, text: &str) {
-        for node in &self.nodes {
-            assert_eq!(node.group().len(), 3, "{entry_point}: {text:?}: {}", node.status_text(self.now));
+        for node in self.nodes() {
+            assert_eq!(node.group().len(), 3, "{entry_point}: {text:?}: {}", node.status_text(self.net.now));
         }
-        let digests: BTreeSet<String> = self.nodes.iter().map(Node::cib_digest).collect();
+        let digests: BTreeSet<String> = self.nodes().map(Node::cib_digest).collect();
         assert_eq!(digests.len(), 1, "{entry_point}: {text:?}: copies differ");
     }
 }
@@ -419,18 +254,20 @@ fn send_to_every_input(cluster: &mut Cluster, text: &str, other: &str, bytes: &[
     cluster.pass(3);
 
     // The network, and a remote host.
-    let (now, port) = (cluster.now, SocketAddr::new(address(1), 5405));
-    for node in &mut cluster.nodes {
+    let (now, port) = (cluster.net.now, SocketAddr::new(address(1), 5405));
+    for node in cluster.machines.iter_mut().flat_map(|machine| &mut machine.node) {
         node.handle_datagram(now, 0, port, Bytes::copy_from_slice(text.as_bytes()));
         node.handle_datagram(now, 0, port, Bytes::copy_from_slice(bytes));
         node.handle_remote(now, text, RemoteEvent::Message(Bytes::copy_from_slice(bytes)));
     }
     cluster.pass(3);
     cluster.check("network", text);
-    assert_eq!(cluster.services(), 1, "{text:?}: {}", cluster.nodes[0].status_text(cluster.now));
+    cluster.assert_runs_once(text);
 
     // Names and files of a node that starts.
-    if let Ok(config) = NodeConfig::new("n1", &[address(0)], &conf(&["n1", text, other]), Duration::ZERO) {
+    if let Ok(config) =
+        NodeConfig::new("n1", &[address(0)], &conf(&["n1", text, other], "token: 1000", ""), Duration::ZERO)
+    {
         let files = ["cib.xml", "cib.xml.sig", "cib.last", "ringid", "ev_tracking"].map(|name| (name, 1));
         let stored = Stored::read(|_| Some(text.as_bytes().to_vec()), files.into_iter());
         let _ = Node::new(config, stored, Duration::ZERO);
@@ -444,7 +281,7 @@ fn any_text_is_found_again_or_refused_and_ends_no_node() {
     for seed in first..first + wanted.map_or(2, |texts| texts.div_ceil(10)) {
         println!("seed {seed}");
         let mut random = ChaCha8Rng::seed_from_u64(seed);
-        let mut cluster = Cluster::new();
+        let mut cluster = Cluster::serving();
         send_to_every_input(&mut cluster, "a\u{1b}[32mgreen\u{7}", "2nd_ip", b"");
         for _ in 0..10 {
             let (text, other) = (any_text(&mut random), any_text(&mut random));

@@ -76,7 +76,7 @@ fn hosts_of_app(simulation: &Simulation) -> Vec<String> {
 }
 
 fn seeds() -> std::ops::Range<u64> {
-    0..std::env::var("LATE_FENCING_SEEDS").map_or(60, |text| text.parse().unwrap())
+    testkit::seeds(0..60)
 }
 
 fn run(seed: u64, builder: Builder, until: u64) -> Simulation {

@@ -38,6 +38,7 @@ mod node_control;
 mod node_disk;
 mod node_foreign;
 mod node_ring;
+mod nodes;
 #[cfg(feature = "sim")]
 mod partial_connectivity;
 #[cfg(feature = "shell")]

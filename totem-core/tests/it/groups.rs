@@ -1,77 +1,24 @@
 //! Process groups on several nodes: the order of changes and messages as every member sees it.
 
-use std::collections::BTreeMap;
-use std::time::Duration;
-
+use crate::synchronized::Rings;
 use bytes::Bytes;
+use testnet::Group;
 use totem_core::groups::{Address, ConnectionId, GroupName, Groups, MAX_PART, Output};
 use totem_core::ring::Guarantee;
-use totem_core::sync::{Service, ServiceMessage, SyncPhase};
-use totem_core::wire::{ByteOrder, NodeId, RingId};
+use totem_core::wire::NodeId;
 
-/// Nodes with a perfect ring per partition; messages are delivered in the order of the sending node ids.
-#[derive(Default)]
-struct Cluster {
-    nodes: BTreeMap<u32, (Groups, Vec<NodeId>, RingId)>,
-    sequence: u64,
-}
+type Cluster = Rings<Groups>;
 
 impl Cluster {
-    fn new(nodes: &[u32]) -> Self {
-        let mut cluster = Cluster::default();
-        for node in nodes {
-            cluster.nodes.insert(*node, (Groups::new(NodeId(*node)), Vec::new(), RingId::default()));
-        }
-        cluster.ring(nodes);
+    fn formed(size: u32) -> Self {
+        let mut cluster = Cluster::new(size, 0);
+        (1..=size).for_each(|node| cluster.add(node, Groups::new(NodeId(node))));
+        cluster.form_rings();
         cluster
     }
 
     fn node(&mut self, node: u32) -> &mut Groups {
-        &mut self.nodes.get_mut(&node).unwrap().0
-    }
-
-    /// A new ring of these nodes.
-    fn ring(&mut self, nodes: &[u32]) {
-        self.sequence += 4;
-        let members: Vec<NodeId> = nodes.iter().map(|n| NodeId(*n)).collect();
-        let ring = RingId::new(members[0], self.sequence);
-        let before: BTreeMap<u32, RingId> = nodes.iter().map(|n| (*n, self.nodes[n].2)).collect();
-        for node in nodes {
-            let came: Vec<NodeId> = nodes.iter().filter(|o| before[o] == before[node]).map(|o| NodeId(*o)).collect();
-            let (groups, _, at) = self.nodes.get_mut(node).unwrap();
-            groups.handle_sync(Duration::ZERO, SyncPhase::Init { transitional: &came, members: &members, ring });
-            *at = ring;
-        }
-        for node in nodes {
-            self.node(*node).handle_sync(Duration::ZERO, SyncPhase::Process);
-        }
-        self.settle();
-        for node in nodes {
-            self.node(*node).handle_sync(Duration::ZERO, SyncPhase::Activate);
-        }
-    }
-
-    fn settle(&mut self) {
-        loop {
-            let mut sent = Vec::new();
-            for (id, (groups, _, ring)) in &mut self.nodes {
-                while let Some(out) = groups.poll_send() {
-                    sent.push((NodeId(*id), *ring, Bytes::from([&out.head[..], &out.payload[..]].concat())));
-                }
-            }
-            if sent.is_empty() {
-                return;
-            }
-            for (from, ring, data) in sent {
-                let function = u16::from_le_bytes([data[0], data[1]]);
-                let message = ServiceMessage { from, function, order: ByteOrder::Little, data };
-                for (groups, _, at) in self.nodes.values_mut() {
-                    if *at == ring {
-                        groups.handle_message(Duration::ZERO, &message).unwrap();
-                    }
-                }
-            }
-        }
+        &mut self.running.get_mut(&node).unwrap().service
     }
 
     fn join(&mut self, node: u32, pid: u32, group: &str) -> ConnectionId {
@@ -119,21 +66,20 @@ impl Cluster {
 /// The worked example of [QG-5.6]: a node is cut off, one of its processes ends meanwhile, it comes back.
 #[test]
 fn a_partition_and_a_merge_as_both_sides_see_it() {
-    let mut cluster = Cluster::new(&[1, 2, 3]);
+    let mut cluster = Cluster::formed(3);
     let at1 = cluster.join(1, 27841, "grpB");
     cluster.join(2, 27842, "grpB");
     let at3 = cluster.join(3, 27843, "grpB");
     let ends = cluster.join(3, 27923, "grpB");
     cluster.heard(1, at1);
     cluster.heard(3, at3);
-    cluster.ring(&[1, 2]);
-    cluster.ring(&[3]);
+    cluster.split(vec![vec![1, 2], vec![3]]);
     assert_eq!(cluster.heard(1, at1), ["members 1/27841, 2/27842; left 3/27843/3, 3/27923/3", "ring 1.8: 1 2"]);
     assert_eq!(cluster.heard(3, at3), ["members 3/27843, 3/27923; left 1/27841/3, 2/27842/3", "ring 3.c: 3"]);
     cluster.node(3).disconnect(ends);
     cluster.settle();
     assert_eq!(cluster.heard(3, at3), ["members 3/27843; left 3/27923/5"]);
-    cluster.ring(&[1, 2, 3]);
+    cluster.split(vec![vec![1, 2, 3]]);
     assert_eq!(cluster.heard(1, at1), ["members 1/27841, 2/27842, 3/27843; joined 3/27843/4", "ring 1.10: 1 2 3"]);
     assert_eq!(
         cluster.heard(3, at3),
@@ -143,7 +89,7 @@ fn a_partition_and_a_merge_as_both_sides_see_it() {
 
 #[test]
 fn large_messages_arrive_whole_and_in_order() {
-    let mut cluster = Cluster::new(&[1, 2]);
+    let mut cluster = Cluster::formed(2);
     let one = cluster.join(1, 10, "g");
     let two = cluster.join(2, 20, "g");
     cluster.heard(2, two);
@@ -169,7 +115,7 @@ fn a_message_longer_than_the_limit_is_refused_and_never_assembled() {
 #[test]
 fn requests_answer_by_the_state_of_the_connection() {
     use totem_core::config::CsError;
-    let mut cluster = Cluster::new(&[1]);
+    let mut cluster = Cluster::formed(1);
     let group = GroupName::new("g").unwrap();
     let id = cluster.node(1).connect(7);
     assert_eq!(cluster.node(1).leave(id), Err(CsError::NotExist));

@@ -8,6 +8,8 @@ mod knet;
 #[cfg(feature = "links")]
 mod knet_vectors;
 #[cfg(feature = "links")]
+mod members;
+#[cfg(feature = "links")]
 mod moving;
 mod network;
 #[cfg(feature = "links")]
@@ -22,6 +24,8 @@ mod ring;
 mod serialization;
 mod service_corpus;
 mod services;
+mod synchronized;
+#[cfg(feature = "links")]
 mod unlisted_nodes;
 mod wire_properties;
 mod wire_vectors;

@@ -1,14 +1,17 @@
 //! Addresses, links and keys change while the ring runs, on one member after the other: it stays the same ring
 //! [LK-16.7].
 
+use crate::members::{Datagram, Machine, Members, Process, Router, mtu};
+use bytes::Bytes;
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::time::Duration;
+use testnet::{Driver, ms};
 use totem_core::config::{Config, Host, Mode};
-use totem_core::link::{Guard, Knet, Secret, Settings};
-use totem_core::member::{self, NodeList};
-use totem_core::{Identity, LinkIx, Member, NodeId, Output};
+use totem_core::link::{Guard, Knet, Secret};
+use totem_core::member::NodeList;
+use totem_core::{Identity, LinkIx, Member, NodeId};
 
-const STEP: Duration = Duration::from_millis(5);
 const ONE: &str = "ring0_addr: 10.0.0.N";
 const TWO: &str = "ring0_addr: 10.0.0.N\nring1_addr: 10.0.1.N";
 /// Nothing arrives at this address, or from it.
@@ -35,74 +38,64 @@ fn links(member: &Member) -> &Knet {
     member.status().links.unwrap()
 }
 
-struct World {
-    members: [Member; 3],
-    now: Duration,
-    /// Changes of the ring since it was complete.
-    changes: usize,
+type World = Members<Sockets>;
+
+/// Datagrams arrive only where a socket is open.
+struct Sockets;
+
+impl Router for Sockets {
+    fn route(world: &mut World, sender: usize, link: LinkIx, to: SocketAddr, bytes: Bytes) {
+        let Some(&from) = links(world.machines[sender].member()).sockets().get(&link.0) else { return };
+        if [from, to].iter().any(|end| end.ip().to_string() == DEAD) {
+            return;
+        }
+        for (at, machine) in world.machines.iter().enumerate().filter(|(_, machine)| machine.process.is_some()) {
+            if let Some((&socket, _)) = links(machine.member()).sockets().iter().find(|(_, own)| **own == to) {
+                world.net.send(sender, at, Datagram { link: LinkIx(socket), from, bytes: bytes.clone() });
+            }
+        }
+    }
 }
 
 impl World {
     fn new(file: &str, protection: Option<&Guard>) -> World {
-        let members = [1, 2, 3].map(|n| {
-            let (config, now) = (read(file, NodeId(n.into())), Duration::ZERO);
-            let settings = Settings {
-                config: config.clone(),
-                protection: protection.cloned(),
-                interface_mtu: mtu(),
-                seed: [n; 32],
-            };
-            let (identity, links) = (Identity::new(NodeId(n.into()), 7), Knet::new(settings, now));
-            let mut member = Member::over_links(member::Config::of(&config, None), identity, links, now).unwrap();
+        let mut world = World::stopped(0, 3, Sockets);
+        world.net.profile.delay = (2000, 2000);
+        for node in [1, 2, 3].map(NodeId) {
+            let config = read(file, node);
+            let mut member = world.over_links(&config, Identity::new(node, 7), protection.cloned());
             member.introduce(NodeList::of(&config, &BTreeMap::new()));
-            member
-        });
-        let mut world = World { members, now: Duration::ZERO, changes: 0 };
-        world.run(3000);
-        assert_eq!(world.members[0].status().ring.members.len(), 3);
-        World { changes: 0, ..world }
+            world.spawn(node.0, Process::Bare(member.into()));
+        }
+        world.run(ms(3000));
+        assert_eq!(world.node(1).member().status().ring.members.len(), 3);
+        world.machines.iter_mut().for_each(|machine| machine.changes = 0);
+        world
     }
 
-    /// Datagrams arrive only where a socket is open.
-    fn run(&mut self, ms: u64) {
-        let end = self.now + Duration::from_millis(ms);
-        while self.now < end {
-            self.now += STEP;
-            (0..3).for_each(|at| self.turn(at));
-        }
+    /// Changes of the ring since it was complete.
+    fn changes(&self) -> usize {
+        self.machines.iter().map(|machine| machine.changes).sum()
     }
 
-    fn turn(&mut self, at: usize) {
-        self.members[at].handle_timeout(self.now);
-        while let Some(output) = self.members[at].poll_output() {
-            self.changes += usize::from(matches!(output, Output::Configuration(_)));
-            let Output::Transmit { link, to, datagram } = output else { continue };
-            let Some(from) = links(&self.members[at]).sockets().get(&link.0).copied() else { continue };
-            for member in self.members.iter_mut().filter(|_| [from, to].iter().all(|end| end.ip().to_string() != DEAD))
-            {
-                if let Some((&socket, _)) = links(member).sockets().iter().find(|(_, own)| **own == to) {
-                    member.handle_datagram(self.now, LinkIx(socket), from, datagram.clone());
-                }
-            }
-        }
+    fn with_links<T>(&mut self, node: u32, act: impl FnOnce(&mut Knet) -> T) -> T {
+        self.with(node, |member, now| member.with_links(now, act)).unwrap()
     }
 
     /// The members read a file, so many milliseconds after each other.
     fn reload(&mut self, file: &str, gap: u64) {
-        for at in [1, 2, 0] {
-            self.turn(at);
-            let member = &mut self.members[at];
-            member.with_links(self.now, |links| links.hand_over(mtu()));
-            member.reconfigure(self.now, &read(file, member.node())).unwrap();
-            self.run(gap);
+        for node in [2, 3, 1] {
+            self.with_links(node, |links| links.hand_over(mtu()));
+            self.with(node, |member, now| member.reconfigure(now, &read(file, NodeId(node)))).unwrap();
+            self.run(ms(gap));
         }
     }
 
     /// The links of this file work, nothing is left of others, and the ring has not noticed.
     fn assert_at(&mut self, file: &str) {
-        self.run(4000);
-        assert_eq!(self.changes, 0, "{file}");
-        for member in &self.members {
+        self.run(ms(4000));
+        assert_eq!(self.changes(), 0, "{file}");
+        for member in self.machines.iter().map(Machine::member) {
             let (config, links) = (read(file, member.node()), links(member));
             let own = config.links.iter().map(|link| (link.number, (link.bind, link.port).into())).collect();
             assert_eq!(links.sockets(), &own, "{file}");
@@ -110,10 +103,6 @@ impl World {
             assert_eq!(member.lists().differences().first(), None, "{file}");
         }
     }
-}
-
-fn mtu() -> BTreeMap<u8, u32> {
-    (0..8).map(|link| (link, 1500)).collect()
 }
 
 #[test]
@@ -140,8 +129,8 @@ fn the_ring_moves_to_other_addresses_and_links() {
 fn an_address_that_does_not_answer_costs_nothing() {
     let mut world = World::new(&file(ONE), None);
     world.reload(&file(ONE).replace("10.0.0.3", DEAD), 10);
-    world.run(20_000);
-    assert!(links(&world.members[2]).links().all(|link| !link.connected));
+    world.run(ms(20_000));
+    assert!(links(world.node(3).member()).links().all(|link| !link.connected));
     let mended = file(ONE).replace("10.0.0.3", "10.0.0.33");
     world.reload(&mended, 10);
     world.assert_at(&mended);
@@ -152,7 +141,7 @@ fn a_move_can_be_taken_back_at_any_moment() {
     let mut world = World::new(&file(ONE), None);
     for after in (0..3000).step_by(150) {
         world.reload(&file(ONE).replace("10.0.0.3", "10.0.0.33"), 10);
-        world.run(after);
+        world.run(ms(after));
         world.reload(&file(ONE), 200);
         world.assert_at(&file(ONE));
     }
@@ -161,26 +150,26 @@ fn a_move_can_be_taken_back_at_any_moment() {
 #[test]
 fn a_key_that_is_expected_is_accepted_for_so_long() {
     let mut world = World::new(&file(ONE), Some(&key(1)));
-    let now = world.now;
-    for member in &mut world.members[1..] {
-        member.with_links(now, |links| links.expect_protection(now + Duration::from_secs(3), key(2)));
+    let now = world.net.now;
+    for node in [2, 3] {
+        world.with_links(node, |links| links.expect_protection(now + Duration::from_secs(3), key(2)));
     }
-    world.members[0].with_links(now, |links| {
+    world.with_links(1, |links| {
         links.load_protection(now, Some(key(2)));
         links.activate_protection();
     });
-    world.run(2900);
-    assert_eq!((world.changes, links(&world.members[1]).refusals().other_key), (0, 0));
-    world.run(1000);
-    assert!(links(&world.members[1]).refusals().other_key > 0);
+    world.run(ms(2900));
+    assert_eq!((world.changes(), links(world.node(2).member()).refusals().other_key), (0, 0));
+    world.run(ms(1000));
+    assert!(links(world.node(2).member()).refusals().other_key > 0);
 }
 
 #[test]
 fn a_key_that_others_have_announced_first_comes_into_use_at_once() {
     let mut world = World::new(&file(ONE), Some(&key(1)));
-    let now = world.now;
-    let name = world.members[1].with_links(now, |links| links.load_protection(now, Some(key(2)))).unwrap();
-    world.members[0].with_links(now, |links| {
+    let now = world.net.now;
+    let name = world.with_links(2, |links| links.load_protection(now, Some(key(2))));
+    world.with_links(1, |links| {
         assert!(!links.announced(now, NodeId(2), name) && !links.announced(now, NodeId(3), name));
         links.load_protection(now, Some(key(2)));
         assert!(links.announced(now, NodeId(1), name));

@@ -3,22 +3,14 @@
 
 mod unreachable;
 
+use crate::members::{Members, Process, Router, node_at};
 use bytes::Bytes;
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
-use std::net::{IpAddr, SocketAddr};
-use std::time::Duration;
+use std::collections::BTreeMap;
+use std::net::SocketAddr;
+use testnet::{Driver, seconds};
 use totem_core::config::{Config, Host, Mode};
-use totem_core::link::{Knet, Settings};
-use totem_core::member::{self, Identity, LinkIx, Member, NodeList, Output};
-use totem_core::ring::ConfigurationKind;
+use totem_core::member::{Identity, LinkIx, Member, NodeList};
 use totem_core::wire::NodeId;
-
-const DELAY: Duration = Duration::from_micros(200);
-
-const fn seconds(n: u64) -> Duration {
-    Duration::from_secs(n)
-}
 
 /// The file of a node: who is in it, and at which addresses.
 #[derive(Clone)]
@@ -41,18 +33,10 @@ impl File {
     }
 }
 
-/// A datagram: when it arrives, its number, to whom, from where, its bytes.
-type Arrival = (Duration, u64, u32, SocketAddr, Bytes);
+type World = Members<Filter>;
 
 #[derive(Default)]
-struct World {
-    members: BTreeMap<u32, Member>,
-    now: Duration,
-    arrivals: BinaryHeap<Reverse<Arrival>>,
-    order: u64,
-    /// The members of each ring that a node was in.
-    rings: BTreeMap<u32, Vec<Vec<u32>>>,
-    log: BTreeMap<u32, Vec<String>>,
+struct Filter {
     /// How many packets told which list somebody has, and how many the list itself.
     adverts: usize,
     lists: usize,
@@ -62,90 +46,56 @@ struct World {
     largest: BTreeMap<u32, usize>,
 }
 
+impl Router for Filter {
+    fn route(world: &mut World, from: usize, link: LinkIx, to: SocketAddr, bytes: Bytes) {
+        let (filter, is_advert) = (&mut world.router, bytes.ends_with(b"mtl"));
+        let is_too_large = filter.largest.get(&node_at(to)).is_some_and(|largest| bytes.len() > *largest);
+        if is_too_large || (is_advert && filter.adverts_lost == Some((from as u32 + 1, node_at(to)))) {
+            return;
+        }
+        filter.adverts += usize::from(is_advert);
+        filter.lists += usize::from(bytes.windows(5).any(|part| part == b"\x02n2\x01\0"));
+        world.forward(from, link, to, bytes);
+    }
+}
+
 impl World {
+    /// A machine for each address that the tests use.
+    fn new() -> World {
+        World::stopped(0, 13, Filter::default())
+    }
+
     fn start(&mut self, node: u32, file: &File) {
         let config = file.read(node);
-        let (interface_mtu, seed) = ([(0, 1500)].into(), [node as u8; 32]);
-        let links = Knet::new(Settings { config: config.clone(), protection: None, interface_mtu, seed }, self.now);
-        self.order += 1000;
-        let identity = Identity { ring_sequence: self.order, ..Identity::new(NodeId(node), node.into()) };
-        let mut member = Member::over_links(member::Config::of(&config, None), identity, links, self.now).unwrap();
+        let identity = Identity { ring_sequence: self.fresh_sequence(), ..Identity::new(NodeId(node), node.into()) };
+        let mut member = self.over_links(&config, identity, None);
         member.introduce(NodeList::of(&config, &BTreeMap::new()));
-        self.members.insert(node, member);
-        self.drain(node);
+        self.spawn(node, Process::Bare(member.into()));
     }
 
     fn stop(&mut self, node: u32) {
-        self.members.get_mut(&node).unwrap().shutdown(self.now);
-        self.drain(node);
-        self.members.remove(&node);
+        self.with(node, Member::shutdown);
+        self.drain(node as usize - 1);
+        self.kill(node);
     }
 
-    fn drain(&mut self, node: u32) {
-        while let Some(output) = self.members.get_mut(&node).and_then(Member::poll_output) {
-            match output {
-                Output::Transmit { to, datagram, .. } => {
-                    let IpAddr::V4(ip) = to.ip() else { panic!("{to}") };
-                    let from = SocketAddr::from(([10, 0, 0, node as u8], 5405));
-                    if datagram.ends_with(b"mtl") && self.adverts_lost == Some((node, ip.octets()[3].into())) {
-                        continue;
-                    }
-                    if self.largest.get(&ip.octets()[3].into()).is_some_and(|largest| datagram.len() > *largest) {
-                        continue;
-                    }
-                    self.order += 1;
-                    self.adverts += usize::from(datagram.ends_with(b"mtl"));
-                    self.lists += usize::from(datagram.windows(5).any(|part| part == b"\x02n2\x01\0"));
-                    let arrival = (self.now + DELAY, self.order, ip.octets()[3].into(), from, datagram);
-                    self.arrivals.push(Reverse(arrival));
-                }
-                Output::Configuration(change) if change.kind == ConfigurationKind::Regular => {
-                    self.rings.entry(node).or_default().push(change.members.iter().map(|node| node.0).collect());
-                }
-                Output::Log(line) if line.subsystem == "TOTEM" => self.log.entry(node).or_default().push(line.text),
-                _ => {}
-            }
-        }
-    }
-
-    fn run(&mut self, time: Duration) {
-        let end = self.now + time;
-        loop {
-            let arrival = self.arrivals.peek().map(|Reverse(arrival)| arrival.0);
-            let due = self.members.iter().filter_map(|(node, member)| Some((member.poll_timeout()?, *node))).min();
-            let next = arrival.into_iter().chain(due.map(|due| due.0)).min().unwrap_or(end);
-            if next > end {
-                break;
-            }
-            self.now = self.now.max(next);
-            let node = if arrival.is_some_and(|at| due.is_none_or(|due| at <= due.0)) {
-                let Some(Reverse((_, _, to, from, datagram))) = self.arrivals.pop() else { break };
-                let Some(member) = self.members.get_mut(&to) else { continue };
-                member.handle_datagram(self.now, LinkIx(0), from, datagram);
-                to
-            } else {
-                let Some((_, node)) = due else { break };
-                self.members.get_mut(&node).unwrap().handle_timeout(self.now);
-                node
-            };
-            self.drain(node);
-        }
-        self.now = end;
+    fn forget_rings(&mut self) {
+        self.machines.iter_mut().for_each(|machine| machine.rings.clear());
     }
 
     fn members(&self, node: u32) -> Vec<u32> {
-        self.members[&node].status().ring.members.iter().map(|node| node.0).collect()
+        self.node(node).member().status().ring.members.iter().map(|node| node.0).collect()
     }
 }
 
 /// Two nodes with the same list, then a third one with this one.
 fn joined_by(third: &File) -> World {
-    let mut world = World::default();
+    let mut world = World::new();
     world.start(1, &file(&[1, 2, 3]));
     world.start(2, &file(&[1, 2, 3]));
     world.run(seconds(5));
     assert_eq!(world.members(1), [1, 2]);
-    world.rings.clear();
+    world.forget_rings();
     world.start(3, third);
     world.run(seconds(20));
     world
@@ -162,12 +112,12 @@ fn a_node_that_does_not_fit_costs_the_others_no_ring() {
     ];
     for (difference, file) in files {
         let world = joined_by(&file);
-        assert!(!world.rings.contains_key(&1) && !world.rings.contains_key(&2), "{difference}: {:?}", world.rings);
-        let told =
-            |node: u32| world.log.get(&node).into_iter().flatten().filter(|line| line.starts_with(difference)).count();
-        assert!((1..=2).contains(&(told(1) + told(2))), "{:?}", world.log);
-        assert!(!world.log[&3].is_empty() && world.log[&3].len() < 6, "{:?}", world.log[&3]);
-        assert!(world.rings[&3].len() <= 2, "{difference}: {:?}", world.rings[&3]);
+        let (rings, logs) = ([1, 2].map(|node| world.rings(node)), [1, 2].map(|node| &world.node(node).log));
+        assert!(rings.iter().all(Vec::is_empty), "{difference}: {rings:?}");
+        let told = logs.into_iter().flatten().filter(|line| line.starts_with(difference)).count();
+        assert!((1..=2).contains(&told), "{logs:?}");
+        assert!(!world.node(3).log.is_empty() && world.node(3).log.len() < 6, "{:?}", world.node(3).log);
+        assert!((1..=2).contains(&world.rings(3).len()), "{difference}: {:?}", world.rings(3));
     }
 }
 
@@ -183,15 +133,15 @@ fn a_node_that_fits_is_let_in() {
 fn survivors_stay_together_whatever_their_lists() {
     for extra in [[4, 4, 5], [4, 5, 6]] {
         for lost in 1..=3 {
-            let mut world = World::default();
+            let mut world = World::new();
             (1..=3).zip(extra).for_each(|(node, extra)| world.start(node, &file(&[1, 2, 3, extra])));
             world.run(seconds(15));
-            world.rings.clear();
-            world.members.remove(&lost);
+            world.forget_rings();
+            world.kill(lost);
             world.run(seconds(10));
-            let survivors: Vec<u32> = world.members.keys().copied().collect();
+            let survivors: Vec<u32> = (1..=3).filter(|node| *node != lost).collect();
             for node in &survivors {
-                assert_eq!(world.rings[node], std::slice::from_ref(&survivors), "{extra:?} without {lost}");
+                assert_eq!(world.rings(*node), std::slice::from_ref(&survivors), "{extra:?} without {lost}");
             }
         }
     }
@@ -201,16 +151,17 @@ fn survivors_stay_together_whatever_their_lists() {
 #[test]
 fn a_node_that_returns_with_another_list_is_asked_by_those_who_missed_its_joins() {
     let mut world = joined_by(&file(&[1, 2, 3, 4]));
-    let differences =
-        |world: &World| world.members[&2].lists().differences().iter().map(ToString::to_string).collect::<Vec<_>>();
+    let differences = |world: &World| {
+        world.node(2).member().lists().differences().iter().map(ToString::to_string).collect::<Vec<_>>()
+    };
     assert_eq!(differences(&world), ["n2 does not list n4"]);
     world.stop(3);
     world.run(seconds(5));
-    world.adverts_lost = Some((3, 2));
+    world.router.adverts_lost = Some((3, 2));
     world.start(3, &file(&[1, 2, 3, 5]));
     world.run(seconds(5));
     assert_eq!(world.members(2), [1, 2, 3]);
-    world.adverts_lost = None;
+    world.router.adverts_lost = None;
     world.run(seconds(5));
     assert_eq!(differences(&world), ["n2 does not list n5"]);
 }
@@ -218,24 +169,24 @@ fn a_node_that_returns_with_another_list_is_asked_by_those_who_missed_its_joins(
 /// A node with an old list was there first: the one with the list of most takes its place.
 #[test]
 fn the_list_of_the_others_decides() {
-    let mut world = World::default();
+    let mut world = World::new();
     world.start(1, &file(&[1, 2, 3]));
     world.start(3, &file(&[1, 3]));
     world.run(seconds(5));
     assert_eq!(world.members(1), [1, 3]);
     world.start(2, &file(&[1, 2, 3]));
     world.run(seconds(3));
-    assert_eq!((world.members(1), world.members(2)), (vec![1, 2], vec![1, 2]), "{:?} {:?}", world.rings, world.log);
-    assert_eq!(world.rings[&1], [vec![1], vec![1, 3], vec![1, 2]], "n1 keeps its majority");
-    world.rings.clear();
+    assert_eq!((world.members(1), world.members(2)), (vec![1, 2], vec![1, 2]), "{:?}", world.node(1).log);
+    assert_eq!(world.rings(1), [vec![1], vec![1, 3], vec![1, 2]], "n1 keeps its majority");
+    world.forget_rings();
     world.run(seconds(20));
-    assert!(!world.rings.contains_key(&1), "{:?}", world.rings);
+    assert!(world.rings(1).is_empty(), "{:?}", world.rings(1));
 }
 
 /// Meanwhile the ring can finish what it has begun, such as the fencing of that node.
 #[test]
 fn a_node_that_takes_a_place_and_goes_again_waits_longer_each_time() {
-    let mut world = World::default();
+    let mut world = World::new();
     world.start(1, &file(&[1, 2, 3]));
     world.start(3, &file(&[1, 3]));
     let mut waited = |pause| {
@@ -254,10 +205,10 @@ fn a_node_that_takes_a_place_and_goes_again_waits_longer_each_time() {
 
 #[test]
 fn a_list_grows_from_node_to_node() {
-    let mut world = World::default();
+    let mut world = World::new();
     (1..=3).for_each(|node| world.start(node, &file(&[1, 2, 3])));
     world.run(seconds(5));
-    world.rings.clear();
+    world.forget_rings();
     for node in [3, 1, 2] {
         world.stop(node);
         world.run(seconds(1));
@@ -265,7 +216,8 @@ fn a_list_grows_from_node_to_node() {
         world.run(seconds(4));
         assert_eq!(world.members(node), [1, 2, 3], "{node}");
     }
-    assert!(world.rings.values().all(|rings| rings.len() <= 6), "one without and one with each: {:?}", world.rings);
+    let rings = [1, 2, 3].map(|node| world.rings(node));
+    assert!(rings.iter().all(|rings| rings.len() <= 6), "one without and one with each: {rings:?}");
     world.start(4, &file(&[1, 2, 3, 4]));
     world.run(seconds(4));
     assert_eq!(world.members(1), [1, 2, 3, 4]);
@@ -276,34 +228,33 @@ fn a_list_grows_from_node_to_node() {
 #[test]
 fn lists_are_only_sent_to_those_who_have_another() {
     let all: Vec<u32> = (1..=12).collect();
-    let mut world = World::default();
+    let mut world = World::new();
     all.iter().for_each(|node| world.start(*node, &file(&all)));
     world.run(seconds(12));
     assert_eq!(world.members(1), all);
-    assert!(world.adverts > 0 && world.lists == 0, "{} {}", world.adverts, world.lists);
+    assert!(world.router.adverts > 0 && world.router.lists == 0, "{} {}", world.router.adverts, world.router.lists);
 
-    world.adverts = 0;
+    world.router.adverts = 0;
     world.run(seconds(20));
-    assert_eq!(world.adverts, 0, "a ring at rest");
+    assert_eq!(world.router.adverts, 0, "a ring at rest");
 
     world.stop(12);
     world.start(12, &file(&[&all[..], &[13]].concat()));
     world.run(seconds(5));
     assert_eq!(world.members(1), all);
-    assert!((2..=all.len()).contains(&world.lists), "one question of each: {}", world.lists);
+    assert!((2..=all.len()).contains(&world.router.lists), "one question of each: {}", world.router.lists);
 }
 
 #[test]
 fn translated_addresses_are_no_difference() {
-    let mut world = World::default();
+    let mut world = World::new();
     world.start(1, &file(&[1, 2, 3]));
     world.start(2, &File { nodes: vec![(1, 1), (2, 2), (3, 9)], ..file(&[]) });
     world.run(seconds(10));
-    let member = world.members.get_mut(&1).unwrap();
     let reported = |member: &Member| member.lists().differences().iter().any(|it| it.to_string().contains("10.0.0.9"));
-    assert!(reported(member));
+    assert!(reported(world.node(1).member()));
     let mut config = file(&[1, 2, 3]).read(1);
     config.map.set("totem.address_translation", totem_core::config::Value::Str("yes".into())).unwrap();
-    member.introduce(NodeList::of(&config, &BTreeMap::new()));
-    assert!(!reported(member));
+    world.with(1, |member, _| member.introduce(NodeList::of(&config, &BTreeMap::new())));
+    assert!(!reported(world.node(1).member()));
 }

@@ -1,9 +1,11 @@
 //! A multicast group is all that some files name: whoever speaks to it is a member.
 
-use std::collections::VecDeque;
+use crate::members::{Datagram, Members, Process, Router};
+use bytes::Bytes;
 use std::net::SocketAddr;
 use std::time::Duration;
-use totem_core::member::{Config, Identity, LinkIx, Member, Output, Peer, Transport};
+use testnet::{Driver, ms, seconds};
+use totem_core::member::{Config, Identity, LinkIx, Member, Peer, Transport};
 use totem_core::wire::NodeId;
 
 const GROUP: &str = "239.192.7.1:5405";
@@ -19,34 +21,24 @@ fn member(node: u32) -> Member {
     Member::new(config, Identity::new(NodeId(node), node.into()), Duration::ZERO).unwrap()
 }
 
-#[test]
-fn nodes_find_each_other_by_their_group() {
-    let mut members: Vec<Member> = (1..=3).map(member).collect();
-    let mut now = Duration::ZERO;
-    let mut on_the_way = VecDeque::new();
-    while now < Duration::from_secs(20) {
-        for (from, member) in (1..).zip(&mut members) {
-            while let Some(output) = member.poll_output() {
-                if let Output::Transmit { to, datagram, .. } = output {
-                    on_the_way.push_back((from, to, datagram));
-                }
-            }
-        }
-        if members.iter().all(|member| member.status().ring.members.len() == 3 && !member.status().synchronising) {
-            return;
-        }
-        let Some((from, to, datagram)) = on_the_way.pop_front() else {
-            now = members.iter().filter_map(Member::poll_timeout).min().unwrap().max(now);
-            members.iter_mut().for_each(|member| member.handle_timeout(now));
-            continue;
-        };
+struct Multicast;
+
+impl Router for Multicast {
+    fn route(world: &mut Members<Self>, from: usize, link: LinkIx, to: SocketAddr, bytes: Bytes) {
         // Messages to the group leave from the port below.
-        let sender = SocketAddr::new(address(from).ip(), 5404);
-        for (node, member) in (1..).zip(&mut members) {
-            if to == address(node) || (to == GROUP.parse().unwrap() && node != from) {
-                member.handle_datagram(now, LinkIx(0), sender, datagram.clone());
-            }
+        let datagram = Datagram { link, from: SocketAddr::new(address(from as u32 + 1).ip(), 5404), bytes };
+        for at in (0..3).filter(|&at| to == address(at as u32 + 1) || (to == GROUP.parse().unwrap() && at != from)) {
+            world.net.send(from, at, datagram.clone());
         }
     }
-    panic!("no ring of three within {now:?}");
+}
+
+#[test]
+fn nodes_find_each_other_by_their_group() {
+    let mut world = Members::stopped(0, 3, Multicast);
+    (1..=3).for_each(|node| world.spawn(node, Process::Bare(member(node).into())));
+    world.wait_for("a ring of three", ms(10), seconds(20), |world| {
+        let mut all = world.machines.iter().map(|machine| machine.member().status());
+        all.all(|status| status.ring.members.len() == 3 && !status.synchronising)
+    });
 }

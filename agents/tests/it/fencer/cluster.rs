@@ -3,7 +3,8 @@
 use agents::fencer::{Destination, Fencer, Level, LevelTarget, Message, Options, Output, Request, Source, Verdict};
 use agents::standard::{Call, Exit, Parameters, RunId};
 use core::time::Duration;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
+use testnet::{Driver, Network, ms};
 
 /// Where virtual time begins.
 pub(crate) const START: Duration = Duration::from_secs(1000);
@@ -44,9 +45,17 @@ pub(crate) struct Run {
     pub(crate) ok: Option<bool>,
 }
 
-/// Fencers, the wire between them, and what they did.
+pub(crate) enum Input {
+    /// A message with its sender. Messages take no time, so all nodes get them in the same order.
+    Message(String, Message),
+    /// The end of an agent, with its place in `ran`.
+    Exit(Call, Option<usize>),
+}
+
+/// Fencers, the network between them, and what they did.
+#[derive(Default)]
 pub(crate) struct Cluster {
-    pub(crate) now: Duration,
+    pub(crate) net: Network<Input>,
     pub(crate) fencers: BTreeMap<String, Fencer>,
     /// Dead nodes, which neither send nor receive.
     pub(crate) dead: BTreeSet<String>,
@@ -60,10 +69,6 @@ pub(crate) struct Cluster {
     pub(crate) totals: Vec<Duration>,
     pub(crate) panics: Vec<String>,
     pub(crate) answers: Vec<Exit>,
-    /// In total order: receiver, sender, message.
-    wire: VecDeque<(String, String, Message)>,
-    /// End, node, call, and its place in `ran`.
-    running: Vec<(Duration, String, Call, Option<usize>)>,
     hanging: Vec<(String, RunId, usize)>,
 }
 
@@ -97,22 +102,9 @@ impl Cluster {
             fencer.handle_peers(START, nodes.iter().copied());
             ((*node).to_owned(), fencer)
         };
-        Self {
-            now: START,
-            fencers: (1..).zip(nodes).map(make).collect(),
-            dead: BTreeSet::new(),
-            silent: Vec::new(),
-            agents: BTreeMap::new(),
-            ran: Vec::new(),
-            verdicts: Vec::new(),
-            answered: Vec::new(),
-            totals: Vec::new(),
-            panics: Vec::new(),
-            answers: Vec::new(),
-            wire: VecDeque::new(),
-            running: Vec::new(),
-            hanging: Vec::new(),
-        }
+        let mut net = Network::new(0, nodes.len(), Default::default());
+        net.now = START;
+        Self { net, fencers: (1..).zip(nodes).map(make).collect(), ..Self::default() }
     }
 
     /// Registers a device that can fence n3 and n4 on one node.
@@ -122,8 +114,7 @@ impl Cluster {
             parameters.entry("pcmk_host_list".into()).or_insert_with(|| "n3 n4".into());
         }
         self.agents.insert(id.to_owned(), behaves);
-        let now = self.now;
-        self.fencers.get_mut(node).unwrap().register_device(now, id, agent, parameters, Source::Cib);
+        self.fencers.get_mut(node).unwrap().register_device(self.net.now, id, agent, parameters, Source::Cib);
     }
 
     /// The levels of n3, from 1 on.
@@ -142,39 +133,38 @@ impl Cluster {
     }
 
     pub(crate) fn request(&mut self, node: &str, request: Request) {
-        let now = self.now;
-        self.fencers.get_mut(node).unwrap().request(now, request);
+        self.fencers.get_mut(node).unwrap().request(self.net.now, request);
     }
 
     /// A node dies with all that runs on it, and the others learn of it.
     pub(crate) fn die(&mut self, node: &str) {
         self.dead.insert(node.to_owned());
-        self.running.retain(|(_, on, ..)| on != node);
         self.hanging.retain(|(on, ..)| on != node);
         let alive: Vec<String> = self.fencers.keys().filter(|n| !self.dead.contains(*n)).cloned().collect();
-        let now = self.now;
         for name in &alive {
-            self.fencers.get_mut(name).unwrap().handle_peers(now, alive.iter().map(String::as_str));
+            self.fencers.get_mut(name).unwrap().handle_peers(self.net.now, alive.iter().map(String::as_str));
         }
     }
 
-    fn carry_out(&mut self, name: &str, output: Output) {
+    /// The name of a node, unless it is dead.
+    fn living(&self, node: usize) -> Option<String> {
+        self.fencers.keys().nth(node).filter(|name| !self.dead.contains(*name)).cloned()
+    }
+
+    fn carry_out(&mut self, node: usize, name: &str, output: Output) {
         match output {
-            Output::Send { to: Destination::All, message } => {
-                let all = self.fencers.keys().filter(|node| !self.dead.contains(*node)).cloned();
-                let all: Vec<_> = all.map(|to| (to, name.to_owned(), message.clone())).collect();
-                self.wire.extend(all);
+            Output::Send { to, message } => {
+                for (receiver, peer) in self.fencers.keys().enumerate() {
+                    if !matches!(&to, Destination::Peer(to) if to != peer) {
+                        self.net.schedule(Duration::ZERO, receiver, Input::Message(name.to_owned(), message.clone()));
+                    }
+                }
             }
-            Output::Send { to: Destination::Peer(to), message } => {
-                self.wire.push_back((to, name.to_owned(), message));
-            }
-            Output::Run(call) if call.action == "metadata" => {
-                self.running.push((self.now + Duration::from_millis(10), name.to_owned(), call, None));
-            }
+            Output::Run(call) if call.action == "metadata" => self.net.schedule(ms(10), node, Input::Exit(call, None)),
             Output::Run(call) => {
                 let at = self.ran.len();
                 self.ran.push(Run {
-                    at: self.now,
+                    at: self.net.now,
                     node: name.to_owned(),
                     device: call.resource.clone(),
                     action: call.action.clone(),
@@ -184,44 +174,26 @@ impl Cluster {
                 if self.agents.get(&call.resource) == Some(&Agent::Hang) {
                     self.hanging.push((name.to_owned(), call.run, at));
                 } else {
-                    self.running.push((self.now + LASTS, name.to_owned(), call, Some(at)));
+                    self.net.schedule(LASTS, node, Input::Exit(call, Some(at)));
                 }
             }
             Output::Kill { run, .. } => {
-                let now = self.now;
                 for (_, _, at) in self.hanging.extract_if(.., |(on, r, _)| on == name && *r == run) {
                     self.ran[at].ok = Some(false);
                 }
-                self.running.retain(|(_, on, call, _)| !(on == name && call.run == run));
-                self.fencers.get_mut(name).unwrap().handle_exit(now, run, Exit::killed());
+                self.net
+                    .queue
+                    .cancel(|queued| matches!(queued, (on, Input::Exit(call, _)) if (*on, call.run) == (node, run)));
+                self.fencers.get_mut(name).unwrap().handle_exit(self.net.now, run, Exit::killed());
             }
             Output::Done(verdict) => {
                 self.verdicts.push(verdict);
-                self.answered.push(self.now);
+                self.answered.push(self.net.now);
             }
             Output::TimeoutUpdate { total, .. } => self.totals.push(total),
             Output::Panic { .. } => self.panics.push(name.to_owned()),
             Output::Device { exit, .. } => self.answers.push(exit),
             Output::Notify { .. } => {}
-        }
-    }
-
-    pub(crate) fn drain(&mut self) {
-        let names: Vec<String> = self.fencers.keys().cloned().collect();
-        loop {
-            for name in names.iter().filter(|name| !self.dead.contains(*name)).cloned().collect::<Vec<_>>() {
-                while let Some(output) = self.fencers.get_mut(&name).unwrap().poll_output() {
-                    self.carry_out(&name, output);
-                }
-            }
-            let Some((to, from, message)) = self.wire.pop_front() else { return };
-            let lost = |node: &String| self.silent.contains(node) || self.dead.contains(node);
-            if lost(&to) || lost(&from) {
-                continue;
-            }
-            if let Some(fencer) = self.fencers.get_mut(&to) {
-                fencer.handle_message(self.now, &from, message);
-            }
         }
     }
 
@@ -239,33 +211,6 @@ impl Cluster {
         }
     }
 
-    /// Lets time pass until nothing is left to do, or this long.
-    pub(crate) fn run(&mut self, longest: Duration) {
-        let end = self.now + longest;
-        self.drain();
-        loop {
-            let living = self.fencers.iter().filter(|(name, _)| !self.dead.contains(*name));
-            let timer = living.filter_map(|(_, fencer)| fencer.poll_timeout()).min();
-            let run = self.running.iter().map(|(at, ..)| *at).min();
-            let Some(next) = [timer, run].into_iter().flatten().min().filter(|at| *at <= end) else { break };
-            self.now = self.now.max(next);
-            let now = self.now;
-            let due: Vec<_> = self.running.extract_if(.., |(at, ..)| *at <= now).collect();
-            for (_, node, call, at) in due {
-                let exit = self.exit(&call);
-                if let Some(at) = at {
-                    self.ran[at].ok = Some(matches!(exit, Exit::Exited { code: 0, .. }));
-                }
-                self.fencers.get_mut(&node).unwrap().handle_exit(now, call.run, exit);
-            }
-            for (_, fencer) in self.fencers.iter_mut().filter(|(name, _)| !self.dead.contains(*name)) {
-                fencer.handle_timeout(now);
-            }
-            self.drain();
-        }
-        self.now = end;
-    }
-
     /// Fences n3 from n1 and gives whether it worked.
     pub(crate) fn fence(&mut self, action: &str, timeout_s: u64) -> bool {
         self.run(Duration::from_secs(1));
@@ -278,5 +223,45 @@ impl Cluster {
     /// Device and action of everything that ran.
     pub(crate) fn ran(&self) -> Vec<String> {
         self.ran.iter().map(|run| format!("{} {}", run.device, run.action)).collect()
+    }
+}
+
+impl Driver for Cluster {
+    type Input = Input;
+
+    fn net(&mut self) -> &mut Network<Self::Input> {
+        &mut self.net
+    }
+
+    fn poll_timeout(&self, node: usize) -> Option<Duration> {
+        self.fencers[&self.living(node)?].poll_timeout()
+    }
+
+    fn handle_timeout(&mut self, node: usize) {
+        self.fencers.values_mut().nth(node).unwrap().handle_timeout(self.net.now);
+    }
+
+    fn handle_input(&mut self, node: usize, input: Input) {
+        let Some(name) = self.living(node) else { return };
+        match input {
+            Input::Message(from, _) if self.silent.contains(&name) || self.silent.contains(&from) => {}
+            Input::Message(from, message) => {
+                self.fencers.get_mut(&name).unwrap().handle_message(self.net.now, &from, message)
+            }
+            Input::Exit(call, at) => {
+                let exit = self.exit(&call);
+                if let Some(at) = at {
+                    self.ran[at].ok = Some(matches!(exit, Exit::Exited { code: 0, .. }));
+                }
+                self.fencers.get_mut(&name).unwrap().handle_exit(self.net.now, call.run, exit);
+            }
+        }
+    }
+
+    fn drain(&mut self, node: usize) {
+        let Some(name) = self.living(node) else { return };
+        while let Some(output) = self.fencers.get_mut(&name).unwrap().poll_output() {
+            self.carry_out(node, &name, output);
+        }
     }
 }

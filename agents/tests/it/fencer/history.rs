@@ -3,6 +3,7 @@
 use super::cluster::{Agent, Cluster, START};
 use agents::fencer::{Message, OperationId, OperationState, Record, Request};
 use core::time::Duration;
+use testnet::Driver;
 
 #[test]
 fn a_human_confirms() {
@@ -29,7 +30,7 @@ fn histories_become_equal() {
     assert!(c.fence("off", 20));
     assert!(c.fencers["n4"].history().is_empty());
     c.silent.clear();
-    let now = c.now;
+    let now = c.net.now;
     for fencer in c.fencers.values_mut() {
         fencer.handle_peers(now, ["n1", "n2", "n4"]);
     }
@@ -57,7 +58,7 @@ fn a_pending_entry_of_an_earlier_incarnation_is_presumed_failed() {
         result: None,
         timeout_ms: 1000,
     };
-    let now = c.now;
+    let now = c.net.now;
     let message = Message::History { records: vec![record], differential: false };
     c.fencers.get_mut("n1").unwrap().handle_message(now, "n2", message);
     c.run(Duration::from_secs(1));

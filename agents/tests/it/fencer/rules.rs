@@ -5,6 +5,7 @@ use agents::executor::{DeviceAction, DeviceCall};
 use agents::fencer::Request;
 use agents::standard::{Parameters, RunId};
 use core::time::Duration;
+use testnet::Driver;
 
 /// The table of total timeouts [CT-9.7].
 #[test]
@@ -86,7 +87,7 @@ fn start_device(c: &mut Cluster, node: &str, id: &str) {
         timeout_s: 5,
         parameters: parameters.into(),
     };
-    let now = c.now;
+    let now = c.net.now;
     c.fencers.get_mut(node).unwrap().handle_device_call(now, call);
 }
 
@@ -110,7 +111,7 @@ fn a_silent_peer_is_replaced_by_another() {
     c.device("n2", "b", "fence_dummy", Agent::Pass, &[]);
     c.levels(&[&["a"], &["b"]]);
     c.request("n1", Request::new("x", "n3", "off", 20));
-    c.drain();
+    c.run(Duration::ZERO);
     let first = c.ran[0].node.clone();
     c.silent.push(first.clone());
     c.run(Duration::from_secs(100));
@@ -139,8 +140,8 @@ fn the_wait_for_a_watchdog_fails_when_its_target_returns() {
     c.request("n1", Request::new("x", "n3", "reboot", 60));
     c.run(Duration::from_secs(4));
     let fencer = c.fencers.get_mut("n1").unwrap();
-    fencer.handle_peers(c.now, ["n1", "n3"]);
-    fencer.handle_peers(c.now, ["n1"]);
+    fencer.handle_peers(c.net.now, ["n1", "n3"]);
+    fencer.handle_peers(c.net.now, ["n1"]);
     c.run(Duration::from_secs(20));
     assert!(!c.verdicts[0].result.is_ok(), "it has fed its watchdog in between");
 }
@@ -176,7 +177,7 @@ fn delays_are_fixed_random_by_node_and_by_priority() {
     c.run(seconds(1));
     let mut random = std::collections::BTreeSet::new();
     for priority in [Some(3), Some(3), Some(0), Some(0), None] {
-        let asked = c.now;
+        let asked = c.net.now;
         c.request("n1", Request { delay_s: priority, ..Request::new("x", "n3", "off", 60) });
         c.run(seconds(60));
         let waited = c.ran.last().expect("it ran").at - asked;
@@ -189,7 +190,7 @@ fn delays_are_fixed_random_by_node_and_by_priority() {
         random.insert(waited - least);
     }
     assert!(random.len() > 1, "not the same each time: {random:?}");
-    let asked = c.now;
+    let asked = c.net.now;
     c.request("n1", Request { delay_s: Some(3), ..Request::new("x", "n3", "on", 60) });
     c.run(seconds(60));
     assert_eq!(c.ran.last().expect("it ran").at, asked, "power comes back without delay");
@@ -200,7 +201,7 @@ fn delays_are_fixed_random_by_node_and_by_priority() {
     }
     c.levels(&[&["a", "b"]]);
     c.run(seconds(1));
-    let asked = c.now;
+    let asked = c.net.now;
     c.request("n1", Request { delay_s: Some(3), ..Request::new("x", "n3", "off", 60) });
     c.run(seconds(60));
     let starts: Vec<Duration> = c.ran.iter().map(|run| run.at - asked).collect();
@@ -226,7 +227,7 @@ fn the_start_of_a_device_waits_only_for_its_running_action() {
     c.run(Duration::from_secs(1));
     c.request("n1", Request::new("x", "n3", "off", 20));
     c.request("n1", Request::new("x", "n4", "reboot", 20));
-    c.drain();
+    c.run(Duration::ZERO);
     start_device(&mut c, "n1", "a");
     c.run(Duration::from_secs(5));
     assert_eq!(c.ran(), ["a off", "a monitor", "a reboot"]);

@@ -4,6 +4,7 @@ use super::cluster::{Agent, Cluster};
 use agents::fencer::Request;
 use agents::standard::{ExecutionStatus, Exit, RunId};
 use core::time::Duration;
+use testnet::Driver;
 
 #[test]
 fn f1_all_devices_are_tried_before_it_fails() {
@@ -194,7 +195,7 @@ fn f19_monitors_are_tried_twice_but_not_after_a_timeout() {
             timeout_s: 15,
             parameters: Default::default(),
         };
-        let now = c.now;
+        let now = c.net.now;
         let n1 = c.fencers.get_mut("n1").unwrap();
         n1.handle_device_call(now, call(DeviceAction::Monitor));
         n1.handle_device_call(now, call(DeviceAction::Start));

@@ -7,6 +7,7 @@ use core::time::Duration;
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use std::collections::{BTreeMap, BTreeSet};
+use testnet::Driver;
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 const IDS: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
@@ -132,7 +133,7 @@ impl Plan {
         }
         c.run(Duration::from_secs(2));
         c.silent.extend(self.silent.map(|n| NODES[n].to_owned()));
-        let mut dies = self.dies.map(|(node, after)| (NODES[node], c.now + Duration::from_millis(after.into())));
+        let mut dies = self.dies.map(|(node, after)| (NODES[node], c.net.now + Duration::from_millis(after.into())));
         let mut expected = BTreeMap::new();
         for (at, asked) in self.requests.iter().enumerate() {
             pass(&mut c, Duration::from_millis(asked.after.into()), &mut dies);
@@ -143,7 +144,7 @@ impl Plan {
             let target = ["n3", "n4"][usize::from(asked.target)];
             let action = ["off", "reboot", "on"][usize::from(asked.action)];
             let token = at.to_string();
-            expected.insert(token.clone(), c.now);
+            expected.insert(token.clone(), c.net.now);
             let client = format!("c{}", asked.client);
             c.request(
                 node,
@@ -247,13 +248,13 @@ fn run_device<'a>(plan: &'a Plan, run: &Run) -> Option<&'a Device> {
 
 /// Lets time pass, and a node die on the way if its time has come.
 fn pass(c: &mut Cluster, time: Duration, dies: &mut Option<(&'static str, Duration)>) {
-    let end = c.now + time;
+    let end = c.net.now + time;
     if let Some((node, at)) = dies.filter(|(_, at)| *at <= end) {
-        c.run(at.saturating_sub(c.now));
+        c.run_until(at);
         c.die(node);
         *dies = None;
     }
-    c.run(end.saturating_sub(c.now));
+    c.run_until(end);
 }
 
 proptest! {

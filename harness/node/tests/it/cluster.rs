@@ -3,14 +3,15 @@
 use agents::{Agent, Context, ExitStatus, FenceAgent, Progress, native::Registry};
 use bytes::Bytes;
 use harness::node::{EmbeddedNode, EmbeddedOutput, MemoryStorage, NodeConfig, Reply, Request};
-use rand::{RngExt, SeedableRng, rngs::ChaCha8Rng};
+use rand::RngExt;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
+use testnet::{Driver, LinkProfile, Network, ms};
 
 pub(crate) const NODES: usize = 3;
-const TICK: Duration = Duration::from_millis(5);
+const TICK: Duration = ms(5);
 const CRM: &str = "primitive job ocf:demo:Job op monitor interval=2s\n\
     primitive switch stonith:fence_demo params pcmk_host_map=\"n0:0;n1:1;n2:2\"";
 
@@ -57,7 +58,7 @@ impl FenceAgent for Machine {
             return ExitStatus::OK.into();
         }
         world.to_reset.push(plug.parse().unwrap());
-        Progress::Later(context.now + Duration::from_millis(200))
+        Progress::Later(context.now + ms(200))
     }
 }
 
@@ -70,13 +71,12 @@ pub(crate) struct Host {
     boots_at: Duration,
 }
 
+#[derive(Default)]
 pub(crate) struct Cluster {
-    now: Duration,
-    network: Vec<(usize, usize, Bytes)>,
-    pub(crate) rng: ChaCha8Rng,
+    /// Carries datagrams with their senders.
+    pub(crate) net: Network<(usize, Bytes)>,
     pub(crate) hosts: [Host; NODES],
     pub(crate) world: Arc<Mutex<World>>,
-    pub(crate) isolated: Option<usize>,
     /// Numbers of the requests that have succeeded.
     pub(crate) acknowledged: Vec<u64>,
     pub(crate) log: Vec<(usize, String)>,
@@ -92,19 +92,9 @@ fn address(at: usize) -> SocketAddr {
 impl Cluster {
     /// A cluster that runs the job.
     pub(crate) fn new(seed: u64) -> Cluster {
-        let mut cluster = Cluster {
-            now: Duration::ZERO,
-            network: Vec::new(),
-            rng: ChaCha8Rng::seed_from_u64(seed),
-            hosts: Default::default(),
-            world: Arc::default(),
-            isolated: None,
-            acknowledged: Vec::new(),
-            log: Vec::new(),
-            lost_writes: 0,
-            storage_lies: false,
-        };
-        cluster.run(8000);
+        let net = Network::new(seed, NODES, LinkProfile::delayed(5000, 5000));
+        let mut cluster = Cluster { net, ..Cluster::default() };
+        cluster.pass(8000);
         cluster
     }
 
@@ -112,39 +102,32 @@ impl Cluster {
     pub(crate) fn crash(&mut self, at: usize) {
         let host = &mut self.hosts[at];
         match host.writing.take() {
-            Some((_, key, value)) if self.rng.random_ratio(1, 4) => host.storage.store(key, value),
+            Some((_, key, value)) if self.net.rng.random_ratio(1, 4) => host.storage.store(key, value),
             Some(_) => self.lost_writes += 1,
             None => {}
         }
-        (host.node, host.boots_at) = (None, self.now + Duration::from_millis(self.rng.random_range(300..4000)));
+        (host.node, host.boots_at) = (None, self.net.now + ms(self.net.rng.random_range(300..4000)));
         self.world.lock().unwrap().running.remove(&at);
     }
 
     pub(crate) fn request(&mut self, at: usize, request: Request) {
         if let Some(node) = &mut self.hosts[at].node {
-            node.request(self.now, request).unwrap();
+            node.request(self.net.now, request).unwrap();
             self.drain(at);
         }
     }
 
-    pub(crate) fn run(&mut self, milliseconds: u64) {
-        self.run_until(milliseconds, |_| false);
+    pub(crate) fn pass(&mut self, milliseconds: u64) {
+        self.pass_until(milliseconds, |_| false);
     }
 
-    pub(crate) fn run_until(&mut self, milliseconds: u64, done: impl Fn(&Cluster) -> bool) {
-        let end = self.now + Duration::from_millis(milliseconds);
-        while self.now < end && !done(self) {
-            self.now += TICK;
+    /// Lets time pass in short runs, between which the fence device acts.
+    pub(crate) fn pass_until(&mut self, milliseconds: u64, done: impl Fn(&Cluster) -> bool) {
+        let end = self.net.now + ms(milliseconds);
+        while self.net.now < end && !done(self) {
             let targets = std::mem::take(&mut self.world.lock().unwrap().to_reset);
             targets.into_iter().for_each(|at| self.crash(at));
-            for (from, to, datagram) in std::mem::take(&mut self.network) {
-                let cut = (self.isolated == Some(from)) != (self.isolated == Some(to));
-                if let Some(node) = self.hosts[to].node.as_mut().filter(|_| !cut) {
-                    node.handle_datagram(self.now, 0, address(from), datagram);
-                    self.drain(to);
-                }
-            }
-            (0..NODES).for_each(|at| self.tick(at));
+            self.run(TICK);
         }
     }
 
@@ -157,22 +140,40 @@ impl Cluster {
         let mut agents = Registry::default();
         agents.register("demo", "Job", move |_| Box::new(job.clone()));
         agents.register_fence_agent("fence_demo", move |_| Box::new(switch.clone()));
-        EmbeddedNode::new(config.build().unwrap(), agents, self.hosts[at].storage.load(), self.now).unwrap()
+        EmbeddedNode::new(config.build().unwrap(), agents, self.hosts[at].storage.load(), self.net.now).unwrap()
+    }
+}
+
+impl Driver for Cluster {
+    type Input = (usize, Bytes);
+
+    fn net(&mut self) -> &mut Network<Self::Input> {
+        &mut self.net
     }
 
-    fn tick(&mut self, at: usize) {
-        if self.hosts[at].node.is_none() && self.hosts[at].boots_at <= self.now {
+    fn poll_timeout(&self, at: usize) -> Option<Duration> {
+        let Host { node: Some(node), writing, .. } = &self.hosts[at] else { return Some(self.hosts[at].boots_at) };
+        writing.iter().map(|(due, ..)| *due).chain(node.poll_timeout()).min()
+    }
+
+    fn handle_input(&mut self, at: usize, (from, datagram): Self::Input) {
+        if let Some(node) = &mut self.hosts[at].node {
+            node.handle_datagram(self.net.now, 0, address(from), datagram);
+        }
+    }
+
+    fn handle_timeout(&mut self, at: usize) {
+        if self.hosts[at].node.is_none() {
             self.hosts[at].node = Some(self.boot(at));
         }
         let Host { node: Some(node), storage, writing, .. } = &mut self.hosts[at] else { return };
-        if let Some((_, key, value)) = writing.take_if(|(due, ..)| *due <= self.now) {
+        if let Some((_, key, value)) = writing.take_if(|(due, ..)| *due <= self.net.now) {
             storage.store(key, value);
-            node.handle_stored(self.now);
+            node.handle_stored(self.net.now);
         }
-        if node.poll_timeout().is_some_and(|due| due <= self.now) {
-            node.handle_timeout(self.now);
+        if node.poll_timeout().is_some_and(|due| due <= self.net.now) {
+            node.handle_timeout(self.net.now);
         }
-        self.drain(at);
     }
 
     fn drain(&mut self, at: usize) {
@@ -182,13 +183,13 @@ impl Cluster {
             match output {
                 EmbeddedOutput::Transmit { to, datagram, .. } => {
                     assert!(datagram.len() <= 1500);
-                    self.network.push((at, usize::from(to.port() - 7000), datagram));
+                    self.net.send(at, usize::from(to.port() - 7000), (at, datagram));
                 }
                 EmbeddedOutput::Store { key, value } => {
                     assert!(writing.is_none() || self.storage_lies, "two writes at a time");
-                    *writing = Some((self.now + Duration::from_millis(self.rng.random_range(0..600)), key, value));
+                    *writing = Some((self.net.now + ms(self.net.rng.random_range(0..600)), key, value));
                     if self.storage_lies && key == "cib" {
-                        node.handle_stored(self.now);
+                        node.handle_stored(self.net.now);
                     }
                 }
                 EmbeddedOutput::Reply { number, reply } => {

@@ -14,21 +14,21 @@ fn change(number: u64) -> Request {
 /// Each fault strikes while a change is in progress, or at the moment of its acknowledgement.
 fn run_with_faults(cluster: &mut Cluster) {
     for number in 1..=16 {
-        let [writer, victim] = [(); 2].map(|()| cluster.rng.random_range(0..NODES));
-        let [delay, pause] = [1500, 12_000].map(|most| cluster.rng.random_range(0..most));
+        let [writer, victim] = [(); 2].map(|()| cluster.net.rng.random_range(0..NODES));
+        let [delay, pause] = [1500, 12_000].map(|most| cluster.net.rng.random_range(0..most));
         cluster.request(writer, change(number));
-        cluster.run_until(delay, |cluster| cluster.acknowledged.contains(&number));
-        match cluster.rng.random_range(0..5) {
+        cluster.pass_until(delay, |cluster| cluster.acknowledged.contains(&number));
+        match cluster.net.rng.random_range(0..5) {
             0 => cluster.crash(victim),
             1 => (0..NODES).for_each(|at| cluster.crash(at)),
-            2 => cluster.isolated = Some(victim),
-            3 => cluster.isolated = cluster.world.lock().unwrap().running.first().copied(),
-            _ => cluster.isolated = None,
+            2 => cluster.net.partition(|at| at == victim),
+            3 => cluster.net.partition(|at| cluster.world.lock().unwrap().running.contains(&at)),
+            _ => cluster.net.heal(),
         }
-        cluster.run(pause);
+        cluster.pass(pause);
     }
-    cluster.isolated = None;
-    cluster.run(40_000);
+    cluster.net.heal();
+    cluster.pass(40_000);
     for host in &cluster.hosts {
         let node = host.node.as_ref().expect("all nodes are up");
         for number in &cluster.acknowledged {
@@ -42,7 +42,7 @@ fn run_with_faults(cluster: &mut Cluster) {
 #[test]
 fn the_job_never_runs_twice_and_acknowledged_changes_are_kept() {
     let (mut acknowledged, mut lost_writes, mut fenced) = (0, 0, 0);
-    for seed in 0..std::env::var("SEEDS").map_or(6, |seeds| seeds.parse().unwrap()) {
+    for seed in testkit::seeds(0..6) {
         println!("seed {seed}");
         let mut cluster = Cluster::new(seed);
         run_with_faults(&mut cluster);
@@ -78,10 +78,10 @@ fn others_learn_of_the_fencing_that_a_restarted_node_requests() {
     for number in [1, 2] {
         cluster.log.clear();
         cluster.request(1, Request::Fence { number, target: "n2".into(), action: "off".into() });
-        cluster.run(15_000);
+        cluster.pass(15_000);
         assert!(cluster.acknowledged.contains(&number));
         assert!(cluster.log.iter().any(|(at, line)| *at == 0 && line.contains("n2 was terminated (off)")));
         cluster.crash(1);
-        cluster.run(15_000);
+        cluster.pass(15_000);
     }
 }

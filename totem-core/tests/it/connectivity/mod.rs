@@ -7,7 +7,8 @@ use rand::rngs::ChaCha8Rng;
 use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 use std::time::Duration;
-use world::{BROKEN, Path, Setup, Use, World, ms};
+use testnet::{Driver, Path, ms};
+use world::{BROKEN, Setup, Use, World};
 
 const USES: [Use; 3] = [Use::Fleet, Use::PowerSwitch, Use::Watchdog];
 
@@ -31,7 +32,8 @@ fn setups(nodes: usize, seed: u64) -> impl Iterator<Item = Setup> {
 /// on. Before that, all rings of these members have kept them together.
 fn check_rule(world: &World, begin: Duration, bound: u32, healthy: &[usize]) -> Result<(), String> {
     let settled = begin + world.token() * bound;
-    let is_majority = |ring: &&[usize]| ring.iter().filter(|at| healthy.contains(at)).count() * 2 > world.setup.nodes;
+    let is_majority =
+        |ring: &&[usize]| ring.iter().filter(|at| healthy.contains(at)).count() * 2 > world.router.setup.nodes;
     let ring = healthy.iter().map(|&at| world.ring(at)).find(is_majority).ok_or("no majority has a ring")?;
     for &at in ring.iter().filter(|at| healthy.contains(at)) {
         let machine = &world.machines[at];
@@ -43,12 +45,12 @@ fn check_rule(world: &World, begin: Duration, bound: u32, healthy: &[usize]) -> 
         if world.ring(at) != ring {
             return Err(format!("{at} is in {:?}, not in {ring:?}", world.ring(at)));
         }
-        let received = |at: usize| world.machines[at].member().unwrap().status().ring.aru;
+        let received = |at: usize| world.machines[at].member().status().ring.aru;
         if let Some(behind) = ring.iter().find(|other| received(**other) < received(at)) {
             return Err(format!("{behind} lacks a message that {at} has"));
         }
         let lapse = machine.lapses.last().filter(|time| **time > settled);
-        if world.setup.purpose == Use::Fleet && (lapse.is_some() || !world.has_lease(at)) {
+        if world.router.setup.purpose == Use::Fleet && (lapse.is_some() || !world.has_lease(at)) {
             return Err(format!("the lease of {at} has lapsed: {:?}", machine.lapses));
         }
     }
@@ -74,8 +76,8 @@ fn has_connected_majority(nodes: usize, cuts: &Cuts) -> bool {
 /// Breaks the paths of a running ring, or before anybody starts.
 fn cut(setup: Setup, cuts: &Cuts, is_cold: bool) -> (String, Result<(), String>) {
     let mut world = if is_cold { World::new(setup) } else { World::formed(setup) };
-    let begin = world.now;
-    cuts.iter().for_each(|&(from, to)| world.paths[from][to] = BROKEN);
+    let begin = world.net.now;
+    cuts.iter().for_each(|&(from, to)| world.net.paths[from][to] = BROKEN);
     (0..setup.nodes).filter(|_| is_cold).for_each(|at| world.start(at));
     world.run(length(&world, 5));
     // Those that are left out may still believe in an old ring, so the ring is looked for where it is agreed.
@@ -125,14 +127,14 @@ fn a_path_that_only_messages_and_their_retransmissions_need_is_found() {
 fn excluded_members_that_do_not_reach_each_other_stop_forming_rings() {
     let mut world = World::formed(Setup { nodes: 7, links: 1, purpose: Use::PowerSwitch, seed: 1 });
     for (from, to) in (4..7).cartesian_product(0..2).chain([(6, 4)]) {
-        world.paths[from][to] = BROKEN;
+        world.net.paths[from][to] = BROKEN;
     }
     world.run(world.token() * 10);
-    let settled = world.now;
+    let settled = world.net.now;
     world.run(world.token() * 8);
     assert_eq!(world.ring(0), [0, 1, 2, 3]);
     assert_eq!(world.machines.iter().flat_map(|machine| &machine.rings).find(|ring| ring.0 > settled), None);
-    (4..7).for_each(|at| world.connect(at, Path::default()));
+    (4..7).for_each(|at| world.net.connect(at, Path::default()));
     world.run(world.token() * 4);
     assert_eq!(world.ring(0).len(), 7);
 }
@@ -141,12 +143,12 @@ fn excluded_members_that_do_not_reach_each_other_stop_forming_rings() {
 fn no_exclusion_is_reported_after_a_short_outage_has_ended() {
     for (setup, quarters) in setups(3, 0).cartesian_product(3..9) {
         let mut world = World::formed(setup);
-        world.paths[0][2] = BROKEN;
+        world.net.paths[0][2] = BROKEN;
         world.run(world.token() * quarters / 4);
-        world.connect(2, Path::default());
+        world.net.connect(2, Path::default());
         world.run(world.token() * 20);
         for machine in &world.machines {
-            let differences = machine.member().unwrap().lists().differences();
+            let differences = machine.member().lists().differences();
             assert!(differences.is_empty(), "{setup:?}, {quarters}: {differences:?}");
         }
     }
@@ -164,20 +166,20 @@ enum Fault {
 
 /// Applies a fault to one member for so long. Periods are in token timeouts, which are half a second in a fleet.
 fn apply(world: &mut World, fault: Fault, bad: usize, length: Duration) {
-    let (end, token, lossy) = (world.now + length, world.token(), Path { loss_percent: 20, ..Path::default() });
-    while world.now < end {
+    let (end, token, lossy) = (world.net.now + length, world.token(), Path { loss: 200, ..Path::default() });
+    while world.net.now < end {
         match fault {
-            Fault::Loss => world.connect(bad, lossy),
-            Fault::InboundLoss => world.paths.iter_mut().for_each(|from| from[bad] = lossy),
-            Fault::OutboundLoss => world.paths[bad].fill(lossy),
-            Fault::Delay => world.connect(bad, Path { delay: token / 5, ..Path::default() }),
+            Fault::Loss => world.net.connect(bad, lossy),
+            Fault::InboundLoss => world.net.paths.iter_mut().for_each(|from| from[bad] = lossy),
+            Fault::OutboundLoss => world.net.paths[bad].fill(lossy),
+            Fault::Delay => world.net.connect(bad, Path { delay: token / 5, ..Path::default() }),
             Fault::Flapping => {
-                world.connect(bad, BROKEN);
+                world.net.connect(bad, BROKEN);
                 world.run(token * 3 / 2);
-                world.connect(bad, Path::default());
+                world.net.connect(bad, Path::default());
             }
             Fault::Starved => {
-                world.machines[bad].paused_until = world.now + token * 9 / 5;
+                world.net.pause(bad, token * 9 / 5);
                 world.run(token / 2);
             }
         }
@@ -192,16 +194,16 @@ fn one_member_with_loss_delay_or_flapping_is_excluded_named_and_readmitted() {
     assert_none_fails(faults.zip(0..).flat_map(|((fault, nodes), seed)| {
         setups(nodes, seed).map(move |setup| {
             let (mut world, bad) = (World::formed(setup), seed as usize % nodes);
-            let (begin, healthy) = (world.now, (0..nodes).filter(|at| *at != bad).collect::<Vec<_>>());
+            let (begin, healthy) = (world.net.now, (0..nodes).filter(|at| *at != bad).collect::<Vec<_>>());
             let lasts = length(&world, 20);
             apply(&mut world, fault, bad, lasts);
             let result = check_rule(&world, begin, 20, &healthy).and_then(|()| {
                 let named = format!("n{} is excluded: its network path to", bad + 1);
                 let log = &world.machines[healthy[0]].log;
                 log.iter().any(|line| line.starts_with(&named)).then_some(()).ok_or(format!("the log is {log:?}"))?;
-                world.connect(bad, Path::default());
+                world.net.connect(bad, Path::default());
                 world.run(ms(62_000) + world.token() * 9);
-                let differences = world.machines[healthy[0]].member().unwrap().lists().differences();
+                let differences = world.machines[healthy[0]].member().lists().differences();
                 (world.ring(bad).len() == nodes && differences.is_empty())
                     .then_some(())
                     .ok_or(format!("still out: {differences:?}"))
@@ -215,8 +217,8 @@ fn one_member_with_loss_delay_or_flapping_is_excluded_named_and_readmitted() {
 fn an_excluded_member_does_not_disturb_the_ring_after_its_reboots() {
     for (setup, fault) in setups(3, 0).cartesian_product([None, Some(Fault::Loss), Some(Fault::Flapping)]) {
         let mut world = World::formed(setup);
-        let (begin, token) = (world.now, world.token());
-        world.paths[1][2] = if fault.is_none() { BROKEN } else { Path::default() };
+        let (begin, token) = (world.net.now, world.token());
+        world.net.paths[1][2] = if fault.is_none() { BROKEN } else { Path::default() };
         for _ in 0..4 {
             match fault {
                 Some(fault) => apply(&mut world, fault, 2, token * 20),
@@ -263,7 +265,7 @@ fn loss_everywhere_excludes_nobody() {
     for (loss_percent, seed) in [1, 3, 6, 10].into_iter().zip(0..) {
         for setup in setups(3 + seed as usize % 2 * 2, seed) {
             let mut world = World::formed(setup);
-            world.paths.iter_mut().for_each(|from| from.fill(Path { loss_percent, ..Path::default() }));
+            world.net.paths.iter_mut().for_each(|from| from.fill(Path { loss: 10 * loss_percent, ..Path::default() }));
             world.run(length(&world, 50));
             let mut log = world.machines.iter().flat_map(|machine| &machine.log);
             assert_eq!(log.find(|line| line.contains("excluded")), None, "{setup:?}, {loss_percent} %");
@@ -275,10 +277,10 @@ fn loss_everywhere_excludes_nobody() {
 fn a_distant_member_joins_and_stays() {
     for setup in setups(3, 1) {
         let mut world = World::formed(setup);
-        world.connect(2, Path { delay: world.token() / 12, ..Path::default() });
+        world.net.connect(2, Path { delay: world.token() / 12, ..Path::default() });
         world.start(2);
         world.run(world.token() * 6);
-        let begin = world.now;
+        let begin = world.net.now;
         world.run(length(&world, 20));
         assert_eq!(check_rule(&world, begin, 0, &[0, 1, 2]), Ok(()), "{setup:?}");
         assert_eq!((world.ring(0).len(), &world.machines[0].log[..]), (3, &[][..]), "{setup:?}");
@@ -288,8 +290,8 @@ fn a_distant_member_joins_and_stays() {
 #[test]
 fn without_a_failure_detector_nobody_is_removed_before_the_consensus_timeout() {
     let mut world = World::formed(Setup { nodes: 5, links: 1, purpose: Use::Watchdog, seed: 0 });
-    let begin = world.now;
-    world.paths[0][1] = BROKEN;
+    let begin = world.net.now;
+    world.net.paths[0][1] = BROKEN;
     world.run(world.token() * 5);
     let (formed, members) = world.machines[2].rings.last().unwrap();
     assert_eq!(members, &[0, 2, 3, 4]);
@@ -300,11 +302,11 @@ fn without_a_failure_detector_nobody_is_removed_before_the_consensus_timeout() {
 fn probes_are_sent_neither_in_a_healthy_ring_nor_beside_an_older_release() {
     let setup = Setup { nodes: 3, links: 0, purpose: Use::Watchdog, seed: 0 };
     let mut world = World::formed(setup);
-    world.probes = 0;
+    world.router.probes = 0;
     world.run(world.token() * 20);
-    assert_eq!(world.probes, 0);
+    assert_eq!(world.router.probes, 0);
     let mut world = World::new(setup);
-    world.machines[0].is_old = true;
+    world.router.old = Some(0);
     for at in 0..2 {
         world.start(at);
     }
@@ -312,7 +314,7 @@ fn probes_are_sent_neither_in_a_healthy_ring_nor_beside_an_older_release() {
     world.start(2);
     world.run(world.token() * 3);
     assert_eq!(world.ring(0), [0, 1, 2]);
-    world.connect(2, Path { loss_percent: 10, ..Path::default() });
+    world.net.connect(2, Path { loss: 100, ..Path::default() });
     world.run(world.token() * 20);
-    assert_eq!(world.probes, 0);
+    assert_eq!(world.router.probes, 0);
 }

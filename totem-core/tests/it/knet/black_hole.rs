@@ -2,6 +2,7 @@
 
 use super::network::{Key, MS, Net};
 use std::time::Duration;
+use testnet::Driver;
 
 fn started(key: Key, black_hole: usize) -> Net {
     let mut net = Net::new(2, "passive", key);
@@ -53,7 +54,7 @@ fn a_lost_probe_or_a_short_outage_changes_nothing() {
     for step in 0..100 {
         net.cut = if (50..60).contains(&step) { vec![(2, 0)] } else { Vec::new() };
         if step == 10 {
-            net.no_probes_until = net.now + 250 * MS;
+            net.no_probes_until = net.now() + 250 * MS;
         }
         lost_of(&mut net, 1);
         assert_eq!((net.nodes[&1].data_mtu(), net.nodes[&1].may_batch()), (1446, true), "{step}");

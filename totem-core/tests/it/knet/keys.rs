@@ -4,6 +4,7 @@ use super::network::{Key, Net, protection};
 use bytes::Bytes;
 use std::net::SocketAddr;
 use std::time::Duration;
+use testnet::Driver;
 use totem_core::config::{Cipher, Hash};
 use totem_core::wire::NodeId;
 
@@ -15,7 +16,7 @@ fn a_wrong_key_an_altered_bit_and_a_copy_change_nothing() {
     net.send(1, None, &[0; 50]);
     assert_eq!(net.received(2).len(), 1);
     let (from, _, datagram) = net.last[0].clone();
-    let now = net.now;
+    let now = net.now();
     let victim = net.nodes.get_mut(&2).unwrap();
     victim.handle_datagram(now, from, &datagram);
     for bit in 0..datagram.len() * 8 {
@@ -27,7 +28,7 @@ fn a_wrong_key_an_altered_bit_and_a_copy_change_nothing() {
     for cut in 0..datagram.len() {
         victim.handle_datagram(now, from, &datagram.slice(..cut));
     }
-    net.carry();
+    net.run(Duration::ZERO);
     assert!(net.received(2).is_empty());
 
     let mut strangers = Net::new(1, "passive", Key::Stock(7));
@@ -101,9 +102,9 @@ fn a_slow_node_is_not_cut_off_by_a_change_of_keys() {
 
 /// Gives a machine a datagram again.
 fn again(net: &mut Net, node: u32, (from, _, datagram): &(SocketAddr, SocketAddr, Bytes)) {
-    let now = net.now;
+    let now = net.now();
     net.nodes.get_mut(&node).unwrap().handle_datagram(now, *from, datagram);
-    net.carry();
+    net.run(Duration::ZERO);
 }
 
 fn meant_for(node: u32, (_, to, _): &(SocketAddr, SocketAddr, Bytes)) -> bool {
@@ -222,14 +223,14 @@ fn native_and_corosync_and_clear_never_understand_each_other() {
 
 /// Loads a key with native encryption; returns its name.
 fn load_own(net: &mut Net, node: u32, key: u8) -> u32 {
-    let now = net.now;
+    let now = net.now();
     net.nodes.get_mut(&node).unwrap().load_protection(now, Key::Own(key).guard())
 }
 
 /// The announcement of one node comes to these at one position in the total order of messages; which of them are to go
 /// on.
 fn announce(net: &mut Net, by: u32, name: u32, to: &[u32]) -> Vec<bool> {
-    let now = net.now;
+    let now = net.now();
     to.iter().map(|n| net.nodes.get_mut(n).unwrap().announced(now, NodeId(by), name)).collect()
 }
 

@@ -4,6 +4,7 @@ use super::network::{Key, MS, Net};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
+use testnet::Driver;
 use totem_core::link::Knet;
 use totem_core::wire::NodeId;
 
@@ -21,7 +22,7 @@ fn first(net: &mut Net) -> &mut Knet {
 
 /// What routers and firewalls report of both links of the second host.
 fn report(net: &mut Net) {
-    let now = net.now;
+    let now = net.now();
     for (link, to) in [(0, "10.96.0.2:5405"), (1, "10.95.0.2:5406")] {
         let to: SocketAddr = to.parse().unwrap();
         first(net).handle_refused(now, link, to);
@@ -52,7 +53,7 @@ fn what_the_network_reports_brings_a_question_and_no_verdict() {
 fn a_node_that_was_hung_up_and_answers_no_more_has_ended() {
     for key in [Key::Clear, Key::Stock(7), Key::Own(7)] {
         let mut net = settled(key);
-        let now = net.now;
+        let now = net.now();
         net.nodes.remove(&2);
         first(&mut net).handle_hang_up(now, SECOND);
         net.run(MS * 99);
@@ -70,7 +71,7 @@ fn a_node_that_was_hung_up_and_answers_no_more_has_ended() {
 #[test]
 fn a_node_that_was_hung_up_and_answers_is_there() {
     let mut net = settled(Key::Clear);
-    let now = net.now;
+    let now = net.now();
     first(&mut net).handle_hang_up(now, SECOND);
     // Some lost questions do not matter, and one link is enough.
     net.cut = vec![(2, 0), (2, 1)];
@@ -84,11 +85,11 @@ fn a_node_that_was_hung_up_and_answers_is_there() {
 #[test]
 fn a_paused_node_after_a_hang_up_asks_before_it_judges() {
     let mut net = settled(Key::Clear);
-    let now = net.now;
+    let now = net.now();
     first(&mut net).handle_hang_up(now, SECOND);
     let mut paused = net.nodes.remove(&1).unwrap();
     net.run(Duration::from_millis(700));
-    paused.handle_timeout(net.now);
+    paused.handle_timeout(net.now());
     net.nodes.insert(1, paused);
     net.run(MS * 500);
     assert_eq!(first(&mut net).ended(), None);
@@ -101,7 +102,7 @@ fn a_host_whose_links_were_down_already_is_told_of_too() {
     net.nodes.remove(&2);
     net.run(Duration::from_secs(3));
     assert!(!net.nodes[&1].is_reachable(SECOND));
-    let now = net.now;
+    let now = net.now();
     first(&mut net).handle_hang_up(now, SECOND);
     net.run(MS * 110);
     assert_eq!(first(&mut net).ended(), Some(SECOND));

@@ -9,6 +9,7 @@ mod vm;
 
 use network::{Key, Net, config};
 use std::time::Duration;
+use testnet::Driver;
 use totem_core::link::{Body, Packet};
 use totem_core::wire::NodeId;
 
@@ -73,7 +74,7 @@ fn hosts_come_and_go_with_the_configuration() {
     net.run(Duration::from_secs(3));
     let reread = |net: &mut Net, nodes| {
         for me in [1, 2] {
-            let now = net.now;
+            let now = net.now();
             net.nodes.get_mut(&me).unwrap().reconfigure(now, &config(nodes, me, "passive"));
         }
     };
@@ -96,7 +97,7 @@ fn lost_probes_do_not_cost_a_link() {
     net.no_probes_until = Duration::from_secs(33);
     for _ in 0..300 {
         net.run(Duration::from_millis(100));
-        assert!(net.nodes[&1].is_reachable(NodeId(2)) && net.nodes[&2].is_reachable(NodeId(1)), "{:?}", net.now);
+        assert!(net.nodes[&1].is_reachable(NodeId(2)) && net.nodes[&2].is_reachable(NodeId(1)), "{:?}", net.now());
     }
     assert_eq!(net.nodes[&1].data_mtu(), 1446);
     // A path that does carry less is found out.
@@ -144,10 +145,10 @@ fn links_are_logged_only_when_they_change() {
         net.run(Duration::from_secs(15));
         net.log.clear();
         net.run(Duration::from_secs(100));
-        assert_eq!(net.log, [""; 0]);
+        assert_eq!(net.log, []);
         net.cut.push((2, 0));
         net.run(Duration::from_secs(100));
-        assert_eq!(net.log.iter().filter(|line| line.starts_with(change)).count(), 1, "{:?}", net.log);
+        assert_eq!(net.log.iter().filter(|(_, line)| line.starts_with(change)).count(), 1, "{:?}", net.log);
     }
 }
 

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use crate::members::{address_of, node_at};
 use bytes::Bytes;
+use testnet::{Driver, LinkProfile, Network};
 use totem_core::config::{Cipher, Config, Crypto, Hash, Host, Mode};
 use totem_core::link::{Guard, Knet, Output, Protection, Secret, Settings};
 use totem_core::wire::NodeId;
@@ -41,10 +43,42 @@ impl Key {
     }
 }
 
+#[derive(Clone)]
+pub(crate) enum Input {
+    Datagram(SocketAddr, Bytes),
+    Timeout,
+    Send(Option<NodeId>, Bytes),
+}
+
+impl Input {
+    pub(crate) fn apply(&self, knet: &mut Knet, now: Duration) {
+        match self {
+            Input::Datagram(from, datagram) => knet.handle_datagram(now, *from, datagram),
+            Input::Timeout => knet.handle_timeout(now),
+            Input::Send(to, message) => knet.send(now, *to, message),
+        }
+    }
+}
+
+/// Machines are numbered by node id. The number of a copy is higher by this.
+pub(crate) const COPY: u32 = 10;
+const MACHINES: usize = 2 * COPY as usize;
+
+pub(crate) fn links(config: Config, key: Key, seed: u8, now: Duration) -> Knet {
+    Knet::new(Settings { config, protection: key.guard(), interface_mtu: BTreeMap::new(), seed: [seed; 32] }, now)
+}
+
 /// Machines and a network of two links; datagrams arrive at once, or never.
+#[derive(Default)]
 pub(crate) struct Net {
     pub(crate) nodes: BTreeMap<u32, Knet>,
-    pub(crate) now: Duration,
+    net: Network<Input>,
+    /// How far the clock of each machine is behind.
+    pub(crate) behind: [Duration; MACHINES],
+    /// The inputs of each machine, with the time on its clock.
+    pub(crate) inputs: [Vec<(Duration, Input)>; MACHINES],
+    /// Whether copies have addresses of their own.
+    pub(crate) moved: bool,
     /// Links that are cut at a node.
     pub(crate) cut: Vec<(u32, u8)>,
     /// Of so many datagrams, one arrives.
@@ -63,120 +97,55 @@ pub(crate) struct Net {
     pub(crate) carried: BTreeMap<u8, u64>,
     pub(crate) last: Vec<(SocketAddr, SocketAddr, Bytes)>,
     pub(crate) starts: u8,
-    pub(crate) log: Vec<String>,
+    pub(crate) log: Vec<(u32, String)>,
 }
 
 impl Net {
     pub(crate) fn new(nodes: u32, mode: &str, key: Key) -> Net {
-        let mut net = Net {
-            nodes: BTreeMap::new(),
-            now: Duration::ZERO,
-            cut: Vec::new(),
-            thin: 1,
-            sent: 0,
-            max_payload: 1472,
-            black_hole: usize::MAX,
-            drops_batches: false,
-            no_probes_until: Duration::ZERO,
-            delivered: BTreeMap::new(),
-            carried: BTreeMap::new(),
-            last: Vec::new(),
-            starts: 0,
-            log: Vec::new(),
-        };
+        let net = Network::new(0, MACHINES, LinkProfile::default());
+        let mut net = Net { net, thin: 1, max_payload: 1472, black_hole: usize::MAX, ..Net::default() };
         (1..=nodes).for_each(|n| net.start(n, nodes, mode, key));
         net
     }
 
     pub(crate) fn start(&mut self, node: u32, nodes: u32, mode: &str, key: Key) {
         self.starts += 1;
-        let settings = Settings {
-            config: config(nodes, node, mode),
-            protection: key.guard(),
-            interface_mtu: BTreeMap::new(),
-            seed: [self.starts; 32],
-        };
-        self.nodes.insert(node, Knet::new(settings, self.now));
+        self.nodes.insert(node, links(config(nodes, node, mode), key, self.starts, self.now()));
     }
 
-    pub(crate) fn carry(&mut self) {
-        loop {
-            let mut moving = Vec::new();
-            for (id, knet) in &mut self.nodes {
-                while let Some(output) = knet.poll_output() {
-                    match output {
-                        Output::Transmit { link, to, datagram } => moving.push((*id, link, to, datagram)),
-                        Output::Deliver(message) => self.delivered.entry(*id).or_default().push(message),
-                        Output::Log(line) => self.log.push(line.text),
-                        _ => {}
-                    }
-                }
-            }
-            if moving.is_empty() {
-                return;
-            }
-            if self.drops_batches {
-                let large: Vec<_> =
-                    moving.iter().filter(|sent| sent.3.len() > 1000).map(|sent| (sent.0, sent.2)).collect();
-                let is_batch = |way| large.iter().filter(|other| **other == way).count() > 1;
-                moving.retain(|(from, _, to, _)| !(self.nodes[from].may_batch() && is_batch((*from, *to))));
-            }
-            for (from, link, to, datagram) in moving {
-                let std::net::IpAddr::V4(ip) = to.ip() else { continue };
-                let target = u32::from(ip.octets()[3]);
-                let source: SocketAddr =
-                    format!("10.{}.0.{from}:{}", 96 - link, 5405 + u16::from(link)).parse().unwrap();
-                if datagram.len() > self.max_payload {
-                    self.nodes.get_mut(&from).unwrap().handle_too_long(self.now, link, to, None);
-                    continue;
-                }
-                if datagram.len() > self.black_hole {
-                    continue;
-                }
-                if datagram.first() == Some(&1) && datagram.get(1) == Some(&0) {
-                    *self.carried.entry(link).or_default() += 1;
-                }
-                if datagram.get(1) == Some(&0x83) && self.now < self.no_probes_until {
-                    continue;
-                }
-                if self.cut.contains(&(from, link)) || self.cut.contains(&(target, link)) {
-                    continue;
-                }
-                self.sent += 1;
-                if !self.sent.is_multiple_of(self.thin) {
-                    continue;
-                }
-                self.last.push((source, to, datagram.clone()));
-                if let Some(knet) = self.nodes.get_mut(&target) {
-                    knet.handle_datagram(self.now, source, &datagram);
-                }
-            }
-        }
+    pub(crate) fn now(&self) -> Duration {
+        self.net.now
     }
 
-    pub(crate) fn run(&mut self, time: Duration) {
-        let end = self.now + time;
-        loop {
-            self.carry();
-            let next = self.nodes.values().filter_map(Knet::poll_timeout).min().unwrap();
-            if next > end {
-                break;
-            }
-            // Never the same instant twice: a real clock moves on too.
-            self.now = next.max(self.now + MS);
-            for knet in self.nodes.values_mut() {
-                if knet.poll_timeout().is_some_and(|at| at <= self.now) {
-                    knet.handle_timeout(self.now);
-                }
-            }
+    fn transmit(&mut self, from: u32, link: u8, to: SocketAddr, datagram: &Bytes) {
+        if datagram.len() > self.max_payload {
+            return self.nodes.get_mut(&from).unwrap().handle_too_long(self.net.now, link, to, None);
         }
-        self.now = end;
+        if datagram.len() > self.black_hole {
+            return;
+        }
+        if datagram.starts_with(&[1, 0]) {
+            *self.carried.entry(link).or_default() += 1;
+        }
+        let is_lost_probe = datagram.get(1) == Some(&0x83) && self.now() < self.no_probes_until;
+        if is_lost_probe || self.cut.contains(&(from, link)) || self.cut.contains(&(node_at(to), link)) {
+            return;
+        }
+        self.sent += 1;
+        if !self.sent.is_multiple_of(self.thin) {
+            return;
+        }
+        let host = |machine: u32| if self.moved { machine } else { machine % COPY };
+        let source = address_of(host(from), to);
+        self.last.push((source, to, datagram.clone()));
+        for &target in self.nodes.keys().filter(|machine| host(**machine) == node_at(to)) {
+            self.net.send(from as usize, target as usize, Input::Datagram(source, datagram.clone()));
+        }
     }
 
     pub(crate) fn send(&mut self, from: u32, to: Option<u32>, message: &[u8]) {
-        let now = self.now;
-        self.nodes.get_mut(&from).unwrap().send(now, to.map(NodeId), &Bytes::copy_from_slice(message));
-        self.carry();
+        self.handle_input(from as usize, Input::Send(to.map(NodeId), Bytes::copy_from_slice(message)));
+        self.run(Duration::ZERO);
     }
 
     pub(crate) fn received(&mut self, node: u32) -> Vec<Bytes> {
@@ -185,5 +154,49 @@ impl Net {
 
     pub(crate) fn up(&self, node: u32) -> Vec<(u32, u8)> {
         self.nodes[&node].links().filter(|l| l.connected).map(|l| (l.host.0, l.link)).collect()
+    }
+}
+
+impl Driver for Net {
+    type Input = Input;
+
+    fn net(&mut self) -> &mut Network<Self::Input> {
+        &mut self.net
+    }
+
+    fn poll_timeout(&self, at: usize) -> Option<Duration> {
+        Some(self.nodes.get(&(at as u32))?.poll_timeout()? + self.behind[at])
+    }
+
+    fn handle_timeout(&mut self, at: usize) {
+        self.handle_input(at, Input::Timeout);
+    }
+
+    fn handle_input(&mut self, at: usize, input: Input) {
+        let now = self.now() - self.behind[at];
+        input.apply(self.nodes.get_mut(&(at as u32)).expect("it runs"), now);
+        self.inputs[at].push((now, input));
+    }
+
+    fn drain(&mut self, at: usize) {
+        let (node, mut batch) = (at as u32, Vec::new());
+        while let Some(output) = self.nodes.get_mut(&node).and_then(Knet::poll_output) {
+            match output {
+                Output::Transmit { link, to, datagram } => batch.push((link, to, datagram)),
+                Output::Deliver(message) => self.delivered.entry(node).or_default().push(message),
+                Output::Log(line) => self.log.push((node, line.text)),
+                _ => {}
+            }
+        }
+        for (link, to, datagram) in &batch {
+            let large = batch.iter().filter(|(_, other, datagram)| other == to && datagram.len() > 1000);
+            if !(self.drops_batches && self.nodes[&node].may_batch() && large.count() > 1) {
+                self.transmit(node, *link, *to, datagram);
+            }
+        }
+        // The report of a datagram that is too long causes more outputs.
+        if !batch.is_empty() {
+            self.drain(at);
+        }
     }
 }

@@ -4,6 +4,7 @@ use super::network::{Key, MS, Net};
 use bytes::Bytes;
 use std::net::SocketAddr;
 use std::time::Duration;
+use testnet::Driver;
 use totem_core::wire::NodeId;
 
 /// Three quarters of `knet_ping_timeout`: the token's timer is 1650 ms here.
@@ -18,11 +19,11 @@ fn watched() -> Net {
 
 /// Lets time pass as drivers do, and returns who was given up by the first node, and how long that took.
 fn given_up(net: &mut Net, within: Duration) -> Option<(NodeId, Duration)> {
-    let begin = net.now;
-    while net.now < begin + within {
+    let begin = net.now();
+    while net.now() < begin + within {
         net.run(MS);
         if let Some(host) = net.nodes.get_mut(&1).unwrap().silent() {
-            return Some((host, net.now - begin));
+            return Some((host, net.now() - begin));
         }
     }
     None
@@ -89,7 +90,7 @@ fn a_token_that_is_late_brings_questions() {
         let mut net = watched();
         for _ in 0..100 {
             net.run(MS);
-            let now = net.now;
+            let now = net.now();
             if tokens {
                 net.nodes.get_mut(&1).unwrap().handle_token(now);
             }

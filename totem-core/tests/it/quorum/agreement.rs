@@ -15,7 +15,7 @@ fn start(cluster: &mut Cluster, node: u32, listed: u32) {
 }
 
 fn quorate(cluster: &Cluster) -> Vec<u32> {
-    cluster.running.iter().filter(|(_, member)| member.service.is_quorate()).map(|(node, _)| *node).collect()
+    cluster.rings.running.iter().filter(|(_, member)| member.service.is_quorate()).map(|(node, _)| *node).collect()
 }
 
 /// Splits and restarts. Returns whether each quorum was a whole ring, and shared a node with the one before.
@@ -33,16 +33,19 @@ fn quorums_overlap(seed: u64, lines: &str, agreement: bool) -> bool {
         let node = rng.random_range(1..=size);
         if rng.random_bool(0.6) {
             let (one, other) = (1..=size).partition(|_| rng.random());
-            cluster.split(vec![one, other]);
-        } else if cluster.running.contains_key(&node) {
-            cluster.kill(&[node]);
+            cluster.rings.split(vec![one, other]);
+        } else if cluster.rings.running.contains_key(&node) {
+            cluster.rings.kill(&[node]);
         } else {
             start(&mut cluster, node, listed(node));
         }
         let now = quorate(&cluster);
-        println!("seed {seed}: {stale} lists {old_size} of {size}, rings {:?}, quorate {now:?}", cluster.rings());
+        println!(
+            "seed {seed}: {stale} lists {old_size} of {size}, rings {:?}, quorate {now:?}",
+            cluster.rings.memberships()
+        );
         now.is_empty()
-            || cluster.rings().contains(&now)
+            || cluster.rings.memberships().contains(&now)
                 && std::mem::replace(&mut last, now.clone()).iter().any(|n| now.contains(n))
     })
 }
@@ -61,7 +64,7 @@ fn a_longer_list_costs_a_majority_nothing() {
     cluster.agreement = true;
     [(1, 3), (2, 3), (3, 7)].into_iter().for_each(|(node, listed)| start(&mut cluster, node, listed));
     assert_eq!(quorate(&cluster), [1, 2, 3]);
-    cluster.kill(&[3]);
+    cluster.rings.kill(&[3]);
     assert_eq!(quorate(&cluster), [1, 2]);
 }
 
@@ -71,9 +74,9 @@ fn two_node_ends_with_news_of_a_third_until_an_administrator_decides() {
     cluster.agreement = true;
     [(1, 2), (2, 3)].into_iter().for_each(|(node, listed)| start(&mut cluster, node, listed));
     assert!(quorate(&cluster).contains(&1));
-    cluster.kill(&[2]);
+    cluster.rings.kill(&[2]);
     assert!(quorate(&cluster).is_empty());
-    cluster.running.get_mut(&1).unwrap().service.set_expected(1).unwrap();
-    cluster.settle();
+    cluster.rings.running.get_mut(&1).unwrap().service.set_expected(1).unwrap();
+    cluster.rings.settle();
     assert_eq!(quorate(&cluster), [1]);
 }

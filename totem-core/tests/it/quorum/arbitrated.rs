@@ -73,12 +73,12 @@ impl Arbitrated {
                 self.break_connection(site.connection);
             }
         }
-        self.cluster.kill(nodes);
+        self.cluster.rings.kill(nodes);
         self.pump();
     }
 
     pub(crate) fn split(&mut self, partitions: Vec<Vec<u32>>) {
-        self.cluster.split(partitions);
+        self.cluster.rings.split(partitions);
         self.pump();
     }
 
@@ -87,7 +87,7 @@ impl Arbitrated {
         let lost: Vec<u32> = self.reach.symmetric_difference(&reach).copied().collect();
         self.reach = reach;
         for node in lost {
-            let now = self.cluster.now;
+            let now = self.cluster.rings.now;
             let Some(site) = self.sites.get_mut(&node) else { continue };
             if let Some(id) = site.connection.take() {
                 site.device.handle_input(now, DeviceInput::Disconnected);
@@ -100,18 +100,18 @@ impl Arbitrated {
     fn break_connection(&mut self, id: Option<ClientId>) {
         if let Some(id) = id {
             self.to_arbiter.retain(|(other, _)| *other != id);
-            self.arbiter.handle_disconnect(self.cluster.now, id);
+            self.arbiter.handle_disconnect(self.cluster.rings.now, id);
         }
     }
 
     pub(crate) fn wait(&mut self, time: Duration) {
-        let end = self.cluster.now + time;
+        let end = self.cluster.rings.now + time;
         loop {
             let devices = self.sites.values().filter_map(|s| s.device.poll_timeout()).min();
             let next = [self.cluster.next_timer(), devices, self.arbiter.poll_timeout()].into_iter().flatten().min();
             let Some(at) = next.filter(|at| *at <= end) else { break };
             self.cluster.move_to(at);
-            let now = self.cluster.now;
+            let now = self.cluster.rings.now;
             for site in self.sites.values_mut() {
                 if site.device.poll_timeout().is_some_and(|at| at <= now) {
                     site.device.handle_timeout(now);
@@ -120,13 +120,13 @@ impl Arbitrated {
             self.arbiter.handle_timeout(now);
             self.pump();
         }
-        self.cluster.now = end;
+        self.cluster.rings.now = end;
     }
 
     /// Carries everything between services, devices and the arbiter until nothing moves.
     fn pump(&mut self) {
         loop {
-            self.cluster.pump();
+            self.cluster.rings.pump();
             let moved = self.tell_devices() | self.carry_out() | self.serve();
             if !moved {
                 return;
@@ -135,16 +135,16 @@ impl Arbitrated {
     }
 
     fn tell_devices(&mut self) -> bool {
-        let now = self.cluster.now;
+        let now = self.cluster.rings.now;
         let mut moved = false;
-        for (id, member) in &mut self.cluster.running {
+        for (id, member) in &mut self.cluster.rings.running {
             let Some(site) = self.sites.get_mut(id) else { continue };
             if !site.registered {
                 site.registered = true;
                 member.service.device_register(NAME).expect("a device is configured");
                 moved = true;
             }
-            for output in std::mem::take(&mut member.told) {
+            while let Some(output) = member.service.poll_output() {
                 match output {
                     Output::NodeList { ring, members } => {
                         site.device.handle_input(now, DeviceInput::Ring { ring, members });
@@ -162,7 +162,7 @@ impl Arbitrated {
     }
 
     fn carry_out(&mut self) -> bool {
-        let now = self.cluster.now;
+        let now = self.cluster.rings.now;
         let mut moved = false;
         let nodes: Vec<u32> = self.sites.keys().copied().collect();
         for node in nodes {
@@ -171,7 +171,7 @@ impl Arbitrated {
                 moved = true;
                 match output {
                     DeviceOutput::Vote { yes, ring } => {
-                        if let Some(member) = self.cluster.running.get_mut(&node) {
+                        if let Some(member) = self.cluster.rings.running.get_mut(&node) {
                             // A vote for a ring that is over is refused; that is the service's right.
                             let _ = member.service.device_poll(now, NAME, yes, ring);
                         }
@@ -202,7 +202,7 @@ impl Arbitrated {
     }
 
     fn serve(&mut self) -> bool {
-        let now = self.cluster.now;
+        let now = self.cluster.rings.now;
         let mut moved = false;
         while let Some((id, bytes)) = self.to_arbiter.pop_front() {
             moved = true;

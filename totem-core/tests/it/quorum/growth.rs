@@ -28,19 +28,20 @@ fn live(files: &[(u32, &str)]) {
 fn live_with(files: &[(u32, &str)], agreement: bool) {
     let mut cluster = started(files[0].0, files[0].1, agreement);
     for &(size, lines) in &files[1..] {
-        cluster.running.values_mut().for_each(|member| member.told.clear());
+        cluster.rings.running.values_mut().for_each(|member| while member.service.poll_output().is_some() {});
         let before = cluster.size;
-        cluster.kill(&[size + 1]);
+        cluster.rings.kill(&[size + 1]);
         cluster.reload(size, section(lines));
         cluster.start(&(before + 1..=size).collect::<Vec<_>>()).unwrap();
         let fresh = started(size, lines, agreement);
-        for (node, member) in &cluster.running {
-            let [grown, fresh] = [member, &fresh.running[node]].map(|member| {
+        for (node, member) in &mut cluster.rings.running {
+            let [grown, fresh] = [&*member, &fresh.rings.running[node]].map(|member| {
                 let info = member.service.info(NodeId(0)).unwrap();
                 (member.service.options(), info.highest_expected, info.quorum, info.device_votes, info.quorate)
             });
             assert_eq!(grown, fresh, "node {node} of {size} with {lines}");
-            let lost = member.told.iter().any(|told| matches!(told, Output::Decided { quorate: false, .. }));
+            let mut outputs = std::iter::from_fn(|| member.service.poll_output());
+            let lost = outputs.any(|told| matches!(told, Output::Decided { quorate: false, .. }));
             assert!(!lost || *node > before, "node {node} of {size} with {lines}");
         }
     }

@@ -1,7 +1,7 @@
 //! Many seeds of splits, merges, crashes, restarts, orderly leaves, windows that expire and devices that are lost:
 //! there are never two quorate partitions, unless the configuration allows it, and then the run says so.
 //!
-//! `QUORUM_SEEDS=20000 cargo test --release -p totem-core --test it quorum::splits -- --nocapture`
+//! `METRONOME_SEEDS=0..20000 cargo test --release -p totem-core --test it quorum::splits -- --nocapture`
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -110,8 +110,8 @@ fn sides(rng: &mut ChaCha8Rng, size: u32) -> Vec<Vec<u32>> {
 
 /// Rings with a quorate node whose round is over.
 fn quorate_rings(cluster: &Cluster) -> Vec<Vec<u32>> {
-    let quorate = |n: &u32| cluster.running[n].settled && cluster.running[n].service.is_quorate();
-    cluster.rings().into_iter().filter(|ring| ring.iter().any(quorate)).collect()
+    let quorate = |n: &u32| cluster.rings.running[n].settled && cluster.rings.running[n].service.is_quorate();
+    cluster.rings.memberships().into_iter().filter(|ring| ring.iter().any(quorate)).collect()
 }
 
 /// What a run found.
@@ -153,7 +153,7 @@ fn run(scenario: &Scenario, seed: u64, found: &mut Found) {
     let mut winner = everybody.clone();
     let mut story = vec![format!("{size} nodes")];
     for _ in 0..rng.random_range(5..=20) {
-        let running: Vec<u32> = world.cluster.running.keys().copied().collect();
+        let running: Vec<u32> = world.cluster.rings.running.keys().copied().collect();
         let stopped: Vec<u32> = everybody.iter().copied().filter(|n| !running.contains(n)).collect();
         match rng.random_range(0..10) {
             0..=3 => {
@@ -215,16 +215,16 @@ fn check(
         }
     }
     if let (true, Some(first)) = (scenario.fencing, rings.first()) {
-        let outside: Vec<u32> = world.cluster.running.keys().copied().filter(|n| !first.contains(n)).collect();
-        world.cluster.kill(&outside);
+        let outside: Vec<u32> = world.cluster.rings.running.keys().copied().filter(|n| !first.contains(n)).collect();
+        world.cluster.rings.kill(&outside);
         *winner = first.clone();
     }
     // Synchronised members of one ring count the same votes, except that a device votes for each separately. As in
     // Corosync, they need not decide alike: waiting for all [QG-2.5], the threshold [QG-2.3] and the tie breaker's node
     // [QG-2.7] depend on each node's history.
     if scenario.arbiter.is_none() {
-        for ring in world.cluster.rings() {
-            let settled: Vec<_> = ring.iter().map(|n| &world.cluster.running[n]).filter(|m| m.settled).collect();
+        for ring in world.cluster.rings.memberships() {
+            let settled: Vec<_> = ring.iter().map(|n| &world.cluster.rings.running[n]).filter(|m| m.settled).collect();
             let totals: BTreeSet<u32> =
                 settled.iter().filter_map(|m| m.service.info(NodeId(0)).ok()).map(|info| info.total).collect();
             assert!(totals.len() <= 1, "seed {seed}: {ring:?} count {totals:?} votes after {}", story.join(", "));
@@ -236,10 +236,9 @@ fn check(
 
 #[test]
 fn splits_never_leave_two_quorate_partitions() {
-    let seeds: u64 = std::env::var("QUORUM_SEEDS").ok().and_then(|s| s.parse().ok()).unwrap_or(1100);
     let scenarios = scenarios();
     let mut found: Vec<Found> = scenarios.iter().map(|_| Found::default()).collect();
-    for seed in 0..seeds {
+    for seed in testkit::seeds(0..1100) {
         let at = (seed % scenarios.len() as u64) as usize;
         run(&scenarios[at], seed, &mut found[at]);
     }
@@ -278,10 +277,9 @@ fn splits_never_leave_two_quorate_partitions() {
 /// loses it at all of its members, and never both have it on the way there.
 #[test]
 fn an_even_split_is_always_decided_for_exactly_one_side() {
-    let seeds: u64 = std::env::var("QUORUM_SEEDS").ok().and_then(|s| s.parse().ok()).unwrap_or(400);
     let devices = [("votes: 1\n", Algorithm::FfSplit), ("", Algorithm::Lms), ("votes: 1\n", Algorithm::TwoNodeLms)];
     let mut wins = BTreeMap::new();
-    for seed in 0..seeds {
+    for seed in testkit::seeds(0..400) {
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let (votes, algorithm) = devices[rng.random_range(0..devices.len())];
         let size = if algorithm == Algorithm::TwoNodeLms { 2 } else { 2 * rng.random_range(1..=4) };
@@ -308,7 +306,7 @@ fn an_even_split_is_always_decided_for_exactly_one_side() {
                 world.wait(Duration::from_millis(100));
             }
             let quorate: BTreeSet<u32> =
-                world.cluster.running.iter().filter(|(_, m)| m.service.is_quorate()).map(|(n, _)| *n).collect();
+                world.cluster.rings.running.iter().filter(|(_, m)| m.service.is_quorate()).map(|(n, _)| *n).collect();
             assert!(halves.contains(&quorate), "seed {seed} round {round} {algorithm:?}: {halves:?} but {quorate:?}");
             *wins.entry(format!("{algorithm:?}")).or_insert(0) += 1;
             world.split(vec![(1..=size).collect()]);

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use testnet::Group;
 use totem_core::config::{Accounts, Mode, QuorumSection, parse};
 use totem_core::quorum::{Flags, Info};
 use totem_core::wire::NodeId;
@@ -44,9 +45,11 @@ fn line(info: &Info) -> String {
 
 /// What each ring shows; members that differ from the first are shown by themselves.
 fn show(cluster: &Cluster, out: &mut String) {
-    for ring in cluster.rings() {
-        let lines: Vec<String> =
-            ring.iter().map(|n| line(&cluster.running[n].service.info(NodeId(0)).expect("oneself is known"))).collect();
+    for ring in cluster.rings.memberships() {
+        let lines: Vec<String> = ring
+            .iter()
+            .map(|n| line(&cluster.rings.running[n].service.info(NodeId(0)).expect("oneself is known")))
+            .collect();
         let names = ring.iter().map(u32::to_string).collect::<Vec<_>>().join(" ");
         if lines.iter().all(|l| *l == lines[0]) {
             writeln!(out, "{names}: {}", lines[0]).unwrap();
@@ -64,7 +67,7 @@ fn event(cluster: &mut Cluster, words: &[&str]) -> String {
         Err(error) => format!("{error}\n"),
     };
     let node = |at: usize| words[at].parse::<u32>().expect("a node id");
-    let now = cluster.now;
+    let now = cluster.rings.now;
     let mut said = String::new();
     match words[0] {
         "start" => {
@@ -72,16 +75,16 @@ fn event(cluster: &mut Cluster, words: &[&str]) -> String {
                 return format!("{error}\n");
             }
         }
-        "kill" => cluster.kill(&numbers(&words[1..])),
+        "kill" => cluster.rings.kill(&numbers(&words[1..])),
         "leave" => cluster.leave(&numbers(&words[1..])),
         "wait" => cluster.wait(Duration::from_millis(words[1].parse().expect("milliseconds"))),
         "split" => {
             let sides = words[1..].split(|w| *w == "|").map(numbers).collect();
-            cluster.split(sides);
+            cluster.rings.split(sides);
         }
-        "merge" => cluster.split(vec![(1..=cluster.size).collect()]),
+        "merge" => cluster.rings.split(vec![(1..=cluster.size).collect()]),
         verb => {
-            let service = &mut cluster.running.get_mut(&node(1)).expect("a running node").service;
+            let service = &mut cluster.rings.running.get_mut(&node(1)).expect("a running node").service;
             let ring = service.members().0;
             let answer = match verb {
                 "expected" => service.set_expected(words[2].parse().unwrap()),
@@ -97,7 +100,7 @@ fn event(cluster: &mut Cluster, words: &[&str]) -> String {
                 other => panic!("no such event: {other}"),
             };
             said = ok(answer);
-            cluster.settle();
+            cluster.rings.settle();
         }
     }
     said

@@ -1,8 +1,9 @@
 //! A chaos test: a random workload under all kinds of faults, with a check of the final state.
 
-use super::world::{Tally, World, id, ms};
+use super::world::{Tally, World, id};
 use rand::RngExt;
 use std::time::Duration;
+use testnet::{Driver, ms};
 use totem_core::services::{Batch, Recovery, Request, Standing, Timing};
 
 /// What a run was.
@@ -42,20 +43,20 @@ pub(crate) fn run(seed: u64) -> Report {
     let mut faults = Tally::new();
     for i in 0..nodes {
         world.start(i);
-        let late = [0, 0, world.rng.random_range(0..2500)][world.rng.random_range(0..3)];
+        let late = [0, 0, world.net.rng.random_range(0..2500)][world.net.rng.random_range(0..3)];
         world.run(ms(late));
     }
     world.run(ms(4000));
-    for _ in 0..world.rng.random_range(3..7) {
-        for _ in 0..world.rng.random_range(1..5) {
+    for _ in 0..world.net.rng.random_range(3..7) {
+        for _ in 0..world.net.rng.random_range(1..5) {
             work(&mut world);
-            let pause = world.rng.random_range(0..600);
+            let pause = world.net.rng.random_range(0..600);
             world.run(ms(pause));
         }
         *faults.entry(disturb(&mut world)).or_default() += 1;
         work(&mut world);
-        let calm = [500, 3000, 9000][world.rng.random_range(0..3)];
-        let calm = world.rng.random_range(0..calm);
+        let calm = [500, 3000, 9000][world.net.rng.random_range(0..3)];
+        let calm = world.net.rng.random_range(0..calm);
         world.run(ms(calm));
     }
     recover(world, faults)
@@ -70,12 +71,10 @@ pub(crate) fn recover(mut world: World, faults: Tally) -> Report {
             world.start(i);
         }
     }
-    let awake = world.all_awake();
-    world.run_until(awake);
+    world.run_until(*world.net.paused_until.iter().max().expect("there are nodes"));
     super::storage::accept_loss_of_majority(&mut world);
     let healed = world.settle(ms(90_000));
     finish(&mut world);
-    world.log.iter().flatten().for_each(|line| println!("{line}"));
     let short_way = world.fast_path();
     Report {
         answers: world.checker.answered,
@@ -93,14 +92,14 @@ pub(crate) fn work(world: &mut World) {
         if !world.is_running(i) {
             continue;
         }
-        for _ in 0..world.rng.random_range(0..4) {
+        for _ in 0..world.net.rng.random_range(0..4) {
             let line = world.checker.line();
             if let Some(request) = world.request(i, Request::command("journal", line.to_le_bytes().to_vec())) {
                 world.checker.asked_line(i, request, line);
             }
         }
-        let key = format!("key{}", world.rng.random_range(0..4));
-        let batch = match world.rng.random_range(0..4) {
+        let key = format!("key{}", world.net.rng.random_range(0..4));
+        let batch = match world.net.rng.random_range(0..4) {
             0 => Batch::new().delete(key),
             1 => Batch::new().put(key, "bound").with_session(),
             2 => Batch::new().put(key, "short").for_time(ms(700)),
@@ -113,11 +112,11 @@ pub(crate) fn work(world: &mut World) {
             world.request(i, job.unwrap());
         }
         use_locks(world, i);
-        match world.rng.random_range(0..6) {
+        match world.net.rng.random_range(0..6) {
             0 => drop(world.request(i, Request::send("queue", vec![i as u8; 10]))),
             1 => drop(world.request(i, Request::receive("queue"))),
             2 => drop(world.request(i, Request::timer("bell", ms(500), "queue", "ring"))),
-            3 if world.rng.random_range(0..8) == 0 => {
+            3 if world.net.rng.random_range(0..8) == 0 => {
                 for (request, _) in world.checker.locks_of(i) {
                     world.checker.released(i, request);
                 }
@@ -126,7 +125,7 @@ pub(crate) fn work(world: &mut World) {
             _ => {}
         }
         for (node, taken) in std::mem::take(&mut world.checker.taken) {
-            if world.rng.random_range(0..3) == 0 {
+            if world.net.rng.random_range(0..3) == 0 {
                 world.request(node, Request::give_back("queue", taken.message));
             } else if let Some(request) = world.request(node, Request::confirm("queue", taken.message)) {
                 world.checker.asked_to_finish(node, request, taken.message);
@@ -139,18 +138,18 @@ pub(crate) fn use_locks(world: &mut World, i: usize) {
     let mine = world.checker.locks_of(i);
     for (request, _) in &mine {
         let standing = world.services(i).map(|services| services.standing(world.clock(i), *request));
-        if matches!(standing, Some(Standing::Held { .. })) && world.rng.random_range(0..3) == 0
+        if matches!(standing, Some(Standing::Held { .. })) && world.net.rng.random_range(0..3) == 0
             || standing == Some(Standing::Lost)
         {
             world.request(i, Request::release(*request));
             world.checker.released(i, *request);
         }
     }
-    let lock = world.rng.random_range(0..3);
+    let lock = world.net.rng.random_range(0..3);
     if mine.iter().all(|(_, other)| *other != lock) {
         let request = Request::lock(format!("lock{lock}"));
-        let request = if world.rng.random_range(0..5) == 0 { request.at_once() } else { request };
-        let shared = world.rng.random_range(0..4) == 0;
+        let request = if world.net.rng.random_range(0..5) == 0 { request.at_once() } else { request };
+        let shared = world.net.rng.random_range(0..4) == 0;
         if let Some(request) = world.request(i, if shared { request.shared() } else { request }) {
             world.checker.asked_lock(i, request, lock, shared);
         }
@@ -160,7 +159,7 @@ pub(crate) fn use_locks(world: &mut World, i: usize) {
 /// One fault; says which.
 pub(crate) fn disturb(world: &mut World) -> &'static str {
     let nodes = world.machines.len();
-    let i = world.rng.random_range(0..nodes);
+    let i = world.net.rng.random_range(0..nodes);
     // those who hold something are worth more
     let holder = (0..nodes).find(|&i| {
         let held = |(request, _)| {
@@ -168,16 +167,16 @@ pub(crate) fn disturb(world: &mut World) -> &'static str {
         };
         world.is_running(i) && world.checker.locks_of(i).into_iter().any(held)
     });
-    let i = if world.rng.random_range(0..2) == 0 { holder.unwrap_or(i) } else { i };
-    match world.rng.random_range(0..14) {
+    let i = if world.net.rng.random_range(0..2) == 0 { holder.unwrap_or(i) } else { i };
+    match world.net.rng.random_range(0..14) {
         0..=2 => {
-            let long = ms(world.rng.random_range(100..15_000));
-            let stale = world.rng.random_range(0..2) == 0;
+            let long = ms(world.net.rng.random_range(100..15_000));
+            let stale = world.net.rng.random_range(0..2) == 0;
             world.pause(i, long, stale);
             if stale { "pause after the clock was read" } else { "pause" }
         }
         3 => {
-            let long = ms(world.rng.random_range(100..15_000));
+            let long = ms(world.net.rng.random_range(100..15_000));
             world.sleep(i, long);
             "sleep"
         }
@@ -187,7 +186,7 @@ pub(crate) fn disturb(world: &mut World) -> &'static str {
         }
         5 => {
             world.crash(i, false);
-            let away = world.rng.random_range(0..300);
+            let away = world.net.rng.random_range(0..300);
             world.run(ms(away));
             world.start(i);
             "quick restart"
@@ -195,29 +194,28 @@ pub(crate) fn disturb(world: &mut World) -> &'static str {
         6 => {
             let i = world.unreliable[i % world.unreliable.len()];
             world.crash(i, true);
-            let away = world.rng.random_range(0..3000);
+            let away = world.net.rng.random_range(0..3000);
             world.run(ms(away));
             world.start(i);
             "restart without memory"
         }
         7 | 8 => {
-            let sides: Vec<u32> = (0..nodes).map(|_| world.rng.random_range(0..2)).collect();
-            world.partition(|i| sides[i]);
+            let sides: Vec<u32> = (0..nodes).map(|_| world.net.rng.random_range(0..2)).collect();
+            world.net.partition(|i| sides[i]);
             "partition"
         }
         9 => {
-            world.partition(|other| u32::from(other == i));
+            world.net.partition(|other| other == i);
             "cut off"
         }
         10 => {
-            let to = world.rng.random_range(0..nodes);
-            world.cut[i][to] = true;
-            world.say(|| format!("one-way cut from {} to {}", id(i), id(to)));
+            let to = world.net.rng.random_range(0..nodes);
+            world.net.cut(i, to);
             "one-way cut"
         }
         11 => {
-            world.profile.loss = [10, 50, 150][world.rng.random_range(0..3)];
-            world.profile.disk = [5, 100, 2000][world.rng.random_range(0..3)];
+            world.net.profile.loss = [10, 50, 150][world.net.rng.random_range(0..3)];
+            world.write_ms = [5, 100, 2000][world.net.rng.random_range(0..3)];
             "loss and slow disks"
         }
         12 => {
@@ -240,7 +238,7 @@ pub(crate) fn disturb(world: &mut World) -> &'static str {
 /// After the last fault everything works, and everybody has the same.
 fn finish(world: &mut World) {
     let nodes = world.machines.len();
-    let end = world.now + ms(90_000);
+    let end = world.net.now + ms(90_000);
     for i in 0..nodes {
         // A ring that looked complete while it was still breaking up may make a request or two time out.
         let done = world.checker.answered[0];
@@ -252,11 +250,11 @@ fn finish(world: &mut World) {
             if world.checker.answered[1] > answered[1] {
                 world.run(ms(20));
             }
-            while world.checker.answered == answered && world.now < end {
+            while world.checker.answered == answered && world.net.now < end {
                 world.run(ms(20));
             }
-            if world.now >= end {
-                world.fail("requests are not answered although nothing fails any more");
+            if world.net.now >= end {
+                world.net.fail("requests are not answered although nothing fails any more");
             }
         }
     }

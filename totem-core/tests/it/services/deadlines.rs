@@ -1,8 +1,9 @@
 //! Lifetimes and timers end on time, whatever happens to a minority of the members. [SV-1.5]
 
-use super::world::{World, ms};
+use super::world::World;
 use rand::RngExt;
 use std::time::Duration;
+use testnet::{Driver, ms};
 use totem_core::services::{Batch, Request, Services, Timing};
 
 const LIFETIME: Duration = ms(60_000);
@@ -21,7 +22,7 @@ fn three(seed: u64) -> World {
 
 /// Sets a lifetime and a timer, and returns when they end.
 fn set(world: &mut World, name: &'static str) -> (&'static str, Duration) {
-    let end = world.now + LIFETIME;
+    let end = world.net.now + LIFETIME;
     world.request(2, Request::write(Batch::new().put(name, "").for_time(LIFETIME)));
     world.request(2, Request::timer(name, LIFETIME, name, ""));
     world.run(ms(2000));
@@ -39,7 +40,7 @@ fn deadlines_are_neither_early_nor_late_after_a_rolling_restart() {
         let mut world = three(seed);
         let mut deadlines = vec![set(&mut world, "before")];
         for (i, name) in [(0, "while 1 is down"), (1, "while 2 is down"), (2, "")] {
-            let loses_disk = world.rng.random_bool(0.3);
+            let loses_disk = world.net.rng.random_bool(0.3);
             world.crash(i, loses_disk);
             world.run(ms(6000));
             deadlines.extend((i != 2).then(|| set(&mut world, name)));
@@ -60,7 +61,7 @@ fn deadlines_are_neither_early_nor_late_after_a_rolling_restart() {
 fn deadlines_count_from_their_write_at_a_proposer_that_was_cut_off() {
     for seed in 0..2 {
         let mut world = three(seed);
-        world.partition(|i| u32::from(i == 0));
+        world.net.partition(|i| i == 0);
         world.run(ms(6000));
         let (name, end) = set(&mut world, "key");
         world.run(LIFETIME / 2);
@@ -100,7 +101,7 @@ fn a_write_overtakes_a_mass_expiry() {
     world.request(2, Request::write((0..COUNT).fold(Batch::new(), limited)));
     let run_until = |world: &mut World, condition: fn(&Services) -> bool| {
         while !condition(world.services(0).unwrap()) {
-            assert!(world.now < LIFETIME);
+            assert!(world.net.now < LIFETIME);
             world.run(ms(1));
         }
     };

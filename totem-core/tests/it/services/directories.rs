@@ -2,9 +2,10 @@
 
 use super::disk::Files;
 use super::storage::{bootstrapped, force, foreign, restart_with, with_disks};
-use super::world::{Tally, World, ms};
-use super::{has, number, put};
+use super::world::{Tally, World};
+use super::{has, put};
 use Directory::{Absent, Damaged, Empty, Foreign, Good, OldCopy, Stale};
+use testnet::{Driver, ms};
 use totem_core::services::{Primary, Restored};
 
 const ORDERS: [[usize; 3]; 6] = [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]];
@@ -108,7 +109,7 @@ fn judge(world: &mut World, kinds: [Directory; 3], before: &[Files; 3]) -> Resul
 
 #[test]
 fn every_combination_in_every_order_keeps_the_data_or_refuses() {
-    let ([stale, good], mut results, mut seed) = (stale_and_good(), Tally::new(), number("SERVICES_FROM", 0));
+    let ([stale, good], mut results, mut seed) = (stale_and_good(), Tally::new(), testkit::seeds(0..1).start);
     let all = [Good, Stale, OldCopy, Empty, Damaged, Foreign, Absent];
     for kinds in all.into_iter().flat_map(|a| all.into_iter().flat_map(move |b| all.map(|c| [a, b, c]))) {
         for (order, existing) in ORDERS.into_iter().flat_map(|order| [(order, false), (order, true)]) {
@@ -123,7 +124,7 @@ fn every_combination_in_every_order_keeps_the_data_or_refuses() {
             let mut world = stopped(seed, [0, 1, 2].map(directory));
             for i in (0..3).filter(|&i| kinds[i] == Damaged) {
                 while world.machines[i].disk.files == good[i] {
-                    world.machines[i].disk.files.damage(&mut world.rng);
+                    world.machines[i].disk.files.damage(&mut world.net.rng);
                 }
             }
             world.config.existing = existing;
@@ -142,7 +143,7 @@ fn every_combination_in_every_order_keeps_the_data_or_refuses() {
 fn a_member_that_was_ready_once_does_not_trust_two_empty_ones() {
     for seed in 0..20 {
         let mut world = with_disks(seed, 3);
-        world.profile.disk = 50;
+        world.write_ms = 50;
         (0..3).for_each(|i| world.start(i));
         while !(world.is_whole() && world.services(2).unwrap().health().caught_up) {
             world.run(ms(1));
@@ -189,15 +190,15 @@ fn on_first(count: usize, files: &Files) -> [Files; 3] {
 #[test]
 fn power_failures_during_a_bootstrap_or_a_restore_need_no_administrator() {
     let restored = restored();
-    for seed in 0..number("SERVICES_SEEDS", 400) {
+    for seed in testkit::seeds(0..400) {
         let (count, order) = (seed as usize % 4, ORDERS[seed as usize / 4 % 6]);
         let mut world = stopped(seed, on_first(count, &restored));
-        world.profile.disk = 60;
+        world.write_ms = 60;
         for round in 0..2 {
-            let (before, end) = (files(&world), world.now + ms(5000));
+            let (before, end) = (files(&world), world.net.now + ms(5000));
             // Sometimes each attempt has another majority.
             order.into_iter().filter(|&i| seed % 5 < 3 || i != round).for_each(|i| world.start(i));
-            while files(&world) == before && world.now < end {
+            while files(&world) == before && world.net.now < end {
                 world.run(ms(1));
             }
             world.run(ms(seed / 24 % 17 * 6));

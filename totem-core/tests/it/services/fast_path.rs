@@ -1,31 +1,32 @@
 //! A leader orders the changes while a view stands. [SV-18]
 
-use super::world::{World, ms};
+use super::world::World;
 use super::{fast_path_chaos, healthy, sweep_with};
 use std::time::Duration;
+use testnet::{Driver, ms};
 use totem_core::services::{Batch, Request, Timing};
 
 /// Members whose datagrams take exactly one millisecond, and whose token rests.
 fn even(seed: u64, nodes: usize) -> World {
     let mut world = healthy(seed, nodes);
-    world.profile.delay = (1000, 1000);
+    world.net.profile.delay = (1000, 1000);
     world.run(ms(100));
     world
 }
 
 /// How long a command of this node takes, in whole milliseconds.
 fn command(world: &mut World, i: usize) -> u128 {
-    let (line, done, start) = (world.checker.line(), world.checker.answered[0], world.now);
+    let (line, done, start) = (world.checker.line(), world.checker.answered[0], world.net.now);
     let request = world.request(i, Request::command("journal", line.to_le_bytes().to_vec())).unwrap();
     world.checker.asked_line(i, request, line);
     while world.checker.answered[0] == done {
         world.run(Duration::from_micros(100));
-        assert!(world.now < start + ms(20_000), "not done");
+        assert!(world.net.now < start + ms(20_000), "not done");
     }
-    (world.now - start).as_millis()
+    (world.net.now - start).as_millis()
 }
 
-/// `SERVICES_SEEDS=100000 cargo test --release -p totem-core --test it services::fast_path::sweep -- --nocapture`
+/// `METRONOME_SEEDS=0..100000 cargo test --release -p totem-core --test it services::fast_path::sweep -- --nocapture`
 #[test]
 fn sweep() {
     let way = sweep_with(fast_path_chaos::run, 100).short_way;
@@ -50,7 +51,7 @@ fn durable(seed: u64, nodes: usize) -> World {
     world.checker.nodes = nodes;
     (0..nodes).for_each(|i| world.start(i));
     world.settle(ms(20_000));
-    (world.profile.delay, world.profile.disk) = ((1000, 1000), 0);
+    (world.net.profile.delay, world.write_ms) = ((1000, 1000), 0);
     command(&mut world, 0);
     world.run(ms(100));
     world
@@ -70,7 +71,7 @@ fn disks_tell_the_sender_directly() {
 #[test]
 fn a_sender_that_does_not_hear_of_enough_disks_asks_in_the_order() {
     let mut world = durable(9, 7);
-    [1, 2, 5, 6].into_iter().for_each(|from| world.cut[from][4] = true);
+    [1, 2, 5, 6].into_iter().for_each(|from| world.net.cut(from, 4));
     let (took, first) = (command(&mut world, 4), world.config.timing.length.as_millis() / 32);
     assert!((first..first + 20).contains(&took), "{took} ms");
     assert_eq!((world.leader(4), world.fast_path()["given up"]), (Some(0), 0));
@@ -80,7 +81,7 @@ fn a_sender_that_does_not_hear_of_enough_disks_asks_in_the_order() {
 #[test]
 fn a_leader_that_sends_alone_lets_the_others_wait_a_millisecond_at_most() {
     let mut world = even(2, 3);
-    world.profile.delay = (100, 100);
+    world.net.profile.delay = (100, 100);
     (0..40).for_each(|_| _ = command(&mut world, 0));
     world.run(Duration::from_micros(1200));
     assert!(world.is_whole());
@@ -105,7 +106,7 @@ fn the_ring_orders_while_a_member_does_not_know_the_fast_path() {
 #[test]
 fn the_ring_takes_over_where_the_leader_does_not_reach_a_member() {
     let mut world = even(4, 4);
-    world.cut[0][2] = true;
+    world.net.cut(0, 2);
     let first = command(&mut world, 0);
     assert!(first < 3000, "{first} ms");
     assert_eq!((world.leader(0), world.fast_path()["given up"]), (None, 4));
@@ -116,7 +117,7 @@ fn the_ring_takes_over_where_the_leader_does_not_reach_a_member() {
 #[test]
 fn what_was_under_way_is_settled_by_the_next_view() {
     let mut world = even(5, 3);
-    world.cut[0][2] = true;
+    world.net.cut(0, 2);
     world.request(0, Request::write(Batch::new().put("last", "words")));
     world.run(ms(5));
     assert!((0..3).all(|i| world.services(i).unwrap().get(b"last").is_none()));
@@ -130,7 +131,7 @@ fn what_was_under_way_is_settled_by_the_next_view() {
 #[test]
 fn many_and_long_changes_need_no_token() {
     let mut world = even(6, 3);
-    world.profile.loss = 10;
+    world.net.profile.loss = 10;
     for i in 0..3 {
         world.request(i, Request::write(Batch::new().put(format!("long{i}"), vec![i as u8; 1_000_000])));
         (0..1500).for_each(|_| _ = world.request(i, Request::current()));

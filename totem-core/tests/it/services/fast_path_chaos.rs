@@ -1,9 +1,10 @@
 //! A chaos test of the fast path: users send continuously, and faults are injected between their requests. [SV-18]
 
 use super::chaos::{Report, recover, use_locks};
-use super::world::{Tally, World, id, ms};
+use super::world::{Tally, World, id};
 use rand::RngExt;
 use std::time::Duration;
+use testnet::{Driver, ms};
 use totem_core::services::{Batch, Recovery, Request, Timing};
 
 pub(crate) fn run(seed: u64) -> Report {
@@ -21,15 +22,15 @@ pub(crate) fn run(seed: u64) -> Report {
     // The first lock waits for holders that nobody remembers.
     world.run(world.config.timing.wait());
     let mut faults = Tally::new();
-    for _ in 0..world.rng.random_range(1..3) {
+    for _ in 0..world.net.rng.random_range(1..3) {
         // One that sends alone gets the lead.
-        let alone = (world.rng.random_range(0..3) == 0).then(|| world.rng.random_range(0..nodes));
-        let before = world.rng.random_range(1..if alone.is_some() { 30 } else { 8 });
+        let alone = (world.net.rng.random_range(0..3) == 0).then(|| world.net.rng.random_range(0..nodes));
+        let before = world.net.rng.random_range(1..if alone.is_some() { 30 } else { 8 });
         work(&mut world, alone, before);
         *faults.entry(inject_fault(&mut world)).or_default() += 1;
         work(&mut world, alone, 4);
-        let calm = [20, 300, 4000][world.rng.random_range(0..3)];
-        let calm = world.rng.random_range(0..calm);
+        let calm = [20, 300, 4000][world.net.rng.random_range(0..3)];
+        let calm = world.net.rng.random_range(0..calm);
         world.run(ms(calm));
     }
     recover(world, faults)
@@ -38,8 +39,8 @@ pub(crate) fn run(seed: u64) -> Report {
 /// So many requests, less than a round trip apart.
 fn work(world: &mut World, alone: Option<usize>, requests: u32) {
     for _ in 0..requests {
-        let i = alone.unwrap_or_else(|| world.rng.random_range(0..world.machines.len()));
-        match world.rng.random_range(0..8) {
+        let i = alone.unwrap_or_else(|| world.net.rng.random_range(0..world.machines.len()));
+        match world.net.rng.random_range(0..8) {
             _ if !world.is_running(i) => {}
             // It takes several datagrams.
             0 => drop(world.request(i, Request::write(Batch::new().put("long", vec![i as u8; 3000])))),
@@ -50,7 +51,7 @@ fn work(world: &mut World, alone: Option<usize>, requests: u32) {
                 world.checker.asked_line(i, request.expect("it runs"), line);
             }
         }
-        let pause = world.rng.random_range(0..2000);
+        let pause = world.net.rng.random_range(0..2000);
         world.run(Duration::from_micros(pause));
     }
 }
@@ -58,14 +59,14 @@ fn work(world: &mut World, alone: Option<usize>, requests: u32) {
 /// One fault, at the leader in more than half of the cases; says which.
 fn inject_fault(world: &mut World) -> &'static str {
     let nodes = world.machines.len();
-    let any = world.rng.random_range(0..nodes);
+    let any = world.net.rng.random_range(0..nodes);
     let leader = world.leader(any).unwrap_or(any);
-    let i = if world.rng.random_range(0..2) == 0 { leader } else { any };
-    let other = (i + world.rng.random_range(1..nodes)) % nodes;
-    match world.rng.random_range(0..10) {
+    let i = if world.net.rng.random_range(0..2) == 0 { leader } else { any };
+    let other = (i + world.net.rng.random_range(1..nodes)) % nodes;
+    match world.net.rng.random_range(0..10) {
         0 => {
-            let long = [30, 5000][world.rng.random_range(0..2)];
-            let long = world.rng.random_range(1..long);
+            let long = [30, 5000][world.net.rng.random_range(0..2)];
+            let long = world.net.rng.random_range(1..long);
             world.pause(i, ms(long), long.is_multiple_of(2));
             "pause"
         }
@@ -75,34 +76,33 @@ fn inject_fault(world: &mut World) -> &'static str {
         }
         2 => {
             // What it has answered in its last moments, only the others can keep.
-            (0..nodes).filter(|to| *to != other).for_each(|to| world.cut[i][to] = true);
+            (0..nodes).filter(|to| *to != other).for_each(|to| world.net.cut(i, to));
             work(world, Some(i), 4);
             world.crash(i, true);
             "crash after only one has heard"
         }
         3 => {
-            let forget = world.rng.random_range(0..2) == 0;
+            let forget = world.net.rng.random_range(0..2) == 0;
             world.crash(i, forget);
             world.start(i);
             "quick restart"
         }
         4 => {
-            world.partition(|node| u32::from(node == i));
+            world.net.partition(|node| node == i);
             "cut off"
         }
         5 => {
-            world.partition(|node| u32::from(node == i || node == other));
+            world.net.partition(|node| node == i || node == other);
             "two cut off"
         }
         6 => {
-            world.cut[i][other] = true;
-            world.say(|| format!("one-way cut from {} to {}", id(i), id(other)));
+            world.net.cut(i, other);
             "one-way cut"
         }
         7 => {
-            world.profile.loss = [50, 150, 300][world.rng.random_range(0..3)];
-            world.profile.delay.1 = [1500, 40_000][world.rng.random_range(0..2)];
-            world.profile.disk = 100;
+            world.net.profile.loss = [50, 150, 300][world.net.rng.random_range(0..3)];
+            world.net.profile.delay.1 = [1500, 40_000][world.net.rng.random_range(0..2)];
+            world.write_ms = 100;
             work(world, None, 8);
             "loss, delay and slow disks"
         }

@@ -14,10 +14,11 @@ mod world;
 
 use chaos::Report;
 use std::time::Duration;
+use testnet::{Driver, ms};
 use totem_core::config::Timers;
 use totem_core::link::Lapse;
 use totem_core::services::{Batch, Recovery, Request, RequestId, Standing, Timing};
-use world::{World, id, ms};
+use world::{World, id};
 
 fn healthy(seed: u64, nodes: usize) -> World {
     let mut world = World::new(seed, nodes, 1000, |config, timers| config.timing = Timing::brief(timers));
@@ -52,15 +53,11 @@ fn one_of_three_has_the_lock_and_hands_it_over() {
     let second = standing(&world).iter().position(|held| *held).unwrap();
     assert_ne!(first, second);
     world.crash(second, false);
-    let (start, third) = (world.now, 3 - first - second);
+    let (start, third) = (world.net.now, 3 - first - second);
     while !standing(&world)[third] {
         world.run(ms(10));
-        assert!(world.now < start + Duration::from_secs(20));
+        assert!(world.net.now < start + Duration::from_secs(20));
     }
-}
-
-fn number(name: &str, default: u64) -> u64 {
-    std::env::var(name).ok().and_then(|value| value.parse().ok()).unwrap_or(default)
 }
 
 /// A holder with the slowest clock is cut off, and others with the fastest ones wait for its end; says whether both
@@ -84,7 +81,7 @@ fn two_hold(drift: i64, adjust: impl Fn(&Timers) -> Timing) -> bool {
         world.request(2, Request::current());
         world.run(ms(5));
     }
-    world.partition(|i| u32::from(i == 0));
+    world.net.partition(|i| i == 0);
     until_held(&mut world, 1, second);
     world.checker.overlaps > 0
 }
@@ -104,8 +101,7 @@ fn two_hold_one_lock_only_beyond_what_is_promised() {
     assert!(two_hold(0, hasty));
 }
 
-/// The whole of it: `SERVICES_SEEDS=20000 cargo test --release -p totem-core --test it services::sweep -- --nocapture`;
-/// parts of it from `SERVICES_FROM`.
+/// `docs/testing.md` has the command for more seeds.
 #[test]
 fn sweep() {
     sweep_with(chaos::run, 20);
@@ -113,9 +109,9 @@ fn sweep() {
 
 /// Runs so many seeds, unless the environment names others.
 fn sweep_with(run: fn(u64) -> Report, seeds: u64) -> Report {
-    let (from, count) = (number("SERVICES_FROM", 1), number("SERVICES_SEEDS", seeds));
-    let (mut total, mut slowest) = (Report::default(), from);
-    for seed in from..from + count {
+    let seeds = testkit::seeds(1..seeds + 1);
+    let (mut total, mut slowest) = (Report::default(), seeds.start);
+    for seed in seeds.clone() {
         let report = run(seed);
         (0..3).for_each(|kind| total.answers[kind] += report.answers[kind]);
         total.grants += report.grants;
@@ -126,8 +122,8 @@ fn sweep_with(run: fn(u64) -> Report, seeds: u64) -> Report {
         report.faults.into_iter().for_each(|(name, n)| *total.faults.entry(name).or_default() += n);
         report.short_way.into_iter().for_each(|(name, n)| *total.short_way.entry(name).or_default() += n);
     }
-    println!("seeds {from} to {}: {total:?}, slowest to heal: {slowest}", from + count - 1);
-    assert!(total.answers[0] > 0 && (total.grants > 0 || count == 1));
+    println!("seeds {seeds:?}: {total:?}, slowest to heal: {slowest}");
+    assert!(total.answers[0] > 0 && (total.grants > 0 || seeds.count() == 1));
     total
 }
 
@@ -138,12 +134,12 @@ fn held(world: &World, i: usize, request: RequestId) -> bool {
 
 /// How long until a node has the lock.
 fn until_held(world: &mut World, i: usize, request: RequestId) -> Duration {
-    let start = world.now;
+    let start = world.net.now;
     while !held(world, i, request) {
         world.run(ms(5));
-        assert!(world.now < start + ms(200_000), "never held");
+        assert!(world.net.now < start + ms(200_000), "never held");
     }
-    world.now - start
+    world.net.now - start
 }
 
 /// Two nodes that want one lock, the first one has it.
@@ -217,7 +213,7 @@ fn a_doubt_ends_a_lease_only_where_nobody_answers() {
             assert!(held(&world, 0, first));
         }
     }
-    world.partition(|i| u32::from(i == 0));
+    world.net.partition(|i| i == 0);
     let now = world.clock(0);
     let until = |world: &World| world.services(0).and_then(|services| services.lease());
     let before = until(&world);
@@ -265,24 +261,24 @@ fn a_joiner_gets_the_state_while_others_work() {
     let mut world = healthy(6, 3);
     world.crash(2, true);
     world.run(ms(8000));
-    let batches = 10 * number("SERVICES_MEGABYTES", 6);
+    let batches = 10 * std::env::var("SERVICES_MEGABYTES").map_or(6u64, |text| text.parse().unwrap());
     for n in 0..batches {
         let batch = (0..20).fold(Batch::new(), |batch, key| batch.put(format!("{n}/{key}"), vec![n as u8; 5000]));
         world.request(0, Request::write(batch));
         world.run(ms(5));
     }
     world.start(2);
-    let (mut longest, began) = (Duration::ZERO, world.now);
+    let (mut longest, began) = (Duration::ZERO, world.net.now);
     while !world.is_whole() {
-        let (start, done) = (world.now, world.checker.answered[0]);
+        let (start, done) = (world.net.now, world.checker.answered[0]);
         world.request(1, Request::write(Batch::new().put("0/0", "new")));
         while world.checker.answered[0] == done {
             world.run(ms(5));
-            assert!(world.now < start + ms(10_000), "changes stand still");
+            assert!(world.net.now < start + ms(10_000), "changes stand still");
         }
-        longest = longest.max(world.now - start);
+        longest = longest.max(world.net.now - start);
     }
-    println!("{} MB after {:?}; a change took {longest:?} at most", batches / 10, world.now - began);
+    println!("{} MB after {:?}; a change took {longest:?} at most", batches / 10, world.net.now - began);
     assert!(longest < ms(1000), "a change took {longest:?} during the transfer");
     world.run(ms(100));
     assert_eq!(world.services(2).unwrap().entries(b"").count() as u64, 20 * batches);
@@ -303,7 +299,7 @@ fn voters_are_replaced_one_at_a_time() {
         assert_eq!(world.checker.answered, [done + 1, 0, 0]);
     }
     assert_eq!(world.services(0).unwrap().voters(), [id(1), id(2), id(3)].into());
-    world.partition(|i| u32::from(i >= 2));
+    world.net.partition(|i| i >= 2);
     world.run(ms(15_000));
     let primary: Vec<_> = (0..4).map(|i| world.services(i).unwrap().is_primary()).collect();
     assert_eq!(primary, [false, false, true, true]);
@@ -335,7 +331,7 @@ fn a_lost_majority_is_replaced_by_decision() {
 fn a_durable_state_survives_a_power_failure() {
     let mut world = World::new(9, 3, 1000, |config, _| config.durable = true);
     world.checker.nodes = 3;
-    world.profile.disk = 50;
+    world.write_ms = 50;
     (0..3).for_each(|i| world.start(i));
     world.settle(ms(20_000));
     for n in 0..20u64 {

@@ -2,8 +2,9 @@
 
 use super::storage::bootstrapped;
 use super::until_held;
-use super::world::{World, id, ms};
+use super::world::{World, id};
 use bytes::Bytes;
+use testnet::{Driver, ms};
 use totem_core::services::{Context, Request, Snapshot, Standing, State, StateFault};
 
 #[derive(Clone, Copy, Default)]

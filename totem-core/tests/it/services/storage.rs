@@ -2,10 +2,11 @@
 
 use super::chaos::{Report, disturb, recover, work};
 use super::disk::Files;
-use super::world::{Tally, World, id, ms};
-use super::{has, number, put, sweep_with, until_held};
+use super::world::{Tally, World, id};
+use super::{has, put, sweep_with, until_held};
 use rand::RngExt;
 use std::sync::OnceLock;
+use testnet::{Driver, ms};
 use totem_core::services::{Batch, Primary, Recovery, Request, Restored, Standing, Timing};
 
 /// Members with empty disks, none of which runs.
@@ -44,9 +45,9 @@ pub(super) fn foreign(nodes: usize) -> Files {
 
 /// Acts as the administrator if all members run, but refuse to continue because most of their disks are empty.
 pub(super) fn accept_loss_of_majority(world: &mut World) {
-    let (nodes, end) = (world.machines.len(), world.now + ms(90_000));
+    let (nodes, end) = (world.machines.len(), world.net.now + ms(90_000));
     let empty = |world: &World| world.machines.iter().filter(|machine| machine.disk.files.state.is_empty()).count();
-    while world.config.durable && empty(world) * 2 > nodes && !world.is_whole() && world.now < end {
+    while world.config.durable && empty(world) * 2 > nodes && !world.is_whole() && world.net.now < end {
         if matches!(world.checker.standings.last(), Some(Primary::Damaged { .. })) {
             return force(world, 0);
         }
@@ -62,7 +63,7 @@ pub(super) fn force(world: &mut World, i: usize) {
 /// Ends a member, and does something to its files.
 fn tamper(world: &mut World, i: usize, earlier: &Files) -> &'static str {
     world.crash(i, false);
-    let (nodes, rng) = (world.machines.len(), &mut world.rng);
+    let (nodes, rng) = (world.machines.len(), &mut world.net.rng);
     let files = &mut world.machines[i].disk.files;
     let (what, new) = match rng.random_range(0..12) {
         0 => ("empty directory", Files::default()),
@@ -82,19 +83,19 @@ fn tamper(world: &mut World, i: usize, earlier: &Files) -> &'static str {
 fn run(seed: u64, adjust: fn(&mut World)) -> Report {
     let nodes = [3, 3, 3, 4, 5][(seed % 5) as usize];
     let mut world = bootstrapped(seed, nodes, adjust);
-    let first = world.rng.random_range(0..nodes);
+    let first = world.net.rng.random_range(0..nodes);
     world.unreliable = (0..(nodes - 1) / 2).map(|n| (first + n) % nodes).collect();
     let mut earlier: Vec<Files> = world.machines.iter().map(|machine| machine.disk.files.clone()).collect();
     let mut faults = Tally::new();
-    for _ in 0..world.rng.random_range(3..7) {
+    for _ in 0..world.net.rng.random_range(3..7) {
         work(&mut world);
-        let pause = [3, 20, 500][world.rng.random_range(0..3)];
-        let pause = world.rng.random_range(0..pause);
+        let pause = [3, 20, 500][world.net.rng.random_range(0..3)];
+        let pause = world.net.rng.random_range(0..pause);
         world.run(ms(pause));
         let fault = inject_fault(&mut world, &mut earlier);
-        world.say(|| fault.to_owned());
+        world.net.note(fault);
         *faults.entry(fault).or_default() += 1;
-        let calm = world.rng.random_range(0..5000);
+        let calm = world.net.rng.random_range(0..5000);
         world.run(ms(calm));
     }
     // The administrator empties the directories that are refused.
@@ -110,9 +111,9 @@ fn run(seed: u64, adjust: fn(&mut World)) -> Report {
 
 fn inject_fault(world: &mut World, earlier: &mut [Files]) -> &'static str {
     let nodes = world.machines.len();
-    let (any, until) = (world.rng.random_range(0..nodes), world.now + ms(world.rng.random_range(0..8000)));
+    let (any, until) = (world.net.rng.random_range(0..nodes), world.net.now + ms(world.net.rng.random_range(0..8000)));
     let victim = world.unreliable[any % world.unreliable.len()];
-    match world.rng.random_range(0..10) {
+    match world.net.rng.random_range(0..10) {
         0 => {
             world.machines[any].disk.fails_until = until;
             "failed syncs"
@@ -143,7 +144,7 @@ fn inject_fault(world: &mut World, earlier: &mut [Files]) -> &'static str {
     }
 }
 
-/// More seeds: `SERVICES_SEEDS=50000 cargo test --release -p totem-core --test it services::storage::faults`.
+/// More seeds: `METRONOME_SEEDS=0..50000 cargo test --release -p totem-core --test it services::storage::faults`.
 #[test]
 fn faults_of_a_minority_lose_nothing() {
     sweep_with(|seed| run(seed, |_| {}), 200);
@@ -174,7 +175,7 @@ fn the_sweep_finds_a_confirmed_message_that_comes_back() {
 
 #[test]
 fn damage_beyond_a_minority_stops_the_cluster_until_somebody_decides() {
-    for seed in 0..number("SERVICES_SEEDS", 30) {
+    for seed in testkit::seeds(0..30) {
         let nodes = 1 + seed as usize % 5;
         let mut world = bootstrapped(seed, nodes, |_| {});
         put(&mut world, 0, "kept");
@@ -182,7 +183,7 @@ fn damage_beyond_a_minority_stops_the_cluster_until_somebody_decides() {
         for machine in &mut world.machines[..=nodes / 2] {
             let intact = machine.disk.files.clone();
             while machine.disk.files == intact {
-                machine.disk.files.damage(&mut world.rng);
+                machine.disk.files.damage(&mut world.net.rng);
             }
         }
         world.checker.standings.clear();
@@ -230,7 +231,7 @@ fn no_disk_outvotes_a_running_majority() {
 #[test]
 fn writes_behind_a_hung_disk_are_bounded_and_it_gets_a_snapshot_later() {
     let mut world = bootstrapped(3, 3, |world| world.config.backlog = 40_000);
-    world.machines[2].disk.hangs_until = world.now + ms(10_000);
+    world.machines[2].disk.hangs_until = world.net.now + ms(10_000);
     for _ in 0..500 {
         world.request(0, Request::write(Batch::new().put("key", vec![0; 1000])));
         world.run(ms(10));
@@ -266,7 +267,7 @@ fn replacements_of_a_lost_majority_wait_or_have_their_tokens_exceeded() {
         force(&mut world, 2);
         let survivor = world.request(2, Request::lock("one")).unwrap();
         until_held(&mut world, 2, survivor);
-        world.partition(|i| u32::from(i == 2));
+        world.net.partition(|i| i == 2);
         (world.config.existing, world.machines[0].disk.ring_sequence) = (existing, 1000);
         (0..2).for_each(|i| world.start(i));
         let other = world.request(0, Request::lock("one")).unwrap();
@@ -309,7 +310,7 @@ fn a_backup_begins_a_new_cluster_and_any_damage_to_it_is_refused() {
 #[test]
 fn a_second_voter_is_added_only_when_the_first_is_on_disk() {
     let mut world = bootstrapped(1, 3, |world| world.config.voters.truncate(1));
-    world.machines[0].disk.hangs_until = world.now + ms(1500);
+    world.machines[0].disk.hangs_until = world.net.now + ms(1500);
     for i in [1, 2] {
         world.request(i, Request::add_voter(super::id(i)));
         world.run(ms(500));
@@ -326,7 +327,7 @@ fn a_restarted_member_reads_alone_unless_its_last_write_may_be_lost() {
     for others_hang in [false, true] {
         let mut world = bootstrapped(1, 3, |_| {});
         if others_hang {
-            (1..3).for_each(|i| world.machines[i].disk.hangs_until = world.now + ms(10_000));
+            (1..3).for_each(|i| world.machines[i].disk.hangs_until = world.net.now + ms(10_000));
         }
         world.request(0, Request::write(Batch::new().put("last", "yes")));
         world.run(ms(5000));
