@@ -179,8 +179,7 @@ use bytes::Bytes;
 use harness_node::{ConnectionId, RemoteEvent};
 use rand::rngs::ChaCha8Rng;
 use scenario::{Action, Script};
-use std::cmp::Reverse;
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use world::host::Host;
 
@@ -284,7 +283,7 @@ pub struct Simulation {
     now: Duration,
     rng: ChaCha8Rng,
     hosts: Vec<Host>,
-    alarms: world::timers::Alarms,
+    alarms: testnet::Alarms,
     remotes: Vec<world::remote::RemoteHost>,
     remote_index: world::remote::RemoteIndex,
     /// Connections of nodes to remote hosts.
@@ -298,8 +297,7 @@ pub struct Simulation {
     arbiter: world::arbiter::ArbiterHost,
     world: agents::model::World,
     corosync: world::corosync_conf::Corosync,
-    queue: BinaryHeap<Reverse<Scheduled>>,
-    order: u64,
+    queue: testnet::Queue<SimEvent>,
     lines: Vec<Line>,
     details: bool,
     check: checkers::Checker,
@@ -414,8 +412,8 @@ impl Simulation {
         self.forget_plans();
         match next {
             Next::Queued => {
-                let Reverse(scheduled) = self.queue.pop().expect("the queue is not empty");
-                self.dispatch(*scheduled.what);
+                let event = self.queue.pop().expect("the queue is not empty");
+                self.dispatch(event);
             }
             Next::Node(node) => self.wakes(node),
             Next::Remote(remote) => {
@@ -433,7 +431,7 @@ impl Simulation {
 
     /// The next step and its time. Ties go to the first candidate below, so reordering them changes every run.
     fn next(&self) -> Option<(Duration, Next)> {
-        let mut first = self.queue.peek().map(|scheduled| (scheduled.0.at, Next::Queued));
+        let mut first = self.queue.next_time().map(|at| (at, Next::Queued));
         let mut consider = |at, next| {
             if !matches!(first, Some((earlier, _)) if earlier <= at) {
                 first = Some((at, next));
@@ -456,8 +454,7 @@ impl Simulation {
     }
 
     fn schedule(&mut self, at: Duration, what: SimEvent) {
-        self.order += 1;
-        self.queue.push(Reverse(Scheduled { at, order: self.order, what: Box::new(what) }));
+        self.queue.push(at, what);
     }
 
     fn schedule_action(&mut self, at: Duration, action: Action) {

@@ -20,7 +20,7 @@ use cib_core::xml::Document;
 use harness_node::{NodeConfig, Readings};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
-use std::collections::{BTreeMap, BinaryHeap};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 impl Builder {
@@ -130,7 +130,7 @@ impl Builder {
             replay_log: ReplayLog::of(self.clone()),
             now: Duration::ZERO,
             rng,
-            alarms: crate::world::timers::Alarms::new(hosts.len()),
+            alarms: testnet::Alarms::new(hosts.len()),
             hosts,
             remotes: scenario.remotes.iter().map(|it| RemoteHost::new(&it.name, it.container.as_deref())).collect(),
             remote_index: RemoteIndex::of(scenario.remotes.iter().map(|it| &it.name)),
@@ -154,8 +154,7 @@ impl Builder {
             known,
             always: self.always.as_slice().into(),
             broken_rule: None,
-            queue: BinaryHeap::new(),
-            order: 0,
+            queue: testnet::Queue::default(),
             lines: Vec::new(),
             details: self.details,
             observer: Default::default(),

@@ -12,10 +12,10 @@ use harness_node::admin::{
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
-use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
 use std::time::Duration;
+use testnet::Queue;
 use totem_core::LinkIx;
 
 /// How long a run goes on after the last fault, repair or start of the tool.
@@ -51,8 +51,7 @@ pub(super) struct Cluster {
     now: Duration,
     end: Duration,
     rng: ChaCha8Rng,
-    events: BTreeMap<(Duration, u64), Event>,
-    scheduled: u64,
+    events: Queue<Event>,
     network: Network,
     nodes: Vec<Node>,
     /// How many of them, from the first, are in both the old and the new node list.
@@ -116,8 +115,7 @@ impl Cluster {
             force: false,
             split: None,
             rng,
-            events: BTreeMap::new(),
-            scheduled: 0,
+            events: Queue::default(),
             network: Network::default(),
             checker: Checker::new(&nodes),
             staying: nodes.len(),
@@ -157,10 +155,10 @@ impl Cluster {
         self.schedule(Duration::from_secs(15), Event::StartTool(node));
         while self.now < self.end {
             let timers = (0..self.nodes.len()).filter_map(|node| Some((self.timeout_of(node)?, Some(node))));
-            let event = self.events.keys().next().map(|(at, _)| (*at, None));
+            let event = self.events.next_time().map(|at| (at, None));
             let (at, timer) = timers.chain(event).min().expect("a node runs or will start");
             self.now = self.now.max(at);
-            let node = timer.or_else(|| self.events.pop_first().and_then(|(_, event)| self.handle(event)));
+            let node = timer.or_else(|| self.events.pop().and_then(|event| self.handle(event)));
             node.into_iter().for_each(|node| self.poll_node(node));
             self.poll_tool()?;
             self.checker.check_quorums(self.now, &self.nodes)?;
@@ -183,8 +181,7 @@ impl Cluster {
     }
 
     fn schedule(&mut self, delay: Duration, event: Event) {
-        self.scheduled += 1;
-        self.events.insert((self.now + delay, self.scheduled), event);
+        self.events.push(self.now + delay, event);
     }
 
     fn schedule_within(&mut self, limit_ms: u64, event: Event) {

@@ -1,7 +1,7 @@
 //! Simulates pushes of `corosync.conf` and of the key: the state machines of [`harness_node::admin`] on real ring
 //! members, with faults at each step. [`check`] has the invariants.
 //!
-//! `METRONOME_PUSH_SEEDS=FROM..TO` runs other seeds. The output of a failed test has the trace of the failed run.
+//! `METRONOME_SEEDS=FROM..TO` runs other seeds. The output of a failed test has the trace of the failed run.
 
 mod check;
 mod cluster;
@@ -10,7 +10,6 @@ mod node;
 use check::Violation;
 use cluster::Cluster;
 use std::collections::BTreeMap;
-use std::ops::Range;
 
 /// The call of the tool at which a fault is injected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -95,12 +94,6 @@ fn first_fault(seed: usize) -> (Phase, Fault) {
     (PHASES[seed % PHASES.len()], FAULTS[seed / PHASES.len() % FAULTS.len()])
 }
 
-fn seeds() -> Range<usize> {
-    let Ok(range) = std::env::var("METRONOME_PUSH_SEEDS") else { return 0..2 * PHASES.len() * FAULTS.len() };
-    let (from, to) = range.split_once("..").expect("FROM..TO");
-    from.parse().unwrap()..to.parse().unwrap()
-}
-
 #[test]
 fn the_invariants_hold_with_each_fault_at_each_step() {
     check_seeds(|seed| Cluster::new(seed, Some(first_fault(seed)), None));
@@ -115,8 +108,8 @@ fn the_invariants_hold_while_votes_and_members_change() {
 
 fn check_seeds(cluster_of: impl Fn(usize) -> Cluster) {
     let (mut outcomes, mut failed) = (BTreeMap::<_, u32>::new(), Vec::new());
-    for seed in seeds() {
-        let mut cluster = cluster_of(seed);
+    for seed in testkit::seeds(0..(2 * PHASES.len() * FAULTS.len()) as u64) {
+        let mut cluster = cluster_of(seed as usize);
         if let Err(violation) = cluster.run() {
             println!("seed {seed}: {violation:?}\n{}", cluster.trace.join("\n"));
             failed.push((seed, violation));

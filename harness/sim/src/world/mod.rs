@@ -13,5 +13,4 @@ pub(crate) mod observer;
 pub(crate) mod pacemaker;
 pub(crate) mod remote;
 pub(crate) mod supervision;
-pub(crate) mod timers;
 pub(crate) mod watchdog;

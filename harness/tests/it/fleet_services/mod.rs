@@ -46,7 +46,7 @@ fn fleet_of<H: Default + Send + 'static, F: Future<Output = ()> + Send + 'static
     program: impl Fn(Fleet, Arc<History<H>>) -> F + Send + Sync + 'static,
     check: fn(&mut H),
 ) -> Builder {
-    Simulation::builder(1)
+    Simulation::builder(seeds().start)
         .nodes(&NODES)
         .shared(History::<H>::default)
         .program(move |fleet, place| program(fleet, place.shared()))
@@ -81,10 +81,12 @@ fn with_fixed_faults(mut test: Builder) -> Builder {
         .until(SECONDS(55))
 }
 
-/// `FLEET_SEEDS` sets the number of seeds.
+fn seeds() -> std::ops::Range<u64> {
+    testkit::seeds(1..4)
+}
+
 fn with_random_faults(test: Builder) -> Builder {
-    let seeds = std::env::var("FLEET_SEEDS").map_or(3, |seeds| seeds.parse().unwrap());
-    test.faults(&Faults::dense()).seeds(seeds).until(SECONDS(110))
+    test.faults(&Faults::dense()).seeds(seeds().count() as u64).until(SECONDS(110))
 }
 
 #[track_caller]

@@ -313,7 +313,7 @@ impl Simulation {
         let node = &mut self.programs.nodes[at];
         node.wakes = None;
         if self.programs.alone && self.now < node.works {
-            let others = [self.queue.peek().map(|next| next.0.at), self.programs_wake_at().map(|next| next.0)];
+            let others = [self.queue.next_time(), self.programs_wake_at().map(|next| next.0)];
             let (node, clock) = (&mut self.programs.nodes[at], self.hosts[at].clock);
             let tasks = node.process.as_mut().and_then(|process| process.tasks.as_mut());
             if let Some(tasks) = tasks.filter(|tasks| tasks.are_asleep()) {
