@@ -1,4 +1,4 @@
-//! Shared parts of the benchmarks: generators of inputs.
+//! Shared parts of the benchmarks and of `metronome bench`: generators of inputs.
 //!
 //! ```sh
 //! cargo bench -p benches                                            # ring, documents and scheduler
@@ -10,7 +10,6 @@
 
 #![forbid(unsafe_code)]
 
-// `cluster`, `large_cib` and `shapes` are links to the generators of `metronome bench`.
 pub mod cluster;
 #[cfg(feature = "cib")]
 pub mod large_cib;

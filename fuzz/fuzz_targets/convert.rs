@@ -3,13 +3,11 @@
 
 use libfuzzer_sys::fuzz_target;
 use metronome_fuzz::one_damaged;
-
-#[path = "../../harness/convert/src/samples.rs"]
-mod samples;
+use testkit::older_stacks::SAMPLES;
 
 fuzz_target!(|data: &[u8]| {
     let Some((&which, rest)) = data.split_first() else { return };
-    let files = match samples::SAMPLES.get(usize::from(which) % (samples::SAMPLES.len() + 1)) {
+    let files = match SAMPLES.get(usize::from(which) % (SAMPLES.len() + 1)) {
         Some(files) => one_damaged(&files.iter().map(|(_, text)| text).collect::<Vec<_>>(), rest),
         None => vec![rest.to_vec()],
     };

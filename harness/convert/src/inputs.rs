@@ -227,7 +227,7 @@ fn pacemaker(doc: Document, conversion: &mut Conversion) -> Result<(), Error> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples::SAMPLES;
+    use testkit::older_stacks::SAMPLES;
 
     fn converted(files: &[(&str, String)]) -> Result<Conversion, Error> {
         let mut inputs = Inputs::default();

@@ -20,8 +20,6 @@ mod model;
 mod output;
 #[cfg(feature = "rehearsal")]
 mod rehearsal;
-#[cfg(test)]
-mod samples;
 mod source;
 #[cfg(test)]
 mod tests;

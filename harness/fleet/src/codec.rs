@@ -221,6 +221,17 @@ pub(super) fn decode_lossless<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> 
     decode_with(bytes, read_lossless)
 }
 
+/// The entry point of the fuzz target: decodes any bytes, and fails only if a value can be saved but not loaded again.
+#[doc(hidden)]
+pub fn fuzz_codec<T: Serialize + DeserializeOwned>(bytes: &[u8]) -> Result<(), CodecError> {
+    _ = decode::<T>(bytes);
+    let mut saved = Vec::new();
+    if decode_lossless::<T>(bytes).and_then(|value| encode_any_format(&value, &mut saved)).is_ok() {
+        decode_lossless::<T>(&saved)?;
+    }
+    Ok(())
+}
+
 fn decode_with<T>(bytes: &[u8], read: fn(Format, &[u8]) -> Result<T, Error>) -> Result<T, CodecError> {
     let value =
         Format::split(bytes).and_then(|(format, item)| with_stack(Tokens(item).depth()?, || read(format, item)));

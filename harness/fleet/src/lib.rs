@@ -167,7 +167,7 @@ pub use api::shards::{Shard, Shards};
 pub use api::transaction::Transaction;
 pub use api::typed_map::{TypedChange, TypedMap, TypedWatch, Versioned};
 pub use bytes::Bytes;
-pub use codec::{CodecError, RequestError};
+pub use codec::{CodecError, RequestError, fuzz_codec};
 pub use compat::{Job, Queue};
 pub use config::member_list::ChangeError;
 pub use config::{Addresses, Config, ConfigError, PORT};

@@ -1,5 +1,7 @@
 //! The data and the seeds of this workspace's tests. It is only a development dependency, and has no stable API.
 
+pub mod older_stacks;
+
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 

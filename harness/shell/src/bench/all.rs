@@ -1,7 +1,7 @@
 //! `metronome bench all`: all documented comparisons with Pacemaker and Corosync, in one table.
 
-use super::inputs::cluster::{Cluster, State};
 use super::{ring, schedule};
+use benches::cluster::{Cluster, State};
 use std::process::ExitCode;
 
 /// A comparison. The figure of a side that could not be measured is `None`.

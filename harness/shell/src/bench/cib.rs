@@ -1,8 +1,8 @@
 //! `metronome bench cib`: how fast a large CIB is read, compared, patched, written and hashed, and how the time grows
 //! with its size.
 
-use super::inputs::large_cib::{document, pair};
 use super::schedule::{processor_time, slope};
+use benches::large_cib::{document, pair};
 use cib_core::patch::{Ordered, diff, digest};
 use cib_core::schema;
 use cib_core::xml::{Document, Limits};

@@ -1,9 +1,9 @@
 //! `metronome bench growth`: how the work of a whole cluster grows with its size, in the simulator.
 
 use super::BenchError;
-use super::inputs::cluster::{Cluster, State};
 use super::schedule::{processor_time, slope};
 use crate::texts::status_text;
+use benches::cluster::{Cluster, State};
 use cib_core::xml::{Document, Limits};
 use harness_sim::scenario::Event;
 use harness_sim::{Builder, Simulation};

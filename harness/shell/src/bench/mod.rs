@@ -3,7 +3,6 @@
 mod all;
 mod cib;
 mod growth;
-mod inputs;
 mod recovery;
 mod rehearse;
 mod ring;

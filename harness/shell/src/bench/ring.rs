@@ -2,7 +2,7 @@
 //! and a client in the same conditions. Latency is the median of single messages, from sending until the sender gets
 //! them back.
 
-use super::inputs::PEER_CLIENT;
+use benches::PEER_CLIENT;
 use bytes::Bytes;
 use clap::Parser;
 use harness_drive::ring::{RingDriver, host};

@@ -1,8 +1,8 @@
 //! `metronome bench schedule`: how long a schedule takes, compared with Pacemaker's scheduler if that is installed.
 
 use super::BenchError;
-use super::inputs::cluster::{Cluster, State};
-use super::inputs::shapes::Shape;
+use benches::cluster::{Cluster, State};
+use benches::shapes::Shape;
 use cib_core::xml::{Document, Limits};
 use policy_core::scheduler::model::Model;
 use std::io::Write;

@@ -1,7 +1,7 @@
-//! Small configurations of every kind, which tests and the fuzz target damage.
+//! Small configurations of every kind that `metronome convert` reads, which tests and the fuzz target damage.
 
 /// The names and texts of the files of five clusters.
-pub(crate) const SAMPLES: [&[(&str, &str)]; 5] = [
+pub const SAMPLES: [&[(&str, &str)]; 5] = [
     &[
         (
             "ha.cf",
