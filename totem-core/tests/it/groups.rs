@@ -5,6 +5,7 @@ use bytes::Bytes;
 use testnet::Group;
 use totem_core::groups::{Address, ConnectionId, GroupName, Groups, MAX_PART, Output};
 use totem_core::ring::Guarantee;
+use totem_core::sync::Service;
 use totem_core::wire::NodeId;
 
 type Cluster = Rings<Groups>;

@@ -216,7 +216,8 @@ fn nodes_that_start_at_once_meet_before_any_token_is_missed() {
 }
 
 /// A firewall closes and opens a few times around one node, in one direction or both, at any moment of the protocol.
-fn firewall(seed: u64) {
+/// Returns the number of datagrams sent.
+fn firewall(seed: u64) -> u64 {
     let nodes = 3 + seed as usize % 2;
     let mut world = healthy(seed, nodes);
     let one = world.net.rng.random_range(0..nodes);
@@ -238,29 +239,36 @@ fn firewall(seed: u64) {
     world.heal();
     world.settle(ms(20_000));
     world.finish();
+    world.net.sent
+}
+
+/// Runs seeds that once found a bug. The number of datagrams shows that each is still the same run.
+#[track_caller]
+fn regression<const N: usize>(seeds: [u64; N], datagrams: [u64; N]) {
+    assert_eq!(seeds.map(firewall), datagrams, "the runs have changed: check that they still fail without the fix");
 }
 
 #[test]
 fn one_firewall_does_not_part_the_others() {
-    seeds(1..301).for_each(firewall);
+    seeds(1..301).for_each(|seed| _ = firewall(seed));
 }
 
 /// The one behind the firewall names the others as failed while the representative waits for its commit token.
 #[test]
 fn an_accusation_during_commit_is_heard() {
-    [4126, 11198, 23131].into_iter().for_each(firewall);
+    regression([4126, 11198, 23131], [556, 697, 1046]);
 }
 
 /// The one behind the firewall is named as failed just as it opens, and names the other in return.
 #[test]
 fn an_answer_does_not_overtake_the_accusation() {
-    [1410, 11661].into_iter().for_each(firewall);
+    regression([1410, 11661], [690, 1165]);
 }
 
 /// The firewall closes in the last rotation of recovery, when only some have installed the ring.
 #[test]
 fn a_ring_that_one_has_installed_is_installed_by_all() {
-    [12577, 12617, 14952, 20789, 31774].into_iter().for_each(firewall);
+    regression([12577, 12617, 14952, 20789, 31774], [857, 1039, 542, 566, 590]);
 }
 
 /// It announces its ring of one for as long as it runs.
@@ -376,7 +384,7 @@ fn equal_seeds_run_equally() {
         let mut world = World::new(99, 5, TOKEN);
         world.net.trace = Some(Vec::new());
         chaos(&mut world);
-        (world.net.now, world.net.sent, world.net.trace.take())
+        (world.net.now, world.net.sent, world.net.trace)
     };
     assert_eq!(trace(), trace());
 }

@@ -1,6 +1,7 @@
 //! Members of a ring decide alike, also if one of them has an old node list [QG-2.18].
 
 use std::collections::BTreeMap;
+use testnet::Group;
 
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};

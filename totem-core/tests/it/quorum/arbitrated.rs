@@ -8,6 +8,7 @@ use totem_core::quorum::arbiter::{
     Algorithm, Arbiter, ArbiterClient, ArbiterOutput, ClientId, ClientOptions, Preference,
 };
 use totem_core::quorum::{Device, DeviceInput, DeviceOutput, Output};
+use totem_core::sync::Service;
 use totem_core::wire::NodeId;
 
 use super::cluster::Cluster;

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use totem_core::config::{Accounts, Mode, QuorumSection, parse};
 use totem_core::quorum::Output;
+use totem_core::sync::Service;
 use totem_core::wire::NodeId;
 
 use super::cluster::Cluster;

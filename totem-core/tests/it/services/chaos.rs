@@ -1,6 +1,6 @@
 //! A chaos test: a random workload under all kinds of faults, with a check of the final state.
 
-use super::world::{Tally, World, id};
+use super::world::{Tally, World};
 use rand::RngExt;
 use std::time::Duration;
 use testnet::{Driver, ms};

@@ -1,7 +1,7 @@
 //! A chaos test of the fast path: users send continuously, and faults are injected between their requests. [SV-18]
 
 use super::chaos::{Report, recover, use_locks};
-use super::world::{Tally, World, id};
+use super::world::{Tally, World};
 use rand::RngExt;
 use std::time::Duration;
 use testnet::{Driver, ms};
