@@ -1,4 +1,6 @@
 //! Integration tests. They are one binary, because each further one would link the whole crate again.
+//!
+//! The fault tests of the bare ring are in `harness/sim/tests/it/ring`.
 
 #[cfg(feature = "links")]
 mod connectivity;
@@ -11,7 +13,6 @@ mod knet_vectors;
 mod members;
 #[cfg(feature = "links")]
 mod moving;
-mod network;
 #[cfg(feature = "links")]
 mod node_lists;
 mod old_configurations;
@@ -19,7 +20,6 @@ mod plain_list;
 #[cfg(feature = "links")]
 mod protected_ring;
 mod quorum;
-mod ring;
 #[cfg(feature = "serde")]
 mod serialization;
 mod service_corpus;

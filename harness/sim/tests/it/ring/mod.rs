@@ -1,6 +1,7 @@
 //! Rings in virtual time: scenarios by hand, and sweeps over seeds with every fault at once.
 
-use crate::network::{HEALTHY, World, id};
+mod world;
+
 use bytes::Bytes;
 use rand::RngExt;
 use std::collections::BTreeMap;
@@ -9,6 +10,7 @@ use testkit::seeds;
 use testnet::{Driver, LinkProfile, ms};
 use totem_core::ring::{Config, ConfigurationKind, Guarantee, Identity, Output, Ring, State};
 use totem_core::wire::{Body, Datagram, Header, Join, Kind, NodeId};
+use world::{HEALTHY, World, id};
 
 const TOKEN: u32 = 1000;
 

@@ -1,11 +1,7 @@
 //! Rings on the test network, with every event checked for extended virtual synchrony.
 
-#[path = "../../../../harness/sim/src/checkers/evs.rs"]
-#[allow(dead_code, unreachable_pub, clippy::duplicate_mod)]
-pub(crate) mod evs;
-
 use bytes::Bytes;
-use evs::{Event, Evs, Token};
+use harness_sim::evs::{Event, Evs, Token};
 use std::time::Duration;
 use testnet::{Driver, LinkProfile, Network, ms};
 use totem_core::config::Timers;

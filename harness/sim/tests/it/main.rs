@@ -1,0 +1,3 @@
+//! Tests of `totem_core::ring`. They are in this crate because they need its checker, `evs`.
+
+mod ring;
