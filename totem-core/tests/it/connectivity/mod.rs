@@ -28,8 +28,8 @@ fn setups(nodes: usize, seed: u64) -> impl Iterator<Item = Setup> {
     all.filter(move |setup| is_full() || u64::from(setup.links) == (seed + setup.purpose as u64) % 3)
 }
 
-/// The rule: a majority of the `healthy` members has one ring, its messages and its leases, from `bound` token timeouts after `begin`
-/// on. Before that, all rings of these members have kept them together.
+/// The rule: a majority of the `healthy` members has one ring, its messages and its leases, from `bound` token
+/// timeouts after `begin` on. Before that, all rings of these members have kept them together.
 fn check_rule(world: &World, begin: Duration, bound: u32, healthy: &[usize]) -> Result<(), String> {
     let settled = begin + world.token() * bound;
     let is_majority =

@@ -11,6 +11,13 @@ use super::network::{COPY, Key, MS, Net, config, links};
 
 const SECOND: Duration = Duration::from_secs(1);
 
+/// No datagram is too long here, since such reports are not among the recorded inputs.
+fn three(key: Key) -> Net {
+    let mut net = Net::new(3, "passive", key);
+    net.max_payload = usize::MAX;
+    net
+}
+
 impl Net {
     /// Lets time pass. Every machine says something each 50 ms.
     fn talk(&mut self, time: Duration, word: &str) {
@@ -53,7 +60,7 @@ impl Net {
 #[test]
 fn a_machine_that_is_rolled_back_gives_nothing_away_and_is_heard_again() {
     for percent in [0, 1, 30, 95] {
-        let mut net = Net::new(3, "passive", Key::Own(7));
+        let mut net = three(Key::Own(7));
         net.talk(8 * SECOND, "before");
         let snapshot = net.inputs[2].len() * percent / 100;
         for time in ["once", "twice"] {
@@ -77,7 +84,7 @@ fn a_machine_that_is_rolled_back_gives_nothing_away_and_is_heard_again() {
 #[test]
 fn a_paused_machine_learns_it_from_the_first_ping() {
     for key in [Key::Clear, Key::Stock(7), Key::Own(7)] {
-        let mut net = Net::new(3, "passive", key);
+        let mut net = three(key);
         net.talk(10 * SECOND, "before");
         assert!((1..=3).all(|node| net.lapse(node).is_none()), "{:?}", net.log);
         let paused = net.nodes.remove(&2).unwrap();
@@ -105,7 +112,7 @@ fn a_paused_machine_learns_it_from_the_first_ping() {
 #[test]
 fn a_copy_beside_the_first_machine_is_reported() {
     for (moved, address) in [(false, "10.96.0.2"), (true, "10.96.0.12")] {
-        let mut net = Net::new(3, "passive", Key::Own(7));
+        let mut net = three(Key::Own(7));
         net.moved = moved;
         net.talk(6 * SECOND, "before");
         let inputs = net.inputs[2].len() * 9 / 10;
