@@ -236,34 +236,6 @@ enum Next {
     Program(NodeIx),
 }
 
-#[derive(Debug)]
-struct Scheduled {
-    at: Duration,
-    order: u64,
-    /// Boxed, because the queue moves its entries.
-    what: Box<SimEvent>,
-}
-
-impl PartialEq for Scheduled {
-    fn eq(&self, other: &Self) -> bool {
-        (self.at, self.order) == (other.at, other.order)
-    }
-}
-
-impl Eq for Scheduled {}
-
-impl PartialOrd for Scheduled {
-    fn partial_cmp(&self, other: &Self) -> Option<std::cmp::Ordering> {
-        Some(self.cmp(other))
-    }
-}
-
-impl Ord for Scheduled {
-    fn cmp(&self, other: &Self) -> std::cmp::Ordering {
-        (self.at, self.order).cmp(&(other.at, other.order))
-    }
-}
-
 /// A call of an alert agent.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[doc(alias = "AlertCall")]
