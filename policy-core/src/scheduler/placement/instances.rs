@@ -120,13 +120,14 @@ pub(super) struct Limits {
 /// [CL-4.7].
 pub(super) fn distribute(m: &mut Model, collective: ResourceIx, instances: &[ResourceIx], limits: Limits) {
     let optimal = optimal_per_node(m, collective, limits.total);
+    let unmanaged = unmanaged_places(m, collective, instances);
     let mut assigned = 0;
     for &instance in instances {
         if assigned >= limits.total {
             break;
         }
         if let Some(home) = staying_node(m, collective, instance, optimal)
-            && try_to_stay(m, collective, instance, home, limits, assigned)
+            && try_to_stay(m, collective, instance, home, limits, &unmanaged, assigned)
         {
             count_on(m, collective, home);
             assigned += 1;
@@ -138,11 +139,27 @@ pub(super) fn distribute(m: &mut Model, collective: ResourceIx, instances: &[Res
         }
         if assigned >= limits.total {
             m.adjust(instance, None, Score::NEG_INFINITY);
-        } else if let Some(node) = attempt(m, collective, instance, None, limits, true) {
+        } else if let Some(node) = attempt(m, collective, instance, None, limits, &unmanaged, true) {
             count_on(m, collective, node);
             assigned += 1;
         }
     }
+}
+
+/// With strict planning, where unique instances are active and cannot be stopped. Pacemaker counts such an instance
+/// only once it is assigned, and only on one of its nodes.
+fn unmanaged_places(m: &Model, collective: ResourceIx, instances: &[ResourceIx]) -> Vec<(NodeIx, ResourceIx)> {
+    let mut places = Vec::new();
+    if m.strict.enabled && m[collective].clone_state().is_some() && m[collective].is(ResourceFlags::UNIQUE) {
+        for &instance in instances {
+            for leaf in m.leaves(instance).into_iter().filter(|&leaf| !m[leaf].is(ResourceFlags::MANAGED)) {
+                places.extend(m[leaf].active.iter().map(|&node| (node, instance)));
+            }
+        }
+    }
+    places.sort_unstable();
+    places.dedup();
+    places
 }
 
 /// Resets the counters and returns the fair share of one node [CL-4.4].
@@ -184,6 +201,7 @@ fn try_to_stay(
     instance: ResourceIx,
     home: NodeIx,
     limits: Limits,
+    unmanaged: &[(NodeIx, ResourceIx)],
     assigned: i32,
 ) -> bool {
     let original = m[collective].table.clone();
@@ -192,7 +210,7 @@ fn try_to_stay(
     let mut reserved = 0;
     let mut stays = false;
     while reserved < available {
-        let chosen = attempt(m, collective, instance, Some(home), limits, false);
+        let chosen = attempt(m, collective, instance, Some(home), limits, unmanaged, false);
         if let Some(node) = chosen {
             count_on(m, collective, node);
         }
@@ -221,16 +239,23 @@ fn attempt(
     instance: ResourceIx,
     preferred: Option<NodeIx>,
     limits: Limits,
+    unmanaged: &[(NodeIx, ResourceIx)],
     stop_if_fail: bool,
 ) -> Option<NodeIx> {
     let removed = m[instance].is(ResourceFlags::REMOVED);
+    let is_full = |node: NodeIx, entry: &NodeEntry| {
+        let may_arrive = m[instance].is(ResourceFlags::MANAGED) && !m[instance].active.contains(&node);
+        let is_uncounted =
+            |&&(at, other): &&(NodeIx, ResourceIx)| at == node && m.assigned_location(other) != Some(node);
+        let uncounted = if may_arrive { unmanaged.iter().filter(is_uncounted).count() } else { 0 };
+        i64::from(entry.count) + uncounted as i64 >= i64::from(limits.per_node)
+    };
     let banned: Vec<NodeIx> = m[instance]
         .table
         .iter()
         .filter(|&(node, _)| {
             let parent = m[collective].table.get(node);
-            let full = parent
-                .is_none_or(|entry| entry.score.is_negative() || i64::from(entry.count) >= i64::from(limits.per_node));
+            let full = parent.is_none_or(|entry| entry.score.is_negative() || is_full(node, entry));
             removed || !m[node].available() || full
         })
         .map(|(node, _)| node)
