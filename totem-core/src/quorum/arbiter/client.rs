@@ -72,7 +72,9 @@ pub struct ArbiterClient {
     checking: bool,
     cast_at: Option<Duration>,
     echo_at: Option<Duration>,
-    echo_missing: bool,
+    /// When the `Init` or echo request was sent that has no reply yet.
+    asked_at: Option<Duration>,
+    lease_end: Option<Duration>,
     reconnect_at: Option<Duration>,
     attempts: u64,
     outputs: VecDeque<DeviceOutput>,
@@ -94,7 +96,8 @@ impl ArbiterClient {
             checking: false,
             cast_at: None,
             echo_at: None,
-            echo_missing: false,
+            asked_at: None,
+            lease_end: None,
             reconnect_at: None,
             attempts: 0,
             outputs: VecDeque::from([DeviceOutput::Connect]),
@@ -107,6 +110,14 @@ impl ArbiterClient {
 
     fn heartbeat(&self) -> Duration {
         crate::config::heartbeat(self.options.timeout)
+    }
+
+    /// The arbiter has replied. It may give the vote to others 1.5 heartbeats after it received that request, so the
+    /// vote must end before then [QG-4.5].
+    fn renew_lease(&mut self) {
+        if let Some(asked_at) = self.asked_at.take() {
+            self.lease_end = Some(asked_at + self.heartbeat() * 11 / 8);
+        }
     }
 
     fn next(&mut self) -> u32 {
@@ -204,12 +215,13 @@ impl ArbiterClient {
                     ring: Some(self.ring.unwrap_or_default()),
                     ..Message::numbered(Kind::Init, sequence)
                 };
+                self.asked_at = Some(now);
                 self.send(&init);
             }
             (Stage::Init, Kind::InitReply) if message.error == Some(0) => {
                 self.stage = Stage::Running;
-                self.echo_at = Some(now + self.heartbeat());
-                self.echo_missing = false;
+                self.echo_at = self.asked_at.map(|at| at + self.heartbeat());
+                self.renew_lease();
                 let sequence = self.next();
                 let keep_active = Some(self.options.keep_active);
                 self.send(&Message { keep_active, ..Message::numbered(Kind::SetOption, sequence) });
@@ -220,7 +232,7 @@ impl ArbiterClient {
                     self.send_quorum();
                 }
             }
-            (_, Kind::EchoReply) => self.echo_missing = false,
+            (Stage::Running, Kind::EchoReply) => self.renew_lease(),
             (Stage::Running, Kind::NodeListReply | Kind::AskForVoteReply | Kind::HeuristicsChangeReply) => {
                 self.take_vote(now, message.vote, message.ring);
             }
@@ -229,7 +241,7 @@ impl ArbiterClient {
                 let sequence = message.sequence;
                 self.send(&Message { sequence, ..Message::new(Kind::VoteInfoReply) });
             }
-            (_, Kind::SetOptionReply) => {}
+            (_, Kind::EchoReply | Kind::SetOptionReply) => {}
             (Stage::Preinit, Kind::PreinitReply) => {
                 self.outputs.push_back(DeviceOutput::Log(
                     "the arbiter demands TLS, and quorum.device.net.tls is off".to_owned(),
@@ -249,7 +261,7 @@ impl ArbiterClient {
     fn disconnected(&mut self, now: Duration) {
         self.stage = Stage::Disconnected;
         self.framing = Framing::default();
-        self.echo_at = None;
+        (self.echo_at, self.lease_end) = (None, None);
         if !self.outlives_arbiter() {
             self.vote = Vote::Nack;
         }
@@ -341,6 +353,13 @@ impl Device for ArbiterClient {
     }
 
     fn handle_timeout(&mut self, now: Duration) {
+        if self.lease_end.is_some_and(|at| at <= now) {
+            self.outputs.push_back(DeviceOutput::Log("Server didn't send echo reply message on time".into()));
+            self.lease_end = Some(now + self.heartbeat());
+            if !self.outlives_arbiter() {
+                self.drop_connection(now);
+            }
+        }
         if self.cast_at.is_some_and(|at| at <= now) {
             self.cast_at = None;
             if !self.checking {
@@ -349,16 +368,11 @@ impl Device for ArbiterClient {
         }
         if self.echo_at.is_some_and(|at| at <= now) {
             self.echo_at = Some(now + self.heartbeat());
-            if self.echo_missing {
-                self.outputs.push_back(DeviceOutput::Log("Server didn't send echo reply message on time".into()));
-                if !self.outlives_arbiter() {
-                    self.drop_connection(now);
-                    return;
-                }
+            if self.asked_at.is_none() {
+                self.asked_at = Some(now);
+                let sequence = self.next();
+                self.send(&Message::numbered(Kind::EchoRequest, sequence));
             }
-            self.echo_missing = true;
-            let sequence = self.next();
-            self.send(&Message::numbered(Kind::EchoRequest, sequence));
         }
         if self.reconnect_at.is_some_and(|at| at <= now) {
             self.reconnect_at = None;
@@ -367,7 +381,7 @@ impl Device for ArbiterClient {
     }
 
     fn poll_timeout(&self) -> Option<Duration> {
-        [self.cast_at, self.echo_at, self.reconnect_at].into_iter().flatten().min()
+        [self.cast_at, self.echo_at, self.lease_end, self.reconnect_at].into_iter().flatten().min()
     }
 
     fn poll_output(&mut self) -> Option<DeviceOutput> {
