@@ -81,9 +81,7 @@ pub fn remote_orderings(m: &mut Model) {
         if m.strict.enabled && m[a].key == ActionKey::of(Task::Monitor) && is_frozen(m, connection) {
             continue;
         }
-        // The fail count of a removed resource is cleared before its stop, which a move of the connection waits for.
-        let precedes_stop = task == Task::ClearFailcount && m[r].is(ResourceFlags::REMOVED);
-        if m.strict.enabled && precedes_stop && connection_state(m, connection) == Connection::Alive {
+        if m.strict.enabled && task == Task::ClearFailcount && is_cleared_first(m, r, node, connection) {
             continue;
         }
         if m[node].is_guest() {
@@ -98,6 +96,15 @@ pub fn remote_orderings(m: &mut Model) {
 /// that node come before a move of the connection, and any of them may be ordered after this one.
 fn may_stop_first(m: &Model, r: ResourceIx, node: NodeIx, connection: ResourceIx) -> bool {
     m[r].active.contains(&node) || (!m[node].active.is_empty() && connection_state(m, connection) == Connection::Alive)
+}
+
+/// Whether a fail count is cleared without waiting for the connection to start. That of a removed resource is cleared
+/// before its stop, which a move of the connection waits for. On a failed guest, it would abort the guest's restart.
+fn is_cleared_first(m: &Model, r: ResourceIx, node: NodeIx, connection: ResourceIx) -> bool {
+    let has_failed = |guest| [guest, connection].iter().any(|&it| m[it].is(ResourceFlags::FAILED));
+    m[r].is(ResourceFlags::REMOVED)
+        && connection_state(m, connection) == Connection::Alive
+        && !launcher(m, node).is_some_and(has_failed)
 }
 
 /// Whether a connection works, but is blocked, as by a ticket. Its start can never run, so no probe may wait for it.
