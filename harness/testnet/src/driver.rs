@@ -62,6 +62,14 @@ pub trait Driver {
             }
             let node = timer.inspect(|&node| self.handle_timeout(node)).unwrap_or_else(|| deliver_next(self));
             alarms.set(node, drain_and_poll(self, node));
+            if timer.is_some() && self.net().spurious_wakeups {
+                for other in (0..nodes).filter(|&other| other != node) {
+                    if self.poll_timeout(other).is_some() && !self.net().is_paused(other) {
+                        self.handle_timeout(other);
+                        alarms.set(other, drain_and_poll(self, other));
+                    }
+                }
+            }
             self.after_step();
         }
         self.net().now = end;

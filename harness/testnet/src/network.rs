@@ -55,6 +55,8 @@ pub struct Network<I> {
     pub queue: Queue<(usize, I)>,
     /// The number of datagrams sent, including lost ones.
     pub sent: u64,
+    /// Whether the timer of one node also wakes the others, although nothing is due there.
+    pub spurious_wakeups: bool,
     /// The trace of the run, if one is wanted.
     pub trace: Option<Vec<String>>,
     healthy: LinkProfile,
@@ -79,6 +81,7 @@ impl<I> Network<I> {
             backlog: (0..nodes).map(|_| Vec::new()).collect(),
             queue: Queue::default(),
             sent: 0,
+            spurious_wakeups: false,
             trace: None,
             healthy,
         }

@@ -207,7 +207,7 @@ pub(super) fn names_are_waited_for_and_followed() {
         let (names, port, log) = (Names::default(), port() + 1, Log::default());
         let join = |name: &str| Fleet::join(log.of(names.config(name, port).stateful_set("set", 3)));
         let early = tokio::spawn(join("pod-0"));
-        log.says("'pod-0.set', does not resolve: unknown; waiting").await;
+        log.says("'pod-0.set', does not resolve: unknown; retrying").await;
         names.set("pod-0.set", &[1]);
         names.set("pod-1.set", &[2]);
         let (zero, one) = (early.await.unwrap().unwrap(), join("pod-1").await.unwrap());

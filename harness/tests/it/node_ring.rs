@@ -10,6 +10,7 @@ use testnet::Driver;
 fn a_burst_is_delivered_without_further_input() {
     const BURST: usize = 600;
     let mut cluster = Cluster::stopped(2, conf(&NAMES[..2], "", ""), 100);
+    cluster.net().spurious_wakeups = true;
     (0..2).for_each(|at| cluster.boot(at, |_| {}).unwrap());
     cluster.run(Duration::from_secs(60));
     for i in 0..BURST {

@@ -102,7 +102,7 @@ impl Cluster {
                 if call.resource == "web" {
                     self.started_with = call.parameters.iter().map(|(n, v)| (n.clone(), v.clone())).collect();
                 }
-                active.insert(call.resource.clone());
+                assert!(active.insert(call.resource.clone()), "{} is started twice", call.resource);
             }
             "stop" => _ = active.remove(&call.resource),
             // The fence device `power` is monitored without having been started.

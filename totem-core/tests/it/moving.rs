@@ -61,6 +61,7 @@ impl World {
     fn new(file: &str, protection: Option<&Guard>) -> World {
         let mut world = World::stopped(0, 3, Sockets);
         world.net.profile.delay = (2000, 2000);
+        world.net.spurious_wakeups = true;
         for node in [1, 2, 3].map(NodeId) {
             let config = read(file, node);
             let mut member = world.over_links(&config, Identity::new(node, 7), protection.cloned());

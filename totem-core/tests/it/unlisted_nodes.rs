@@ -36,6 +36,7 @@ impl Router for Multicast {
 #[test]
 fn nodes_find_each_other_by_their_group() {
     let mut world = Members::stopped(0, 3, Multicast);
+    world.net.spurious_wakeups = true;
     (1..=3).for_each(|node| world.spawn(node, Process::Bare(member(node).into())));
     world.wait_for("a ring of three", ms(10), seconds(20), |world| {
         let mut all = world.machines.iter().map(|machine| machine.member().status());

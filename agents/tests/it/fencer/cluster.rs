@@ -103,6 +103,7 @@ impl Cluster {
             ((*node).to_owned(), fencer)
         };
         let mut net = Network::new(0, nodes.len(), Default::default());
+        net.spurious_wakeups = true;
         net.now = START;
         Self { net, fencers: (1..).zip(nodes).map(make).collect(), ..Self::default() }
     }

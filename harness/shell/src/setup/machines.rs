@@ -199,7 +199,7 @@ mod tests {
     fn what_cannot_be_found_is_named() {
         for (words, says) in [
             (&["a=10.0.0.1", "nobody"][..], "nobody=ADDRESS"),
-            (&["a=10.0.0.1", "n4"], "n4 means 127.0.0.1 here"),
+            (&["a=10.0.0.1", "n4"], "n4 resolves to 127.0.0.1"),
             (&["a=10.0.0.1", "n3"], "10.0.0.1, fd00::3"),
             (&["a=10.0.0.1,10.1.0.1", "b=10.0.0.2"], "b has no address for link 1"),
             (&["a=10.0.0.1", "b=10.0.0.1"], "a and b have the same address"),
