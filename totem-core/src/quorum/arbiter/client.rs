@@ -112,6 +112,11 @@ impl ArbiterClient {
         crate::config::heartbeat(self.options.timeout)
     }
 
+    /// Short enough for the lease to outlast a brief outage.
+    fn echo_interval(&self) -> Duration {
+        self.heartbeat() / 2
+    }
+
     /// The arbiter has replied. It may give the vote to others 1.5 heartbeats after it received that request, so the
     /// vote must end before then [QG-4.5].
     fn renew_lease(&mut self) {
@@ -220,7 +225,7 @@ impl ArbiterClient {
             }
             (Stage::Init, Kind::InitReply) if message.error == Some(0) => {
                 self.stage = Stage::Running;
-                self.echo_at = self.asked_at.map(|at| at + self.heartbeat());
+                self.echo_at = self.asked_at.map(|at| at + self.echo_interval());
                 self.renew_lease();
                 let sequence = self.next();
                 let keep_active = Some(self.options.keep_active);
@@ -279,7 +284,8 @@ impl ArbiterClient {
         self.ring = Some(ring);
         self.members = members;
         self.cast_at = None;
-        if self.stage != Stage::Running && self.vote == Vote::Ack && !self.outlives_arbiter() {
+        // A vote is for one ring: after a split, both sides would keep it.
+        if self.vote == Vote::Ack {
             self.vote = Vote::Nack;
         }
         if self.options.heuristics {
@@ -367,7 +373,7 @@ impl Device for ArbiterClient {
             }
         }
         if self.echo_at.is_some_and(|at| at <= now) {
-            self.echo_at = Some(now + self.heartbeat());
+            self.echo_at = Some(now + self.echo_interval());
             if self.asked_at.is_none() {
                 self.asked_at = Some(now);
                 let sequence = self.next();
