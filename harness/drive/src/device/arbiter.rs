@@ -78,7 +78,7 @@ impl ArbiterServer {
             return Err(last);
         }
         Ok(ArbiterServer {
-            arbiter: Arbiter::new(),
+            arbiter: Arbiter::restarted(Duration::ZERO),
             listeners,
             clients: BTreeMap::new(),
             max_clients: options.max_clients,

@@ -277,7 +277,9 @@ impl Simulation {
                     self.send_segment(node, id, Segment::ToNode(DeviceInput::Disconnected));
                 }
             }
-            (ArbiterFault::Up, _) => self.arbiter.is_down = false,
+            (ArbiterFault::Up, _) if self.arbiter.is_down => {
+                (self.arbiter.server, self.arbiter.is_down) = (Arbiter::restarted(self.now), false);
+            }
             (ArbiterFault::Cut(_), Some(node)) => {
                 self.arbiter.routes.entry(node).or_default().held.get_or_insert_default();
             }
@@ -286,7 +288,7 @@ impl Simulation {
                     self.send_segment(node, id, segment);
                 }
             }
-            (_, None) => {}
+            (ArbiterFault::Up, _) | (_, None) => {}
         }
     }
 }

@@ -20,7 +20,7 @@ pub struct Report {
 }
 
 impl Report {
-    fn members(&self) -> &[NodeId] {
+    pub(super) fn members(&self) -> &[NodeId] {
         self.membership.as_ref().map_or(&[], |(_, members)| members)
     }
 

@@ -51,6 +51,8 @@ pub(super) struct Session {
     /// Sequence number of the vote information that was sent last.
     pub(super) sequence: u32,
     pub(super) unacknowledged: bool,
+    /// When the votes that were given before the arbiter started have expired; `None` from then on.
+    pub(super) grace_end: Option<Duration>,
 }
 
 /// State of the even-split algorithm for one cluster.
@@ -68,6 +70,7 @@ pub struct Arbiter {
     pub(super) clients: Vec<(ClientId, Client)>,
     pub(super) splits: BTreeMap<String, Split>,
     pub(super) outputs: VecDeque<ArbiterOutput>,
+    started: Option<Duration>,
 }
 
 const HEARTBEAT: std::ops::RangeInclusive<u32> = 1000..=120_000;
@@ -77,6 +80,12 @@ impl Arbiter {
     /// An arbiter without clients.
     pub fn new() -> Self {
         Arbiter::default()
+    }
+
+    /// An arbiter that may replace an earlier one. For 1.5 heartbeats it gives no vote in a cluster with a missing
+    /// node, which may still hold one.
+    pub fn restarted(now: Duration) -> Self {
+        Arbiter { started: Some(now), ..Arbiter::default() }
     }
 
     /// A client connected.
@@ -132,6 +141,7 @@ impl Arbiter {
         for id in silent {
             self.close(now, id);
         }
+        self.end_grace_periods(now);
         let due: Vec<ClientId> = self
             .clients
             .iter()
@@ -151,8 +161,9 @@ impl Arbiter {
 
     /// When to call [`handle_timeout`](Arbiter::handle_timeout) at the latest.
     pub fn poll_timeout(&self) -> Option<Duration> {
-        let retry = |c: &Client| c.session.as_ref().and_then(|s| s.retry);
-        self.clients.iter().flat_map(|(_, c)| [Some(c.silent_until), retry(c)]).flatten().min()
+        let sessions = self.clients.iter().filter_map(|(_, c)| c.session.as_ref());
+        let silences = self.clients.iter().map(|(_, c)| c.silent_until);
+        sessions.flat_map(|s| [s.retry, s.grace_end]).flatten().chain(silences).min()
     }
 
     /// The next thing to do, in order.
@@ -184,7 +195,7 @@ impl Arbiter {
                 self.send(id, &reply);
                 Ok(())
             }
-            Kind::Init => self.init(id, message),
+            Kind::Init => self.init(now, id, message),
             _ if client.cluster.is_none() => Err(ArbiterError::PreinitRequired),
             _ if client.session.is_none() => Err(ArbiterError::InitRequired),
             Kind::EchoRequest => {
@@ -203,7 +214,7 @@ impl Arbiter {
         }
     }
 
-    fn init(&mut self, id: ClientId, message: Message) -> Result<(), ArbiterError> {
+    fn init(&mut self, now: Duration, id: ClientId, message: Message) -> Result<(), ArbiterError> {
         let cluster = self.client(id).and_then(|c| c.cluster.clone()).ok_or(ArbiterError::PreinitRequired)?;
         let (Some(node), Some(ring), Some(heartbeat), Some(preference), Some(algorithm)) =
             (message.node, message.ring, message.heartbeat, message.preference, message.algorithm)
@@ -232,6 +243,7 @@ impl Arbiter {
         } else {
             None
         };
+        let started = self.started;
         if let Some(client) = self.client(id)
             && let (None, Some(algorithm)) = (refused, algorithm)
         {
@@ -251,6 +263,7 @@ impl Arbiter {
                 retry: None,
                 sequence: 0,
                 unacknowledged: false,
+                grace_end: started.map(|at| at + client.heartbeat.mul_f64(1.5)).filter(|end| now < *end),
             });
         }
         let known: Vec<u16> = (0..=17).collect();

@@ -31,7 +31,7 @@ impl Arbiter {
         }
         let mut result = lms(&reports, &stored, asking, preference);
         // Revoke before granting, and wait for the acknowledgement: until then the old holder still counts the vote.
-        if result.vote == Vote::Ack && self.revoke_elsewhere(id, &cluster) {
+        if result.vote == Vote::Ack && (self.revoke_elsewhere(id, &cluster) || self.may_have_old_vote(&cluster)) {
             result = LmsResult { vote: Vote::WaitForReply, stored: false };
         }
         if let Some(client) = self.client(id) {
@@ -97,6 +97,23 @@ impl Arbiter {
             .filter_map(|(id, c)| Some((*id, c.session.as_ref()?)))
     }
 
+    /// Whether a node of another partition may still hold a vote from before this arbiter started.
+    fn may_have_old_vote(&self, cluster: &str) -> bool {
+        let is_connected = |node| self.sessions_of(cluster).any(|(_, s)| s.report.node == node);
+        let mut reports = self.sessions_of(cluster).filter(|(_, s)| s.grace_end.is_some()).map(|(_, s)| &s.report);
+        reports.any(|it| it.configured.iter().flatten().any(|n| !it.members().contains(n) && !is_connected(*n)))
+    }
+
+    pub(super) fn end_grace_periods(&mut self, now: Duration) {
+        let ended = self.clients.iter_mut().filter_map(|(_, client)| {
+            client.session.as_mut()?.grace_end.take_if(|end| *end <= now)?;
+            client.cluster.clone()
+        });
+        for cluster in ended.collect::<Vec<_>>() {
+            self.send_acks(&cluster);
+        }
+    }
+
     pub(super) fn stable(&self, cluster: &str) -> bool {
         is_stable(&self.sessions_of(cluster).map(|(_, s)| s.report.clone()).collect::<Vec<_>>())
     }
@@ -127,7 +144,7 @@ impl Arbiter {
         let winner = split.winner.clone();
         // A loser that has not acknowledged may still count the vote, and both partitions would be quorate.
         let waits = self.sessions_of(cluster).any(|(_, s)| s.unacknowledged && !winner.contains(&s.report.node));
-        if !split.acks_pending || waits {
+        if !split.acks_pending || waits || self.may_have_old_vote(cluster) {
             return;
         }
         let winners: Vec<ClientId> =
