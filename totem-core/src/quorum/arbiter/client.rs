@@ -155,6 +155,7 @@ impl ArbiterClient {
                     self.poll_vote(now);
                 }
             }
+            Vote::AskLater | Vote::WaitForReply if self.keeps_vote() => {}
             Vote::AskLater | Vote::WaitForReply => {
                 self.vote = vote;
                 self.cast_at = None;
@@ -204,6 +205,11 @@ impl ArbiterClient {
         lms && self.quorate && self.options.wait_for_all
     }
 
+    /// Whether this node has the vote until the arbiter revokes it.
+    fn keeps_vote(&self) -> bool {
+        self.vote == Vote::Ack && self.outlives_arbiter()
+    }
+
     fn handle_message(&mut self, now: Duration, message: Message) {
         match (self.stage, message.kind) {
             (Stage::Preinit, Kind::PreinitReply) if message.tls != Some(2) => {
@@ -232,7 +238,9 @@ impl ArbiterClient {
                 self.send(&Message { keep_active, ..Message::numbered(Kind::SetOption, sequence) });
                 self.send_config();
                 if self.ring.is_some() && !self.checking {
-                    self.vote = Vote::WaitForReply;
+                    if !self.keeps_vote() {
+                        self.vote = Vote::WaitForReply;
+                    }
                     self.send_membership();
                     self.send_quorum();
                 }
@@ -281,11 +289,12 @@ impl ArbiterClient {
     }
 
     fn ring_changed(&mut self, now: Duration, ring: RingId, members: Vec<NodeId>) {
+        let has_shrunk = self.members.iter().any(|node| !members.contains(node));
         self.ring = Some(ring);
         self.members = members;
         self.cast_at = None;
-        // A vote is for one ring: after a split, both sides would keep it.
-        if self.vote == Vote::Ack {
+        // After a split, both sides would keep the vote.
+        if self.vote == Vote::Ack && (has_shrunk || !self.outlives_arbiter()) {
             self.vote = Vote::Nack;
         }
         if self.options.heuristics {
