@@ -29,7 +29,7 @@ class Failover(unittest.TestCase):
 
 @group("guests")
 class Database(unittest.TestCase):
-    """The table "What happens when". A client writes during each event, and no committed row may be missing after."""
+    """The table "Failure handling". A client writes during each event, and no committed row may be missing after."""
 
     def test_no_committed_row_is_lost(self) -> None:
         with Guests(2) as self.guests:
