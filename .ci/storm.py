@@ -33,10 +33,10 @@ case ${{action:-metadata}} in
   metadata) echo '<resource-agent name="fence_storm"><parameters/><actions><action name="off"/><action name="reboot"/><action name="on"/><action name="status"/><action name="monitor"/><action name="metadata"/></actions></resource-agent>';;
   off|reboot)
     holder=$(cat {directory}/holder.$victim) || exit 1
-    space=$(readlink /proc/$holder/ns/net)
     for again in 1 2 3; do
-      for link in $(find /proc -maxdepth 3 -path '/proc/[0-9]*/ns/net' -lname "$space" 2>/dev/null); do
-        pid=${{link#/proc/}}; pid=${{pid%%/*}}; [ $pid = $holder ] || kill -9 $pid 2>/dev/null
+      for process in /proc/[0-9]*; do
+        [ $process/ns/net -ef /proc/$holder/ns/net ] || continue
+        pid=${{process#/proc/}}; [ $pid = $holder ] || [ $pid = $$ ] || kill -9 $pid 2>/dev/null
       done
     done
     rm -f {directory}/runs/*/$victim;;
