@@ -30,6 +30,8 @@ impl Builder {
     /// The nodes or the configuration are invalid.
     pub fn build(mut self) -> Result<Simulation, BuildError> {
         self.script.scenario.events.extend(self.losses(self.seed).concat());
+        // A replay builds a copy of this builder, which has the losses among its events.
+        self.single_losses = false;
         let (cib, known) = self.validate()?;
         let mut simulation = self.assemble(&cib, known)?;
         if let Some(kinds) = &self.gray_failures {

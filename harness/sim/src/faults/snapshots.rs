@@ -64,3 +64,16 @@ impl Simulation {
         self.advance(at);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_replay_has_each_loss_once() {
+        let mut simulation = Simulation::builder(1).nodes(&["a", "b", "c"]).one_loss_at_a_time().build().unwrap();
+        simulation.run_until(Duration::from_secs(61));
+        assert!(simulation.timeline().iter().any(|line| line.text.starts_with("crash ")));
+        assert_eq!(simulation.replay_log.at(simulation.now).timeline(), simulation.timeline());
+    }
+}
