@@ -103,6 +103,7 @@ impl Builder {
             readings,
             disk: Disk::new(disk_lies),
             other_files: Disk::default(),
+            last_copy: None,
             waiting: Default::default(),
             tampering: bug.filter(|_| !disk_lies).map(|bug| Tampering::new(bug, at as u32 + 1, nodes)),
             clock: Clock::drifting(drift),

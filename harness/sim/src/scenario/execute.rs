@@ -171,6 +171,7 @@ impl Simulation {
         self.check.tickets.erased();
         self.hosts[at].disk.erase();
         self.hosts[at].other_files.erase();
+        self.hosts[at].last_copy = None;
         #[cfg(feature = "programs")]
         self.programs.erase(at);
         self.hosts[at].config.initial_cib = None;

@@ -36,8 +36,8 @@ pub enum Step {
     /// `add NODE`: a new machine with this name, an empty disk and a new id is listed by all, and boots. The old one is
     /// switched off.
     Add(String),
-    /// `pacemaker NODE`: it leaves the cluster if it runs, and starts again as a Pacemaker, with the files that it last
-    /// had as one. `upgrade` is the reverse.
+    /// `pacemaker NODE`: it leaves the cluster if it runs, and starts again as a Pacemaker, with the node's copy of the
+    /// CIB. `upgrade` is the reverse, and takes Pacemaker's CIB over.
     Pacemaker(String),
     /// `arbiter down`, `arbiter up`, `arbiter cut NODE`, `arbiter mend NODE`.
     Arbiter(ArbiterFault),

@@ -93,6 +93,12 @@ impl Disk {
         self.files.insert(name.to_owned(), (content, self.moment));
     }
 
+    /// Replaces a file at once and durably, whatever faults the disk has.
+    pub(crate) fn install(&mut self, name: &str, content: &[u8]) {
+        self.put(name, content.into());
+        self.durable.insert(name.to_owned(), content.into());
+    }
+
     /// A file as programs see it.
     pub fn read(&self, name: &str) -> Option<&[u8]> {
         self.files.get(name).map(|(content, _)| &**content)

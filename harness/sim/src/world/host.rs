@@ -7,7 +7,6 @@ use crate::world::driver::Waiting;
 use crate::world::pacemaker;
 use crate::world::supervision::Processes;
 use crate::{Clock, Disk};
-use harness_node::starting_cib::{Candidates, Choice};
 use harness_node::{Node, NodeConfig, Readings, Stored};
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -36,6 +35,8 @@ pub(crate) struct Host {
     pub(crate) is_pacemaker: bool,
     /// The files of Pacemaker while Metronome runs, and the reverse.
     pub(crate) other_files: Disk,
+    /// The CIB in Pacemaker's directory when Metronome last wrote it or took it over.
+    pub(crate) last_copy: Option<Vec<u8>>,
     /// The queues between the node's ring member and its services.
     pub(crate) waiting: Waiting,
     /// Changes the node's inputs and outputs, to break a rule on purpose.
@@ -91,6 +92,7 @@ impl Host {
         let mut config = self.config.clone();
         if std::mem::replace(&mut self.is_pacemaker, pacemaker::is_installed(&config)) != self.is_pacemaker {
             self.disk.exchange(&mut self.other_files);
+            if self.is_pacemaker { self.hand_back() } else { self.take_over() }
         }
         if self.is_pacemaker {
             pacemaker::emulate(&mut config);
@@ -103,14 +105,6 @@ impl Host {
         config.life = self.incarnation.map_or(by_calendar, |last| last + 1);
         self.incarnation = Some(config.life);
         config.epoch = self.epoch();
-        // The configured CIB is a file that an administrator has put on the machine.
-        config.initial_cib = config.initial_cib.filter(|found| {
-            let own = self.disk.read(cib_core::replica::store::FILE).map(<[u8]>::to_vec);
-            matches!(
-                Candidates { own, found: found.clone().into(), ..Default::default() }.choose(None),
-                Choice::Restored
-            )
-        });
         let stored = Stored::read(|name| self.disk.read(name).map(<[u8]>::to_vec), self.disk.names());
         let node = self.node.insert(Box::new(Node::new(config, stored, self.clock.local(now))?));
         node.parts().1.share_readings(self.readings.clone());

@@ -13,4 +13,5 @@ pub(crate) mod observer;
 pub(crate) mod pacemaker;
 pub(crate) mod remote;
 pub(crate) mod supervision;
+mod takeover;
 pub(crate) mod watchdog;
