@@ -196,10 +196,8 @@ enum SimEvent {
     Arbiter(world::arbiter::ArbiterEvent),
     /// An event of the scenario.
     Action(Box<Action>),
-    /// A paused process resumes.
-    Resume { node: NodeIx, boot: u32, noted: bool },
-    /// A guest that was suspended resumes, with its clock.
-    Wakes { node: NodeIx, boot: u32, duration: Duration },
+    /// A paused process resumes, or a guest whose clock was suspended for so long.
+    Resume { node: NodeIx, boot: u32, suspended: Option<Duration> },
     /// An event of a machine's supervisor or watchdog.
     ProcessEvent { node: NodeIx, what: world::supervision::ProcessEvent },
     /// A machine has booted.
@@ -252,6 +250,8 @@ pub struct Told {
 
 /// A cluster in virtual time.
 pub struct Simulation {
+    /// The description of this run.
+    builder: Builder,
     now: Duration,
     rng: ChaCha8Rng,
     hosts: Vec<Host>,
@@ -271,32 +271,25 @@ pub struct Simulation {
     corosync: world::corosync_conf::Corosync,
     queue: testnet::Queue<SimEvent>,
     lines: Vec<Line>,
-    details: bool,
     check: checkers::Checker,
     /// An injected bug, unless the hosts inject it.
     bug: Option<Bug>,
     observer: world::observer::Observer,
-    /// `refusals fail`
-    refusals_fail: bool,
-    /// `ownership off`
-    without_record: bool,
     /// Present with `model detailed`.
     oracles: Option<checkers::oracles::Oracles>,
     /// What waits on connections between a node and a remote host that are cut off from each other.
     stalled: BTreeMap<(NodeIx, world::remote::RemoteIx), Vec<SimEvent>>,
-    /// The test's own agents, and the things outside the cluster that they use.
-    own: Vec<application::native_agents::Maker>,
+    /// The things outside the cluster that the test's own agents use.
     shared: application::native_agents::Shared,
     /// Agents of processes that have ended.
     dead_processes: Vec<std::sync::Mutex<agents::native::Registry>>,
     dead: Vec<std::sync::Mutex<Box<dyn agents::native::Agent>>>,
     #[cfg(feature = "programs")]
     programs: application::programs::Programs,
-    states: Vec<application::replicated::StateMaker>,
     commands: Vec<Command>,
     known: builder::names::Names,
-    replay_log: faults::snapshots::ReplayLog,
-    always: std::sync::Arc<[runner::rules::Rule]>,
+    /// What the test has injected, each with the number of steps before it, and its time.
+    ordered: Vec<(u64, Duration, Action)>,
     broken_rule: Option<&'static std::panic::Location<'static>>,
     /// Number of changes of where resources are active.
     world_changes: u64,
@@ -338,11 +331,6 @@ impl Simulation {
     /// The network, which can be changed between steps.
     pub fn network(&mut self) -> &mut Network {
         &mut self.network
-    }
-
-    /// A number that changes whenever a resource becomes active or inactive somewhere.
-    pub(crate) fn world_changes(&self) -> u64 {
-        self.world_changes
     }
 
     /// The agents' world.
@@ -395,7 +383,7 @@ impl Simulation {
             #[cfg(feature = "programs")]
             Next::Program(node) => self.programs_wake(node, end),
         }
-        if !self.always.is_empty() {
+        if !self.builder.always.is_empty() {
             self.check_rules();
         }
         true
@@ -438,7 +426,7 @@ impl Simulation {
     }
 
     fn note(&mut self, node: Option<NodeIx>, kind: Kind, text: impl Into<String>) {
-        if kind.is_detail() && !self.details {
+        if kind.is_detail() && !self.builder.details {
             return;
         }
         let node = node.map(|i| self.hosts[i].name.clone());

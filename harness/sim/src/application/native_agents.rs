@@ -3,6 +3,7 @@
 //! They live as long as that process. A crash, a power cut or the end of the cluster software ends them without any
 //! call. The agent faults of scenarios (`fails`, `hangs`, `lies`, `takes`) apply to them, too.
 
+use crate::application::Opaque;
 use crate::world::driver::Input;
 use crate::{NodeIx, SimEvent, Simulation};
 use agents::model::{Fault, Role};
@@ -11,9 +12,7 @@ use agents::standard::{Call, Exit, ExitStatus, RunId};
 use rand::RngExt;
 use std::any::{Any, type_name};
 use std::collections::BTreeMap;
-use std::fmt;
-use std::panic::{RefUnwindSafe, UnwindSafe};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 /// The context of one of your own agents or programs.
@@ -26,15 +25,7 @@ pub struct Place<'a> {
     pub resource: &'a str,
     /// The version of a program, from `Builder::deploy`; 0 for an agent.
     pub version: u32,
-    shared: &'a Shared,
-}
-
-impl<'a> Place<'a> {
-    /// The context of a program.
-    #[cfg(feature = "programs")]
-    pub(crate) fn of_program(node: &'a str, version: u32, shared: &'a Shared) -> Self {
-        Place { node, resource: "", version, shared }
-    }
+    pub(super) shared: &'a Shared,
 }
 
 impl Place<'_> {
@@ -48,59 +39,32 @@ impl Place<'_> {
 }
 
 /// Things outside the cluster that all nodes use, one of each type.
-#[derive(Clone, Default)]
-pub(crate) struct Shared(Vec<Arc<dyn Any + Send + Sync>>);
+#[derive(Clone, Debug)]
+pub(crate) struct Shared(Vec<Opaque<dyn Any + Send + Sync>>);
 
 impl Shared {
     pub(crate) fn of(makers: &[SharedMaker]) -> Self {
-        Shared(makers.iter().map(|make| (make.0)()).collect())
+        Shared(makers.iter().map(|make| Opaque((make.0)())).collect())
     }
 
     pub(crate) fn get<T: Any + Send + Sync>(&self) -> Arc<T> {
-        let found = self.0.iter().find_map(|one| one.clone().downcast::<T>().ok());
+        let found = self.0.iter().find_map(|one| one.0.clone().downcast::<T>().ok());
         found.unwrap_or_else(|| panic!("no {} is shared: make one with Builder::shared", type_name::<T>()))
     }
 }
 
-impl fmt::Debug for Shared {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} shared things", self.0.len())
-    }
-}
-
 /// Makes a shared value for a run.
-#[derive(Clone)]
-pub(crate) struct SharedMaker(pub(crate) Arc<dyn Fn() -> Arc<dyn Any + Send + Sync> + Send + Sync>);
+pub(crate) type SharedMaker = Opaque<dyn Fn() -> Arc<dyn Any + Send + Sync> + Send + Sync>;
 
-type Make = Arc<dyn Fn(&Place<'_>) -> Box<dyn Agent> + Send + Sync>;
+type Make = Opaque<dyn Fn(&Place<'_>) -> Box<dyn Agent> + Send + Sync>;
 
 /// Makes one kind of agents.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(crate) struct Maker {
     pub(crate) provider: String,
     pub(crate) type_name: String,
     pub(crate) make: Make,
 }
-
-impl fmt::Debug for SharedMaker {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a shared thing")
-    }
-}
-
-impl fmt::Debug for Maker {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "ocf:{}:{}", self.provider, self.type_name)
-    }
-}
-
-// After the test's code has panicked, the simulation does not continue, so nothing sees its half-finished state.
-impl UnwindSafe for Shared {}
-impl RefUnwindSafe for Shared {}
-impl UnwindSafe for SharedMaker {}
-impl RefUnwindSafe for SharedMaker {}
-impl UnwindSafe for Maker {}
-impl RefUnwindSafe for Maker {}
 
 /// A scheduled event of such an agent.
 #[derive(Debug)]
@@ -131,24 +95,8 @@ pub(crate) struct NativeAgents {
 }
 
 impl NativeAgents {
-    /// The agents of a process that starts.
-    pub(crate) fn new(node: &str, makers: &[Maker], shared: &Shared) -> Self {
-        let mut own = NativeAgents::default();
-        for Maker { provider, type_name, make } in makers {
-            let (make, node, shared) = (make.clone(), node.to_owned(), shared.clone());
-            own.registry().register(provider, type_name, move |resource| {
-                make(&Place { node: &node, resource, version: 0, shared: &shared })
-            });
-        }
-        own
-    }
-
-    pub(crate) fn has(&self, call: &Call) -> bool {
-        self.inspect().has(&call.agent)
-    }
-
-    fn inspect(&self) -> MutexGuard<'_, Registry> {
-        self.registry.lock().unwrap_or_else(PoisonError::into_inner)
+    pub(crate) fn has(&mut self, call: &Call) -> bool {
+        self.registry().has(&call.agent)
     }
 
     fn registry(&mut self) -> &mut Registry {
@@ -159,15 +107,20 @@ impl NativeAgents {
 impl Simulation {
     /// A node's process starts.
     pub(crate) fn own_start(&mut self, at: NodeIx) {
-        if !self.own.is_empty() {
-            self.hosts[at].own = NativeAgents::new(&self.hosts[at].name, &self.own, &self.shared);
+        let host = &mut self.hosts[at];
+        host.own = NativeAgents::default();
+        for Maker { provider, type_name, make } in &self.builder.own {
+            let (make, node, shared) = (make.0.clone(), host.name.clone(), self.shared.clone());
+            host.own.registry().register(provider, type_name, move |resource| {
+                make(&Place { node: &node, resource, version: 0, shared: &shared })
+            });
         }
     }
 
     /// A node's process has ended. Its agents are dropped with the simulation, not here, because a process that dies
     /// cleans up nothing.
     pub(crate) fn own_end(&mut self, at: NodeIx) {
-        if self.own.is_empty() {
+        if self.builder.own.is_empty() {
             return;
         }
         let gone = std::mem::take(&mut self.hosts[at].own);
@@ -180,7 +133,7 @@ impl Simulation {
 
     /// A service crashes.
     pub(crate) fn own_dies(&mut self, node: &str, resource: &str) {
-        let Some(at) = self.index(node).filter(|_| !self.own.is_empty()) else { return };
+        let Some(at) = self.index(node).filter(|_| !self.builder.own.is_empty()) else { return };
         if let Some(dead) = self.hosts[at].own.registry().lose(resource) {
             self.dead.push(Mutex::new(dead));
             self.hosts[at].own.active.remove(resource);
@@ -251,9 +204,8 @@ impl Simulation {
         while let Some((run, exit)) = self.hosts[at].own.registry().poll(local) {
             self.own_ended(at, run, exit);
         }
-        let host = &self.hosts[at];
-        let next = host.own.inspect().poll_timeout();
-        if let Some(next) = next {
+        let host = &mut self.hosts[at];
+        if let Some(next) = host.own.registry().poll_timeout() {
             let next = host.clock.virtual_time(next).saturating_sub(self.now).max(Duration::from_micros(1));
             self.own_schedule(at, next, NativeEvent::Wakes);
         }

@@ -1,12 +1,12 @@
 //! The test's own replicated states. Each node's process has a copy. They use a separate ring over the same faulty
 //! network.
 
+use crate::application::Opaque;
 use crate::{NodeIx, SimEvent, Simulation};
 use bytes::Bytes;
-use std::fmt;
+use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::panic::{RefUnwindSafe, UnwindSafe};
-use std::sync::Arc;
 use std::time::Duration;
 use totem_core::config::Timers;
 use totem_core::member::{self, LinkIx, Member};
@@ -15,21 +15,13 @@ use totem_core::services::{Config, Ensemble, Identity, Outcome, Output, Request,
 use totem_core::wire::NodeId;
 
 /// Makes a state.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(crate) struct StateMaker {
     pub(crate) name: String,
-    pub(crate) emulate: Arc<dyn Fn(&mut Services) + Send + Sync>,
+    pub(crate) register: Opaque<dyn Fn(&mut Services) + Send + Sync>,
 }
 
-impl fmt::Debug for StateMaker {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the state {}", self.name)
-    }
-}
-
-// As for the test's own agents.
-impl UnwindSafe for StateMaker {}
-impl RefUnwindSafe for StateMaker {}
+// As for `Opaque`.
 impl UnwindSafe for Copies {}
 impl RefUnwindSafe for Copies {}
 
@@ -49,12 +41,6 @@ pub struct Command {
     pub outcome: Option<Outcome>,
 }
 
-impl Command {
-    pub(crate) fn new(time: Duration, node: &str, state: &str, command: Bytes) -> Self {
-        Command { time, node: node.to_owned(), state: state.to_owned(), command, outcome: None }
-    }
-}
-
 /// A scheduled event of a node's replicas.
 #[derive(Debug)]
 pub(crate) enum Replicated {
@@ -70,7 +56,7 @@ pub(crate) struct Copies {
     ensemble: Option<Box<Ensemble>>,
     ring_sequence: u64,
     /// Commands that wait for their answers.
-    asked: Vec<(RequestId, usize)>,
+    asked: BTreeMap<RequestId, usize>,
     /// The earliest timer that is in the queue.
     wakes: Option<Duration>,
 }
@@ -100,7 +86,7 @@ fn place(address: SocketAddr) -> Option<NodeIx> {
 impl Simulation {
     /// A node's process starts. Its copies are empty until they get their content from the others.
     pub(crate) fn copies_start(&mut self, at: NodeIx) {
-        if self.states.is_empty() {
+        if self.builder.states.is_empty() {
             return;
         }
         let nodes: Vec<NodeId> = (0..self.hosts.len()).map(id).collect();
@@ -113,8 +99,8 @@ impl Simulation {
         let member = Member::new(config, identity, now).expect("these nodes and timers work");
         let run = Identity::new(id(at), u64::from(host.boot));
         let mut ensemble = Ensemble::new(member, Config::new(nodes), run, now).expect("these voters work");
-        let states = &self.states;
-        ensemble.with_services(now, |services| states.iter().for_each(|state| (state.emulate)(services)));
+        let states = &self.builder.states;
+        ensemble.with_services(now, |services| states.iter().for_each(|state| (state.register.0)(services)));
         let ring_sequence = host.copies.ring_sequence;
         host.copies = Copies { ensemble: Some(Box::new(ensemble)), ring_sequence, ..Copies::default() };
         self.copies_drain(at);
@@ -154,7 +140,7 @@ impl Simulation {
         let now = host.clock.local(self.now);
         let Some(ensemble) = &mut host.copies.ensemble else { return };
         let request = ensemble.request(now, Request::command(state, command));
-        host.copies.asked.push((request, number));
+        host.copies.asked.insert(request, number);
         self.copies_drain(at);
     }
 
@@ -162,20 +148,15 @@ impl Simulation {
         while let Some(output) = self.hosts[at].copies.ensemble.as_mut().and_then(|e| e.poll_output()) {
             match output {
                 Told::Member(member::Output::Transmit { to, datagram, .. }) => {
-                    let Some(to) = place(to).filter(|&to| to < self.hosts.len()) else { continue };
-                    let boot = self.hosts[to].boot;
-                    for delay in self.network.route(at, to, 0, &mut self.rng).into_iter().flatten() {
-                        let what = Replicated::Datagram(at, datagram.clone());
-                        self.schedule(self.now + delay, SimEvent::Replicated { node: to, boot, what });
-                    }
+                    let Some(node) = place(to) else { continue };
+                    let copy = || Replicated::Datagram(at, datagram.clone());
+                    self.send(at, node, 0, |boot| SimEvent::Replicated { node, boot, what: copy() });
                 }
                 Told::Member(member::Output::PersistRingSequence(sequence)) => {
                     self.hosts[at].copies.ring_sequence = sequence;
                 }
                 Told::Services(Output::Answer { request, outcome }) => {
-                    let asked = &mut self.hosts[at].copies.asked;
-                    if let Some(place) = asked.iter().position(|(id, _)| *id == request) {
-                        let (_, number) = asked.swap_remove(place);
+                    if let Some(number) = self.hosts[at].copies.asked.remove(&request) {
                         self.commands[number].outcome = Some(outcome);
                     }
                 }

@@ -5,7 +5,6 @@ use crate::application::native_agents::Shared;
 #[cfg(feature = "programs")]
 use crate::application::programs::{self, Programs};
 use crate::checkers::Checker;
-use crate::faults::snapshots::ReplayLog;
 use crate::faults::tampering::Tampering;
 use crate::operator::upgrades;
 use crate::scenario::Action;
@@ -14,7 +13,6 @@ use crate::world::corosync_conf::{Corosync, knet};
 use crate::world::host::{Host, Power};
 use crate::world::network::MAX_LINKS;
 use crate::world::pacemaker;
-use crate::world::remote::{RemoteHost, RemoteIndex};
 use crate::{Bug, BuildError, Builder, Clock, Disk, Network, NodeIx, SimEvent, Simulation};
 use cib_core::xml::Document;
 use harness_node::{NodeConfig, Readings};
@@ -71,10 +69,11 @@ impl Builder {
     }
 
     fn node_config(&self, at: NodeIx, corosync: &Corosync, cib: &Document) -> Result<NodeConfig, BuildError> {
-        let name = &corosync.nodes[at];
-        let mut config = corosync.config(at, &corosync.nodes).map_err(|e| BuildError::Corosync(e.to_string()))?;
+        let scenario = &self.script.scenario;
+        let name = &scenario.nodes[at];
+        let mut config = corosync.config(at, &scenario.nodes).map_err(|e| BuildError::Corosync(e.to_string()))?;
         corosync.check(&config.totem)?;
-        config.links = (corosync.links > 0).then(|| knet(&config.totem));
+        config.links = (scenario.links > 0).then(|| knet(&config.totem));
         let own = |all: &[(String, String)]| all.iter().find(|(n, _)| n == name).map(|(_, value)| value.clone());
         if let Some(version) = own(&self.feature_sets) {
             config.feature_set = version.parse().expect("infallible");
@@ -128,15 +127,15 @@ impl Builder {
         let mut rng = ChaCha8Rng::seed_from_u64(self.seed);
         let host = |at| Ok(self.host(at, self.node_config(at, &corosync, cib)?, readings.clone(), &mut rng));
         let hosts = (0..scenario.nodes.len()).map(host).collect::<Result<Vec<_>, BuildError>>()?;
-        let bug = script.bugs().find(|bug| !bug.is_per_host());
         Ok(Simulation {
-            replay_log: ReplayLog::of(self.clone()),
+            builder: self.clone(),
+            ordered: Vec::new(),
             now: Duration::ZERO,
             rng,
             alarms: testnet::Alarms::new(hosts.len()),
             hosts,
-            remotes: scenario.remotes.iter().map(|it| RemoteHost::new(&it.name, it.container.as_deref())).collect(),
-            remote_index: RemoteIndex::of(scenario.remotes.iter().map(|it| &it.name)),
+            remotes: Vec::new(),
+            remote_index: Default::default(),
             links: BTreeMap::new(),
             next_connection: 0,
             alerts: Vec::new(),
@@ -147,27 +146,21 @@ impl Builder {
             world: agents::model::World::new("metronome"),
             corosync,
             shared: Shared::of(&self.shared),
-            own: self.own.clone(),
             dead_processes: Vec::new(),
             dead: Vec::new(),
             #[cfg(feature = "programs")]
             programs: Programs::new(self.programs.clone(), self.has_only_programs()),
-            states: self.states.clone(),
             commands: self.commands.clone(),
             known,
-            always: self.always.as_slice().into(),
             broken_rule: None,
             queue: testnet::Queue::default(),
             lines: Vec::new(),
-            details: self.details,
             observer: Default::default(),
-            refusals_fail: script.refusals_fail,
-            without_record: script.without_record || bug == Some(Bug::FalsifyStatusWithoutRecord),
             oracles: script.detailed.then(Default::default),
             stalled: BTreeMap::new(),
             world_changes: 0,
             check: Checker::new(cib, &scenario.nodes),
-            bug,
+            bug: script.bugs().find(|bug| !bug.is_per_host()),
             steps: 0,
         })
     }
@@ -196,9 +189,10 @@ impl Builder {
             let at = Duration::from_millis(simulation.rng.random_range(0..1000));
             simulation.schedule(at, SimEvent::Booted { node });
         }
-        for remote in 0..simulation.remotes.len() {
-            if simulation.remotes[remote].container.is_none() {
-                simulation.remote_boot(remote);
+        for remote in &self.script.scenario.remotes {
+            let at = simulation.add_remote(&remote.name, remote.container.clone());
+            if remote.container.is_none() {
+                simulation.remote_boot(at);
             }
         }
         for number in 3..self.marks_until.map_or(0, |until| until.as_secs() / 10) {

@@ -3,9 +3,10 @@
 mod assemble;
 pub(crate) mod names;
 
+use crate::application::Opaque;
 use crate::application::native_agents::{Maker, Place, SharedMaker};
 #[cfg(feature = "programs")]
-use crate::application::programs::{self, Program};
+use crate::application::programs;
 use crate::application::replicated::{Command, StateMaker};
 use crate::runner::rules::{Rule, Verdict, World};
 use crate::scenario::{At, Event, NetworkSetting, Remote, Script, Step};
@@ -87,15 +88,15 @@ pub struct Builder {
     pub(crate) faults: Option<Faults>,
     pub(crate) gray_failures: Option<Ordinary>,
     drift_ppm: i64,
-    details: bool,
+    pub(crate) details: bool,
     marks_until: Option<Duration>,
     stored: Vec<(String, String)>,
     feature_sets: Vec<(String, String)>,
-    own: Vec<Maker>,
+    pub(crate) own: Vec<Maker>,
     shared: Vec<SharedMaker>,
     #[cfg(feature = "programs")]
     pub(crate) programs: programs::Described,
-    states: Vec<StateMaker>,
+    pub(crate) states: Vec<StateMaker>,
     commands: Vec<Command>,
     pub(crate) always: Vec<Rule>,
     pub(crate) sometimes: Vec<crate::runner::sometimes::Sometimes>,
@@ -145,7 +146,7 @@ impl Builder {
         make: impl Fn(&Place<'_>) -> A + Send + Sync + 'static,
     ) -> Self {
         let make = Arc::new(move |place: &Place<'_>| Box::new(make(place)) as Box<dyn Agent>);
-        self.own.push(Maker { provider: provider.to_owned(), type_name: type_name.to_owned(), make });
+        self.own.push(Maker { provider: provider.to_owned(), type_name: type_name.to_owned(), make: Opaque(make) });
         self
     }
 
@@ -153,7 +154,7 @@ impl Builder {
     /// [`Place::shared`] and [`World::shared`] find it by its type.
     #[must_use]
     pub fn shared<T: Any + Send + Sync>(mut self, make: impl Fn() -> T + Send + Sync + 'static) -> Self {
-        self.shared.push(SharedMaker(Arc::new(move || Arc::new(make()))));
+        self.shared.push(Opaque(Arc::new(move || Arc::new(make()))));
         self
     }
 
@@ -176,7 +177,7 @@ impl Builder {
     where
         F: Future<Output = ()> + Send + 'static,
     {
-        self.programs.all.push(Program(Arc::new(move |fleet, place| Box::pin(program(fleet, place)))));
+        self.programs.all.push(Opaque(Arc::new(move |fleet, place| Box::pin(program(fleet, place)))));
         self
     }
 
@@ -184,10 +185,10 @@ impl Builder {
     #[must_use]
     pub fn state<S: State>(mut self, name: &str, make: impl Fn() -> S + Send + Sync + 'static) -> Self {
         let of = name.to_owned();
-        let emulate = Arc::new(move |services: &mut totem_core::services::Services| {
+        let register = Arc::new(move |services: &mut totem_core::services::Services| {
             services.register(&of, make()).expect("there is no snapshot of it yet");
         });
-        self.states.push(StateMaker { name: name.to_owned(), emulate });
+        self.states.push(StateMaker { name: name.to_owned(), register: Opaque(register) });
         self
     }
 
@@ -195,7 +196,8 @@ impl Builder {
     /// answer.
     #[must_use]
     pub fn command(mut self, time: Duration, node: &str, state: &str, command: impl Into<Bytes>) -> Self {
-        self.commands.push(Command::new(time, node, state, command.into()));
+        let (node, state) = (node.to_owned(), state.to_owned());
+        self.commands.push(Command { time, node, state, command: command.into(), outcome: None });
         self
     }
 

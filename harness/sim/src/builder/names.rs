@@ -96,7 +96,7 @@ impl Names {
         if self.bundles.iter().any(|bundle| name.starts_with(bundle)) {
             return Ok(());
         }
-        check("resource", crate::world::observer::base_name(name), &self.resources)
+        check("resource", policy_core::scheduler::model::base_name(name), &self.resources)
     }
 
     /// # Errors

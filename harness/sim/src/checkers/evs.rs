@@ -106,7 +106,6 @@ impl Tokens {
 #[derive(Debug, Default)]
 struct Watched {
     incarnation: u32,
-    alive: bool,
     /// Members and key of the configuration in force.
     installed: Option<(RingKey, Vec<NodeId>)>,
     /// A transitional configuration whose regular one has not come yet.
@@ -219,13 +218,11 @@ impl Evs {
                 if forgot {
                     *self.forgot.entry(node).or_default() += 1;
                 }
-                let incarnation = self.nodes.get(&node).map_or(0, |w| w.incarnation) + 1;
-                let highest_seq = match forgot {
-                    true => 0,
-                    false => self.nodes.get(&node).map_or(0, |w| w.highest_seq),
-                };
-                let before = self.nodes.insert(node, Watched { incarnation, highest_seq, ..Watched::default() });
-                if let Some((key, _)) = before.and_then(|w| w.installed) {
+                let before = self.nodes.remove(&node).unwrap_or_default();
+                let highest_seq = if forgot { 0 } else { before.highest_seq };
+                let incarnation = before.incarnation + 1;
+                self.nodes.insert(node, Watched { incarnation, highest_seq, ..Watched::default() });
+                if let Some((key, _)) = before.installed {
                     self.crashed.insert((key, node));
                 }
                 Ok(())
@@ -239,7 +236,6 @@ impl Evs {
 
     fn submitted(&mut self, node: NodeId, token: Token) -> Result<(), Violation> {
         let watched = self.nodes.entry(node).or_default();
-        watched.alive = true;
         watched.submitted += 1;
         self.submitted_after.insert(token, watched.last_place);
         Ok(())
@@ -310,7 +306,6 @@ impl Evs {
     fn transitional(&mut self, node: NodeId, change: &ConfigurationChange) -> Result<(), Violation> {
         let fail = |invariant, what: String| Err(Violation { invariant, node, what });
         let watched = self.nodes.entry(node).or_default();
-        watched.alive = true;
         if let Some(open) = &watched.transitional {
             return fail(1, format!("transitional {} while {} has no regular change", change.ring, open.ring));
         }

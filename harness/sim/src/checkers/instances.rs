@@ -5,10 +5,9 @@
 //! stop the surplus. Members, remote hosts and guests count alike. A live migration is no exception, because the
 //! source has given the resource up before the target has it.
 
-use crate::world::observer::base_name;
 use agents::model::Role;
 use cib_core::xml::Document;
-use policy_core::scheduler::model::{Model, Resource, ResourceFlags};
+use policy_core::scheduler::model::{Model, Resource, ResourceFlags, base_name};
 use policy_core::{Options, prepare};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -3,18 +3,15 @@
 use crate::NodeIx;
 use crate::world::host::Host;
 use policy_core::coordinator::controller::State;
+use rustc_hash::FxHashMap;
 
 /// When each coordinator was last checked.
 #[derive(Debug, Default)]
 pub(crate) struct Joins {
-    changes: Vec<u64>,
+    changes: FxHashMap<NodeIx, u64>,
 }
 
 impl Joins {
-    pub(crate) fn new(nodes: usize) -> Self {
-        Joins { changes: vec![u64::MAX; nodes] }
-    }
-
     /// Call this after every input to a coordinator. In a stable ring, reports a node of its group that its CIB wrongly
     /// calls a member. While a new join is being offered, the CIB still has the result of the one before.
     pub(crate) fn inspect(&mut self, hosts: &[Host], at: NodeIx, settled: impl Fn(NodeIx) -> bool) -> Option<String> {
@@ -22,7 +19,7 @@ impl Joins {
         if !matches!(dc.state(), State::PolicyEngine | State::TransitionEngine | State::Idle) || !settled(at) {
             return None;
         }
-        if std::mem::replace(&mut self.changes[at], dc.cib_changes()) == dc.cib_changes() {
+        if self.changes.insert(at, dc.cib_changes()) == Some(dc.cib_changes()) {
             return None;
         }
         let cib = dc.cib();

@@ -59,15 +59,15 @@ const SETTLING: Duration = Duration::from_secs(3);
 const RULES_OF_PLANS: [u8; 5] = [6, 9, 10, 13, 14];
 
 /// Checks the invariants after every step.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Checker {
     pub(crate) violations: Vec<Violation>,
     instances: Instances,
     /// The coordinator and the version of the configuration that the limits of instances were read from.
     limits_from: Option<(NodeIx, Epoch)>,
     ring_since: Vec<Duration>,
-    fenced: Vec<bool>,
-    fenced_remotes: BTreeSet<String>,
+    /// The members and remote hosts that were ever fenced.
+    pub(crate) fenced: BTreeSet<String>,
     /// When which host was switched off, or reset itself.
     pub(crate) fencings: Vec<(Duration, String)>,
     pub(crate) marks: Marks,
@@ -95,28 +95,10 @@ impl Checker {
         let mut instances = Instances::default();
         instances.configure(cib, calendar(Duration::ZERO));
         Checker {
-            violations: Vec::new(),
             instances,
-            limits_from: None,
             ring_since: vec![Duration::ZERO; nodes.len()],
-            fenced: vec![false; nodes.len()],
-            fenced_remotes: BTreeSet::new(),
-            fencings: Vec::new(),
-            marks: Marks::default(),
-            tickets: Tickets::default(),
             copies: EqualCopies::new(nodes.len(), history_size(cib, nodes.len())),
-            order: TotalOrder::default(),
-            pending_actions: PendingActions::default(),
-            overlaps: Overlaps::default(),
-            starts: Starts::new(nodes.len()),
-            joins: Joins::new(nodes.len()),
-            plans: Plans::new(nodes.len()),
-            healthy_majority: HealthyMajority::default(),
-            protocol_checker: ProtocolChecker::default(),
-            mixed: false,
-            has_wrong_plans: false,
-            refusals: Vec::new(),
-            woken: (Duration::ZERO, 0),
+            ..Checker::default()
         }
     }
 
@@ -137,22 +119,6 @@ impl Checker {
     /// Whether a node has been in its ring for a while.
     pub(crate) fn has_settled(&self, node: NodeIx, now: Duration) -> bool {
         now >= self.ring_since[node] + SETTLING
-    }
-
-    pub(crate) fn fenced(&mut self, node: NodeIx) {
-        self.fenced[node] = true;
-    }
-
-    pub(crate) fn fenced_remote(&mut self, name: &str) {
-        self.fenced_remotes.insert(name.to_owned());
-    }
-
-    pub(crate) fn was_remote_fenced(&self, name: &str) -> bool {
-        self.fenced_remotes.contains(name)
-    }
-
-    pub(crate) fn was_fenced(&self, node: NodeIx) -> bool {
-        self.fenced[node]
     }
 
     /// A node's software starts. The others may only now receive messages that it sent before its last end.
@@ -277,16 +243,17 @@ impl Checker {
                     n.is_dc() && matches!(n.state(), State::Idle | State::PolicyEngine | State::TransitionEngine)
                 })
         };
-        if !works(&hosts[at]) || now < self.ring_since[at] + SETTLING {
+        if !works(&hosts[at]) || !self.has_settled(at, now) {
             return;
         }
         // Both nodes are in this membership and have the same CIB, so messages pass between them.
         fn place(host: &Host) -> Option<(&str, &[u32])> {
             host.node().filter(|n| n.cib_is_synchronized()).map(|n| (n.ring(), n.group()))
         }
-        let mut others = hosts.iter().enumerate().filter(|(i, h)| {
-            *i != at && works(h) && now >= self.ring_since[*i] + SETTLING && place(h) == place(&hosts[at])
-        });
+        let mut others = hosts
+            .iter()
+            .enumerate()
+            .filter(|(i, h)| *i != at && works(h) && self.has_settled(*i, now) && place(h) == place(&hosts[at]));
         if let (Some(here), Some((_, other))) = (place(&hosts[at]), others.next()) {
             let text = format!("{} and {} both coordinate ring {}", hosts[at].name, other.name, here.0);
             self.broken(now, 4, text);

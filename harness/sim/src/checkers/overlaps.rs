@@ -7,13 +7,13 @@
 //! The constraints are read from the XML, independently of the scheduler.
 
 use crate::NodeIx;
-use crate::world::observer::base_name;
 use cib_core::cib::pairs;
 use cib_core::rules::is_true;
 use cib_core::xml::{Document, XmlNode};
 use harness_node::Node;
 use policy_core::coordinator::controller::{Event, State};
 use policy_core::scheduler::graph::ElementKind;
+use policy_core::scheduler::model::base_name;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An action that changes the state of a primitive.

@@ -6,7 +6,7 @@ use cib_core::xml::{Document, Limits, XmlNode};
 use policy_core::scheduler::graph::{CompactGraph, ElementKind};
 use policy_core::scheduler::model::Model;
 use policy_core::{Options, prepare};
-use rustc_hash::FxHasher;
+use rustc_hash::{FxHashMap, FxHasher};
 use std::collections::VecDeque;
 use std::hash::Hasher;
 use std::time::Duration;
@@ -20,23 +20,19 @@ const REPEATS: usize = 20;
 const WITHIN: Duration = Duration::from_secs(60);
 
 /// The plans that were checked.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Plans {
     /// For each node, its start and the number of its last plan.
-    seen: Vec<Option<(u32, u32)>>,
+    seen: FxHashMap<NodeIx, (u32, u32)>,
     repeats: Repeats,
 }
 
 impl Plans {
-    pub(crate) fn new(nodes: usize) -> Self {
-        Plans { seen: vec![None; nodes], repeats: Repeats::default() }
-    }
-
     /// Call this after every input to a node. Returns the violation, if any.
     pub(crate) fn inspect(&mut self, now: Duration, host: &Host, at: NodeIx) -> Option<String> {
         let plan = host.node()?.plan()?;
         let name = (host.boot, plan.number);
-        if self.seen[at].replace(name) == Some(name) {
+        if self.seen.insert(at, name) == Some(name) {
             return None;
         }
         if let Some(actions) = actions(&plan.graph)

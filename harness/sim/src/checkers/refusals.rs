@@ -31,9 +31,9 @@ impl Simulation {
     /// Rule 3 for the coordinator: an order that only the record has kept from breaking it is a failure, too.
     pub(crate) fn judge_refusals(&mut self, at: NodeIx) {
         for refusal in std::mem::take(&mut self.hosts[at].waiting.refusals) {
+            let must_judge = self.builder.script.refusals_fail || self.bug.is_some();
             // The source of a migration is active until the target is.
-            if refusal.task != "migrate_to" && (self.refusals_fail || self.bug.is_some()) && !self.is_status_falsified()
-            {
+            if refusal.task != "migrate_to" && must_judge && !self.is_status_falsified() {
                 let (before, mut after) = (self.active_instances().clone(), self.active_instances().clone());
                 let role = if refusal.task == "promote" { Role::Promoted } else { Role::Started };
                 after

@@ -8,11 +8,11 @@ use crate::checkers::calendar;
 use crate::checkers::histories::{active_by_history, histories, last_state};
 use crate::checkers::instances;
 use crate::world::host::{Host, Power};
-use crate::world::observer::base_name;
 use cib_core::patch::digest::fingerprint;
 use cib_core::xml::Document;
 use harness_node::Node;
 use policy_core::coordinator::controller::State;
+use policy_core::scheduler::model::base_name;
 
 /// A node that is up.
 #[derive(Clone, Copy)]

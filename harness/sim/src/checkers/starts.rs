@@ -6,16 +6,17 @@ use crate::checkers::instances::activates;
 use crate::world::host::Host;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::Event;
+use rustc_hash::FxHashMap;
 use std::collections::BTreeSet;
 
 /// What each node has seen.
 #[derive(Debug, Default)]
 pub(crate) struct Starts {
-    seen: Vec<Seen>,
+    seen: FxHashMap<NodeIx, Seen>,
 }
 
 /// What one node has seen.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 struct Seen {
     /// Nodes that have asked it to shut down.
     leaving: BTreeSet<String>,
@@ -27,14 +28,10 @@ struct Seen {
 }
 
 impl Starts {
-    pub(crate) fn new(nodes: usize) -> Self {
-        Starts { seen: vec![Seen::default(); nodes] }
-    }
-
     /// A machine's software has ended.
     pub(crate) fn down(&mut self, at: NodeIx, machine: &str) {
-        self.seen[at] = Seen::default();
-        for seen in &mut self.seen {
+        self.seen.remove(&at);
+        for seen in self.seen.values_mut() {
             seen.leaving.remove(machine);
         }
     }
@@ -43,11 +40,11 @@ impl Starts {
     pub(crate) fn on_event(&mut self, at: NodeIx, me: &str, event: &Event) -> Option<String> {
         match event {
             Event::ShutdownAsked { node } => {
-                self.seen[at].leaving.insert(node.clone());
+                self.seen.entry(at).or_default().leaving.insert(node.clone());
                 None
             }
             Event::Initiating { task, operation_key, node, .. } if activates(task) => {
-                let seen = &mut self.seen[at];
+                let seen = self.seen.entry(at).or_default();
                 if seen.standby.contains(node) {
                     seen.asked.push((node.clone(), operation_key.clone()));
                 }
@@ -61,7 +58,7 @@ impl Starts {
     /// Call this after every input to a node. Returns what is wrong with the starts that it ordered.
     pub(crate) fn inspect(&mut self, hosts: &[Host], at: NodeIx) -> Option<String> {
         let node = hosts[at].node().filter(|n| n.is_dc())?;
-        let seen = &mut self.seen[at];
+        let seen = self.seen.entry(at).or_default();
         if std::mem::replace(&mut seen.changes, node.cib_changes()) != node.cib_changes() {
             seen.standby = in_standby(node.cib());
         }

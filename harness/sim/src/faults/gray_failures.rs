@@ -2,12 +2,12 @@
 //! an agent that fails in `notify`, VM pauses and snapshot rollbacks.
 
 use crate::scenario::{AgentFault, At, DiskFault, Event, Script, Step, Stretch};
-use crate::{BuildError, Builder, NodeIx, SimEvent, Simulation, checkers};
+use crate::{BuildError, Builder, NodeIx, Simulation, checkers};
 use cib_core::xml::Document;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
-use std::collections::VecDeque;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use totem_core::member::LinkIx;
 use totem_core::wire::NodeId;
@@ -244,9 +244,7 @@ impl Plan<'_> {
             self.event(at, Event::Disk(node.clone(), DiskFault::Well));
         }
         let old = |step: &At<Step>| if let Step::List(node, _) = &step.what { Some(node.clone()) } else { None };
-        let mut listed: Vec<String> = self.gray_schedule.steps.iter().filter_map(old).collect();
-        listed.sort();
-        listed.dedup();
+        let listed: BTreeSet<String> = self.gray_schedule.steps.iter().filter_map(old).collect();
         for node in listed {
             self.step(at, Step::List(node.clone(), self.nodes.to_vec()));
             self.event(at, Event::Stop(node.clone()));
@@ -310,25 +308,10 @@ impl Simulation {
             Err(error) => self.note(Some(at), crate::Kind::Fault, format!("cannot read its configuration: {error}")),
         }
     }
-
-    /// Suspends a guest and its clock.
-    pub(crate) fn suspend(&mut self, at: NodeIx, duration: Duration) {
-        let host = &mut self.hosts[at];
-        if host.node.is_some() && host.paused.is_none() {
-            host.paused = Some(VecDeque::new());
-            self.check.pending_actions.set_paused(self.now, &host.name, true);
-            let boot = host.boot;
-            self.schedule(self.now + duration, SimEvent::Wakes { node: at, boot, duration });
-            self.set_alarm(at);
-        }
-    }
 }
 
 #[cfg(test)]
 mod tests {
-
-    use std::collections::BTreeSet;
-
     use super::*;
 
     #[test]

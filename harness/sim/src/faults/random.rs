@@ -2,9 +2,10 @@
 //! shortened by leaving events out and running it again.
 
 use crate::scenario::{AgentFault, At, Between, DiskFault, Event, NetworkSetting, Stretch};
+use crate::world::network::USUAL_DELAY;
 use rand::rngs::ChaCha8Rng;
 use rand::seq::IndexedRandom;
-use rand::{Rng, RngExt, SeedableRng};
+use rand::{RngExt, SeedableRng};
 use std::time::Duration;
 
 /// Which faults may happen, and when. The number for each kind of fault is its weight in the draw.
@@ -150,8 +151,8 @@ impl Faults {
 /// Adds one kind of fault to a plan.
 type Draw<'a, P> = dyn Fn(&mut P, Duration) + 'a;
 
-struct Plan<'a, R: Rng> {
-    rng: &'a mut R,
+struct Plan<'a> {
+    rng: &'a mut ChaCha8Rng,
     nodes: &'a [String],
     links: u8,
     resources: &'a [String],
@@ -159,7 +160,7 @@ struct Plan<'a, R: Rng> {
     events: Vec<At<Event>>,
 }
 
-impl<R: Rng> Plan<'_, R> {
+impl Plan<'_> {
     fn push(&mut self, time: Duration, what: Event) {
         self.events.push(At { time, what, line: 0 });
     }
@@ -273,20 +274,29 @@ impl<R: Rng> Plan<'_, R> {
                 let stretch = self.stretch().on(link);
                 self.up_and_down(at, &stretch);
             }
-            6 => {
-                let loss = self.loss(faults);
-                self.push(at, Event::Network(NetworkSetting::Loss(loss), Some(link)));
+            kind => {
+                let setting = if kind == 6 { NetworkSetting::Loss(self.loss(faults)) } else { self.spikes(50) };
                 let back = self.later(at, 5, 60);
-                self.push(back, Event::Network(NetworkSetting::Loss(0.0), Some(link)));
-            }
-            _ => {
-                let most = Duration::from_millis(self.rng.random_range(5..1500));
-                let share = f64::from(self.rng.random_range(1..=50)) / 100.0;
-                self.push(at, Event::Network(NetworkSetting::Spikes(share, most), Some(link)));
-                let back = self.later(at, 5, 60);
-                self.push(back, Event::Network(NetworkSetting::Spikes(0.0, Duration::ZERO), Some(link)));
+                self.set_network(at, back, setting, Some(link));
             }
         }
+    }
+
+    fn spikes(&mut self, most_percent: i32) -> NetworkSetting {
+        let most = Duration::from_millis(self.rng.random_range(5..1500));
+        NetworkSetting::Spikes(f64::from(self.rng.random_range(1..=most_percent)) / 100.0, most)
+    }
+
+    /// Changes a property of the network, and restores its default at `back`.
+    fn set_network(&mut self, at: Duration, back: Duration, setting: NetworkSetting, link: Option<u8>) {
+        let usual = match setting {
+            NetworkSetting::Loss(_) => NetworkSetting::Loss(0.0),
+            NetworkSetting::Duplicate(_) => NetworkSetting::Duplicate(0.0),
+            NetworkSetting::Spikes(..) => NetworkSetting::Spikes(0.0, Duration::ZERO),
+            NetworkSetting::Delay(..) => NetworkSetting::Delay(USUAL_DELAY.0, USUAL_DELAY.1),
+        };
+        self.push(at, Event::Network(setting, link));
+        self.push(back, Event::Network(usual, link));
     }
 
     fn stretch(&mut self) -> Stretch {
@@ -378,29 +388,13 @@ impl<R: Rng> Plan<'_, R> {
 
     fn degrade_network(&mut self, faults: &Faults, at: Duration) {
         let back = self.later(at, 5, 60);
-        match self.rng.random_range(0..4) {
-            3 => {
-                let most = Duration::from_millis(self.rng.random_range(5..1500));
-                let share = f64::from(self.rng.random_range(1..=10)) / 100.0;
-                self.push(at, Event::Network(NetworkSetting::Spikes(share, most), None));
-                self.push(back, Event::Network(NetworkSetting::Spikes(0.0, Duration::ZERO), None));
-            }
-            0 => {
-                let loss = self.loss(faults);
-                self.push(at, Event::Network(NetworkSetting::Loss(loss), None));
-                self.push(back, Event::Network(NetworkSetting::Loss(0.0), None));
-            }
-            1 => {
-                self.push(at, Event::Network(NetworkSetting::Duplicate(0.1), None));
-                self.push(back, Event::Network(NetworkSetting::Duplicate(0.0), None));
-            }
-            _ => {
-                let slow = Duration::from_millis(self.rng.random_range(1..40));
-                self.push(at, Event::Network(NetworkSetting::Delay(Duration::from_micros(100), slow), None));
-                let usual = NetworkSetting::Delay(Duration::from_micros(100), Duration::from_micros(400));
-                self.push(back, Event::Network(usual, None));
-            }
-        }
+        let setting = match self.rng.random_range(0..4) {
+            0 => NetworkSetting::Loss(self.loss(faults)),
+            1 => NetworkSetting::Duplicate(0.1),
+            2 => NetworkSetting::Delay(USUAL_DELAY.0, Duration::from_millis(self.rng.random_range(1..40))),
+            _ => self.spikes(10),
+        };
+        self.set_network(at, back, setting, None);
     }
 
     fn agent(&mut self, at: Duration) {

@@ -4,25 +4,13 @@
 //! and the machine is taken from there.
 
 use crate::scenario::Action;
-use crate::{Builder, Kind, NodeIx, Simulation};
+use crate::{Kind, NodeIx, Simulation};
 use std::time::Duration;
 
-/// Everything needed to replay a simulation.
-#[derive(Debug)]
-pub(crate) struct ReplayLog {
-    begin: Builder,
-    /// Each with the number of steps before it, and its time.
-    ordered: Vec<(u64, Duration, Action)>,
-}
-
-impl ReplayLog {
-    pub(crate) fn of(begin: Builder) -> Self {
-        ReplayLog { begin, ordered: Vec::new() }
-    }
-
+impl Simulation {
     /// The simulation as it was at a time.
-    fn at(&self, time: Duration) -> Simulation {
-        let mut again = self.begin.clone().build().expect("it was built before");
+    fn replay(&self, time: Duration) -> Simulation {
+        let mut again = self.builder.clone().build().expect("it was built before");
         for (steps, at, what) in self.ordered.iter().take_while(|(_, at, _)| *at < time) {
             while again.steps < *steps && again.step(*at) {}
             again.now = *at;
@@ -34,12 +22,10 @@ impl ReplayLog {
         again.run_until(time);
         again
     }
-}
 
-impl Simulation {
     /// Executes an action that a test injects while the simulation runs, and records it for replays.
     pub(crate) fn order_action(&mut self, action: Action) {
-        self.replay_log.ordered.push((self.steps, self.now, action.clone()));
+        self.ordered.push((self.steps, self.now, action.clone()));
         self.execute(action);
     }
 
@@ -47,7 +33,7 @@ impl Simulation {
     pub(crate) fn revert(&mut self, at: NodeIx, age: Duration) {
         let runs = |host: &crate::Host| host.node().is_some() && host.paused.is_none();
         let time = self.now.checked_sub(age).filter(|_| !age.is_zero() && runs(&self.hosts[at]));
-        let Some(then) = time.map(|time| self.replay_log.at(time).hosts.swap_remove(at)).filter(runs) else {
+        let Some(then) = time.map(|time| self.replay(time).hosts.swap_remove(at)).filter(runs) else {
             return self.note(Some(at), Kind::Fault, "is not set back: its node does not run, or did not run then");
         };
         let host = &mut self.hosts[at];
@@ -74,6 +60,6 @@ mod tests {
         let mut simulation = Simulation::builder(1).nodes(&["a", "b", "c"]).one_loss_at_a_time().build().unwrap();
         simulation.run_until(Duration::from_secs(61));
         assert!(simulation.timeline().iter().any(|line| line.text.starts_with("crash ")));
-        assert_eq!(simulation.replay_log.at(simulation.now).timeline(), simulation.timeline());
+        assert_eq!(simulation.replay(simulation.now).timeline(), simulation.timeline());
     }
 }

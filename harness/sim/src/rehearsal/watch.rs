@@ -133,7 +133,7 @@ impl<'c> Watch<'c> {
         if self.before.is_some() {
             simulation.new_plans().for_each(|plan| self.read_plan(plan));
         }
-        if self.changes.replace(simulation.world_changes()) == self.changes {
+        if self.changes.replace(simulation.world_changes) == self.changes {
             return;
         }
         let last = std::mem::replace(&mut self.active, simulation.active_instances().clone());

@@ -69,7 +69,7 @@ fn watch(
     let mut watches = watches.0.lock().unwrap_or_else(PoisonError::into_inner);
     let watched = watches.entry(resource.to_owned()).or_default();
     // The configuration can change, which matters only when something starts or stops.
-    if watched.read_at.replace(simulation.world_changes()) != Some(simulation.world_changes()) {
+    if watched.read_at.replace(simulation.world_changes) != Some(simulation.world_changes) {
         simulation.known.resource(resource)?;
         let nodes = simulation.names().filter_map(|name| simulation.node(name));
         if let Some(newest) = nodes.max_by_key(|node| Version::of(node.cib(), node.cib().root(), 0)) {

@@ -1,5 +1,6 @@
 //! The test's own rules, which must hold after every event or at the end.
 
+use crate::application::Opaque;
 use crate::{Command, NodeIx, Simulation};
 use agents::model::Role;
 use std::any::Any;
@@ -38,7 +39,7 @@ impl<'a> World<'a> {
     fn active(&self, resource: &str, promoted: bool) -> Vec<&'a str> {
         self.0.known.resource(resource).unwrap_or_else(|error| panic!("{error}"));
         let wanted = |i: &agents::model::Instance<'_>| {
-            crate::world::observer::base_name(i.resource) == resource && (!promoted || i.role == Role::Promoted)
+            policy_core::scheduler::model::base_name(i.resource) == resource && (!promoted || i.role == Role::Promoted)
         };
         self.0.world.instances().filter(wanted).map(|i| i.node).collect()
     }
@@ -139,37 +140,27 @@ impl<E: fmt::Display> Verdict for Result<(), E> {
 }
 
 /// A rule, with its place in the test's source.
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(crate) struct Rule {
     pub(crate) place: &'static Location<'static>,
-    inspect: Arc<Check>,
+    inspect: Opaque<Check>,
 }
 
 /// Checks the world. Returns the violation, if any.
 type Check = dyn Fn(&World<'_>) -> Option<String> + Send + Sync;
-
-// As for the test's own agents.
-impl std::panic::UnwindSafe for Rule {}
-impl std::panic::RefUnwindSafe for Rule {}
-
-impl fmt::Debug for Rule {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the rule at {}", self.place)
-    }
-}
 
 impl Rule {
     pub(crate) fn new<V: Verdict>(
         place: &'static Location<'static>,
         rule: impl Fn(&World<'_>) -> V + Send + Sync + 'static,
     ) -> Self {
-        Rule { place, inspect: Arc::new(move |world: &World<'_>| rule(world).wrong()) }
+        Rule { place, inspect: Opaque(Arc::new(move |world: &World<'_>| rule(world).wrong())) }
     }
 
     /// Checks the rule now. Returns the violation, if any.
     pub(crate) fn inspect(&self, simulation: &Simulation) -> Option<String> {
         // A failed assertion counts as a result, too.
-        let answer = catch_unwind(AssertUnwindSafe(|| (self.inspect)(&World(simulation))));
+        let answer = catch_unwind(AssertUnwindSafe(|| (self.inspect.0)(&World(simulation))));
         let wrong = answer.unwrap_or_else(|panic| {
             let text = panic.downcast_ref::<&str>().map(|text| (*text).to_owned());
             Some(text.or_else(|| panic.downcast_ref::<String>().cloned()).unwrap_or_else(|| "it panicked".to_owned()))
@@ -184,7 +175,8 @@ impl Simulation {
         if !self.check.violations.is_empty() {
             return;
         }
-        if let Some((rule, text)) = self.always.iter().find_map(|rule| Some((rule.place, rule.inspect(self)?))) {
+        if let Some((rule, text)) = self.builder.always.iter().find_map(|rule| Some((rule.place, rule.inspect(self)?)))
+        {
             self.broken_rule = Some(rule);
             self.check.own_rule(self.now, text);
         }

@@ -1,27 +1,17 @@
 //! Conditions that some run of a test must reach.
 
+use crate::application::Opaque;
 use crate::runner::rules::Rule;
 use crate::{Builder, TestError, World};
-use std::fmt;
-use std::panic::{Location, RefUnwindSafe, UnwindSafe};
+use std::panic::Location;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-#[derive(Clone)]
+#[derive(Clone, Debug)]
 pub(crate) struct Sometimes {
     name: String,
     place: &'static Location<'static>,
-    holds: Arc<dyn Fn(&World<'_>) -> bool + Send + Sync>,
-}
-
-// As for rules.
-impl UnwindSafe for Sometimes {}
-impl RefUnwindSafe for Sometimes {}
-
-impl fmt::Debug for Sometimes {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "the condition '{}'", self.name)
-    }
+    holds: Opaque<dyn Fn(&World<'_>) -> bool + Send + Sync>,
 }
 
 impl Builder {
@@ -30,14 +20,15 @@ impl Builder {
     #[must_use]
     #[track_caller]
     pub fn sometimes(mut self, name: &str, holds: impl Fn(&World<'_>) -> bool + Send + Sync + 'static) -> Self {
-        self.sometimes.push(Sometimes { name: name.to_owned(), place: Location::caller(), holds: Arc::new(holds) });
+        let place = Location::caller();
+        self.sometimes.push(Sometimes { name: name.to_owned(), place, holds: Opaque(Arc::new(holds)) });
         self
     }
 
     /// Has the runs watch the conditions. The result reports the first that none of them has reached so far.
     pub(crate) fn watch_conditions(&mut self) -> impl FnOnce() -> Result<(), TestError> + use<> {
         let mut watched = Vec::new();
-        for Sometimes { name, place, holds } in std::mem::take(&mut self.sometimes) {
+        for Sometimes { name, place, holds: Opaque(holds) } in std::mem::take(&mut self.sometimes) {
             let reached = Arc::new(AtomicBool::new(false));
             watched.push((reached.clone(), TestError::Unreached { name, place }));
             self.always.push(Rule::new(place, move |world| {

@@ -86,8 +86,7 @@ fn agent(s: &Scenario, words: &mut Words<'_>) -> Result<Event, ScenarioError> {
 
 /// `A -> B`, `A <-> B`, `A` or `all`, and perhaps on one link only.
 fn stretch(s: &Scenario, words: &mut Words<'_>) -> Result<Stretch, ScenarioError> {
-    let between = if words.peek() == Some("all") && !s.nodes.iter().any(|n| n == "all") {
-        words.next("")?;
+    let between = if !s.nodes.iter().any(|n| n == "all") && words.accept("all") {
         Between::All
     } else {
         let from = place(s, words)?;
@@ -104,13 +103,11 @@ fn stretch(s: &Scenario, words: &mut Words<'_>) -> Result<Stretch, ScenarioError
 }
 
 fn disk(words: &mut Words<'_>) -> Result<DiskFault, ScenarioError> {
-    if words.accept("full") {
-        Ok(DiskFault::Full)
-    } else if words.accept("well") {
-        Ok(DiskFault::Well)
-    } else if words.accept("slow") {
-        words.duration().map(DiskFault::Slow)
-    } else {
-        Err(words.expected("'full', 'well' or 'slow D'"))
+    const WORDS: &str = "'full', 'well' or 'slow D'";
+    match words.next(WORDS)? {
+        "full" => Ok(DiskFault::Full),
+        "well" => Ok(DiskFault::Well),
+        "slow" => words.duration().map(DiskFault::Slow),
+        _ => Err(words.reject(WORDS)),
     }
 }

@@ -74,7 +74,7 @@ impl Simulation {
             Step::List(name, listed) => self.on_node(&name, &text, |s, at| s.list(at, &listed)),
             Step::Revert(name, age) => self.on_node(&name, &text, |s, at| s.revert(at, age)),
             Step::Suspend(guests, span) => {
-                guests.iter().for_each(|name| self.on_node(name, &text, |s, at| s.suspend(at, span)));
+                guests.iter().for_each(|name| self.on_node(name, &text, |s, at| s.pause(at, span, true)));
             }
         }
     }
@@ -103,7 +103,7 @@ impl Simulation {
                 s.handle_program_event(at, s.hosts[at].boot, crate::application::programs::Running::Stops);
             }),
             Event::Stop(name) => self.on_node(&name, &text, |s, at| s.reach(at, Input::Shutdown)),
-            Event::Pause(name, span) => self.on_node(&name, &text, |s, at| s.pause(at, span)),
+            Event::Pause(name, span) => self.on_node(&name, &text, |s, at| s.pause(at, span, false)),
             Event::Partition(sides) => {
                 let sides: Vec<Vec<NodeIx>> =
                     sides.iter().map(|side| side.iter().filter_map(|n| self.endpoint(n)).collect()).collect();
@@ -148,20 +148,22 @@ impl Simulation {
                 self.watch_resources();
             }
             Event::Agent { resource, action, fault, node, times } => {
-                self.world.cue(agent_fault(&resource, action.as_deref(), fault, node.as_deref(), times));
+                self.world.cue(Cue { resource: Some(resource), action, node, times, ..Cue::new(agent_fault(fault)) });
                 self.note(None, Kind::Fault, text);
             }
             Event::AgentsWell => self.world.clear_cues(),
         }
     }
 
-    fn pause(&mut self, at: NodeIx, span: Duration) {
-        if self.hosts[at].power == Power::On && self.hosts[at].paused.is_none() {
+    /// Pauses the process of a node, or suspends its guest together with the clock.
+    fn pause(&mut self, at: NodeIx, span: Duration, stops_clock: bool) {
+        let runs = if stops_clock { self.hosts[at].node.is_some() } else { self.hosts[at].power == Power::On };
+        if runs && self.hosts[at].paused.is_none() {
             self.hosts[at].paused = Some(VecDeque::new());
             self.set_alarm(at);
             self.check.pending_actions.set_paused(self.now, &self.hosts[at].name, true);
             let boot = self.hosts[at].boot;
-            self.schedule(self.now + span, SimEvent::Resume { node: at, boot, noted: true });
+            self.schedule(self.now + span, SimEvent::Resume { node: at, boot, suspended: stops_clock.then_some(span) });
         }
     }
 
@@ -256,22 +258,11 @@ impl Simulation {
     }
 }
 
-fn agent_fault(resource: &str, action: Option<&str>, fault: AgentFault, node: Option<&str>, times: Option<u32>) -> Cue {
-    let fault = match fault {
+fn agent_fault(fault: AgentFault) -> Fault {
+    match fault {
         AgentFault::Fails(code) => Fault::Exit { code, reason: None },
         AgentFault::Hangs => Fault::Hang,
         AgentFault::Slow(span) => Fault::Slow(span),
         AgentFault::Lies => Fault::Exit { code: 0, reason: None },
-    };
-    let mut cue = Cue::new(fault).resource(resource);
-    if let Some(action) = action {
-        cue = cue.action(action);
     }
-    if let Some(node) = node {
-        cue = cue.node(node);
-    }
-    if let Some(times) = times {
-        cue = cue.times(times);
-    }
-    cue
 }

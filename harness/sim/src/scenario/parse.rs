@@ -178,10 +178,11 @@ fn places(s: &Scenario) -> impl Iterator<Item = &str> {
 
 /// A node or a remote host.
 pub(super) fn place(s: &Scenario, words: &mut Words<'_>) -> Result<String, ScenarioError> {
-    match words.peek() {
-        Some(name) if places(s).any(|n| n == name) => words.next("").map(str::to_owned),
-        _ => Err(words.expected(&format!("a node ({})", places(s).collect::<Vec<_>>().join(", ")))),
-    }
+    one_of(places(s).collect(), words)
+}
+
+fn one_of(names: Vec<&str>, words: &mut Words<'_>) -> Result<String, ScenarioError> {
+    words.parsed(&format!("a node ({})", names.join(", ")), |word| names.contains(&word).then(|| word.to_owned()))
 }
 
 fn key_value(words: &mut Words<'_>) -> Result<(String, String), ScenarioError> {
@@ -190,17 +191,13 @@ fn key_value(words: &mut Words<'_>) -> Result<(String, String), ScenarioError> {
 }
 
 pub(super) fn network(s: &Scenario, words: &mut Words<'_>) -> Result<(NetworkSetting, Option<u8>), ScenarioError> {
-    let setting = if words.accept("loss") {
-        NetworkSetting::Loss(words.share()?)
-    } else if words.accept("duplicate") {
-        NetworkSetting::Duplicate(words.share()?)
-    } else if words.accept("delay") {
-        let (from, to) = words.range()?;
-        NetworkSetting::Delay(from, to)
-    } else if words.accept("spikes") {
-        NetworkSetting::Spikes(words.share()?, words.duration()?)
-    } else {
-        return Err(words.expected("'loss', 'delay', 'duplicate' or 'spikes'"));
+    const WORDS: &str = "'loss', 'delay', 'duplicate' or 'spikes'";
+    let setting = match words.next(WORDS)? {
+        "loss" => NetworkSetting::Loss(words.share()?),
+        "duplicate" => NetworkSetting::Duplicate(words.share()?),
+        "delay" => words.range().map(|(from, to)| NetworkSetting::Delay(from, to))?,
+        "spikes" => NetworkSetting::Spikes(words.share()?, words.duration()?),
+        _ => return Err(words.reject(WORDS)),
     };
     Ok((setting, on_link(s, words)?))
 }
@@ -208,10 +205,8 @@ pub(super) fn network(s: &Scenario, words: &mut Words<'_>) -> Result<(NetworkSet
 /// The number of a link.
 fn link(s: &Scenario, words: &mut Words<'_>) -> Result<u8, ScenarioError> {
     let last = s.links.max(1) - 1;
-    match words.peek().and_then(|word| word.parse().ok()) {
-        Some(link) if link <= last => words.next("").map(|_| link),
-        _ => Err(words.expected(&format!("a link from 0 to {last} (after a statement 'links N')"))),
-    }
+    let what = format!("a link from 0 to {last} (after a statement 'links N')");
+    words.parsed(&what, |word| word.parse().ok().filter(|link| *link <= last))
 }
 
 /// `on link L`, if the words say so.
@@ -238,10 +233,7 @@ pub(super) fn block(words: &mut Words<'_>, lines: &mut Lines<'_>) -> Result<Stri
 }
 
 pub(super) fn node(s: &Scenario, words: &mut Words<'_>) -> Result<String, ScenarioError> {
-    match words.peek() {
-        Some(name) if s.nodes.iter().any(|n| n == name) => words.next("").map(str::to_owned),
-        _ => Err(words.expected(&format!("a node ({})", s.nodes.join(", ")))),
-    }
+    one_of(s.nodes.iter().map(String::as_str).collect(), words)
 }
 
 /// Reads one or more nodes.
@@ -273,31 +265,19 @@ pub(super) fn fail_count<T>(
 }
 
 fn condition(s: &Scenario, words: &mut Words<'_>) -> Result<Condition, ScenarioError> {
-    if words.accept("not") {
-        return Ok(Condition::Not(Box::new(condition(s, words)?)));
-    }
-    if words.accept("stable") {
-        return Ok(Condition::Stable);
-    }
-    if words.accept("one") {
-        words.expect("dc")?;
-        return Ok(Condition::OneDc);
-    }
-    if words.accept("new") {
-        words.expect("ring")?;
-        return Ok(Condition::NewRing);
-    }
-    if words.accept("at") {
-        words.expect("most")?;
-        words.expect("one")?;
-        let promoted = words.accept("promoted");
-        let resource = words.next("a resource")?.to_owned();
-        return Ok(if promoted { Condition::AtMostOnePromoted(resource) } else { Condition::AtMostOne(resource) });
-    }
-    if words.accept("failcount") {
-        return fail_count(s, words, Condition::FailCount);
-    }
-    let subject = words.next("a condition")?.to_owned();
+    let subject = match words.next("a condition")? {
+        "not" => return Ok(Condition::Not(Box::new(condition(s, words)?))),
+        "stable" => return Ok(Condition::Stable),
+        "one" => return words.expect("dc").map(|()| Condition::OneDc),
+        "new" => return words.expect("ring").map(|()| Condition::NewRing),
+        "at" => {
+            let promoted = words.after("most")?.after("one")?.accept("promoted");
+            let resource = words.next("a resource")?.to_owned();
+            return Ok(if promoted { Condition::AtMostOnePromoted(resource) } else { Condition::AtMostOne(resource) });
+        }
+        "failcount" => return fail_count(s, words, Condition::FailCount),
+        subject => subject.to_owned(),
+    };
     // A remote node has the same name as the resource that connects to it. Other conditions refer to that resource.
     let is_about_host = matches!(words.peek(), Some("online" | "offline" | "fenced"));
     if s.nodes.contains(&subject) || (is_about_host && s.remotes.iter().any(|r| r.name == subject)) {

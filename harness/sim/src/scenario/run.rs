@@ -189,7 +189,7 @@ enum Expected<'s> {
 pub(crate) fn play(script: &Script, simulation: &mut Simulation, end: Duration, settles: bool) -> Option<Broken> {
     let scenario = &script.scenario;
     let mut rest = settles.then(|| end.saturating_sub(STAYS));
-    let mut watches = Watches::new(scenario);
+    let mut watches = Vec::from_iter(scenario.recoveries.iter().map(|rule| Watch { rule, was_up: false, since: None }));
     let (mut seen, mut before) = (0, Duration::ZERO);
     let conditions = scenario.expectations.iter().map(|e| (e.time, e.line, Expected::Condition(&e.what)));
     let formats = script.confirmed.iter().map(|c| (c.time, c.line, Expected::Confirmed(c.what)));
@@ -199,9 +199,9 @@ pub(crate) fn play(script: &Script, simulation: &mut Simulation, end: Duration, 
     loop {
         let due = expectations.peek().map_or(end, |(time, ..)| (*time).min(end)).min(rest.unwrap_or(end));
         while simulation.step(due) {
-            let changed = std::mem::replace(&mut seen, simulation.world_changes()) != simulation.world_changes();
-            let broken =
-                violated(scenario, simulation, changed, before).or_else(|| watches.inspect(simulation, changed));
+            let changed = std::mem::replace(&mut seen, simulation.world_changes) != simulation.world_changes;
+            let broken = violated(scenario, simulation, changed, before)
+                .or_else(|| watches.iter_mut().find_map(|watch| watch.inspect(simulation, changed)));
             before = simulation.now();
             if broken.is_some() {
                 return broken;
@@ -250,33 +250,25 @@ fn violated(scenario: &Scenario, simulation: &Simulation, world_changed: bool, b
     Some(Broken { time: now, line: broken.line, invariant: None, what })
 }
 
-/// Resources that must come back in time, with the time since when each is down after it has been up.
-struct Watches<'s> {
-    all: Vec<(&'s Recovery, Option<Duration>, bool)>,
+/// A resource that must come back in time.
+struct Watch<'s> {
+    rule: &'s Recovery,
+    was_up: bool,
+    /// Since when it is down, after it has been up.
+    since: Option<Duration>,
 }
 
-impl<'s> Watches<'s> {
-    fn new(scenario: &'s Scenario) -> Self {
-        Watches { all: scenario.recoveries.iter().map(|r| (r, None, false)).collect() }
-    }
-
+impl Watch<'_> {
     fn inspect(&mut self, simulation: &Simulation, world_changed: bool) -> Option<Broken> {
-        let now = simulation.now();
-        for (recovery, since, was_up) in &mut self.all {
-            if world_changed && simulation.sees(&Condition::Started(recovery.resource.clone(), None)) {
-                (*since, *was_up) = (None, true);
-            } else if *was_up && (world_changed || since.is_some()) {
-                let down = now - *since.get_or_insert(now);
-                if down > recovery.within {
-                    let what = format!(
-                        "expected always: {} back within {}s",
-                        recovery.resource,
-                        recovery.within.as_secs_f64()
-                    );
-                    return Some(Broken { time: now, line: recovery.line, invariant: None, what });
-                }
-            }
+        let (now, Recovery { resource, within, line }) = (simulation.now(), self.rule);
+        if world_changed && simulation.sees(&Condition::Started(resource.clone(), None)) {
+            (self.since, self.was_up) = (None, true);
+        } else if world_changed && self.was_up {
+            self.since.get_or_insert(now);
         }
-        None
+        (now - self.since? > *within).then(|| {
+            let what = format!("expected always: {resource} back within {}s", within.as_secs_f64());
+            Broken { time: now, line: *line, invariant: None, what }
+        })
     }
 }

@@ -14,18 +14,7 @@ pub(super) struct Words<'a> {
 impl<'a> Words<'a> {
     pub(super) fn new(line: usize, text: &'a str) -> Self {
         let text = text.split('#').next().unwrap_or("").trim_end();
-        let mut words = Vec::new();
-        let mut start = None;
-        for (i, c) in text.char_indices().chain([(text.len(), ' ')]) {
-            match (c.is_whitespace(), start) {
-                (false, None) => start = Some(i),
-                (true, Some(from)) => {
-                    words.push((from, &text[from..i]));
-                    start = None;
-                }
-                _ => {}
-            }
-        }
+        let words = text.split_whitespace().map(|word| (word.as_ptr().addr() - text.as_ptr().addr(), word)).collect();
         Words { line, text, words, at: 0 }
     }
 

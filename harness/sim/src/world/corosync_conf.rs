@@ -1,6 +1,6 @@
 //! The `corosync.conf` of a simulated cluster.
 
-use crate::scenario::Script;
+use crate::scenario::{Scenario, Script};
 use crate::world::arbiter::QuorumDevice;
 use crate::{BuildError, NodeIx};
 use harness_node::NodeConfig;
@@ -16,46 +16,25 @@ const KEY: &[u8] = &[1; 128];
 /// The settings from which the file is generated.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Corosync {
-    pub(crate) nodes: Vec<String>,
-    /// Their ids.
+    pub(crate) script: Script,
+    /// The ids of the nodes.
     pub(crate) ids: Vec<u32>,
     /// Those that were taken out of the cluster.
     pub(crate) removed: BTreeSet<NodeIx>,
-    /// Redundant links; 0: one network of plain datagrams.
-    pub(crate) links: u8,
-    pub(crate) totem: Vec<(String, String)>,
-    /// Keys of links: number, key, value.
-    pub(crate) interfaces: Vec<(u8, String, String)>,
-    pub(crate) quorum: Vec<(String, String)>,
-    pub(crate) votes: Vec<(String, u32)>,
-    /// Nodes that reach the others at translated addresses.
-    pub(crate) nat: Vec<String>,
-    /// Where each ring begins to count its messages and tokens. It is in no file.
-    pub(crate) first_sequence: u32,
 }
 
 impl Corosync {
     pub(crate) fn of(script: &Script) -> Self {
-        let scenario = &script.scenario;
-        Corosync {
-            nodes: scenario.nodes.clone(),
-            ids: (1..).take(scenario.nodes.len()).collect(),
-            removed: BTreeSet::new(),
-            links: scenario.links,
-            totem: scenario.totem.clone(),
-            interfaces: scenario.interfaces.clone(),
-            quorum: scenario.quorum.clone(),
-            votes: script.votes.clone(),
-            nat: script.nat.clone(),
-            first_sequence: script.sequence,
-        }
+        let ids = (1..).take(script.scenario.nodes.len()).collect();
+        Corosync { script: script.clone(), ids, removed: BTreeSet::new() }
     }
 
     /// The configuration that a node reads from a file with these nodes in its list.
     pub(crate) fn config(&self, at: NodeIx, listed: &[String]) -> Result<NodeConfig, harness_node::NodeError> {
-        let addresses = Vec::from_iter((0..usize::from(self.links.max(1))).map(|link| address_of(at, link).ip()));
+        let addresses =
+            Vec::from_iter((0..usize::from(self.script.scenario.links.max(1))).map(|link| address_of(at, link).ip()));
         let epoch = Duration::from_secs(crate::builder::EPOCH);
-        NodeConfig::new(&self.nodes[at], &addresses, &self.listing(at, listed), epoch)
+        NodeConfig::new(&self.script.scenario.nodes[at], &addresses, &self.listing(at, listed), epoch)
     }
 
     /// The address that `node` has for `viewer`.
@@ -63,7 +42,7 @@ impl Corosync {
         let mut address = address_of(node, link);
         if let IpAddr::V4(ip) = address.ip()
             && viewer != node
-            && self.nat.contains(&self.nodes[viewer])
+            && self.script.nat.contains(&self.script.scenario.nodes[viewer])
         {
             let [a, b, _, host] = ip.octets();
             address.set_ip([a, b, 1, host].into());
@@ -73,30 +52,31 @@ impl Corosync {
 
     /// The file of `viewer` with these nodes in its list.
     fn listing(&self, viewer: NodeIx, listed: &[String]) -> String {
+        let Scenario { nodes, links, totem, interfaces, quorum, .. } = &self.script.scenario;
         let mut text = "totem {\n  version: 2\n  cluster_name: metronome\n".to_owned();
-        if !self.totem.iter().any(|(key, _)| key == "transport") {
-            text.push_str(&entry("transport", if self.links > 0 { "knet" } else { "udpu" }));
+        if !totem.iter().any(|(key, _)| key == "transport") {
+            text.push_str(&entry("transport", if *links > 0 { "knet" } else { "udpu" }));
         }
-        text.extend(self.totem.iter().map(|(key, value)| entry(key, value)));
-        for link in 0..self.links {
+        text.extend(totem.iter().map(|(key, value)| entry(key, value)));
+        for link in 0..*links {
             text.push_str(&format!("  interface {{\n    linknumber: {link}\n"));
-            for (_, key, value) in self.interfaces.iter().filter(|(of, ..)| *of == link) {
+            for (_, key, value) in interfaces.iter().filter(|(of, ..)| *of == link) {
                 text.push_str(&format!("    {key}: {value}\n"));
             }
             text.push_str("  }\n");
         }
         text.push_str("}\nquorum {\n  provider: corosync_votequorum\n");
-        if self.quorum.iter().any(|(key, _)| key == "device.model") {
+        if quorum.iter().any(|(key, _)| key == "device.model") {
             text.push_str(&entry("device.net.host", "arbiter"));
         }
-        text.extend(self.quorum.iter().map(|(key, value)| entry(key, value)));
+        text.extend(quorum.iter().map(|(key, value)| entry(key, value)));
         text.push_str("}\nnodelist {\n");
-        for (i, name) in self.nodes.iter().enumerate().filter(|(_, name)| listed.contains(name)) {
+        for (i, name) in nodes.iter().enumerate().filter(|(_, name)| listed.contains(name)) {
             text.push_str("  node {\n");
-            for link in 0..usize::from(self.links.max(1)) {
+            for link in 0..usize::from((*links).max(1)) {
                 text.push_str(&format!("    ring{link}_addr: {}\n", self.address(viewer, i, link).ip()));
             }
-            for (_, votes) in self.votes.iter().filter(|(node, _)| node == name) {
+            for (_, votes) in self.script.votes.iter().filter(|(node, _)| node == name) {
                 text.push_str(&format!("    quorum_votes: {votes}\n"));
             }
             text.push_str(&format!("    name: {name}\n    nodeid: {}\n  }}\n", self.ids[i]));
@@ -110,7 +90,7 @@ impl Corosync {
         let device = DeviceSettings::read(config).map_err(|error| BuildError::Corosync(error.to_string()))?;
         let problem = if device.is_some() && QuorumDevice::of(config).is_none() {
             "only the quorum device 'net' without heuristics can be simulated"
-        } else if self.links > 0 && config.totem.transport == Transport::Udp {
+        } else if self.script.scenario.links > 0 && config.totem.transport == Transport::Udp {
             "the transport udp cannot be simulated with 'links'"
         } else {
             return Ok(());

@@ -47,7 +47,7 @@ impl Simulation {
             let name = self.hosts[at].name.clone();
             if !self.world.may_write(&name, SHARED_DISK) && self.oracles.as_mut().is_some_and(|it| it.isolate(&name)) {
                 self.note(Some(at), Kind::Fencing, "loses the shared disk");
-                self.check.fenced(at);
+                self.check.fenced.insert(name.clone());
                 let reset = Action::Step(Step::Process(name, ProcessFault::Reset));
                 self.schedule_action(self.now + Duration::from_secs(5), reset);
             }

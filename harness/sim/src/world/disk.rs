@@ -111,25 +111,16 @@ impl Disk {
 
     /// Power is lost: each file that was not synchronised is old, new, or cut in the middle.
     pub fn crash(&mut self, rng: &mut impl Rng) {
-        let unsynced: Vec<(String, Arc<[u8]>)> = self
-            .files
-            .iter()
-            .filter(|(name, (content, _))| {
-                self.durable.get(*name).is_none_or(|old| !Arc::ptr_eq(old, content) && old != content)
-            })
-            .map(|(name, (content, _))| (name.clone(), content.clone()))
-            .collect();
-        for (name, content) in unsynced {
-            match rng.random_range(0..3) {
-                0 => {
-                    self.durable.insert(name, content);
-                }
-                1 => {
-                    let torn = content[..rng.random_range(0..=content.len())].into();
-                    self.durable.insert(name, torn);
-                }
-                _ => {}
+        for (name, (content, _)) in &self.files {
+            if self.durable.get(name).is_some_and(|old| Arc::ptr_eq(old, content) || old == content) {
+                continue;
             }
+            let left = match rng.random_range(0..3) {
+                0 => content.clone(),
+                1 => content[..rng.random_range(0..=content.len())].into(),
+                _ => continue,
+            };
+            self.durable.insert(name.clone(), left);
         }
         self.files =
             self.durable.iter().map(|(name, content)| (name.clone(), (content.clone(), self.moment))).collect();

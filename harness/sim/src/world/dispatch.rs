@@ -3,7 +3,7 @@
 use crate::world::corosync_conf::{address_of, place_of};
 use crate::world::driver::{Input, Waiting};
 use crate::world::host::Power;
-use crate::{Kind, NodeIx, SimEvent, Simulation, Told};
+use crate::{Bug, Kind, NodeIx, SimEvent, Simulation, Told};
 use agents::model::Effect;
 use agents::standard::{Call, Exit, RunId, Standard};
 use bytes::Bytes;
@@ -12,6 +12,7 @@ use harness_node::{NodeEvent, Output, Request};
 use policy_core::coordinator::controller::CibWrite;
 use rand::seq::IndexedRandom;
 use std::net::SocketAddr;
+use std::time::Duration;
 use totem_core::member::{self, LinkIx};
 
 impl Simulation {
@@ -37,19 +38,8 @@ impl Simulation {
             }
             SimEvent::Arbiter(what) => self.at_arbiter(what),
             SimEvent::Action(action) => self.execute(*action),
-            SimEvent::Resume { node, boot, noted } => {
-                if self.hosts[node].boot == boot {
-                    self.note_resumption(node, false);
-                    self.resume(node, noted);
-                }
-            }
-            SimEvent::Wakes { node, boot, duration } => {
-                if self.hosts[node].boot == boot {
-                    self.hosts[node].clock.stand(duration);
-                    self.note_resumption(node, true);
-                    self.resume(node, true);
-                }
-            }
+            SimEvent::Resume { node, boot, .. } if self.hosts[node].boot != boot => {}
+            SimEvent::Resume { node, suspended, .. } => self.resume(node, suspended),
             SimEvent::NativeEvent { node, boot, .. } | SimEvent::Replicated { node, boot, .. }
                 if self.hosts[node].boot != boot => {}
             SimEvent::Replicated { node, .. } if self.hosts[node].paused.is_some() => self.postpone(node, what),
@@ -82,11 +72,15 @@ impl Simulation {
         }
     }
 
-    fn resume(&mut self, node: NodeIx, noted: bool) {
+    fn resume(&mut self, node: NodeIx, suspended: Option<Duration>) {
+        if let Some(span) = suspended {
+            self.hosts[node].clock.stand(span);
+        }
+        self.note_resumption(node, suspended.is_some());
         let waiting = self.hosts[node].paused.take().unwrap_or_default();
         self.check.pending_actions.set_paused(self.now, &self.hosts[node].name, false);
         self.check.protocol_checker.restart_timeouts(self.now);
-        if noted && self.hosts[node].power == Power::On {
+        if self.hosts[node].power == Power::On {
             self.note(Some(node), Kind::Fault, "goes on");
         }
         for what in waiting {
@@ -148,11 +142,15 @@ impl Simulation {
             let others = (0..self.hosts.len()).filter(|node| *node != from);
             return others.for_each(|node| self.transmit(from, link, address_of(node, link), datagram));
         }
-        let Some((node, _)) = place_of(to).filter(|(node, _)| *node < self.hosts.len()) else { return };
-        let boot = self.hosts[node].boot;
-        for delay in self.network.route(from, node, link, &mut self.rng).into_iter().flatten() {
-            let at = self.now + delay;
-            self.schedule(at, SimEvent::Datagram { to: node, boot, link, from, datagram: datagram.clone() });
+        let Some((to, _)) = place_of(to) else { return };
+        self.send(from, to, link, |boot| SimEvent::Datagram { to, boot, link, from, datagram: datagram.clone() });
+    }
+
+    /// Schedules an event for each copy of a datagram that arrives. `arrival` gets the receiver's boot number.
+    pub(crate) fn send(&mut self, from: NodeIx, to: NodeIx, link: usize, arrival: impl Fn(u32) -> SimEvent) {
+        let Some(boot) = self.hosts.get(to).map(|host| host.boot) else { return };
+        for delay in self.network.route(from, to, link, &mut self.rng).into_iter().flatten() {
+            self.schedule(self.now + delay, arrival(boot));
         }
     }
 
@@ -186,7 +184,7 @@ impl Simulation {
         self.run_ends(&name, run, &ended.exit);
         let exit = match &mut self.hosts[at].tampering {
             Some(tampering) => tampering.run_ends(run, ended.exit),
-            None => Some(crate::Bug::report(self.bug, ended.exit)),
+            None => Some(Bug::report(self.bug, ended.exit)),
         };
         self.watch_resources();
         if let Some(exit) = exit {
@@ -209,11 +207,11 @@ impl Simulation {
                 self.check.fencings.push((self.now, node.clone()));
                 if let Some(target) = self.remote_index(&node) {
                     self.note(None, Kind::Fencing, format!("{node} loses power"));
-                    self.check.fenced_remote(&node);
+                    self.check.fenced.insert(node);
                     self.remote_off(target);
                 } else if let Some(target) = self.index(&node) {
                     self.note(Some(target), Kind::Fencing, "loses power");
-                    self.check.fenced(target);
+                    self.check.fenced.insert(node);
                     self.power_off(target);
                 }
             }
@@ -351,7 +349,9 @@ impl Simulation {
                 self.check.started(at, &self.hosts[at].name);
                 self.note_event(at, &NodeEvent::Started);
                 self.check.has_wrong_plans = self.is_status_falsified();
-                if let Some(node) = self.hosts[at].node.as_mut().filter(|_| self.without_record) {
+                let without_record =
+                    self.builder.script.without_record || self.bug == Some(Bug::FalsifyStatusWithoutRecord);
+                if let Some(node) = self.hosts[at].node.as_mut().filter(|_| without_record) {
                     node.parts().1.disable_ownership();
                 }
                 self.supervise(at);

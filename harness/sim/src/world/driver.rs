@@ -301,7 +301,7 @@ impl Simulation {
         let local = self.hosts[at].clock.local(self.now);
         let Some(node) = self.hosts[at].node.as_mut() else { return };
         node.part();
-        node.parts().0.member().count_from(self.corosync.first_sequence);
+        node.parts().0.member().count_from(self.builder.script.sequence);
         if !unwritten.is_empty() {
             node.parts().1.begin_unstored(local, unwritten, FULL);
         }

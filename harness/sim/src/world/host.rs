@@ -12,9 +12,10 @@ use std::collections::VecDeque;
 use std::time::Duration;
 
 /// The power state of a host.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Power {
     /// No power.
+    #[default]
     Off,
     /// The machine works, but its cluster software has ended.
     Ended,

@@ -10,26 +10,17 @@ pub type NodeIx = usize;
 
 /// The maximum number of links between two nodes [LK-2].
 pub(crate) const MAX_LINKS: usize = 8;
+/// The least and the greatest delay of a healthy link.
+pub(crate) const USUAL_DELAY: (Duration, Duration) = (Duration::from_micros(100), Duration::from_micros(400));
 
 /// The loss, delay and duplication of one link.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Copy, Debug, Default)]
 struct LinkProfile {
     loss: f64,
     duplicate: f64,
     delay: (Duration, Duration),
     /// The share of datagrams that take longer, and by how much at most.
     spikes: (f64, Duration),
-}
-
-impl Default for LinkProfile {
-    fn default() -> Self {
-        LinkProfile {
-            loss: 0.0,
-            duplicate: 0.0,
-            delay: (Duration::from_micros(100), Duration::from_micros(400)),
-            spikes: (0.0, Duration::ZERO),
-        }
-    }
 }
 
 /// A set of links, one bit for each.
@@ -58,7 +49,8 @@ impl Network {
     /// A network with this number of links, from 1 to 8, on which all nodes reach each other.
     pub fn new(links: usize) -> Self {
         assert!((1..=MAX_LINKS).contains(&links), "{links} links");
-        Network { profiles: vec![LinkProfile::default(); links], cuts: BTreeMap::new(), sent: 0, lost: 0 }
+        let healthy = LinkProfile { delay: USUAL_DELAY, ..LinkProfile::default() };
+        Network { profiles: vec![healthy; links], cuts: BTreeMap::new(), sent: 0, lost: 0 }
     }
 
     /// How many links there are.

@@ -10,6 +10,7 @@ use cib_core::xml::Document;
 use harness_node::{Event, NodeEvent};
 use policy_core::coordinator::controller::{Event as ControllerEvent, State};
 use policy_core::display::report::DISK_FAILURE;
+use policy_core::scheduler::model::base_name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use totem_core::link::LinkStatus;
@@ -85,7 +86,7 @@ impl Simulation {
             }
             self.observer.ring_at = Some(self.now);
         }
-        if !self.details && is_routine(event) {
+        if !self.builder.details && is_routine(event) {
             return;
         }
         let (kind, text) = typed.headline(self.is_dc(at));
@@ -115,7 +116,8 @@ impl Simulation {
 
     /// Whether these are most nodes, and the others have no majority of the votes.
     fn is_majority(&self, ids: Vec<u32>) -> bool {
-        let votes = |name: &String| self.corosync.votes.iter().find(|(node, _)| node == name).map_or(1, |(_, n)| *n);
+        let votes =
+            |name: &String| self.corosync.script.votes.iter().find(|(node, _)| node == name).map_or(1, |(_, n)| *n);
         let (inside, outside): (Vec<_>, Vec<_>) = self.hosts.iter().partition(|host| ids.contains(&host.config.id));
         let sum = |hosts: &[&crate::Host]| hosts.iter().map(|host| votes(&host.name)).sum::<u32>();
         inside.len() > outside.len() && sum(&inside) >= sum(&outside)
@@ -123,7 +125,7 @@ impl Simulation {
 
     /// Whether the cluster is configured to continue with fewer than half of its nodes.
     pub(crate) fn minority_may_write(&self, cib: &Document) -> bool {
-        let by_quorum = self.corosync.quorum.iter().any(|(key, value)| {
+        let by_quorum = self.corosync.script.scenario.quorum.iter().any(|(key, value)| {
             matches!(
                 (&**key, &**value),
                 ("last_man_standing" | "allow_downscale", "1") | ("device.net.algorithm", "lms")
@@ -269,9 +271,7 @@ impl Simulation {
             Condition::NodeOffline(name) => !self.joined(name),
             Condition::Quorate(name) => self.node(name).is_some_and(|n| n.status().quorate),
             Condition::Inquorate(name) => self.node(name).is_some_and(|n| !n.status().quorate),
-            Condition::Fenced(name) => {
-                self.index(name).map_or_else(|| self.check.was_remote_fenced(name), |i| self.check.was_fenced(i))
-            }
+            Condition::Fenced(name) => self.check.fenced.contains(name),
             Condition::Stable => self.is_stable(),
             Condition::NewRing => self.observer.ring_at == Some(self.now),
             Condition::Reaches(from, to, None) => self.links_between(from, to).any(|l| l.connected),
@@ -329,24 +329,10 @@ impl Simulation {
 
     fn fail_count(&self, resource: &str, node: &str) -> String {
         let prefix = format!("fail-count-{resource}#");
-        let mut sum = 0i64;
-        for n in self.hosts.iter().filter_map(|h| h.node()).take(1) {
-            for (name, attribute) in n.attributes() {
-                if name.starts_with(&prefix)
-                    && let Some(value) = attribute.values.get(&node.to_lowercase()).and_then(|v| v.value.as_deref())
-                {
-                    sum += if value == "INFINITY" { 1_000_000 } else { value.parse().unwrap_or(0) };
-                }
-            }
-        }
+        let attributes = self.hosts.iter().find_map(|h| h.node()).into_iter().flat_map(|n| n.attributes());
+        let counts = attributes.filter(|(name, _)| name.starts_with(&prefix));
+        let values = counts.filter_map(|(_, count)| count.values.get(&node.to_lowercase())?.value.as_deref());
+        let sum: i64 = values.map(|it| if it == "INFINITY" { 1_000_000 } else { it.parse().unwrap_or(0) }).sum();
         if sum >= 1_000_000 { "INFINITY".to_owned() } else { sum.to_string() }
-    }
-}
-
-/// A resource without its instance number.
-pub(crate) fn base_name(resource: &str) -> &str {
-    match resource.rsplit_once(':') {
-        Some((base, n)) if !n.is_empty() && n.bytes().all(|b| b.is_ascii_digit()) => base,
-        _ => resource,
     }
 }

@@ -33,6 +33,7 @@ fn containers_of(node: &str) -> impl Iterator<Item = String> {
 pub(crate) type RemoteIx = usize;
 
 /// A remote host.
+#[derive(Default)]
 pub(crate) struct RemoteHost {
     pub(crate) name: String,
     /// The resource that contains this guest; `None`: it is a machine of its own.
@@ -43,8 +44,8 @@ pub(crate) struct RemoteHost {
     pub(crate) processes: Processes,
     /// Messages that wait while it hangs.
     frozen: Option<Vec<SimEvent>>,
-    /// Open connections to it, with the node at the other end and that node's boot number.
-    open: BTreeMap<ConnectionId, (NodeIx, u32)>,
+    /// Open connections to it, with the node at the other end.
+    open: BTreeMap<ConnectionId, NodeIx>,
     /// When its next timer is due.
     wakes_at: Option<Duration>,
 }
@@ -56,27 +57,7 @@ pub(crate) struct RemoteIndex {
     by_timer: BTreeSet<(Duration, RemoteIx)>,
 }
 
-impl RemoteIndex {
-    pub(crate) fn of<'n>(names: impl Iterator<Item = &'n String>) -> Self {
-        RemoteIndex { by_name: names.cloned().zip(0..).collect(), by_timer: BTreeSet::new() }
-    }
-}
-
 impl RemoteHost {
-    pub(crate) fn new(name: &str, container: Option<&str>) -> Self {
-        RemoteHost {
-            name: name.to_owned(),
-            container: container.map(str::to_owned),
-            executor: None,
-            power: Power::Off,
-            boot: 0,
-            processes: Processes::default(),
-            frozen: None,
-            open: BTreeMap::new(),
-            wakes_at: None,
-        }
-    }
-
     fn is_replica(&self) -> bool {
         containers_of(&self.name).any(|id| Some(id) == self.container)
     }
@@ -86,7 +67,7 @@ impl RemoteHost {
 #[derive(Debug)]
 pub(crate) enum RemoteHostEvent {
     /// A node wants to connect.
-    Open { from: NodeIx, boot: u32, connection: ConnectionId },
+    Open { from: NodeIx, connection: ConnectionId },
     /// A message of a node.
     Message { connection: ConnectionId, message: Bytes },
     /// A node has closed.
@@ -117,12 +98,17 @@ impl Simulation {
             || self.remote_index(name).is_some_and(|at| self.remotes[at].frozen.is_some())
     }
 
+    pub(crate) fn add_remote(&mut self, name: &str, container: Option<String>) -> RemoteIx {
+        let at = self.remotes.len();
+        self.remotes.push(RemoteHost { name: name.to_owned(), container, ..RemoteHost::default() });
+        self.remote_index.by_name.insert(name.to_owned(), at);
+        at
+    }
+
     /// Adds the guest in a container of a bundle, if that runs. A scenario declares only those that it names.
     fn add_replica(&mut self, name: &str) -> Option<RemoteIx> {
         let container = containers_of(name).find(|id| self.container_runs(id))?;
-        let at = self.remotes.len();
-        self.remotes.push(RemoteHost::new(name, Some(&container)));
-        self.remote_index.by_name.insert(name.to_owned(), at);
+        let at = self.add_remote(name, Some(container));
         self.remote_boot(at);
         Some(at)
     }
@@ -137,7 +123,7 @@ impl Simulation {
         self.links.retain(|(at, _), _| *at != node);
         self.stalled.retain(|(at, _), _| *at != node);
         for host in &mut self.remotes {
-            host.open.retain(|_, (at, _)| *at != node);
+            host.open.retain(|_, at| *at != node);
         }
     }
 
@@ -155,8 +141,7 @@ impl Simulation {
                 self.next_connection += 1;
                 let connection = self.next_connection;
                 self.links.insert(key, connection);
-                let boot = self.hosts[node].boot;
-                self.reach_remote(node, at, RemoteHostEvent::Open { from: node, boot, connection });
+                self.reach_remote(node, at, RemoteHostEvent::Open { from: node, connection });
             }
             RemoteOutput::Send(message) => {
                 if let Some(&connection) = self.links.get(&key) {
@@ -227,7 +212,11 @@ impl Simulation {
     pub(crate) fn at_remote(&mut self, at: RemoteIx, what: RemoteHostEvent) {
         match what {
             RemoteHostEvent::Booted { boot } | RemoteHostEvent::Thaw { boot } if self.remotes[at].boot != boot => {}
-            RemoteHostEvent::Booted { .. } => self.remote_booted(at),
+            RemoteHostEvent::Booted { .. } if self.remotes[at].power != Power::Booting => {}
+            RemoteHostEvent::Booted { .. } => {
+                self.world.node_up(self.now, &self.remotes[at].name);
+                self.start_executor(at);
+            }
             RemoteHostEvent::Thaw { .. } => {
                 let waiting = self.remotes[at].frozen.take().unwrap_or_default();
                 self.refresh_remote(at);
@@ -242,7 +231,7 @@ impl Simulation {
                 let waiting = self.remotes[at].frozen.as_mut().expect("just looked at");
                 waiting.push(SimEvent::AtRemote { remote: at, what });
             }
-            RemoteHostEvent::Open { from, boot, connection } => self.opened(at, from, boot, connection),
+            RemoteHostEvent::Open { from, connection } => self.opened(at, from, connection),
             RemoteHostEvent::Message { connection, .. } if !self.remotes[at].open.contains_key(&connection) => {
                 self.reset_connection(at, connection);
             }
@@ -265,7 +254,7 @@ impl Simulation {
                 self.with_remote(at, |r, now| r.handle_exit(now, run, ended.exit));
                 // Its tools reach the cluster through the node that serves it.
                 let serving = self.remotes[at].executor.as_ref().and_then(|e| e.serving());
-                let through = serving.and_then(|c| self.remotes[at].open.get(&c)).map(|&(node, _)| node);
+                let through = serving.and_then(|c| self.remotes[at].open.get(&c)).copied();
                 if let Some(node) = through {
                     for effect in ended.effects {
                         self.effect(node, effect);
@@ -283,13 +272,13 @@ impl Simulation {
         }
     }
 
-    fn opened(&mut self, at: RemoteIx, from: NodeIx, boot: u32, connection: ConnectionId) {
+    fn opened(&mut self, at: RemoteIx, from: NodeIx, connection: ConnectionId) {
         if self.remotes[at].power != Power::On && !self.remotes[at].is_replica() {
             return; // nobody is there to refuse, as the host of a container would
         }
         let name = self.remotes[at].name.clone();
         let event = if self.remotes[at].executor.is_some() {
-            self.remotes[at].open.insert(connection, (from, boot));
+            self.remotes[at].open.insert(connection, from);
             RemoteEvent::Connected
         } else {
             RemoteEvent::Refused { bad_key: false }
@@ -312,12 +301,12 @@ impl Simulation {
         let (name, boot) = (self.remotes[at].name.clone(), self.remotes[at].boot);
         match output {
             RemoteHostOutput::Send { connection, message } => {
-                if let Some(&(node, _)) = self.remotes[at].open.get(&connection) {
+                if let Some(&node) = self.remotes[at].open.get(&connection) {
                     self.reach_node(node, &name, Some(connection), RemoteEvent::Message(message));
                 }
             }
             RemoteHostOutput::Close { connection } => {
-                if let Some((node, _)) = self.remotes[at].open.remove(&connection) {
+                if let Some(node) = self.remotes[at].open.remove(&connection) {
                     self.reach_node(node, &name, Some(connection), RemoteEvent::Closed);
                 }
             }
@@ -354,14 +343,6 @@ impl Simulation {
         }
     }
 
-    fn remote_booted(&mut self, at: RemoteIx) {
-        if self.remotes[at].power != Power::Booting {
-            return;
-        }
-        self.world.node_up(self.now, &self.remotes[at].name);
-        self.start_executor(at);
-    }
-
     fn start_executor(&mut self, at: RemoteIx) {
         let name = self.remotes[at].name.clone();
         self.check.pending_actions.set_paused(self.now, &name, false);
@@ -372,15 +353,21 @@ impl Simulation {
         self.adopt_remote_agents(at);
     }
 
+    fn executor_gone(&mut self, at: RemoteIx) {
+        let host = &mut self.remotes[at];
+        (host.executor, host.frozen) = (None, None);
+        host.boot += 1;
+        self.oracles.iter_mut().for_each(|oracles| oracles.executor_ends(&host.name));
+        self.check.pending_actions.executor_down(self.now, &host.name);
+        self.refresh_remote(at);
+    }
+
     /// Power off. The nodes that were connected are not told.
     pub(crate) fn remote_off(&mut self, at: RemoteIx) {
         let name = self.remotes[at].name.clone();
-        let host = &mut self.remotes[at];
-        (host.executor, host.power, host.frozen) = (None, Power::Off, None);
-        host.boot += 1;
-        host.open.clear();
-        self.check.pending_actions.executor_down(self.now, &name);
-        self.refresh_remote(at);
+        self.executor_gone(at);
+        self.remotes[at].power = Power::Off;
+        self.remotes[at].open.clear();
         self.world.node_down(self.now, &name);
         self.oracles.iter_mut().for_each(|oracles| oracles.machine_stops(&name));
         self.watch_resources();
@@ -389,17 +376,12 @@ impl Simulation {
     /// Only the executor ends, so its machine closes the connections.
     pub(crate) fn remote_ends(&mut self, at: RemoteIx) {
         let name = self.remotes[at].name.clone();
-        let host = &mut self.remotes[at];
-        if host.executor.take().is_none() {
+        if self.remotes[at].executor.is_none() {
             return;
         }
-        host.frozen = None;
-        host.boot += 1;
-        self.oracles.iter_mut().for_each(|oracles| oracles.executor_ends(&name));
-        self.check.pending_actions.executor_down(self.now, &name);
-        self.refresh_remote(at);
+        self.executor_gone(at);
         self.orphan_remote_agents(at);
-        for (connection, (node, _)) in std::mem::take(&mut self.remotes[at].open) {
+        for (connection, node) in std::mem::take(&mut self.remotes[at].open) {
             self.reach_node(node, &name, Some(connection), RemoteEvent::Closed);
         }
     }

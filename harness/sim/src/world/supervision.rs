@@ -266,8 +266,7 @@ impl Simulation {
         }
     }
 
-    // --- the supervisor
-    // ------------------------------------------------------------------------------------------------
+    // --- the supervisor ----------------------------------------------------------------------------------------------
 
     fn launch_supervisor(&mut self, at: NodeIx) {
         let host = &mut self.hosts[at];
@@ -322,11 +321,10 @@ impl Simulation {
     }
 
     fn send_notice(&mut self, from: NodeIx, notice: &Notice) {
-        for to in 0..self.hosts.len() {
+        for node in 0..self.hosts.len() {
             for link in 0..self.network.links() {
-                for delay in self.network.route(from, to, link, &mut self.rng).into_iter().flatten() {
-                    self.schedule_process_event(self.now + delay, to, ProcessEvent::Notice(notice.clone()));
-                }
+                let copy = || ProcessEvent::Notice(notice.clone());
+                self.send(from, node, link, |_| SimEvent::ProcessEvent { node, what: copy() });
             }
         }
     }

@@ -67,7 +67,7 @@ impl Simulation {
         if deadline.is_some_and(|deadline| deadline <= self.now) {
             self.note(Some(at), Kind::Fencing, "resets itself: its watchdog was not fed");
             self.check.fencings.push((self.now, self.hosts[at].name.clone()));
-            self.check.fenced(at);
+            self.check.fenced.insert(self.hosts[at].name.clone());
             self.power_off(at);
             self.boot(at);
         }

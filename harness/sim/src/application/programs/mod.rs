@@ -11,6 +11,7 @@ pub(crate) mod tracer;
 
 pub(crate) use alone::concerns_programs;
 
+use crate::application::Opaque;
 use crate::application::native_agents::Place;
 use crate::builder::EPOCH;
 use crate::world::host::Power;
@@ -19,12 +20,10 @@ use bytes::Bytes;
 use directory::Directory;
 use harness_fleet::{Config, Effect, Fleet, Start, Stepped};
 use process::Process;
-use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::path::PathBuf;
 use std::pin::Pin;
-use std::sync::Arc;
 use std::time::Duration;
 use tasks::Tasks;
 use totem_core::services::Services;
@@ -36,21 +35,9 @@ const RESTART: Duration = Duration::from_secs(1);
 type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// Begins a program.
-type Begin = dyn Fn(Fleet, &Place<'_>) -> Task + Send + Sync;
+type Program = Opaque<dyn Fn(Fleet, &Place<'_>) -> Task + Send + Sync>;
 
-/// A program.
-#[derive(Clone)]
-pub(crate) struct Program(pub(crate) Arc<Begin>);
-
-impl fmt::Debug for Program {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("a program")
-    }
-}
-
-// As for the test's own agents.
-impl UnwindSafe for Program {}
-impl RefUnwindSafe for Program {}
+// As for `Opaque`.
 impl UnwindSafe for Process {}
 impl RefUnwindSafe for Process {}
 
@@ -207,7 +194,7 @@ impl Simulation {
         let host = &self.hosts[at];
         match started {
             Ok((member, fleet)) => {
-                let place = Place::of_program(&host.name, version, &self.shared);
+                let place = Place { node: &host.name, resource: "", version, shared: &self.shared };
                 let tasks = Tasks::new(
                     self.programs.described.all.iter().map(move |program| (program.0)(fleet.clone(), &place)),
                     now,
@@ -387,11 +374,8 @@ impl Simulation {
                 if at != to && self.now < nodes[at].cut_off_until.max(nodes[to].cut_off_until) {
                     return;
                 }
-                let boot = self.hosts[to].boot;
-                for delay in self.network.route(at, to, 0, &mut self.rng).into_iter().flatten() {
-                    let what = Running::Datagram(at, datagram.clone());
-                    self.schedule(self.now + delay, SimEvent::Program { node: to, boot, what });
-                }
+                let copy = || Running::Datagram(at, datagram.clone());
+                self.send(at, to, 0, |boot| SimEvent::Program { node: to, boot, what: copy() });
             }
         }
     }
@@ -406,7 +390,7 @@ mod tests {
     use crate::scenario::Event;
     use crate::{Faults, TestError};
     use harness_fleet::{Outcome, Token};
-    use std::sync::Mutex;
+    use std::sync::{Arc, Mutex};
 
     /// What all processes write to: who, under which token.
     #[derive(Default)]

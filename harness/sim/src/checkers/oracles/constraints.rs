@@ -5,12 +5,12 @@
 
 use crate::Simulation;
 use crate::checkers::section;
-use crate::world::observer::base_name;
 use agents::model::Role;
 use agents::standard::Call;
 use cib_core::rules::is_true;
 use cib_core::xml::{Document, XmlNode};
 use harness_node::Node;
+use policy_core::scheduler::model::base_name;
 
 /// One end of a constraint.
 #[derive(Clone, Copy)]

@@ -5,10 +5,10 @@ mod fencing;
 mod quorum;
 
 use crate::Simulation;
-use crate::world::observer::base_name;
 use agents::model::Role;
 use agents::standard::{Call, Exit, RunId};
 use harness_node::supervisor::changes_resource;
+use policy_core::scheduler::model::base_name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 

@@ -24,7 +24,7 @@ impl Simulation {
     fn may_have_stale_vote(&self, at: NodeIx) -> bool {
         let until = self.oracles.as_ref().and_then(|oracles| oracles.stale_votes.get(&self.hosts[at].name));
         until.is_some_and(|until| self.now < *until)
-            && self.corosync.quorum.iter().any(|(key, _)| key == "device.model")
+            && self.corosync.script.scenario.quorum.iter().any(|(key, _)| key == "device.model")
     }
 
     pub(crate) fn judge_quorum(&mut self, at: NodeIx) {
@@ -56,7 +56,7 @@ impl Simulation {
     }
 
     fn allows_two_quorums(&self) -> bool {
-        self.corosync.quorum.iter().any(|(key, _)| matches!(&**key, "two_node" | "expected_votes"))
+        self.corosync.script.scenario.quorum.iter().any(|(key, _)| matches!(&**key, "two_node" | "expected_votes"))
     }
 
     /// The members of a node's ring, if that works and has quorum by the whole node list.

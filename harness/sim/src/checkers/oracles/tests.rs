@@ -56,7 +56,7 @@ fn a_device_that_lies_about_an_idle_node_is_found() {
 fn two_quorums_are_found_unless_they_are_configured() {
     let mut simulation = after(60, "nodes n1 n2\nquorum two_node 1\nat 20s cut n2", "property stonith-enabled=false");
     assert_eq!(broken_rule(&simulation), None);
-    simulation.corosync.quorum.clear();
+    simulation.corosync.script.scenario.quorum.clear();
     simulation.run_until(Duration::from_secs(70));
     assert_eq!(broken_rule(&simulation), Some(16));
 }
@@ -65,7 +65,7 @@ fn two_quorums_are_found_unless_they_are_configured() {
 fn a_resumed_machine_is_excused_only_until_the_vote_of_a_device_expires() {
     let statements = "nodes n1 n2\nquorum two_node 1\nat 20s cut n2\nat 58s suspend n1 for 1s";
     let mut simulation = after(60, statements, "property stonith-enabled=false");
-    simulation.corosync.quorum = vec![("device.model".into(), "net".into())];
+    simulation.corosync.script.scenario.quorum = vec![("device.model".into(), "net".into())];
     simulation.run_until(Duration::from_secs(68));
     assert_eq!(broken_rule(&simulation), None);
     simulation.run_until(Duration::from_secs(80));
@@ -76,7 +76,7 @@ fn a_resumed_machine_is_excused_only_until_the_vote_of_a_device_expires() {
 fn a_paused_process_is_excused_only_while_it_counts_the_votes_again() {
     let statements = "nodes n1 n2\nquorum two_node 1\nat 20s cut n2\nat 50s pause n1 for 11s";
     let mut simulation = after(60, statements, "property stonith-enabled=false");
-    simulation.corosync.quorum = vec![("device.model".into(), "net".into())];
+    simulation.corosync.script.scenario.quorum = vec![("device.model".into(), "net".into())];
     simulation.run_until(Duration::from_millis(61_900));
     assert_eq!(broken_rule(&simulation), None);
     simulation.run_until(Duration::from_secs(70));
