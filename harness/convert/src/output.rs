@@ -1,5 +1,6 @@
 //! Writes the result to a directory, or prints it without secrets.
 
+use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::path::Path;
 
@@ -10,7 +11,7 @@ use super::write;
 /// The first line of `notes.txt`. A directory with this file may be written to again.
 const MARK: &str = "# What will be different, by 'metronome convert': read it before the first start.";
 
-/// Folders of systemd units.
+/// Directories of systemd units.
 const UNITS: [&str; 6] = [
     "/etc/systemd/system",
     "/run/systemd/system",
@@ -56,10 +57,8 @@ fn missing_units(conversion: &Conversion) -> Vec<String> {
     let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let here = conversion.ring.as_ref().and_then(|ring| ring.node(&host));
     let (Some(_), Some(resources)) = (here, &conversion.resources) else { return Vec::new() };
-    let mut units: Vec<&str> =
+    let units: BTreeSet<&str> =
         resources.text.split_whitespace().filter_map(|word| word.strip_prefix("systemd:")).collect();
-    units.sort_unstable();
-    units.dedup();
     let is_there = |unit: &str| {
         UNITS.iter().any(|folder| {
             let folder = Path::new(folder);

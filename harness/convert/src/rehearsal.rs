@@ -20,7 +20,8 @@ struct Service {
     name: String,
     /// The last of its resources to start, which shows where the service runs.
     resource: String,
-    is_promoted: bool,
+    /// `Started` or `Promoted`.
+    condition: fn(String, Option<String>) -> Condition,
     /// Whether the old configuration does not start it.
     is_off: bool,
     /// Nodes where it may not run.
@@ -82,15 +83,8 @@ fn simulate_failures(
     dead: Duration,
 ) -> Vec<Vec<Option<String>>> {
     let place = |simulation: &Simulation, service: &Service, without: Option<&str>| {
-        let runs = |node: &&&str| {
-            let (resource, node) = (service.resource.clone(), Some((**node).to_owned()));
-            let condition = if service.is_promoted {
-                Condition::Promoted(resource, node)
-            } else {
-                Condition::Started(resource, node)
-            };
-            simulation.holds(&condition)
-        };
+        let runs_on = |node: &str| (service.condition)(service.resource.clone(), Some(node.to_owned()));
+        let runs = |node: &&&str| simulation.holds(&runs_on(node));
         names.iter().filter(|node| Some(**node) != without).find(runs).map(|node| (*node).to_owned())
     };
     run_until_stable(simulation, Duration::from_secs(60) + dead, &mut |_| {});
@@ -135,19 +129,15 @@ fn run_until_stable(simulation: &mut Simulation, least: Duration, observe: &mut 
 /// home.
 fn services(doc: &Document) -> Vec<Service> {
     let all = doc.path(doc.root(), &["configuration", "resources"]);
-    let is_off = |node: XmlNode| {
-        let pairs = doc.children_named(node, "meta_attributes").flat_map(|set| doc.children_named(set, "nvpair"));
-        pairs
-            .into_iter()
-            .any(|pair| doc.attr(pair, "name") == Some("target-role") && doc.attr(pair, "value") == Some("Stopped"))
-    };
+    let sets = |pair, name, value| doc.attr(pair, "name") == Some(name) && doc.attr(pair, "value") == Some(value);
     let service = |node: XmlNode| {
         let name = doc.id(node)?.to_owned();
         let last = doc.children_named(node, "primitive").last();
         let resource = last.and_then(|last| doc.id(last)).unwrap_or(&name).to_owned();
-        let promotable = doc
-            .descendants(node)
-            .any(|pair| doc.attr(pair, "name") == Some("promotable") && doc.attr(pair, "value") == Some("true"));
+        let mut meta = doc.children_named(node, "meta_attributes").flat_map(|set| doc.children_named(set, "nvpair"));
+        let is_off = meta.any(|pair| sets(pair, "target-role", "Stopped"));
+        let promotable = doc.descendants(node).any(|pair| sets(pair, "promotable", "true"));
+        let condition = if promotable { Condition::Promoted } else { Condition::Started };
         let runs_once = match doc.name(node) {
             "primitive" => doc.attr(node, "class") != Some("stonith"),
             "group" => true,
@@ -155,7 +145,7 @@ fn services(doc: &Document) -> Vec<Service> {
             _ => false,
         };
         let banned = banned(doc, &name);
-        runs_once.then(|| Service { name, resource, is_promoted: promotable, is_off: is_off(node), banned })
+        runs_once.then_some(Service { name, resource, condition, is_off, banned })
     };
     all.into_iter().flat_map(|all| doc.children(all)).filter_map(service).collect()
 }

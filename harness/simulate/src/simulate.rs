@@ -56,31 +56,23 @@ pub fn simulate(args: &[String]) -> ExitCode {
 
 /// Runs `simulate` with a launcher for the commands in the scenario.
 pub fn simulate_with(args: &[String], launcher: Option<Launcher>) -> ExitCode {
-    let args: Args = match harness_tool::options::read(args) {
-        Ok(args) => args,
-        Err(code) => return code,
-    };
-    let mut runs =
-        match Runs::new("simulate", args.scenario.as_deref(), args.faults, args.mutation.as_deref(), launcher) {
-            Ok(runs) => runs,
-            Err(code) => return code,
-        };
+    run(args, launcher).unwrap_or_else(|code| code)
+}
+
+fn run(args: &[String], launcher: Option<Launcher>) -> Result<ExitCode, ExitCode> {
+    let args: Args = harness_tool::options::read(args)?;
+    let mut runs = Runs::new("simulate", args.scenario.as_deref(), args.faults, args.mutation.as_deref(), launcher)?;
     runs.options.details = args.verbose;
     let seed = args.seed.or_else(|| runs.script.as_ref()?.scenario.seed).unwrap_or(1);
-    let (script, outcome) = match runs.run(seed) {
-        Ok(run) => run,
-        Err(error) => {
-            eprintln!("{}: {error}", runs.source);
-            return ExitCode::from(USAGE_ERROR);
-        }
-    };
+    let (script, outcome) = runs.run(seed).map_err(|error| {
+        eprintln!("{}: {error}", runs.source);
+        ExitCode::from(USAGE_ERROR)
+    })?;
     if !args.quiet {
         print_run(&script.scenario, &outcome);
     }
-    match write_files(&args, &script, &runs.options, &outcome) {
-        Ok(()) => verdict(&args, &runs, &script, &outcome),
-        Err(code) => code,
-    }
+    write_files(&args, &script, &runs.options, &outcome)?;
+    Ok(verdict(&args, &runs, &script, &outcome))
 }
 
 fn write_files(args: &Args, script: &Script, options: &RunOptions, outcome: &Outcome) -> Result<(), ExitCode> {
