@@ -5,6 +5,9 @@
 use serde::{Deserialize, Serialize};
 
 /// A request to the cluster above the ring.
+///
+/// This is a wire form within [`Question`](crate::control::Question): the driver answers queries itself, and converts
+/// changes to inputs of the node such as [`harness_node::Request`].
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Request {

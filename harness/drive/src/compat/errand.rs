@@ -6,7 +6,7 @@
 
 use crate::control::{Client, Question, Reply, Unanswered, from_hex, to_hex};
 pub use crate::node::admin::files::File;
-use harness_node::admin::{self, Request};
+use harness_node::admin::{self, Permissions, Request};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io;
@@ -181,6 +181,24 @@ fn utf8(path: PathBuf) -> io::Result<PathBuf> {
     if path.to_str().is_some() { Ok(path) } else { Err(invalid()) }
 }
 
+impl TryFrom<File> for admin::File {
+    type Error = io::Error;
+
+    fn try_from(File { content, mode, user, group, enclosed, acl, folders }: File) -> io::Result<Self> {
+        Ok(Self::new(content.0.into(), Permissions { mode, user, group, enclosed, acl, folders }))
+    }
+}
+
+impl TryFrom<admin::File> for File {
+    type Error = io::Error;
+
+    fn try_from(file: admin::File) -> io::Result<Self> {
+        let missing = || io::Error::new(io::ErrorKind::InvalidData, "the file has no valid owner and permissions");
+        let Permissions { mode, user, group, enclosed, acl, folders } = file.permissions().ok_or_else(missing)?.clone();
+        Ok(File { content: Content(file.content.bytes), mode, user, group, enclosed, acl, folders })
+    }
+}
+
 impl TryFrom<Errand> for admin::Request {
     type Error = io::Error;
 
@@ -257,7 +275,7 @@ convert_responses!(admin::Responses => Round, Finding, by_name => findings, link
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::admin::access::{Access, AclEntry};
+    use harness_node::admin::{Access, AclEntry};
     use serde_json::json;
 
     #[test]
@@ -277,6 +295,7 @@ mod tests {
         for request in requests.into_iter().chain(steps) {
             let converted = Request::try_from(request.clone()).unwrap();
             assert_eq!(json!(converted), json!(request));
+            assert_eq!(Request::deserialize(json!(request)).unwrap(), converted);
             assert_eq!(Errand::try_from(converted).unwrap(), request);
         }
         let finding = Finding {

@@ -26,6 +26,8 @@ pub struct TypedValue {
 }
 
 /// A request of format 1, which every release answers.
+///
+/// This is the frozen part of [`Question`](super::Question), and a ring member without a node answers it, too.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Request {

@@ -4,6 +4,7 @@
 //! added in both places and to the conversions there.
 
 use super::PushError;
+use super::permissions::{Metadata, Permissions};
 use crate::hex;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use sha2::{Digest, Sha256};
@@ -120,10 +121,22 @@ pub struct File {
     /// The file's content.
     pub content: Content,
     #[serde(flatten)]
-    metadata: serde_json::Map<String, serde_json::Value>,
+    metadata: Metadata,
 }
 
 impl File {
+    /// A file of a real node.
+    #[doc(hidden)]
+    pub fn new(content: Content, permissions: Permissions) -> File {
+        File { content, metadata: Metadata { permissions: Some(permissions.into()), ..Metadata::default() } }
+    }
+
+    /// The permissions, if the file comes from a real node.
+    #[doc(hidden)]
+    pub fn permissions(&self) -> Option<&Permissions> {
+        self.metadata.permissions.as_deref()
+    }
+
     /// A file with this one's owner and permissions, and another content.
     pub fn with(&self, content: Content) -> File {
         File { content, metadata: self.metadata.clone() }

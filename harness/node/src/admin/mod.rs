@@ -28,6 +28,7 @@ mod host;
 mod message;
 mod overlap;
 mod participant;
+mod permissions;
 mod push;
 mod ring_status;
 mod server;
@@ -35,6 +36,8 @@ mod undo;
 
 pub use host::{Host, LastReload, Storage, Validated};
 pub use message::{Content, File, Request, Response, Responses, Step};
+#[doc(hidden)]
+pub use permissions::{Access, AclEntry, Permissions};
 pub use push::{Push, PushError, PushOutput, Pushed};
 pub use ring_status::RingStatus;
 pub use server::{CallError, Server, ServerOutput};

@@ -23,6 +23,9 @@ use policy_core::coordinator::controller::CibWrite;
 use std::time::Duration;
 
 /// A request to a node.
+///
+/// This is the input of the state machine, with parsed documents and the caller's numbers, whereas a tool's `Question`
+/// is a wire message that may also be for the ring or the driver.
 #[derive(Clone, Debug)]
 pub enum Request {
     /// Apply configuration text in the crm language.

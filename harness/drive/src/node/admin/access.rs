@@ -1,9 +1,9 @@
 //! Reads and sets owner, mode and ACL. Users and groups go by name, because their numbers differ between machines.
 
+use harness_node::admin::{Access, AclEntry};
 use nix::unistd::{Group, User};
 use rustix::fs::{XattrFlags, fremovexattr, fsetxattr, getxattr};
 use rustix::io::Errno;
-use serde::{Deserialize, Serialize};
 use std::fs::{self, Permissions};
 use std::io;
 use std::os::unix::fs::{MetadataExt, PermissionsExt, fchown};
@@ -19,58 +19,27 @@ const NAMED_USER: u16 = 2;
 const OWNING_GROUP: u16 = 4;
 const NAMED_GROUP: u16 = 8;
 
-/// Who may use a file or directory. The fields mean the same as in [`File`](super::files::File).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Access {
-    pub(crate) mode: u32,
-    pub(crate) user: String,
-    pub(crate) group: String,
-    pub(crate) acl: Vec<AclEntry>,
+pub(super) fn read(path: &Path) -> io::Result<Access> {
+    let (found, acl) = (fs::metadata(path)?, read_acl(path)?);
+    // A directory keeps its sticky and set-group-ID bits.
+    let mode = mode_without(&acl, found.mode() & if found.is_dir() { 0o3777 } else { 0o777 });
+    Ok(Access { mode, user: user_name(found.uid()), group: group_name(found.gid()), acl })
 }
 
-/// An entry of a POSIX ACL, see acl(5).
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct AclEntry {
-    pub(crate) tag: u16,
-    pub(crate) permissions: u16,
-    /// The user or group, if the entry names one.
-    pub(crate) name: Option<String>,
-}
-
-impl Access {
-    pub(super) fn of(path: &Path) -> io::Result<Access> {
-        let (found, acl) = (fs::metadata(path)?, read_acl(path)?);
-        // A directory keeps its sticky and set-group-ID bits.
-        let mode = mode_without(&acl, found.mode() & if found.is_dir() { 0o3777 } else { 0o777 });
-        Ok(Access { mode, user: user_name(found.uid()), group: group_name(found.gid()), acl })
+/// Gives these permissions to a file or directory that only its owner can use so far.
+pub(super) fn apply(access: &Access, file: &fs::File) -> io::Result<()> {
+    // It may have inherited the default ACL of its directory.
+    match fremovexattr(file, ATTRIBUTE) {
+        Ok(()) | Err(Errno::NODATA | Errno::NOTSUP) => {}
+        Err(error) => return Err(error.into()),
     }
-
-    /// Gives these permissions to a file or directory that only its owner can use so far.
-    pub(super) fn apply(&self, file: &fs::File) -> io::Result<()> {
-        // It may have inherited the default ACL of its directory.
-        match fremovexattr(file, ATTRIBUTE) {
-            Ok(()) | Err(Errno::NODATA | Errno::NOTSUP) => {}
-            Err(error) => return Err(error.into()),
-        }
-        fchown(file, Some(user_id(&self.user)?), Some(group_id(&self.group)?))?;
-        file.set_permissions(Permissions::from_mode(self.mode & 0o3777))?;
-        if self.acl.is_empty() {
-            return Ok(());
-        }
-        fsetxattr(file, ATTRIBUTE, &encode(&self.acl)?, XattrFlags::empty())
-            .map_err(|error| io::Error::other(format!("cannot set the ACL: {error}")))
+    fchown(file, Some(user_id(&access.user)?), Some(group_id(&access.group)?))?;
+    file.set_permissions(Permissions::from_mode(access.mode & 0o3777))?;
+    if access.acl.is_empty() {
+        return Ok(());
     }
-
-    /// Whether some users cannot enter this directory.
-    pub(super) fn is_closed(&self) -> bool {
-        self.mode & 0o001 == 0
-    }
-
-    /// Whether this directory keeps out all users that `other` does. Its owner does not count.
-    pub(super) fn is_as_closed_as(&self, other: &Access) -> bool {
-        let same_group = self.mode & 0o010 == 0 || self.group == other.group;
-        self.mode & !other.mode & 0o011 == 0 && same_group && (self.acl.is_empty() || self.acl == other.acl)
-    }
+    fsetxattr(file, ATTRIBUTE, &encode(&access.acl)?, XattrFlags::empty())
+        .map_err(|error| io::Error::other(format!("cannot set the ACL: {error}")))
 }
 
 /// A mode that allows nobody more than the ACL does. The group bits of `mode` are the ACL's mask, see acl(5).

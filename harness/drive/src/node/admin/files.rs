@@ -1,10 +1,10 @@
 //! Reads and writes the files of admin RPC, with their permissions.
 
-use super::access::{Access, AclEntry};
+use super::access;
 use crate::control::errand::Content;
 use crate::os::files::with_path;
 use harness_file::Replacement;
-use harness_node::admin::{self, MAX_FILE_SIZE};
+use harness_node::admin::{Access, AclEntry, MAX_FILE_SIZE};
 use rustix::fs::{Mode, OFlags};
 use serde::{Deserialize, Serialize};
 use std::fs;
@@ -14,7 +14,7 @@ use std::path::Path;
 
 /// The permissions of the directories around a file, the innermost first.
 fn folders_around(path: &Path) -> io::Result<Vec<Access>> {
-    std::path::absolute(path)?.ancestors().skip(1).map(Access::of).collect()
+    std::path::absolute(path)?.ancestors().skip(1).map(access::read).collect()
 }
 
 fn folder_of(path: &Path) -> io::Result<&Path> {
@@ -43,25 +43,6 @@ pub struct File {
     pub(crate) folders: Vec<Access>,
 }
 
-// The protocol carries owner and permissions as a JSON object, which only the storage interprets.
-impl TryFrom<File> for admin::File {
-    type Error = io::Error;
-
-    fn try_from(mut file: File) -> io::Result<Self> {
-        let content = std::mem::take(&mut file.content.0);
-        Ok(Self::deserialize(serde_json::to_value(file)?)?.with(content.into()))
-    }
-}
-
-impl TryFrom<admin::File> for File {
-    type Error = io::Error;
-
-    fn try_from(mut file: admin::File) -> io::Result<Self> {
-        let content = Content(std::mem::take(&mut file.content.bytes));
-        Ok(File { content, ..Self::deserialize(serde_json::to_value(file)?)? })
-    }
-}
-
 impl File {
     /// Reads an ordinary file of at most [`MAX_FILE_SIZE`] bytes.
     ///
@@ -78,7 +59,7 @@ impl File {
                 let text = format!("the ring carries files of at most {} MiB", MAX_FILE_SIZE >> 20);
                 return Err(io::Error::new(ErrorKind::FileTooLarge, text));
             }
-            let Access { mode, user, group, acl } = Access::of(path)?;
+            let Access { mode, user, group, acl } = access::read(path)?;
             let enclosed = folders_around(&fs::canonicalize(path)?)?.iter().any(Access::is_closed);
             Ok(File { enclosed, content: Content(content), mode, user, group, acl, folders: folders_around(path)? })
         };
@@ -119,7 +100,7 @@ impl File {
         for (path, access) in missing.into_iter().rev() {
             fs::DirBuilder::new().mode(0o700).create(path)?;
             let made = rustix::fs::open(path, OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())?;
-            access.apply(&made.into()).inspect_err(|_| drop(fs::remove_dir(path)))?;
+            access::apply(access, &made.into()).inspect_err(|_| drop(fs::remove_dir(path)))?;
         }
         // Release 0.3.0 does not describe the directories.
         fs::DirBuilder::new().recursive(true).mode(if self.enclosed { 0o700 } else { 0o755 }).create(folder)
@@ -131,7 +112,7 @@ impl File {
             return Ok(false);
         }
         let real = fs::canonicalize(folder_of(path)?)?;
-        let here = real.ancestors().map(Access::of).collect::<io::Result<Vec<_>>>()?;
+        let here = real.ancestors().map(access::read).collect::<io::Result<Vec<_>>>()?;
         let is_matched = |there: &Access| here.iter().any(|folder| folder.is_as_closed_as(there));
         let all_matched = self.folders.iter().filter(|there| there.is_closed()).all(is_matched);
         Ok(!all_matched || !here.iter().any(Access::is_closed))
@@ -148,7 +129,7 @@ impl File {
             let new = Replacement::new(path, 0o600)?;
             new.file().write_all(&self.content.0)?;
             let (user, group, acl) = (self.user.clone(), self.group.clone(), self.acl.clone());
-            Access { mode: self.mode & 0o777, user, group, acl }.apply(new.file())?;
+            access::apply(&Access { mode: self.mode & 0o777, user, group, acl }, new.file())?;
             new.commit().map(drop)
         };
         write().map_err(|error| with_path(path, &error))
@@ -182,7 +163,7 @@ mod tests {
         let root = tempfile::tempdir_in("/tmp").unwrap();
         let (folder, path) = (root.path().join("keys"), root.path().join("keys/key"));
         let set_mode = |path: &Path, mode| fs::set_permissions(path, Permissions::from_mode(mode)).unwrap();
-        let modes = || [&folder, &path].map(|path| Access::of(path).unwrap().mode);
+        let modes = || [&folder, &path].map(|path| access::read(path).unwrap().mode);
         fs::create_dir(&folder).unwrap();
         fs::write(&path, "x").unwrap();
         set_mode(root.path(), 0o755);
