@@ -3,6 +3,7 @@
 pub(super) use cib_core::cib::settings::cluster_value as property;
 use cib_core::crmsh::{Checked, Keyword, Object, Strictness};
 use cib_core::xml::Document;
+use policy_core::scheduler::model::Message;
 
 use super::error::{Error, Result, ok_if};
 use super::session::Session;
@@ -24,9 +25,6 @@ const DEPRECATED: &str = "is deprecated and will be removed in a future release"
 /// outdated for the scheduler, which is no reason to refuse a commit.
 const DEPRECATED_BEFORE: [&str; 3] =
     ["Support for 'score' in rsc_order", "group meta-attribute", "Support for require-all in ordering constraints"];
-
-/// The beginning of the message that they replace.
-const NO_FENCING_DEVICES: &str = "Resource start-up disabled since no fencing resources have been defined";
 
 pub(super) const IGNORED_QUORUM: &str = "no-quorum-policy=ignore with three or more nodes: in a split network a service \
     may run twice, even with fencing, unless fenced nodes stay off. Use no-quorum-policy=stop";
@@ -124,7 +122,7 @@ impl Session {
         let verdict = findings.verdict();
         let mut lines = findings.schema;
         for message in findings.messages.iter().filter(|message| checker::verbosity(message.level) <= 2) {
-            if message.text.starts_with(NO_FENCING_DEVICES) {
+            if message.text.starts_with(Message::NO_FENCE_DEVICE) {
                 lines.extend(NO_FENCING.map(str::to_owned));
             } else {
                 lines.push(format!("(crm_verify) \t{}: {}", checker::word(message.level), message.text));

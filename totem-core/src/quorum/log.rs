@@ -39,7 +39,7 @@ impl LogLine {
     }
 }
 
-/// Parts of texts that a fleet replaces or filters by. A line is exhaustive, so it cannot carry a type for them.
+/// Parts of texts that drivers replace or filter by. A line is exhaustive, so it cannot carry a type for them.
 #[doc(hidden)]
 impl LogLine {
     pub const NO_ACTIVE_LINKS: &str = "has no active links";
@@ -47,6 +47,14 @@ impl LogLine {
     pub const OTHER_KEYS: &str = "other keys";
     pub const KEYS_UNCHANGED: &str = "keys are not changed";
     pub const SAME_SETTINGS: &str = "All members need the same list, timers and key";
+    pub const MTU_DISCOVERY: &str = "PMTUD";
+    pub(crate) const LINK_UP: &str = " is up";
+    pub(crate) const LINK_DOWN: &str = " is down";
+
+    /// Whether the line says that a link is up or down.
+    pub fn is_link_change(&self) -> bool {
+        self.subsystem == "KNET" && (self.text.ends_with(Self::LINK_UP) || self.text.ends_with(Self::LINK_DOWN))
+    }
 }
 
 impl fmt::Display for LogLine {

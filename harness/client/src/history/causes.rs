@@ -4,14 +4,9 @@ use super::transitions::BEFORE;
 use super::{History, Period, Transition, triggers};
 use cib_core::xml::{Document, Limits};
 use harness_node::journal::{Entry, Kind};
+use policy_core::coordinator::controller::Event;
 use std::collections::BTreeSet;
 
-/// What a coordinator gives as its reason when a node was lost.
-const LOST: &str = "Node failure";
-/// What it gives when an operation has failed.
-const FAILED: &str = "Event failed";
-/// What it gives when an agent has set an attribute.
-const ATTRIBUTE: &str = "Transient attribute change";
 /// A decision goes on with the work of one that ended less than this many milliseconds before.
 const CONTINUATION_MS: i64 = 1_000;
 /// How many decisions back the first reason is looked for.
@@ -27,7 +22,7 @@ pub fn reasons(history: &History, all: &[Transition], at: usize) -> String {
     let (mut found, causes) = own_reasons(history, all, at);
     // Agents change attributes as they stop, and so cut one recovery into several decisions.
     let mut earlier = std::iter::successors(continued(all, at), |&at| continued(all, at)).take(CONTINUED);
-    if found.is_empty() && causes.iter().all(|cause| cause == ATTRIBUTE) {
+    if found.is_empty() && causes.iter().all(|cause| cause == Event::ATTRIBUTE_CHANGED) {
         let with_reasons = |at| Some(own_reasons(history, all, at).0).filter(|found| !found.is_empty());
         found = earlier.find_map(with_reasons).unwrap_or_default();
     }
@@ -59,14 +54,14 @@ fn own_reasons(history: &History, all: &[Transition], at: usize) -> (Vec<String>
     let is_loss = |entry: &&Entry| about(entry, "lost").is_some() && partition(history, entry).is_none();
     let losses: Vec<&Entry> = triggers(history, all, at).into_iter().filter(is_loss).collect();
     if losses.is_empty() && !reasons.is_empty() {
-        causes.retain(|cause| cause != LOST);
+        causes.retain(|cause| cause != Event::NODE_FAILURE);
     }
     reasons.extend(losses.into_iter().map(|entry| entry.text.clone()));
     let is_its = |entry: &&Entry| entry.is_fault() && entry.dc.as_ref().is_none_or(|dc| *dc == one.node);
     // A decision to do nothing has also dealt with the failures before it.
     for entry in history.entries(after(|other| !other.replaced)).into_iter().filter(is_its).take(NAMED) {
         reasons.push(fault(history, entry));
-        causes.retain(|cause| cause != FAILED);
+        causes.retain(|cause| cause != Event::OPERATION_FAILED);
     }
     (reasons, causes)
 }
@@ -183,7 +178,7 @@ mod tests {
             end: Some(start + 200),
             tally: Some([1, 0, 0]),
             replaced: false,
-            causes: vec![ATTRIBUTE.to_owned()],
+            causes: vec![Event::ATTRIBUTE_CHANGED.to_owned()],
             tags: Vec::new(),
         });
         assert_eq!(reasons(&history, &all, 2), "n2 lost, Transient attribute change");

@@ -86,7 +86,7 @@ impl Roster {
 fn reworded(line: &LogLine, name: impl Fn(NodeId) -> String) -> Option<String> {
     let LogLine { subsystem, text, .. } = line;
     if !matches!(*subsystem, "KNET" | "TOTEM")
-        || [LogLine::SAME_SETTINGS, "PMTUD"].iter().any(|words| text.contains(words))
+        || [LogLine::SAME_SETTINGS, LogLine::MTU_DISCOVERY].iter().any(|words| text.contains(words))
     {
         return None;
     }

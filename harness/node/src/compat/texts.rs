@@ -4,7 +4,6 @@ use crate::journal::{Edit, Entry, Kind, Severity, Topic};
 use crate::timeline::ATTENTION;
 use crate::{Event, NodeEvent, RefusalReason, RefusedOperation};
 use agents::executor::ToleratedTimeout;
-use totem_core::quorum::LogLine;
 
 /// The inverse of [`NodeEvent::released`].
 pub(super) fn typed(event: &Event) -> NodeEvent {
@@ -60,17 +59,6 @@ pub(crate) fn edit(object: &str) -> Edit {
         (_, Some((id, "gone"))) => Edit::Removed(id.to_owned()),
         _ => more().map_or_else(|| Edit::Changed(object.to_owned()), Edit::More),
     }
-}
-
-/// Whether a line says that a link is up or down. The wording is Corosync's.
-pub(crate) fn is_link_change(line: &LogLine) -> bool {
-    line.subsystem == "KNET" && (line.text.ends_with(" is up") || line.text.ends_with(" is down"))
-}
-
-/// The key of a plainer sentence for a message of the scheduler. The wording is Pacemaker's.
-pub(crate) fn complaint_key(text: &str) -> Option<&'static str> {
-    let known = [("Resource start-up disabled", "no-fence-device"), ("Blind faith", "unfenced")];
-    known.into_iter().find(|(begin, _)| text.starts_with(begin)).map(|(_, key)| key)
 }
 
 #[cfg(test)]

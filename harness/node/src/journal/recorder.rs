@@ -333,7 +333,7 @@ impl Recorder {
         let severity = match line.level {
             Level::Critical | Level::Error => Severity::Error,
             Level::Warning => Severity::Warning,
-            _ if crate::compat::texts::is_link_change(line) => Severity::Notice,
+            _ if line.is_link_change() => Severity::Notice,
             _ => return None,
         };
         if moment.up >= self.ring.0 + MINUTE {

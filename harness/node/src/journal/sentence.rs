@@ -3,6 +3,7 @@
 use super::texts::{Piece, Texts, pieces};
 use super::{Change, Edit, Outcome};
 use policy_core::display::report::{execution_status_text, result_text};
+use policy_core::scheduler::model::Message;
 use std::sync::LazyLock;
 
 /// The sentences in English, as [`Texts`] reads them.
@@ -110,7 +111,8 @@ impl Sentence {
 
     /// A plainer wording for a configuration error of the scheduler, if there is one.
     pub fn complaint(text: &str) -> Option<Sentence> {
-        crate::compat::texts::complaint_key(text).map(Sentence::new)
+        let known = [(Message::NO_FENCE_DEVICE, "no-fence-device"), (Message::NO_STARTUP_FENCING, "unfenced")];
+        known.into_iter().find(|(begin, _)| text.starts_with(begin)).map(|(_, key)| Sentence::new(key))
     }
 
     /// The word with this name.

@@ -1,7 +1,7 @@
 //! Reactions to changes of the CIB, above all for the current transition ([CT-5.12]).
 
 use super::coordinate::Abort;
-use super::{Controller, Expected, Generation, Membership, NodeId, Output, Peer, State};
+use super::{Controller, Event, Expected, Generation, Membership, NodeId, Output, Peer, State};
 use crate::coordinator::attributes::Request;
 use crate::coordinator::transition::{Completion, INFINITY};
 use cib_core::cib::screen::is_down;
@@ -286,7 +286,7 @@ impl Controller {
                 // An agent may write one each time it is notified. Then the plan is carried out to its end first.
                 let waits = self.repetitions.never_ends() && !changes.iter().any(|c| is_urgent(c, patch));
                 let priority = if waits { 0 } else { INFINITY };
-                return self.abort(now, Abort::new(priority, Completion::Restart, "Transient attribute change"));
+                return self.abort(now, Abort::new(priority, Completion::Restart, Event::ATTRIBUTE_CHANGED));
             }
             if change.kind == ChangeKind::Delete {
                 self.note_deletion(now, path);

@@ -97,6 +97,14 @@ pub enum Event {
     },
 }
 
+/// Reasons of [`Event::Aborted`] that the history tells apart. Journals store them.
+#[doc(hidden)]
+impl Event {
+    pub const NODE_FAILURE: &str = "Node failure";
+    pub const OPERATION_FAILED: &str = "Event failed";
+    pub const ATTRIBUTE_CHANGED: &str = "Transient attribute change";
+}
+
 impl fmt::Display for Event {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -229,7 +229,7 @@ impl Controller {
                 self.join_check();
                 if !self.transitions.current.is_active() && self.fencing.failures.contains_key(&name) {
                     // Fencing was given up while the node was there, so this loss was not planned.
-                    self.abort(now, Abort::restart("Node failure"));
+                    self.abort(now, Abort::restart(Event::NODE_FAILURE));
                 }
             }
             Some((action, task)) if task == "do_shutdown" && !appeared => {
@@ -249,7 +249,7 @@ impl Controller {
                     peer.set_phase(JoinPhase::None);
                 }
                 self.join_check();
-                self.abort(now, Abort::restart("Node failure"));
+                self.abort(now, Abort::restart(Event::NODE_FAILURE));
                 self.fail_actions_of(now, &name);
             }
             None => {}

@@ -2,7 +2,7 @@
 
 use super::coordinate::Abort;
 use super::record::{Record, op_status};
-use super::{ActionEnd, ActionRef, Controller, Operation, Report};
+use super::{ActionEnd, ActionRef, Controller, Event, Operation, Report};
 use crate::coordinator::attributes::{self, Update};
 use crate::coordinator::transition::{Completion, INFINITY, TransitionKey};
 use crate::scheduler::graph::{Action, Place};
@@ -151,7 +151,7 @@ impl Controller {
         }
         if failure {
             // An abort holds back only lower priorities, so add one to include that of the failed action.
-            let abort = Abort::new(priority.saturating_add(1), Completion::Restart, "Event failed");
+            let abort = Abort::new(priority.saturating_add(1), Completion::Restart, Event::OPERATION_FAILED);
             self.abort(now, if is_probe { abort.except_probes() } else { abort });
         } else if connects {
             self.abort(now, Abort::new(0, Completion::Restart, "Remote node connected"));

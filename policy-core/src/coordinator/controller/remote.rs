@@ -169,7 +169,7 @@ impl Controller {
         if member {
             self.abort(now, Abort::for_remote("Pacemaker Remote node integrated"));
         } else if self.transitions.current.takes_down(&name).is_none() {
-            self.abort(now, Abort::restart("Node failure"));
+            self.abort(now, Abort::restart(Event::NODE_FAILURE));
             self.fail_actions_of(now, &name);
         } else {
             self.fail_superseded_actions_of(now, &name);

@@ -1,7 +1,7 @@
 //! Cluster options [IN-8].
 
 use super::sets::{Mode, Scope, evaluate_preferring};
-use crate::scheduler::model::{HealthStrategy, Level, Model, PlacementStrategy, QuorumPolicy, Score, TextMap};
+use crate::scheduler::model::{HealthStrategy, Level, Message, Model, PlacementStrategy, QuorumPolicy, Score, TextMap};
 use crate::scheduler::strict::Strict;
 use cib_core::options::{self, ClusterOption};
 use cib_core::rules::{parse_boolean, parse_integer, parse_interval};
@@ -160,7 +160,7 @@ fn store(m: &mut Model, values: &Values) {
         }
     }
     if !m.options.startup_fencing {
-        m.tell(Level::Warning, "Blind faith: not fencing unseen nodes");
+        m.tell(Level::Warning, format!("{}: not fencing unseen nodes", Message::NO_STARTUP_FENCING));
     }
 }
 

@@ -3,8 +3,8 @@
 use super::settings;
 use super::{bundle, clone, implied, template};
 use crate::scheduler::model::{
-    Element, Group, Level, Model, NodeFlags, NodeIx, NodeKind, Op, OpIx, Resource, ResourceFlags, ResourceIx, Role,
-    Score, Symbol, Task, TextMap, Variant, sym,
+    Element, Group, Level, Message, Model, NodeFlags, NodeIx, NodeKind, Op, OpIx, Resource, ResourceFlags, ResourceIx,
+    Role, Score, Symbol, Task, TextMap, Variant, sym,
 };
 use cib_core::rules::{parse_boolean, parse_interval, parse_milliseconds};
 
@@ -27,11 +27,11 @@ pub(super) fn unpack(m: &mut Model) {
     top.sort_by_key(|&r| std::cmp::Reverse(m[r].priority));
     m.top = top;
     if m.options.fencing_enabled && !m.has_fence_device {
-        m.config_error(
-            "Resource start-up disabled since no fencing resources have been defined. Either configure some or disable \
-             fencing with the fencing-enabled option. NOTE: Clusters with shared data need fencing to ensure data \
-             integrity.",
-        );
+        m.config_error(format!(
+            "{} since no fencing resources have been defined. Either configure some or disable fencing with the \
+             fencing-enabled option. NOTE: Clusters with shared data need fencing to ensure data integrity.",
+            Message::NO_FENCE_DEVICE
+        ));
     }
 }
 

@@ -83,6 +83,13 @@ pub struct Message {
     pub text: String,
 }
 
+/// Beginnings of texts that tools reword. A message is exhaustive, so it cannot carry a type for them.
+#[doc(hidden)]
+impl Message {
+    pub const NO_FENCE_DEVICE: &str = "Resource start-up disabled";
+    pub const NO_STARTUP_FENCING: &str = "Blind faith";
+}
+
 /// A line of the score output [PL-22], as data.
 #[derive(Clone, PartialEq, Debug)]
 pub enum ScoreLine {

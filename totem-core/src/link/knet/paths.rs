@@ -148,7 +148,10 @@ impl Knet {
                 path.doubted = false;
                 path.search_at = now + if valid || manual { interval } else { pause };
                 if old != found && link < FORMER {
-                    let text = format!("PMTUD link change for host: {id} link: {link} from {old} to {found}");
+                    let text = format!(
+                        "{} link change for host: {id} link: {link} from {old} to {found}",
+                        LogLine::MTU_DISCOVERY
+                    );
                     self.log(Level::Info, text);
                 }
                 self.recompute(id);
@@ -158,7 +161,10 @@ impl Knet {
                 path.search_at = now + interval;
                 self.log(
                     Level::Error,
-                    "Aborting PMTUD process: Too many attempts. MTU might have changed during discovery.",
+                    format!(
+                        "Aborting {} process: Too many attempts. MTU might have changed during discovery.",
+                        LogLine::MTU_DISCOVERY
+                    ),
                 );
                 self.recompute(id);
             }
@@ -184,8 +190,8 @@ impl Knet {
     pub(super) fn link_changed(&mut self, id: NodeId, link: u8, up: bool) {
         if link < FORMER {
             self.outputs.push_back(Output::Link { host: id, link, up });
-            let word = if up { "up" } else { "down" };
-            self.log(Level::Info, format!("host: {id} link: {link} is {word}"));
+            let state = if up { LogLine::LINK_UP } else { LogLine::LINK_DOWN };
+            self.log(Level::Info, format!("host: {id} link: {link}{state}"));
         }
         self.recompute(id);
     }
