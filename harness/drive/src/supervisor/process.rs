@@ -234,8 +234,8 @@ mod tests {
         let places = Places { ocf_path: vec![directory.path().to_owned()], ..Places::default() };
         let (socket, never, mut lines) = (directory.path().join("socket"), |_| panic!("started again"), Vec::new());
         let mut log = |line| lines.push(line);
-        let guarding = supervise(ours, &socket, places, &never, &mut log);
-        tokio::time::timeout(Duration::from_secs(50), guarding).await.unwrap().unwrap();
+        let supervising = supervise(ours, &socket, places, &never, &mut log);
+        tokio::time::timeout(Duration::from_secs(50), supervising).await.unwrap().unwrap();
         assert!(lines.contains(&"vip | busy".to_owned()), "{lines:?}");
         assert!(orphan.wait().unwrap().success());
         assert_eq!(std::fs::read_to_string(calls).unwrap(), "start\nstop 10.0.0.9\n");

@@ -109,8 +109,8 @@ pub struct Arguments {
     #[arg(short, long)]
     verbose: bool,
     /// Which of a node's processes this is. The supervisor starts the node again if it ends without having left.
-    #[arg(long, value_enum, value_name = "ROLE", hide = true)]
-    guard: Option<Role>,
+    #[arg(long = "guard", value_enum, value_name = "ROLE", hide = true)]
+    role: Option<Role>,
 }
 
 impl Arguments {
@@ -154,7 +154,7 @@ enum Role {
 }
 
 impl Role {
-    /// Only the node is called `metronome`, so that `killall metronome` spares the processes that guard it.
+    /// Only the node is called `metronome`, so that `killall metronome` spares its supervisor and the feeder.
     fn process_name(self) -> &'static str {
         match self {
             Role::Supervisor => "metronome-super",
@@ -181,12 +181,12 @@ pub fn node(args: &[String]) -> ExitCode {
     if arguments.check {
         return exit_code("", check(&arguments));
     }
-    arguments.guard.map(Role::process_name).into_iter().for_each(name_process);
+    arguments.role.map(Role::process_name).into_iter().for_each(name_process);
     descriptors::raise(DESCRIPTORS);
-    if arguments.guard == Some(Role::Supervisor) {
+    if arguments.role == Some(Role::Supervisor) {
         return exit_code("its supervisor: ", supervise(&arguments));
     }
-    if let (Some(Role::Feeder), Some(device)) = (arguments.guard, &arguments.watchdog) {
+    if let (Some(Role::Feeder), Some(device)) = (arguments.role, &arguments.watchdog) {
         let timeout = Duration::from_secs(arguments.watchdog_timeout);
         let result = nowayout::keep(device, timeout, &arguments.state_dir);
         return exit_code("the watchdog is not being fed, and will reset this machine: ", result);
@@ -275,7 +275,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     take_over(arguments, &config, &mut disk)?;
     let name = arguments.node_name();
     let socket = arguments.socket.clone().unwrap_or_else(socket_path);
-    let record = Record::read(&socket, arguments.guard == Some(Role::Returned));
+    let record = Record::read(&socket, arguments.role == Some(Role::Returned));
     let watchdog = watchdog(arguments, &config, &record, &mut logger)?;
     announce_watchdog(watchdog.as_ref(), &mut logger);
     // A node with another socket may be one of several on this machine, and must not answer for the real one.
@@ -330,7 +330,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
             Reset::Reboot => OnReset::Reboot,
         },
     };
-    let (started_by, takeover) = match arguments.guard {
+    let (started_by, takeover) = match arguments.role {
         Some(_) => (Some(other_process()?), TakeoverSocket::open(&arguments.state_dir)),
         None => (None, TakeoverSocket::none(&arguments.state_dir)),
     };
@@ -365,14 +365,14 @@ fn open_log(arguments: &Arguments, conf: &conf::Conf) -> Logger {
 /// Opens the state directory, unless it is `locked` already. Returns `None` if another process has replaced this one.
 fn claim_state(arguments: &Arguments, locked: Option<Disk>, logger: &mut Logger) -> Result<Option<Disk>, Problem> {
     let mut disk = match locked.map_or_else(|| open_disk(&arguments.state_dir), Ok) {
-        Err(DiskError::InUse(_)) if arguments.guard == Some(Role::Returned) => {
+        Err(DiskError::InUse(_)) if arguments.role == Some(Role::Returned) => {
             println!("another start of this node has replaced it, and takes over its services");
             step_aside(&other_process()?)?;
             return Ok(None);
         }
         opened => opened?,
     };
-    if arguments.guard == Some(Role::Returned) && disk.was_left() {
+    if arguments.role == Some(Role::Returned) && disk.was_left() {
         println!("another start of this node has replaced it, and was then stopped");
         step_aside(&other_process()?)?;
         return Ok(None);
@@ -582,7 +582,7 @@ fn launch_supervisor() -> io::Result<UnixStream> {
     Ok(ours)
 }
 
-/// Runs the supervisor as long as there is a node to guard. It ignores signals, because those that are meant for both
+/// Runs the supervisor as long as it has a node. It ignores signals, because those that are meant for both
 /// are handled by the node.
 fn supervise(arguments: &Arguments) -> Result<(), Problem> {
     let socket = arguments.socket.clone().unwrap_or_else(socket_path);
