@@ -1,6 +1,6 @@
 //! The command line of `crm` [SH-16.1].
 
-use harness_shell::internal::command_line::{Opt, Takes, argument, listed};
+use harness_shell::internal::command_line::{Opt, Takes, argument, flag, listed, valued};
 
 /// What is wrong with the command line.
 #[derive(Debug, thiserror::Error)]
@@ -12,37 +12,25 @@ pub(super) enum UsageError {
 }
 
 const OPTIONS: &[Opt] = &[
-    Opt('f', "file", Takes::Value, "FILE", "commands from FILE ('-' is standard input)"),
-    Opt(
-        'c',
-        "cib",
-        Takes::Value,
-        "CIB",
-        "work on a shadow copy, or on the CIB in a file, instead of that of the local node",
-    ),
-    Opt(' ', "socket", Takes::Value, "PATH", "the node's socket; $METRONOME_SOCKET if not given"),
-    Opt(
-        'H',
-        "history",
-        Takes::Value,
-        "REPORT",
-        "the source for `history`: a report, its directory or archive, or 'live'",
-    ),
-    Opt('D', "display", Takes::Value, "STYLE", "has no effect: the output is always plain"),
-    Opt('F', "force", Takes::Nothing, "", "answer yes to all questions, commit in spite of errors"),
-    Opt('n', "no", Takes::Nothing, "", "answer no to all questions"),
-    Opt('w', "wait", Takes::Nothing, "", "wait for the cluster after each command"),
-    Opt('o', "opt", Takes::Value, "S.N=V", "an option for this run"),
-    Opt(' ', "version", Takes::Nothing, "", "the version"),
-    Opt('h', "help", Takes::Nothing, "", "show this help"),
+    valued('f', "file", "FILE", "commands from FILE ('-' is standard input)"),
+    valued('c', "cib", "CIB", "work on a shadow copy, or on the CIB in a file, instead of that of the local node"),
+    valued(' ', "socket", "PATH", "the node's socket; $METRONOME_SOCKET if not given"),
+    valued('H', "history", "REPORT", "the source for `history`: a report, its directory or archive, or 'live'"),
+    valued('D', "display", "STYLE", "has no effect: the output is always plain"),
+    flag('F', "force", "answer yes to all questions, commit in spite of errors"),
+    flag('n', "no", "answer no to all questions"),
+    flag('w', "wait", "wait for the cluster after each command"),
+    valued('o', "opt", "S.N=V", "an option for this run"),
+    flag(' ', "version", "the version"),
+    flag('h', "help", "show this help"),
 ];
 /// Options that the help leaves out. All but the first have no effect.
 const HIDDEN: &[Opt] = &[
-    Opt(' ', "compgen", Takes::Value, "POINT", ""),
-    Opt('d', "debug", Takes::Nothing, "", ""),
-    Opt('R', "regression-tests", Takes::Nothing, "", ""),
-    Opt(' ', "scriptdir", Takes::Value, "DIR", ""),
-    Opt('X', "profile", Takes::Value, "FILE", ""),
+    valued(' ', "compgen", "POINT", ""),
+    flag('d', "debug", ""),
+    flag('R', "regression-tests", ""),
+    valued(' ', "scriptdir", "DIR", ""),
+    valued('X', "profile", "FILE", ""),
 ];
 const SYNOPSIS: &str = "crm [OPTIONS] [LEVEL|COMMAND ARGS...]";
 const ABOUT: &str = "Without a command, crm reads commands from the terminal or standard input.";

@@ -18,7 +18,7 @@ use super::session::Session;
 use harness_client::clock::local_now;
 use harness_client::{NodeClient, fencing_history};
 use harness_shell::cib_tools::tool::{Arguments, Finished, STATUS_API, Surroundings};
-use harness_shell::internal::command_line::{Group, Opt, Takes, Tool, USAGE};
+use harness_shell::internal::command_line::{Group, Opt, Takes, Tool, USAGE, flag, valued};
 use harness_shell::internal::output::{Form, Output};
 use harness_shell::internal::source::Source;
 use harness_shell::scheduler::run::ready;
@@ -26,100 +26,80 @@ use harness_shell::scheduler::run::ready;
 const SECTIONS: &str = "failcounts, failures, fencing, fencing-failed, fencing-pending, fencing-succeeded, maint-mode, \
                         nodes, none, operations, options, resources, stack, summary, tickets, times";
 
+const MODES: &[Opt] = &[
+    flag('1', "one-shot", "show it once"),
+    valued('i', "interval", "TIME", "refresh at this interval (5s)"),
+    flag('d', "daemonize", "in the background, for --output-to or --external-agent"),
+    valued('x', "xml-file", "FILE", "the CIB"),
+    valued('E', "external-agent", "FILE", "run this program for each result of an operation"),
+    valued('e', "external-recipient", "TEXT", "passed to the external agent as CRM_notify_recipient"),
+    flag('W', "watch-fencing", "run the external agent for each fencing, too"),
+    valued('p', "pid-file", "FILE", "the PID file for --daemonize"),
+];
+
+const DISPLAY: &[Opt] = &[
+    valued(
+        'I',
+        "include",
+        "LIST",
+        "sections to add: all, attributes, bans[:PREFIX], counts, dc, default, failcounts, failures, \
+         fencing, fencing-failed, fencing-pending, fencing-succeeded, maint-mode, nodes, none, \
+         operations, options, resources, stack, summary, tickets, times",
+    ),
+    valued('U', "exclude", "LIST", "sections to leave out"),
+    valued(' ', "node", "NODE", "only of this node, or of those with this tag"),
+    valued(' ', "resource", "ID", "only of this resource, or of those with this tag"),
+    flag('n', "group-by-node", "resources below the nodes where they run"),
+    flag('r', "inactive", "also resources that are not active"),
+    flag('f', "failcounts", "fail counts"),
+    flag('o', "operations", "the history of operations"),
+    flag('t', "timing-details", "the history with times"),
+    flag('c', "tickets", "tickets"),
+    Opt(
+        'm',
+        "fence-history",
+        Takes::Joined,
+        "LEVEL",
+        "fencing history: 0 none, 1 failed and pending (default), 2 also the latest successes, 3 all",
+    ),
+    Opt(
+        'L',
+        "neg-locations",
+        Takes::Joined,
+        "PREFIX",
+        "constraints that keep resources away, if their id begins with PREFIX",
+    ),
+    flag('A', "show-node-attributes", "attributes of nodes"),
+    flag('D', "hide-headers", "no summary"),
+    flag('R', "show-detail", "every instance, with ids and descriptions"),
+    flag(' ', "show-description", "descriptions of resources"),
+    flag('b', "brief", "numbers of resources instead of a line for each"),
+    flag('Q', "quiet", "no times"),
+    flag('j', "pending", ""),
+];
+
+const DEPRECATED: &[Opt] = &[
+    flag('X', "as-xml", "XML in the legacy format"),
+    flag('s', "simple-status", "one line, for monitoring systems"),
+    flag('w', "web-cgi", "the same as --output-as=html --html-cgi"),
+    flag('N', "disable-ncurses", "the same as --output-as=text"),
+    valued(' ', "as-html", "FILE", "a web page in FILE; better: --output-as=html --output-to=FILE"),
+];
+
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_mon",
     about: "Shows the status of a cluster from the CIB of the local node, the shadow copy in CIB_shadow, or the file \
         in CIB_file. On a terminal it refreshes until it is interrupted",
-    parameters: "",
     groups: &[
-        Group {
-            key: "modes",
-            title: "Mode Options",
-            options: &[
-                Opt('1', "one-shot", Takes::Nothing, "", "show it once"),
-                Opt('i', "interval", Takes::Value, "TIME", "refresh at this interval (5s)"),
-                Opt('d', "daemonize", Takes::Nothing, "", "in the background, for --output-to or --external-agent"),
-                Opt('x', "xml-file", Takes::Value, "FILE", "the CIB"),
-                Opt('E', "external-agent", Takes::Value, "FILE", "run this program for each result of an operation"),
-                Opt(
-                    'e',
-                    "external-recipient",
-                    Takes::Value,
-                    "TEXT",
-                    "passed to the external agent as CRM_notify_recipient",
-                ),
-                Opt('W', "watch-fencing", Takes::Nothing, "", "run the external agent for each fencing, too"),
-                Opt('p', "pid-file", Takes::Value, "FILE", "the PID file for --daemonize"),
-            ],
-        },
-        Group {
-            key: "display",
-            title: "Display Options",
-            options: &[
-                Opt(
-                    'I',
-                    "include",
-                    Takes::Value,
-                    "LIST",
-                    "sections to add: all, attributes, bans[:PREFIX], counts, dc, default, failcounts, failures, \
-                     fencing, fencing-failed, fencing-pending, fencing-succeeded, maint-mode, nodes, none, \
-                     operations, options, resources, stack, summary, tickets, times",
-                ),
-                Opt('U', "exclude", Takes::Value, "LIST", "sections to leave out"),
-                Opt(' ', "node", Takes::Value, "NODE", "only of this node, or of those with this tag"),
-                Opt(' ', "resource", Takes::Value, "ID", "only of this resource, or of those with this tag"),
-                Opt('n', "group-by-node", Takes::Nothing, "", "resources below the nodes where they run"),
-                Opt('r', "inactive", Takes::Nothing, "", "also resources that are not active"),
-                Opt('f', "failcounts", Takes::Nothing, "", "fail counts"),
-                Opt('o', "operations", Takes::Nothing, "", "the history of operations"),
-                Opt('t', "timing-details", Takes::Nothing, "", "the history with times"),
-                Opt('c', "tickets", Takes::Nothing, "", "tickets"),
-                Opt(
-                    'm',
-                    "fence-history",
-                    Takes::Joined,
-                    "LEVEL",
-                    "fencing history: 0 none, 1 failed and pending (default), 2 also the latest successes, 3 all",
-                ),
-                Opt(
-                    'L',
-                    "neg-locations",
-                    Takes::Joined,
-                    "PREFIX",
-                    "constraints that keep resources away, if their id begins with PREFIX",
-                ),
-                Opt('A', "show-node-attributes", Takes::Nothing, "", "attributes of nodes"),
-                Opt('D', "hide-headers", Takes::Nothing, "", "no summary"),
-                Opt('R', "show-detail", Takes::Nothing, "", "every instance, with ids and descriptions"),
-                Opt(' ', "show-description", Takes::Nothing, "", "descriptions of resources"),
-                Opt('b', "brief", Takes::Nothing, "", "numbers of resources instead of a line for each"),
-                Opt('Q', "quiet", Takes::Nothing, "", "no times"),
-                Opt('j', "pending", Takes::Nothing, "", ""),
-            ],
-        },
-        Group {
-            key: "deprecated",
-            title: "Older Options",
-            options: &[
-                Opt('X', "as-xml", Takes::Nothing, "", "XML in the legacy format"),
-                Opt('s', "simple-status", Takes::Nothing, "", "one line, for monitoring systems"),
-                Opt('w', "web-cgi", Takes::Nothing, "", "the same as --output-as=html --html-cgi"),
-                Opt('N', "disable-ncurses", Takes::Nothing, "", "the same as --output-as=text"),
-                Opt(
-                    ' ',
-                    "as-html",
-                    Takes::Value,
-                    "FILE",
-                    "a web page in FILE; better: --output-as=html --output-to=FILE",
-                ),
-            ],
-        },
+        Group { key: "modes", title: "Mode Options", options: MODES },
+        Group { key: "display", title: "Display Options", options: DISPLAY },
+        Group { key: "deprecated", title: "Older Options", options: DEPRECATED },
     ],
     synonyms: &[(' ', "xml-legacy", "as-xml")],
-    joined: "",
     examples: "\nExamples:\n\n  crm_mon -1r                   everything that is configured, once\n  crm_mon -1 \
         --resource=web     one resource\n  crm_mon --output-as=xml       the full status, for programs\n",
+    ..Tool::EMPTY
 };
 
 /// The name of the root element before all tools used the same.

@@ -11,7 +11,7 @@ use regex::bytes::{Regex, RegexBuilder};
 use super::option_list;
 use super::places::{LookupError, Node, Pair, Place, node};
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
-use crate::command_line::{Group, Opt, Takes, Tool, USAGE};
+use crate::command_line::{Group, Opt, Takes, Tool, USAGE, flag, valued};
 use crate::failure::{BAD_DATA, Failure, MULTIPLE, NO_SUCH};
 use crate::output::Output;
 use crate::source::Source;
@@ -19,73 +19,48 @@ use harness_client::{ClientError, NodeClient};
 use harness_node::agent_writes;
 use policy_core::coordinator::attributes::{SyncPoint, Update};
 
+const SELECTIONS: &[Opt] = &[
+    valued('n', "name", "NAME", "the attribute or option"),
+    valued('P', "pattern", "REGEX", "all attributes whose names match"),
+    valued('i', "id", "ID", "select by id, if several attributes have the same name"),
+    valued('s', "set-name", "ID", "the id of the attribute set"),
+    Opt(
+        'p',
+        "promotion",
+        Takes::Optional,
+        "RESOURCE",
+        "the promotion score of a resource (default: $OCF_RESOURCE_INSTANCE)",
+    ),
+];
+
+const COMMANDS: &[Opt] = &[
+    flag('G', "query", "show the value (default)"),
+    valued('v', "update", "VALUE", "set the value; value++ and value+=2 increment it"),
+    flag('D', "delete", "delete the attribute"),
+    valued('L', "list-options", "TYPE", "list the options; the only type is cluster"),
+    flag('a', "all", "with --list-options: include advanced and deprecated options"),
+];
+
+const ADDITIONAL: &[Opt] = &[
+    valued('d', "default", "VALUE", "the value to show if the attribute is not set"),
+    valued('l', "lifetime", "LIFETIME", "reboot: until the node leaves; forever: part of the configuration"),
+    valued('t', "type", "SECTION", "crm_config, nodes, status, rsc_defaults, op_defaults or tickets"),
+    valued('N', "node", "NODE", "the node (default: the local node)"),
+    flag('z', "utilization", "use the node's utilization attributes"),
+    valued('W', "wait", "HOW", "wait until a change of the status has propagated: no, local or cluster"),
+    flag('q', "quiet", "print only the value"),
+    flag(' ', "score", ""),
+    flag('!', "inhibit-policy-engine", ""),
+];
+
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_attribute",
     about: "Shows, sets and deletes attributes of nodes, promotion scores and options of the cluster",
-    parameters: "",
     groups: &[
-        Group {
-            key: "selections",
-            title: "Selecting Attributes",
-            options: &[
-                Opt('n', "name", Takes::Value, "NAME", "the attribute or option"),
-                Opt('P', "pattern", Takes::Value, "REGEX", "all attributes whose names match"),
-                Opt('i', "id", Takes::Value, "ID", "select by id, if several attributes have the same name"),
-                Opt('s', "set-name", Takes::Value, "ID", "the id of the attribute set"),
-                Opt(
-                    'p',
-                    "promotion",
-                    Takes::Optional,
-                    "RESOURCE",
-                    "the promotion score of a resource (default: $OCF_RESOURCE_INSTANCE)",
-                ),
-            ],
-        },
-        Group {
-            key: "commands",
-            title: "Commands",
-            options: &[
-                Opt('G', "query", Takes::Nothing, "", "show the value (default)"),
-                Opt('v', "update", Takes::Value, "VALUE", "set the value; value++ and value+=2 increment it"),
-                Opt('D', "delete", Takes::Nothing, "", "delete the attribute"),
-                Opt('L', "list-options", Takes::Value, "TYPE", "list the options; the only type is cluster"),
-                Opt('a', "all", Takes::Nothing, "", "with --list-options: include advanced and deprecated options"),
-            ],
-        },
-        Group {
-            key: "additional",
-            title: "Additional Options",
-            options: &[
-                Opt('d', "default", Takes::Value, "VALUE", "the value to show if the attribute is not set"),
-                Opt(
-                    'l',
-                    "lifetime",
-                    Takes::Value,
-                    "LIFETIME",
-                    "reboot: until the node leaves; forever: part of the configuration",
-                ),
-                Opt(
-                    't',
-                    "type",
-                    Takes::Value,
-                    "SECTION",
-                    "crm_config, nodes, status, rsc_defaults, op_defaults or tickets",
-                ),
-                Opt('N', "node", Takes::Value, "NODE", "the node (default: the local node)"),
-                Opt('z', "utilization", Takes::Nothing, "", "use the node's utilization attributes"),
-                Opt(
-                    'W',
-                    "wait",
-                    Takes::Value,
-                    "HOW",
-                    "wait until a change of the status has propagated: no, local or cluster",
-                ),
-                Opt('q', "quiet", Takes::Nothing, "", "print only the value"),
-                Opt(' ', "score", Takes::Nothing, "", ""),
-                Opt('!', "inhibit-policy-engine", Takes::Nothing, "", ""),
-            ],
-        },
+        Group { key: "selections", title: "Selecting Attributes", options: SELECTIONS },
+        Group { key: "commands", title: "Commands", options: COMMANDS },
+        Group { key: "additional", title: "Additional Options", options: ADDITIONAL },
     ],
     synonyms: &[
         ('U', "node-uname", "node"),
@@ -97,9 +72,9 @@ pub const TOOL: Tool = Tool {
         (' ', "attr-id", "id"),
         (' ', "delete-attr", "delete"),
     ],
-    joined: "",
     examples: "\nExamples:\n\n  crm_attribute --name=cluster-delay --query              an option of the cluster\n  \
                crm_attribute --node=n1 --name=site --update=north      an attribute of a node\n",
+    ..Tool::EMPTY
 };
 
 /// `crm_attribute`.
@@ -157,7 +132,7 @@ impl Wanted {
     }
 }
 
-impl<'a> Call<'a> {
+impl Call<'_> {
     fn carry_out(&mut self) -> Result<(), Failure> {
         for (option, value) in &self.args.options {
             if let Err(error) = check_text(&format!("--{option}"), value.as_deref().unwrap_or_default()) {
@@ -167,7 +142,10 @@ impl<'a> Call<'a> {
         if self.args.value("wait").is_some_and(|how| !matches!(how, "no" | "local" | "cluster")) {
             return failure("--wait= must be one of 'no', 'local', 'cluster'", USAGE);
         }
-        let command = self.last(&["query", "update", "delete", "list-options"]).unwrap_or(("query", None));
+        let command = self
+            .args
+            .last(|name| matches!(name, "query" | "update" | "delete" | "list-options"))
+            .unwrap_or(("query", None));
         if let ("list-options", kind) = command {
             return match kind.unwrap_or_default() {
                 "cluster" => {
@@ -203,15 +181,9 @@ impl<'a> Call<'a> {
         }
     }
 
-    /// The last of some options.
-    fn last(&self, names: &[&str]) -> Option<(&'static str, Option<&'a str>)> {
-        let given = self.args.options.iter().rev().find(|(name, _)| names.contains(name));
-        given.map(|(name, value)| (*name, value.as_deref()))
-    }
-
     /// The name of the attribute. For a promotion score it is made from the name of the resource.
     fn name(&self) -> Result<Option<String>, Failure> {
-        match self.last(&["name", "promotion"]) {
+        match self.args.last(|name| matches!(name, "name" | "promotion")) {
             Some(("promotion", resource)) => {
                 let given = resource.filter(|resource| !resource.is_empty());
                 let resource = given.or(self.around.variable("OCF_RESOURCE_INSTANCE")).ok_or_else(|| {
@@ -231,7 +203,7 @@ impl<'a> Call<'a> {
     /// Where the attribute is kept.
     fn place(&self) -> Result<Place, Failure> {
         let promotion = self.args.has("promotion");
-        let section = match self.last(&["type", "lifetime"]).and_then(|(_, value)| value) {
+        let section = match self.args.last(|name| matches!(name, "type" | "lifetime")).and_then(|(_, value)| value) {
             Some(section) => section,
             None if self.args.has("utilization") => "nodes",
             None if promotion => "status",

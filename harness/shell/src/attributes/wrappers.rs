@@ -1,6 +1,6 @@
 //! `crm_standby`, `crm_master`, `crm_failcount`: short forms of `crm_attribute` for single attributes [TR-13].
 
-use crate::command_line::{Group, Opt, Takes, Tool, USAGE, UsageError};
+use crate::command_line::{Group, Opt, Tool, USAGE, UsageError, flag, valued};
 use std::process::ExitCode;
 
 use cib_core::cib::Code;
@@ -11,12 +11,12 @@ use super::places::{LookupError, Place, node};
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
 use crate::source::Source;
 
-const NODE: Opt = Opt('N', "node", Takes::Value, "NODE", "the node (default: the local node)");
-const QUERY: Opt = Opt('G', "query", Takes::Nothing, "", "show the value");
-const QUIET: Opt = Opt('q', "quiet", Takes::Nothing, "", "print only the value");
+const NODE: Opt = valued('N', "node", "NODE", "the node (default: the local node)");
+const QUERY: Opt = flag('G', "query", "show the value");
+const QUIET: Opt = flag('q', "quiet", "print only the value");
 const LIFETIME: Opt =
-    Opt('l', "lifetime", Takes::Value, "LIFETIME", "reboot: until the node leaves; forever: part of the configuration");
-const ID: Opt = Opt('i', "id", Takes::Value, "ID", "the attribute with this id");
+    valued('l', "lifetime", "LIFETIME", "reboot: until the node leaves; forever: part of the configuration");
+const ID: Opt = valued('i', "id", "ID", "the attribute with this id");
 const SYNONYMS: &[(char, &str, &str)] = &[
     ('U', "uname", "node"),
     ('Q', "quiet", "quiet"),
@@ -31,14 +31,13 @@ const SYNONYMS: &[(char, &str, &str)] = &[
 pub const STANDBY: Tool = Tool {
     name: "crm_standby",
     about: "Shows and sets whether a node is in standby: a member without resources",
-    parameters: "",
     groups: &[Group {
         key: "commands",
         title: "Commands",
         options: &[
             QUERY,
-            Opt('v', "update", Takes::Value, "VALUE", "on or off"),
-            Opt('D', "delete", Takes::Nothing, "", "delete the attribute, which ends standby"),
+            valued('v', "update", "VALUE", "on or off"),
+            flag('D', "delete", "delete the attribute, which ends standby"),
             NODE,
             LIFETIME,
             ID,
@@ -46,8 +45,7 @@ pub const STANDBY: Tool = Tool {
         ],
     }],
     synonyms: SYNONYMS,
-    joined: "",
-    examples: "",
+    ..Tool::EMPTY
 };
 
 /// The tool's options and help.
@@ -55,15 +53,14 @@ pub const MASTER: Tool = Tool {
     name: "crm_master",
     about: "Shows and sets the promotion score of a resource on a node. This tool is deprecated: use crm_attribute \
         --promotion",
-    parameters: "",
     groups: &[Group {
         key: "commands",
         title: "Commands",
         options: &[
             QUERY,
-            Opt('v', "update", Takes::Value, "SCORE", "set the value"),
-            Opt('D', "delete", Takes::Nothing, "", "delete the attribute"),
-            Opt('r', "resource", Takes::Value, "ID", "the resource; $OCF_RESOURCE_INSTANCE if not given"),
+            valued('v', "update", "SCORE", "set the value"),
+            flag('D', "delete", "delete the attribute"),
+            valued('r', "resource", "ID", "the resource; $OCF_RESOURCE_INSTANCE if not given"),
             NODE,
             LIFETIME,
             ID,
@@ -71,34 +68,31 @@ pub const MASTER: Tool = Tool {
         ],
     }],
     synonyms: SYNONYMS,
-    joined: "",
-    examples: "",
+    ..Tool::EMPTY
 };
 
 /// The tool's options and help.
 pub const FAILCOUNT: Tool = Tool {
     name: "crm_failcount",
     about: "Shows or clears the fail count of a resource on a node",
-    parameters: "",
     groups: &[Group {
         key: "commands",
         title: "Commands",
         options: &[
             QUERY,
-            Opt('D', "delete", Takes::Nothing, "", "clear the failures"),
-            Opt('r', "resource", Takes::Value, "ID", "the resource"),
-            Opt('n', "operation", Takes::Value, "NAME", "only failures of this operation"),
-            Opt('I', "interval", Takes::Value, "TIME", "with --operation: the interval of the operation"),
+            flag('D', "delete", "clear the failures"),
+            valued('r', "resource", "ID", "the resource"),
+            valued('n', "operation", "NAME", "only failures of this operation"),
+            valued('I', "interval", "TIME", "with --operation: the interval of the operation"),
             NODE,
             QUIET,
-            Opt('v', "update", Takes::Value, "0", ""),
-            Opt('i', "id", Takes::Value, "ID", ""),
-            Opt('l', "lifetime", Takes::Value, "LIFETIME", ""),
+            valued('v', "update", "0", ""),
+            valued('i', "id", "ID", ""),
+            valued('l', "lifetime", "LIFETIME", ""),
         ],
     }],
     synonyms: SYNONYMS,
-    joined: "",
-    examples: "",
+    ..Tool::EMPTY
 };
 
 /// `crm_standby`: the node attribute `standby`.

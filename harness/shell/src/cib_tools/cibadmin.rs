@@ -1,6 +1,6 @@
 //! `cibadmin`: query and change a CIB.
 
-use crate::command_line::{Group, Opt, Takes, Tool, UsageError};
+use crate::command_line::{Group, Opt, Takes, Tool, UsageError, flag, valued};
 use std::io::IsTerminal;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -16,102 +16,67 @@ use cib_core::xml::{Document, XPath, XPathError};
 use harness_client::{CibResponse, ClientError};
 use harness_drive::users::groups_of;
 
+const COMMANDS: &[Opt] = &[
+    flag('Q', "query", "print the CIB, or a part of it"),
+    flag('C', "create", "add the elements of the input"),
+    flag('M', "modify", "change existing elements as in the input"),
+    flag('R', "replace", "replace the whole CIB, a section or an element by the input"),
+    flag('D', "delete", "remove the first element that the input or --xpath matches"),
+    flag('d', "delete-all", "remove everything that --xpath matches; needs --force"),
+    flag('P', "patch", "apply a patch that crm_diff made"),
+    flag('E', "erase", "remove everything; needs --force"),
+    flag('B', "bump", "raise the epoch, so that this copy is the newer one"),
+    flag('u', "upgrade", "raise the schema to the newest; needs --force"),
+    Opt('a', "empty", Takes::Optional, "SCHEMA", "print an empty CIB"),
+    flag('5', "md5-sum", "print the digest of the input, as used for files"),
+    flag('6', "md5-sum-versioned", "print the digest of the input, as used for patches"),
+];
+
+const INPUT: &[Opt] = &[
+    valued('x', "xml-file", "FILE", "from a file; - is standard input"),
+    valued('X', "xml-text", "XML", "from the command line"),
+    flag('p', "xml-pipe", "from standard input"),
+];
+
+const ADDITIONAL: &[Opt] = &[
+    valued('o', "scope", "SECTION", "only this section: nodes, resources, constraints, crm_config, status, ..."),
+    valued('A', "xpath", "PATH", "the matches of an XPath"),
+    flag('n', "no-children", "without the content of the matching elements"),
+    flag('e', "node-path", "with --xpath, the paths of the elements instead of the elements"),
+    flag('c', "allow-create", "--modify may also create missing elements"),
+    flag(' ', "score", "compute values such as 'name++' and 'name+=5'"),
+    flag('f', "force", "allow dangerous commands"),
+    valued('U', "user", "USER", "act with the permissions of this user (root only)"),
+    Opt(
+        'S',
+        "show-access",
+        Takes::Joined,
+        "FORM",
+        "print the CIB and what --user may do with it: text, color, namespace or auto",
+    ),
+    valued('t', "timeout", "SECONDS", "how long to wait for the node's answer"),
+    flag('!', "extended-version", ""),
+    flag('l', "local", ""),
+    flag('b', "no-bcast", ""),
+    flag('s', "sync-call", ""),
+    valued('N', "node", "NODE", "fail unless this node is a member, and so has the same CIB"),
+];
+
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "cibadmin",
     about: "Queries and changes the configuration and the status of a cluster: the shadow copy that CIB_shadow names, \
         or the file that CIB_file names, or else the CIB of the local node",
-    parameters: "",
     groups: &[
-        Group {
-            key: "",
-            title: "Commands (the last one applies; default: --query)",
-            options: &[
-                Opt('Q', "query", Takes::Nothing, "", "print the CIB, or a part of it"),
-                Opt('C', "create", Takes::Nothing, "", "add the elements of the input"),
-                Opt('M', "modify", Takes::Nothing, "", "change existing elements as in the input"),
-                Opt('R', "replace", Takes::Nothing, "", "replace the whole CIB, a section or an element by the input"),
-                Opt('D', "delete", Takes::Nothing, "", "remove the first element that the input or --xpath matches"),
-                Opt('d', "delete-all", Takes::Nothing, "", "remove everything that --xpath matches; needs --force"),
-                Opt('P', "patch", Takes::Nothing, "", "apply a patch that crm_diff made"),
-                Opt('E', "erase", Takes::Nothing, "", "remove everything; needs --force"),
-                Opt('B', "bump", Takes::Nothing, "", "raise the epoch, so that this copy is the newer one"),
-                Opt('u', "upgrade", Takes::Nothing, "", "raise the schema to the newest; needs --force"),
-                Opt('a', "empty", Takes::Optional, "SCHEMA", "print an empty CIB"),
-                Opt('5', "md5-sum", Takes::Nothing, "", "print the digest of the input, as used for files"),
-                Opt('6', "md5-sum-versioned", Takes::Nothing, "", "print the digest of the input, as used for patches"),
-            ],
-        },
-        Group {
-            key: "",
-            title: "Input",
-            options: &[
-                Opt('x', "xml-file", Takes::Value, "FILE", "from a file; - is standard input"),
-                Opt('X', "xml-text", Takes::Value, "XML", "from the command line"),
-                Opt('p', "xml-pipe", Takes::Nothing, "", "from standard input"),
-            ],
-        },
-        Group {
-            key: "",
-            title: "Additional Options",
-            options: &[
-                Opt(
-                    'o',
-                    "scope",
-                    Takes::Value,
-                    "SECTION",
-                    "only this section: nodes, resources, constraints, crm_config, status, ...",
-                ),
-                Opt('A', "xpath", Takes::Value, "PATH", "the matches of an XPath"),
-                Opt('n', "no-children", Takes::Nothing, "", "without the content of the matching elements"),
-                Opt(
-                    'e',
-                    "node-path",
-                    Takes::Nothing,
-                    "",
-                    "with --xpath, the paths of the elements instead of the elements",
-                ),
-                Opt('c', "allow-create", Takes::Nothing, "", "--modify may also create missing elements"),
-                Opt(' ', "score", Takes::Nothing, "", "compute values such as 'name++' and 'name+=5'"),
-                Opt('f', "force", Takes::Nothing, "", "allow dangerous commands"),
-                Opt('U', "user", Takes::Value, "USER", "act with the permissions of this user (root only)"),
-                Opt(
-                    'S',
-                    "show-access",
-                    Takes::Joined,
-                    "FORM",
-                    "print the CIB and what --user may do with it: text, color, namespace or auto",
-                ),
-                Opt('t', "timeout", Takes::Value, "SECONDS", "how long to wait for the node's answer"),
-                Opt('!', "extended-version", Takes::Nothing, "", ""),
-                Opt('l', "local", Takes::Nothing, "", ""),
-                Opt('b', "no-bcast", Takes::Nothing, "", ""),
-                Opt('s', "sync-call", Takes::Nothing, "", ""),
-                Opt('N', "node", Takes::Value, "NODE", "fail unless this node is a member, and so has the same CIB"),
-            ],
-        },
+        Group { key: "", title: "Commands (the last one applies; default: --query)", options: COMMANDS },
+        Group { key: "", title: "Input", options: INPUT },
+        Group { key: "", title: "Additional Options", options: ADDITIONAL },
     ],
     synonyms: &[(' ', "host", "node")],
-    joined: "",
     examples: "\nExamples:\n\n  cibadmin --query --scope resources       the resources\n  cibadmin --query > \
         cib.xml               save the whole CIB\n  cibadmin --delete --xml-text '<rsc_location id=\"old\"/>'\n",
+    ..Tool::EMPTY
 };
-
-const COMMANDS: [&str; 13] = [
-    "query",
-    "create",
-    "modify",
-    "replace",
-    "delete",
-    "delete-all",
-    "patch",
-    "erase",
-    "bump",
-    "upgrade",
-    "empty",
-    "md5-sum",
-    "md5-sum-versioned",
-];
 
 const DANGEROUS: &str = "The supplied command is considered dangerous. To prevent accidental destruction of the \
     cluster, the --force flag is required in order to proceed.";
@@ -137,7 +102,7 @@ impl Call<'_> {
             report.line(&format!("Metronome {}: {FEATURES}", env!("CARGO_PKG_VERSION")), "version", "features");
             return report.finish(0);
         }
-        let command = self.args.options.iter().rev().map(|(n, _)| *n).find(|n| COMMANDS.contains(n)).unwrap_or("query");
+        let command = self.args.last_of(COMMANDS).map_or("query", |(name, _)| name);
         let (schema, stray) = match (command, &self.args.rest[..]) {
             ("empty", [schema]) => (Some(schema.as_str()), &[][..]),
             (_, rest) => (self.args.value("empty"), rest),
@@ -155,7 +120,8 @@ impl Call<'_> {
             Ok(show) => show,
             Err(error) => return report.refuse(&error.to_string(), 64),
         };
-        let scope = self.scope();
+        let scope = self.args.last(|name| matches!(name, "scope" | "xpath"));
+        let scope = scope.and_then(|(name, value)| Some((name, value?)));
         let unknown = |name: &str| !cib::is_section(name) || matches!(name, "cib" | "all");
         if let Some(("scope", name)) = scope.filter(|(_, name)| unknown(name)) {
             report.note(&format!("Invalid value '{name}' for '--scope'. Operation will apply to the entire CIB"));
@@ -178,12 +144,6 @@ impl Call<'_> {
             _ => {}
         }
         self.operate(report, command, scope, input, show)
-    }
-
-    /// The scope or XPath, whichever was given last.
-    fn scope(&self) -> Option<(&'static str, &str)> {
-        let last = self.args.options.iter().rev().find(|(n, _)| matches!(*n, "scope" | "xpath"));
-        last.and_then(|(name, value)| Some((*name, value.as_deref()?)))
     }
 
     fn show_access(&self) -> Result<Option<Marking>, UsageError> {
@@ -265,7 +225,7 @@ impl Call<'_> {
             ("node-path", CallOptions::PATHS),
         ];
         for (name, option) in flags {
-            let commanded = COMMANDS.contains(&name);
+            let commanded = COMMANDS.iter().any(|option| option.1 == name);
             if if commanded { name == command } else { self.args.has(name) } {
                 request = request.options(option);
             }

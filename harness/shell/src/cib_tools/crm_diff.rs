@@ -3,47 +3,36 @@
 use std::process::ExitCode;
 
 use super::tool::{Arguments, Finished, Report, Surroundings, Unreadable};
-use crate::command_line::{Group, Opt, Takes, Tool};
+use crate::command_line::{Group, Opt, Tool, flag, valued};
 use cib_core::patch::{Ordered, Patch, diff, diff_without_version};
 use cib_core::xml::Document;
+
+const INPUT: &[Opt] = &[
+    valued('o', "original", "FILE", "the first configuration"),
+    valued('O', "original-string", "XML", "the first configuration, as a string"),
+    valued('n', "new", "FILE", "the configuration to compare it with"),
+    valued('N', "new-string", "XML", "the second configuration, as a string"),
+    valued('p', "patch", "FILE", "a patch to apply to the first configuration"),
+    flag('s', "stdin", "read the configuration to compare with from standard input"),
+];
+
+const MODIFIERS: &[Opt] = &[
+    flag(
+        'c',
+        "cib",
+        "compare as CIBs: ignore the order of attributes, and give the patch a digest so that it fits \
+         only one version",
+    ),
+    flag('u', "no-version", "leave the versions out of the patch"),
+];
 
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_diff",
     about: "Compares two configurations and prints a patch that turns one into the other, or applies such a patch",
-    parameters: "",
-    groups: &[
-        Group {
-            key: "",
-            title: "Input",
-            options: &[
-                Opt('o', "original", Takes::Value, "FILE", "the first configuration"),
-                Opt('O', "original-string", Takes::Value, "XML", "the first configuration, as a string"),
-                Opt('n', "new", Takes::Value, "FILE", "the configuration to compare it with"),
-                Opt('N', "new-string", Takes::Value, "XML", "the second configuration, as a string"),
-                Opt('p', "patch", Takes::Value, "FILE", "a patch to apply to the first configuration"),
-                Opt('s', "stdin", Takes::Nothing, "", "read the configuration to compare with from standard input"),
-            ],
-        },
-        Group {
-            key: "",
-            title: "How",
-            options: &[
-                Opt(
-                    'c',
-                    "cib",
-                    Takes::Nothing,
-                    "",
-                    "compare as CIBs: ignore the order of attributes, and give the patch a digest so that it fits \
-                     only one version",
-                ),
-                Opt('u', "no-version", Takes::Nothing, "", "leave the versions out of the patch"),
-            ],
-        },
-    ],
-    synonyms: &[],
-    joined: "",
+    groups: &[Group { key: "", title: "Input", options: INPUT }, Group { key: "", title: "How", options: MODIFIERS }],
     examples: "\nExit status: 0 if there is no difference or the patch was applied, 1 if there is one\n",
+    ..Tool::EMPTY
 };
 
 /// `crm_diff`: compare two CIBs, or apply a patch.

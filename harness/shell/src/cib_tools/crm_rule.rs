@@ -6,40 +6,31 @@ use cib_core::rules::{CheckError, DateTime, Effect, Rules};
 use cib_core::xml::{Document, Limits};
 
 use super::tool::{Arguments, Finished, Surroundings};
-use crate::command_line::{Group, Opt, Takes, Tool, USAGE};
+use crate::command_line::{Group, Opt, Tool, USAGE, flag, valued};
 use crate::failure::BAD_DATA;
 use crate::output::Output;
 use crate::source::Source;
 use harness_client::clock::local_now;
 
+const ADDITIONAL: &[Opt] = &[
+    valued('d', "date", "DATE", "on this date instead of today"),
+    valued('r', "rule", "ID", "the rule; can be given several times"),
+];
+
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_rule",
     about: "Checks whether rules of a configuration are in effect",
-    parameters: "",
     groups: &[
-        Group {
-            key: "modes",
-            title: "Modes",
-            options: &[Opt('c', "check", Takes::Nothing, "", "check whether a rule is in effect")],
-        },
+        Group { key: "modes", title: "Modes", options: &[flag('c', "check", "check whether a rule is in effect")] },
         Group {
             key: "data",
             title: "Data",
-            options: &[Opt('X', "xml-text", Takes::Value, "TEXT", "the configuration; - is standard input")],
+            options: &[valued('X', "xml-text", "TEXT", "the configuration; - is standard input")],
         },
-        Group {
-            key: "additional",
-            title: "Additional Options",
-            options: &[
-                Opt('d', "date", Takes::Value, "DATE", "on this date instead of today"),
-                Opt('r', "rule", Takes::Value, "ID", "the rule; can be given several times"),
-            ],
-        },
+        Group { key: "additional", title: "Additional Options", options: ADDITIONAL },
     ],
-    synonyms: &[],
-    joined: "",
-    examples: "",
+    ..Tool::EMPTY
 };
 
 /// `crm_rule`: evaluate rules of a CIB.

@@ -4,7 +4,7 @@ use std::process::ExitCode;
 
 use super::checker::{self, Verdict};
 use super::tool::{Arguments, Finished, Surroundings, Unreadable};
-use crate::command_line::{Group, Opt, Takes, Tool};
+use crate::command_line::{Group, Opt, Tool, flag, valued};
 use crate::failure::BAD_DATA;
 use crate::output::Output;
 use crate::source::{Source, Unavailable};
@@ -14,35 +14,30 @@ use harness_client::clock::local_now;
 use harness_tool::file::write_configuration;
 use policy_core::scheduler::model::Level;
 
+const DATA: &[Opt] = &[
+    flag('L', "live-check", "the configuration of the running cluster"),
+    valued('x', "xml-file", "FILE", "the configuration in a file; - is standard input"),
+    valued('X', "xml-text", "TEXT", "the configuration in the given text"),
+    flag('p', "xml-pipe", "the configuration on standard input"),
+];
+
+const ADDITIONAL: &[Opt] = &[
+    valued('S', "save-xml", "FILE", "write the checked configuration to a file"),
+    flag('q', "quiet", "print less output"),
+];
+
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_verify",
     about: "Checks a configuration: whether it is well-formed XML, follows its schema, and is accepted by the \
         scheduler.\nWithout an input it checks the running cluster, or the file that CIB_file names",
-    parameters: "",
     groups: &[
-        Group {
-            key: "data",
-            title: "Data",
-            options: &[
-                Opt('L', "live-check", Takes::Nothing, "", "the configuration of the running cluster"),
-                Opt('x', "xml-file", Takes::Value, "FILE", "the configuration in a file; - is standard input"),
-                Opt('X', "xml-text", Takes::Value, "TEXT", "the configuration in the given text"),
-                Opt('p', "xml-pipe", Takes::Nothing, "", "the configuration on standard input"),
-            ],
-        },
-        Group {
-            key: "additional",
-            title: "Additional Options",
-            options: &[
-                Opt('S', "save-xml", Takes::Value, "FILE", "write the checked configuration to a file"),
-                Opt('q', "quiet", Takes::Nothing, "", "print less output"),
-            ],
-        },
+        Group { key: "data", title: "Data", options: DATA },
+        Group { key: "additional", title: "Additional Options", options: ADDITIONAL },
     ],
     synonyms: &[(' ', "save-input", "save-xml")],
-    joined: "",
     examples: "\nExamples:\n\n  crm_verify --live-check --verbose     check the running cluster\n",
+    ..Tool::EMPTY
 };
 
 const INVALID: u8 = 78;

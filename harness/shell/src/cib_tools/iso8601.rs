@@ -1,6 +1,6 @@
 //! `iso8601`: parse and show dates, durations and intervals [TD-10.2].
 
-use crate::command_line::{Group, Opt, Takes, Tool, UsageError};
+use crate::command_line::{Group, Opt, Tool, UsageError, flag, valued};
 use std::process::ExitCode;
 
 use cib_core::rules::{DateStyle, DateTime, IsoDuration, Period};
@@ -9,44 +9,31 @@ use super::tool::{Arguments, Finished, Surroundings};
 use crate::output::Output;
 use harness_client::clock::local_now;
 
+const COMMANDS: &[Opt] = &[
+    flag('n', "now", "the current time"),
+    valued('d', "date", "DATE", "a date: '2019-09-24 00:30:00 +01:00', '2019-040'"),
+    valued('p', "period", "PERIOD", "an interval: '2005-040/2005-043'"),
+    valued('D', "duration", "DURATION", "a duration, such as P1M; with a date also when it ends"),
+    valued('E', "expected", "TEXT", "fail unless the resulting date equals this one"),
+];
+
+const MODIFIERS: &[Opt] = &[
+    flag('s', "seconds", "as seconds since 0000-001 00:00:00Z"),
+    flag('S', "epoch", "as seconds since 1970-001 00:00:00Z"),
+    flag('L', "local", "at the offset from UTC that was given"),
+    flag('O', "ordinal", "with the day of the year"),
+    flag('W', "week", "with the week of the year"),
+];
+
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "iso8601",
     about: "Shows the meaning of dates, durations and intervals in ISO 8601 format",
-    parameters: "",
     groups: &[
-        Group {
-            key: "commands",
-            title: "Commands",
-            options: &[
-                Opt('n', "now", Takes::Nothing, "", "the current time"),
-                Opt('d', "date", Takes::Value, "DATE", "a date: '2019-09-24 00:30:00 +01:00', '2019-040'"),
-                Opt('p', "period", Takes::Value, "PERIOD", "an interval: '2005-040/2005-043'"),
-                Opt(
-                    'D',
-                    "duration",
-                    Takes::Value,
-                    "DURATION",
-                    "a duration, such as P1M; with a date also when it ends",
-                ),
-                Opt('E', "expected", Takes::Value, "TEXT", "fail unless the resulting date equals this one"),
-            ],
-        },
-        Group {
-            key: "modifiers",
-            title: "Output Modifiers",
-            options: &[
-                Opt('s', "seconds", Takes::Nothing, "", "as seconds since 0000-001 00:00:00Z"),
-                Opt('S', "epoch", Takes::Nothing, "", "as seconds since 1970-001 00:00:00Z"),
-                Opt('L', "local", Takes::Nothing, "", "at the offset from UTC that was given"),
-                Opt('O', "ordinal", Takes::Nothing, "", "with the day of the year"),
-                Opt('W', "week", Takes::Nothing, "", "with the week of the year"),
-            ],
-        },
+        Group { key: "commands", title: "Commands", options: COMMANDS },
+        Group { key: "modifiers", title: "Output Modifiers", options: MODIFIERS },
     ],
-    synonyms: &[],
-    joined: "",
-    examples: "",
+    ..Tool::EMPTY
 };
 
 /// `iso8601`: parse and show dates, durations and intervals.

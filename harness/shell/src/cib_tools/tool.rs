@@ -5,6 +5,7 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
+use crate::command_line::Opt;
 pub use crate::compat::{OptionSpec, Takes};
 use crate::failure::Failure;
 use crate::output::{Form, Output};
@@ -132,6 +133,16 @@ impl Arguments {
         self.options.iter().any(|(n, _)| *n == name)
     }
 
+    /// The name and value of the last option whose name is wanted.
+    pub(crate) fn last(&self, is_wanted: impl Fn(&str) -> bool) -> Option<(&'static str, Option<&str>)> {
+        self.options.iter().rev().find(|(name, _)| is_wanted(name)).map(|(name, value)| (*name, value.as_deref()))
+    }
+
+    /// The name and value of the last option that is in a table.
+    pub(crate) fn last_of(&self, table: &[Opt]) -> Option<(&'static str, Option<&str>)> {
+        self.last(|name| table.iter().any(|option| option.1 == name))
+    }
+
     /// How often an option was given.
     pub fn count(&self, name: &str) -> usize {
         self.options.iter().filter(|(n, _)| *n == name).count()
@@ -139,7 +150,7 @@ impl Arguments {
 
     /// The value of an option; if it was given several times, the last one.
     pub fn value(&self, name: &str) -> Option<&str> {
-        self.options.iter().rev().find(|(n, _)| *n == name).and_then(|(_, value)| value.as_deref())
+        self.last(|other| other == name)?.1
     }
 }
 

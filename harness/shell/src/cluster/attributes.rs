@@ -1,7 +1,7 @@
 //! `attrd_updater`: transient attributes of nodes, on a running node. Agents use it to report their state [RA-2.10].
 
 use crate::cib_tools::tool::{Arguments, Surroundings};
-use crate::command_line::{Group, Opt, Takes, Tool, USAGE};
+use crate::command_line::{Group, Opt, Tool, USAGE, flag, valued};
 use crate::failure::{BAD_DATA, NO_CLUSTER, NO_SUCH};
 use crate::output::Output;
 use cib_core::xml::check_text;
@@ -13,51 +13,40 @@ use std::process::ExitCode;
 /// A query for an attribute that no node has had.
 const UNKNOWN_ATTRIBUTE: u8 = 78;
 
+const COMMANDS: &[Opt] = &[
+    valued('U', "update", "VALUE", "set the value"),
+    valued('B', "update-both", "VALUE", "set the value and the delay"),
+    flag('Y', "update-delay", "set only the delay"),
+    flag('Q', "query", "show the value"),
+    flag('D', "delete", "delete the attribute"),
+    flag('R', "refresh", "write all attributes to the CIB at once, whatever their delay"),
+];
+
+const ADDITIONAL: &[Opt] = &[
+    valued('n', "name", "NAME", "the attribute"),
+    valued('d', "delay", "TIME", "how long it must stay unchanged before it is written"),
+    valued('N', "node", "NODE", "the node (default: the local node)"),
+    flag('A', "all", "of all nodes, with --query"),
+    flag('p', "private", "keep it out of the CIB, with --update"),
+    flag('q', "quiet", ""),
+    valued('s', "set", "ID", "the set in the CIB, for a new attribute"),
+    valued('P', "pattern", "REGEX", "set or unset all attributes whose names match"),
+    flag('z', "utilization", "create a new attribute as a utilization attribute"),
+    valued('l', "lifetime", "LIFETIME", ""),
+    valued('W', "wait", "HOW", "wait until the change has propagated: no, local or cluster"),
+];
+
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "attrd_updater",
     about: "Shows, sets and unsets attributes that last until their node leaves, on the local node",
     parameters: "-n NAME",
     groups: &[
-        Group {
-            key: "commands",
-            title: "Commands",
-            options: &[
-                Opt('U', "update", Takes::Value, "VALUE", "set the value"),
-                Opt('B', "update-both", Takes::Value, "VALUE", "set the value and the delay"),
-                Opt('Y', "update-delay", Takes::Nothing, "", "set only the delay"),
-                Opt('Q', "query", Takes::Nothing, "", "show the value"),
-                Opt('D', "delete", Takes::Nothing, "", "delete the attribute"),
-                Opt(
-                    'R',
-                    "refresh",
-                    Takes::Nothing,
-                    "",
-                    "write all attributes to the CIB at once, whatever their delay",
-                ),
-            ],
-        },
-        Group {
-            key: "additional",
-            title: "Additional Options",
-            options: &[
-                Opt('n', "name", Takes::Value, "NAME", "the attribute"),
-                Opt('d', "delay", Takes::Value, "TIME", "how long it must stay unchanged before it is written"),
-                Opt('N', "node", Takes::Value, "NODE", "the node (default: the local node)"),
-                Opt('A', "all", Takes::Nothing, "", "of all nodes, with --query"),
-                Opt('p', "private", Takes::Nothing, "", "keep it out of the CIB, with --update"),
-                Opt('q', "quiet", Takes::Nothing, "", ""),
-                Opt('s', "set", Takes::Value, "ID", "the set in the CIB, for a new attribute"),
-                Opt('P', "pattern", Takes::Value, "REGEX", "set or unset all attributes whose names match"),
-                Opt('z', "utilization", Takes::Nothing, "", "create a new attribute as a utilization attribute"),
-                Opt('l', "lifetime", Takes::Value, "LIFETIME", ""),
-                Opt('W', "wait", Takes::Value, "HOW", "wait until the change has propagated: no, local or cluster"),
-            ],
-        },
+        Group { key: "commands", title: "Commands", options: COMMANDS },
+        Group { key: "additional", title: "Additional Options", options: ADDITIONAL },
     ],
     synonyms: &[('v', "attr-value", "update"), ('S', "section", "lifetime")],
-    joined: "",
-    examples: "",
+    ..Tool::EMPTY
 };
 
 /// An error message, and the exit status.
@@ -88,9 +77,7 @@ fn serve(args: &Arguments, around: &Surroundings, live: &NodeClient, output: &mu
         check_text(&format!("--{option}"), value.as_deref().unwrap_or_default())
             .map_err(|error| Failed(error.to_string(), BAD_DATA))?;
     }
-    let commands = ["update", "update-both", "update-delay", "query", "delete", "refresh"];
-    let command = args.options.iter().rev().find(|(name, _)| commands.contains(name));
-    let (command, value) = command.map_or(("query", None), |(name, value)| (*name, value.as_deref()));
+    let (command, value) = args.last_of(COMMANDS).unwrap_or(("query", None));
     let usage = |text: &str| Failed(text.to_owned(), USAGE);
     let until = match args.value("wait") {
         None | Some("no") => None,

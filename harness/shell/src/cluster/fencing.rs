@@ -2,7 +2,7 @@
 
 use super::devices;
 use crate::cib_tools::tool::{Arguments, Report as Output, STATUS_API, Surroundings, escape};
-use crate::command_line::{Group, Opt, Takes, Tool};
+use crate::command_line::{Group, Opt, Tool, flag, valued};
 use crate::failure::{Failure, TOO_LATE};
 use agents::fencer::FenceResult;
 use agents::standard::ExecutionStatus;
@@ -24,114 +24,72 @@ pub(super) const NO_DEVICE: u8 = 105;
 /// The default of how long fencing may take, in seconds.
 const TIMEOUT: u64 = 120;
 
+const FENCING: &[Opt] = &[
+    valued('F', "fence", "NODE", "power the node off"),
+    valued('B', "reboot", "NODE", "reboot the node"),
+    valued('U', "unfence", "NODE", "power the node on"),
+    valued(
+        'C',
+        "confirm",
+        "NODE",
+        "confirm that NODE is down, so that its resources are started elsewhere. DANGEROUS: if it still \
+         runs, services run twice and data is lost",
+    ),
+    valued('t', "timeout", "SECONDS", "how long a device may take (120)"),
+    valued('y', "delay", "SECONDS", "wait first, in addition to the devices' own delays; -1: no delays at all"),
+    valued(' ', "tolerance", "SECONDS", "do nothing if the same was done within this many seconds"),
+    valued('T', "tag", "TAG", "a name for the history"),
+];
+
+const QUERIES: &[Opt] = &[
+    flag('L', "list-registered", "the devices that this node may use"),
+    valued('l', "list", "NODE", "only those that can fence NODE"),
+    valued('s', "list-targets", "DEVICE", "the nodes that a device can fence, according to its agent"),
+    valued('Q', "query", "DEVICE", "test whether a device answers: exit status 0 if it does"),
+    flag('I', "list-installed", "the fence agents of this machine"),
+    flag('M', "metadata", "the meta-data of the agent of --agent"),
+    flag('K', "validate", "have the agent of --agent check parameters; with --device with its secrets"),
+    valued(
+        'H',
+        "history",
+        "NODE",
+        "show the latest fencing of each kind for NODE, or for all nodes ('*'); -V shows all entries, -q \
+         only the time in seconds since 1970",
+    ),
+    flag('c', "cleanup", "with --history: delete completed ones on all nodes"),
+    flag('b', "broadcast", "with --history: use the history of all nodes (always the case)"),
+    valued('h', "last", "NODE", "when NODE was fenced last"),
+    flag('n', "as-node-id", "with --last: NODE is a node id"),
+];
+
+const TEMPORARY: &[Opt] = &[
+    valued('R', "register", "DEVICE", "add a device, with --agent and its parameters"),
+    valued('D', "deregister", "DEVICE", "remove a device"),
+    valued(
+        'r',
+        "register-level",
+        "TARGET",
+        "add a fencing level, with --index and --device; TARGET is NAME, @PATTERN or ATTRIBUTE=VALUE",
+    ),
+    valued('d', "deregister-level", "TARGET", "remove a fencing level, with --index"),
+    valued('a', "agent", "AGENT", "a fence agent"),
+    valued('o', "option", "NAME=VALUE", "a parameter for the agent; can be given several times"),
+    valued('e', "env-option", "NAME", "a parameter whose value is in $OCF_RESKEY_NAME"),
+    valued('v', "device", "DEVICE", "a device of a level; can be given several times"),
+    valued('i', "index", "N", "the number of a level"),
+];
+
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "stonith_admin",
     about: "Fences nodes and shows fence devices, through the local node",
-    parameters: "",
     groups: &[
-        Group {
-            key: "",
-            title: "Fence a node",
-            options: &[
-                Opt('F', "fence", Takes::Value, "NODE", "power the node off"),
-                Opt('B', "reboot", Takes::Value, "NODE", "reboot the node"),
-                Opt('U', "unfence", Takes::Value, "NODE", "power the node on"),
-                Opt(
-                    'C',
-                    "confirm",
-                    Takes::Value,
-                    "NODE",
-                    "confirm that NODE is down, so that its resources are started elsewhere. DANGEROUS: if it still \
-                     runs, services run twice and data is lost",
-                ),
-                Opt('t', "timeout", Takes::Value, "SECONDS", "how long a device may take (120)"),
-                Opt(
-                    'y',
-                    "delay",
-                    Takes::Value,
-                    "SECONDS",
-                    "wait first, in addition to the devices' own delays; -1: no delays at all",
-                ),
-                Opt(
-                    ' ',
-                    "tolerance",
-                    Takes::Value,
-                    "SECONDS",
-                    "do nothing if the same was done within this many seconds",
-                ),
-                Opt('T', "tag", Takes::Value, "TAG", "a name for the history"),
-            ],
-        },
-        Group {
-            key: "",
-            title: "Ask",
-            options: &[
-                Opt('L', "list-registered", Takes::Nothing, "", "the devices that this node may use"),
-                Opt('l', "list", Takes::Value, "NODE", "only those that can fence NODE"),
-                Opt(
-                    's',
-                    "list-targets",
-                    Takes::Value,
-                    "DEVICE",
-                    "the nodes that a device can fence, according to its agent",
-                ),
-                Opt('Q', "query", Takes::Value, "DEVICE", "test whether a device answers: exit status 0 if it does"),
-                Opt('I', "list-installed", Takes::Nothing, "", "the fence agents of this machine"),
-                Opt('M', "metadata", Takes::Nothing, "", "the meta-data of the agent of --agent"),
-                Opt(
-                    'K',
-                    "validate",
-                    Takes::Nothing,
-                    "",
-                    "have the agent of --agent check parameters; with --device with its secrets",
-                ),
-                Opt(
-                    'H',
-                    "history",
-                    Takes::Value,
-                    "NODE",
-                    "show the latest fencing of each kind for NODE, or for all nodes ('*'); -V shows all entries, -q \
-                     only the time in seconds since 1970",
-                ),
-                Opt('c', "cleanup", Takes::Nothing, "", "with --history: delete completed ones on all nodes"),
-                Opt(
-                    'b',
-                    "broadcast",
-                    Takes::Nothing,
-                    "",
-                    "with --history: use the history of all nodes (always the case)",
-                ),
-                Opt('h', "last", Takes::Value, "NODE", "when NODE was fenced last"),
-                Opt('n', "as-node-id", Takes::Nothing, "", "with --last: NODE is a node id"),
-            ],
-        },
-        Group {
-            key: "",
-            title: "Temporary Devices and Levels (until this node stops)",
-            options: &[
-                Opt('R', "register", Takes::Value, "DEVICE", "add a device, with --agent and its parameters"),
-                Opt('D', "deregister", Takes::Value, "DEVICE", "remove a device"),
-                Opt(
-                    'r',
-                    "register-level",
-                    Takes::Value,
-                    "TARGET",
-                    "add a fencing level, with --index and --device; TARGET is NAME, @PATTERN or ATTRIBUTE=VALUE",
-                ),
-                Opt('d', "deregister-level", Takes::Value, "TARGET", "remove a fencing level, with --index"),
-                Opt('a', "agent", Takes::Value, "AGENT", "a fence agent"),
-                Opt('o', "option", Takes::Value, "NAME=VALUE", "a parameter for the agent; can be given several times"),
-                Opt('e', "env-option", Takes::Value, "NAME", "a parameter whose value is in $OCF_RESKEY_NAME"),
-                Opt('v', "device", Takes::Value, "DEVICE", "a device of a level; can be given several times"),
-                Opt('i', "index", Takes::Value, "N", "the number of a level"),
-            ],
-        },
-        Group { key: "", title: "How", options: &[Opt('q', "quiet", Takes::Nothing, "", "print less output")] },
+        Group { key: "", title: "Fence a node", options: FENCING },
+        Group { key: "", title: "Ask", options: QUERIES },
+        Group { key: "", title: "Temporary Devices and Levels (until this node stops)", options: TEMPORARY },
+        Group { key: "", title: "How", options: &[flag('q', "quiet", "print less output")] },
     ],
-    synonyms: &[],
-    joined: "",
-    examples: "",
+    ..Tool::EMPTY
 };
 
 /// Options that are commands. The last one given counts.

@@ -1,61 +1,40 @@
 //! `crm_node` on a running node: its name and id, the nodes of its cluster, and removing a node that is gone for good.
 
 use crate::cib_tools::tool::{Arguments, Report, STATUS_API, Surroundings, escape};
-use crate::command_line::{Group, Opt, Takes, Tool};
+use crate::command_line::{Group, Opt, Tool, flag, valued};
 use crate::failure::{Failure, NO_SUCH, UNSAFE};
 use cib_core::cib::{Operation, Request as CibRequest};
 use cib_core::xml::{Document, XmlNode};
 use harness_client::{ClientError, NodeClient};
 use std::process::ExitCode;
 
+const COMMANDS: &[Opt] = &[
+    flag('n', "name", "the name of this node"),
+    flag('i', "cluster-id", "the id of this node"),
+    flag('l', "list", "all nodes that the cluster knows: id, name, and whether it is a 'member' now or 'lost'"),
+    flag('p', "partition", "the names of the nodes in this node's partition"),
+    flag('q', "quorum", "1 if this partition has quorum, else 0"),
+    valued('N', "name-for-id", "ID", "the name of the node with this id"),
+    valued(
+        'R',
+        "remove",
+        "NODE",
+        "remove a node that has left permanently; needs --force. Remove it from corosync.conf first",
+    ),
+];
+
+const ADDITIONAL: &[Opt] = &[flag('f', "force", "confirm --remove"), flag('Q', "quiet", ""), flag('C', "corosync", "")];
+
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_node",
     about: "Shows the local node, and its cluster",
-    parameters: "",
     groups: &[
-        Group {
-            key: "",
-            title: "Commands",
-            options: &[
-                Opt('n', "name", Takes::Nothing, "", "the name of this node"),
-                Opt('i', "cluster-id", Takes::Nothing, "", "the id of this node"),
-                Opt(
-                    'l',
-                    "list",
-                    Takes::Nothing,
-                    "",
-                    "all nodes that the cluster knows: id, name, and whether it is a 'member' now or 'lost'",
-                ),
-                Opt('p', "partition", Takes::Nothing, "", "the names of the nodes in this node's partition"),
-                Opt('q', "quorum", Takes::Nothing, "", "1 if this partition has quorum, else 0"),
-                Opt('N', "name-for-id", Takes::Value, "ID", "the name of the node with this id"),
-                Opt(
-                    'R',
-                    "remove",
-                    Takes::Value,
-                    "NODE",
-                    "remove a node that has left permanently; needs --force. Remove it from corosync.conf first",
-                ),
-            ],
-        },
-        Group {
-            key: "",
-            title: "Additional Options",
-            options: &[
-                Opt('f', "force", Takes::Nothing, "", "confirm --remove"),
-                Opt('Q', "quiet", Takes::Nothing, "", ""),
-                Opt('C', "corosync", Takes::Nothing, "", ""),
-            ],
-        },
+        Group { key: "", title: "Commands", options: COMMANDS },
+        Group { key: "", title: "Additional Options", options: ADDITIONAL },
     ],
-    synonyms: &[],
-    joined: "",
-    examples: "",
+    ..Tool::EMPTY
 };
-
-/// Options that are commands. The last one given counts.
-const COMMANDS: &[&str] = &["name", "cluster-id", "list", "partition", "quorum", "name-for-id", "remove"];
 
 /// `crm_node`: show the local node, and its cluster.
 pub fn crm_node(args: &[String]) -> ExitCode {
@@ -69,14 +48,14 @@ pub fn crm_node(args: &[String]) -> ExitCode {
 }
 
 fn carry_out(args: &Arguments, output: &mut Report) -> Result<(), Failure> {
-    let Some((command, value)) = args.options.iter().rev().find(|(name, _)| COMMANDS.contains(name)) else {
+    let Some((command, value)) = args.last_of(COMMANDS) else {
         return Err(Failure::usage("no command given: `crm_node --help` lists them"));
     };
-    let value = value.as_deref().unwrap_or_default();
+    let value = value.unwrap_or_default();
     let live = NodeClient::at(args.value("socket"));
     let report = live.status()?;
     let members = || Ok::<_, ClientError>(members(&live.read()?, &report.online));
-    match *command {
+    match command {
         "list" => list(&members()?, output),
         "partition" if output.is_xml() => {
             let inside: Vec<Member> = members()?.into_iter().filter(|member| member.present).collect();

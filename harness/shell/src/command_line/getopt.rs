@@ -90,16 +90,17 @@ pub(crate) fn words(tool: &Tool, args: &[String]) -> Result<Vec<Word>, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::command_line::{flag, valued};
 
     const TOOL: Tool = Tool {
         name: "tool",
         about: "Does things",
         parameters: "",
         options: &[
-            Opt('s', "", Takes::Nothing, "", "show"),
-            Opt('b', "", Takes::Nothing, "", "be brief"),
-            Opt('k', "kill", Takes::Value, "NODE", "end it"),
-            Opt('F', "force", Takes::Nothing, "", ""),
+            flag('s', "", "show"),
+            flag('b', "", "be brief"),
+            valued('k', "kill", "NODE", "end it"),
+            flag('F', "force", ""),
         ],
         notes: "",
     };

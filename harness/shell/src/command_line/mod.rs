@@ -93,33 +93,40 @@ pub enum Takes {
 /// does. The help leaves out options without a description.
 pub struct Opt(pub char, pub &'static str, pub Takes, pub &'static str, pub &'static str);
 
-const HELP: &[Opt] = &[
-    Opt('h', "help", Takes::Nothing, "", "show this help"),
-    Opt(' ', "help-all", Takes::Nothing, "", "show all options"),
-];
+/// An option without a value.
+pub const fn flag(letter: char, name: &'static str, about: &'static str) -> Opt {
+    Opt(letter, name, Takes::Nothing, "", about)
+}
+
+/// An option that needs a value.
+pub const fn valued(letter: char, name: &'static str, value: &'static str, about: &'static str) -> Opt {
+    Opt(letter, name, Takes::Value, value, about)
+}
+
+const HELP: &[Opt] = &[flag('h', "help", "show this help"), flag(' ', "help-all", "show all options")];
 const APPLICATION: &[Opt] = &[
-    Opt('$', "version", Takes::Nothing, "", "show the version"),
-    Opt('V', "verbose", Takes::Nothing, "", "print more details; can be given several times"),
-    Opt(' ', "socket", Takes::Value, "PATH", "the node's socket; $METRONOME_SOCKET if not given"),
+    flag('$', "version", "show the version"),
+    flag('V', "verbose", "print more details; can be given several times"),
+    valued(' ', "socket", "PATH", "the node's socket; $METRONOME_SOCKET if not given"),
 ];
 const OUTPUT: Group = Group {
     key: "output",
     title: "Output Options",
     options: &[
-        Opt(' ', "output-as", Takes::Value, "FORMAT", "text, xml or none"),
-        Opt(' ', "output-to", Takes::Value, "DEST", "a file; - is standard output"),
+        valued(' ', "output-as", "FORMAT", "text, xml or none"),
+        valued(' ', "output-to", "DEST", "a file; - is standard output"),
         // Pacemaker 2.1 chooses finer points of the layout with these.
-        Opt(' ', "text-fancy", Takes::Nothing, "", ""),
-        Opt(' ', "xml-legacy", Takes::Nothing, "", ""),
-        Opt(' ', "xml-simple-list", Takes::Nothing, "", ""),
-        Opt(' ', "xml-substitute", Takes::Nothing, "", ""),
+        flag(' ', "text-fancy", ""),
+        flag(' ', "xml-legacy", ""),
+        flag(' ', "xml-simple-list", ""),
+        flag(' ', "xml-substitute", ""),
     ],
 };
 /// More output options, of the tools in [`WITH_PAGES`].
 const PAGE: &[Opt] = &[
-    Opt(' ', "html-cgi", Takes::Nothing, "", "with --output-as=html: begin with the header of a CGI program"),
-    Opt(' ', "html-stylesheet", Takes::Value, "URI", "the style sheet of the page"),
-    Opt(' ', "html-title", Takes::Value, "TITLE", "the title of the page"),
+    flag(' ', "html-cgi", "with --output-as=html: begin with the header of a CGI program"),
+    valued(' ', "html-stylesheet", "URI", "the style sheet of the page"),
+    valued(' ', "html-title", "TITLE", "the title of the page"),
 ];
 const WITH_PAGES: [&str; 2] = ["crm_mon", "stonith_admin"];
 /// What `--help-KEY` may ask for in Pacemaker's tools. A tool without such a group shows all options.
@@ -197,6 +204,10 @@ impl Known for Tool {
 }
 
 impl Tool {
+    /// The defaults for fields that a tool does not need.
+    pub const EMPTY: Tool =
+        Tool { name: "", about: "", parameters: "", groups: &[], synonyms: &[], joined: "", examples: "" };
+
     /// All options. The tool's own come first, because their letters take precedence over those of common options.
     fn options(&self) -> impl Iterator<Item = &'static Opt> {
         let own = self.groups.iter().flat_map(|group| group.options);
@@ -363,10 +374,10 @@ mod tests {
             key: "commands",
             title: "Commands",
             options: &[
-                Opt('s', "set", Takes::Value, "NAME", "set it"),
-                Opt('N', "node", Takes::Value, "NODE", "there"),
+                valued('s', "set", "NAME", "set it"),
+                valued('N', "node", "NODE", "there"),
                 Opt('l', "level", Takes::Optional, "N", "how far"),
-                Opt('f', "force", Takes::Nothing, "", "do it"),
+                flag('f', "force", "do it"),
             ],
         }],
         synonyms: &[('H', "host", "node")],

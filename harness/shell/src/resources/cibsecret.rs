@@ -1,7 +1,7 @@
 //! `cibsecret`: keeps values of parameters, such as passwords, in a file on each node instead of the configuration
 //! [TR-16].
 
-use super::command_line::{Group, Opt, Takes, Tool, USAGE};
+use super::command_line::{Group, Tool, USAGE, flag};
 use super::crm_resource;
 use super::crmadmin::configured;
 use super::output::Output;
@@ -36,15 +36,14 @@ pub const TOOL: Tool = Tool {
     groups: &[Group {
         key: "additional",
         title: "Additional Options",
-        options: &[Opt('C', "no-cib", Takes::Nothing, "", "do not change the configuration, only the files")],
+        options: &[flag('C', "no-cib", "do not change the configuration, only the files")],
     }],
-    synonyms: &[],
-    joined: "",
     examples: "\nSubcommands:\n\n  set RESOURCE PARAMETER VALUE  make the value a secret, on all nodes\n  get \
         RESOURCE PARAMETER        show it\n  check RESOURCE PARAMETER      verify the checksum of the file\n  stash \
         RESOURCE PARAMETER      turn the configured value into a secret\n  unstash RESOURCE PARAMETER    put the \
         secret back into the configuration\n  delete RESOURCE PARAMETER     delete parameter and secret\n  \
         sync                          copy all secrets from here to the other nodes\n",
+    ..Tool::EMPTY
 };
 
 /// `cibsecret`.

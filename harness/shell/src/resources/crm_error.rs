@@ -1,7 +1,7 @@
 //! `crm_error`: explains result codes of the cluster's programs [TR-15].
 
 use super::codes::Numbers;
-use super::command_line::{Group, Opt, Takes, Tool};
+use super::command_line::{Group, Tool, flag};
 use super::output::Output;
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
 use std::process::ExitCode;
@@ -15,15 +15,14 @@ pub const TOOL: Tool = Tool {
         key: "codes",
         title: "Codes",
         options: &[
-            Opt('X', "exit", Takes::Nothing, "", "the codes are exit codes of tools"),
-            Opt('r', "rc", Takes::Nothing, "", "the codes are standard return codes: negative, or system errors"),
-            Opt('n', "name", Takes::Nothing, "", "show their names, too"),
-            Opt('l', "list", Takes::Nothing, "", "list all codes"),
+            flag('X', "exit", "the codes are exit codes of tools"),
+            flag('r', "rc", "the codes are standard return codes: negative, or system errors"),
+            flag('n', "name", "show their names, too"),
+            flag('l', "list", "list all codes"),
         ],
     }],
-    synonyms: &[],
-    joined: "",
     examples: "\nExamples:\n\nExplain exit status 105:\n\n  crm_error -X 105\n",
+    ..Tool::EMPTY
 };
 
 /// `crm_error`.

@@ -1,6 +1,6 @@
 //! `crm_shadow`: copies of the CIB to try changes on, and to commit afterwards [TR-12].
 
-use super::command_line::{Group, Opt, Takes, Tool, USAGE};
+use super::command_line::{Group, Opt, Tool, USAGE, flag, valued};
 use super::output::Output;
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
 use crate::failure::NO_SUCH;
@@ -25,55 +25,45 @@ const DIFFERENT: u8 = 1;
 /// The longest name in a prompt, in bytes.
 const PROMPT: usize = 40;
 
+const QUERIES: &[Opt] = &[
+    flag('w', "which", "the name of the copy that is in use"),
+    flag('p', "display", "show the content of the copy"),
+    flag('d', "diff", "show how it differs from the cluster; exit status 1 if it does"),
+    flag('F', "file", "show the path of the copy"),
+];
+
+const COMMANDS: &[Opt] = &[
+    valued('c', "create", "NAME", "make a copy of the cluster's configuration, and use it"),
+    valued('e', "create-empty", "NAME", "create an empty configuration, and use it"),
+    valued('C', "commit", "NAME", "make the copy the cluster's configuration; needs --force"),
+    valued('D', "delete", "NAME", "delete the copy; needs --force"),
+    flag('E', "edit", "edit the copy that is in use, with $EDITOR"),
+    valued('r', "reset", "NAME", "copy the cluster's configuration again; needs --force"),
+    valued('s', "switch", "NAME", "use another copy"),
+];
+
+const ADDITIONAL: &[Opt] = &[
+    flag('f', "force", "confirm overwriting or deleting"),
+    flag('b', "batch", "do not start a shell"),
+    flag('a', "all", "commit the status, too, not only the configuration"),
+    valued('v', "validate-with", "SCHEMA", "the schema for --create-empty"),
+];
+
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_shadow",
     about: "Makes copies of the cluster's configuration to try changes on, and commits them",
-    parameters: "",
     groups: &[
-        Group {
-            key: "queries",
-            title: "Queries",
-            options: &[
-                Opt('w', "which", Takes::Nothing, "", "the name of the copy that is in use"),
-                Opt('p', "display", Takes::Nothing, "", "show the content of the copy"),
-                Opt('d', "diff", Takes::Nothing, "", "show how it differs from the cluster; exit status 1 if it does"),
-                Opt('F', "file", Takes::Nothing, "", "show the path of the copy"),
-            ],
-        },
-        Group {
-            key: "commands",
-            title: "Commands",
-            options: &[
-                Opt('c', "create", Takes::Value, "NAME", "make a copy of the cluster's configuration, and use it"),
-                Opt('e', "create-empty", Takes::Value, "NAME", "create an empty configuration, and use it"),
-                Opt('C', "commit", Takes::Value, "NAME", "make the copy the cluster's configuration; needs --force"),
-                Opt('D', "delete", Takes::Value, "NAME", "delete the copy; needs --force"),
-                Opt('E', "edit", Takes::Nothing, "", "edit the copy that is in use, with $EDITOR"),
-                Opt('r', "reset", Takes::Value, "NAME", "copy the cluster's configuration again; needs --force"),
-                Opt('s', "switch", Takes::Value, "NAME", "use another copy"),
-            ],
-        },
-        Group {
-            key: "additional",
-            title: "Additional Options",
-            options: &[
-                Opt('f', "force", Takes::Nothing, "", "confirm overwriting or deleting"),
-                Opt('b', "batch", Takes::Nothing, "", "do not start a shell"),
-                Opt('a', "all", Takes::Nothing, "", "commit the status, too, not only the configuration"),
-                Opt('v', "validate-with", Takes::Value, "SCHEMA", "the schema for --create-empty"),
-            ],
-        },
+        Group { key: "queries", title: "Queries", options: QUERIES },
+        Group { key: "commands", title: "Commands", options: COMMANDS },
+        Group { key: "additional", title: "Additional Options", options: ADDITIONAL },
     ],
-    synonyms: &[],
     joined: "CDcersv",
     examples: "\nExamples:\n\nTry a change, and commit it:\n\n  crm_shadow --create test\n  crm_attribute --name \
         no-quorum-policy --update stop\n  crm_simulate --live-check --simulate\n  crm_shadow --diff\n  crm_shadow \
         --commit test --force\n",
+    ..Tool::EMPTY
 };
-
-const COMMANDS: &[&str] =
-    &["which", "display", "diff", "file", "create", "create-empty", "commit", "delete", "edit", "reset", "switch"];
 
 /// `crm_shadow`.
 pub fn crm_shadow(args: &[String]) -> ExitCode {
@@ -119,12 +109,12 @@ impl Shadows<'_> {
             let text = format!("non-option ARGV-elements: {}\n\n{}", self.args.rest.join(" "), TOOL.help(None, false));
             return (self.output.refuse(text.trim_end(), USAGE), None);
         }
-        let command = self.args.options.iter().rev().find(|(name, _)| COMMANDS.contains(name));
+        let command = self.args.last(|name| QUERIES.iter().chain(COMMANDS).any(|option| option.1 == name));
         let Some((command, name)) = command else {
             let text = format!("Must specify a query or command option\n\n{}", TOOL.help(None, false));
             return (self.output.refuse(text.trim_end(), USAGE), None);
         };
-        let name = name.as_deref().unwrap_or_default();
+        let name = name.unwrap_or_default();
         match self.perform(command, name) {
             Ok((code, next)) => (self.output.finish(code), next),
             Err((text, code)) => (self.output.refuse(&text, code), None),

@@ -1,6 +1,6 @@
 //! `crm_ticket`: shows, grants and revokes tickets, which say what a site may run [TR-11].
 
-use super::command_line::{Group, Opt, Takes, Tool, USAGE};
+use super::command_line::{Group, Opt, Tool, USAGE, flag, valued};
 use super::output::Output;
 use super::state::{Reading, change, date};
 use crate::cib_tools::tool::{Arguments, Surroundings};
@@ -18,75 +18,58 @@ use std::process::ExitCode;
 /// The ticket is granted.
 const FORBIDDEN: u8 = 4;
 
+const QUERIES: &[Opt] = &[
+    flag('l', "info", "tickets and whether they are granted"),
+    flag('L', "details", "tickets with all their attributes"),
+    flag('w', "raw", "only the names of tickets"),
+    flag('q', "query-xml", "their state as it is stored"),
+    flag('c', "constraints", "which resources depend on them"),
+    valued('G', "get-attr", "NAME", "one attribute of a ticket"),
+];
+
+const COMMANDS: &[Opt] = &[
+    flag('g', "grant", "grant the ticket to this site; needs --force"),
+    flag('r', "revoke", "revoke the ticket from this site; needs --force"),
+    flag('s', "standby", "stop the resources that depend on it, before it is revoked"),
+    flag('a', "activate", "reactivate the ticket after --standby"),
+];
+
+const ADVANCED: &[Opt] = &[
+    valued('S', "set-attr", "NAME", "set an attribute of a ticket, to the value of --attr-value"),
+    valued('D', "delete-attr", "NAME", "delete an attribute"),
+    flag('C', "cleanup", "delete a ticket with all its attributes"),
+];
+
+const ADDITIONAL: &[Opt] = &[
+    valued('t', "ticket", "ID", "the ticket"),
+    valued('v', "attr-value", "VALUE", "the value for --set-attr"),
+    valued('d', "default", "VALUE", "the output of --get-attr if there is no value"),
+    flag('f', "force", "confirm granting, revoking or deleting"),
+    valued('x', "xml-file", "FILE", ""),
+];
+
+const DEPRECATED: &[Opt] = &[
+    valued('n', "set-name", "ID", "has no effect"),
+    valued('i', "nvpair", "ID", "has no effect"),
+    flag('Q', "quiet", "has no effect"),
+];
+
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_ticket",
     about: "Shows, grants and revokes the tickets of a multi-site cluster",
-    parameters: "",
     groups: &[
-        Group {
-            key: "queries",
-            title: "Queries",
-            options: &[
-                Opt('l', "info", Takes::Nothing, "", "tickets and whether they are granted"),
-                Opt('L', "details", Takes::Nothing, "", "tickets with all their attributes"),
-                Opt('w', "raw", Takes::Nothing, "", "only the names of tickets"),
-                Opt('q', "query-xml", Takes::Nothing, "", "their state as it is stored"),
-                Opt('c', "constraints", Takes::Nothing, "", "which resources depend on them"),
-                Opt('G', "get-attr", Takes::Value, "NAME", "one attribute of a ticket"),
-            ],
-        },
-        Group {
-            key: "commands",
-            title: "Commands",
-            options: &[
-                Opt('g', "grant", Takes::Nothing, "", "grant the ticket to this site; needs --force"),
-                Opt('r', "revoke", Takes::Nothing, "", "revoke the ticket from this site; needs --force"),
-                Opt('s', "standby", Takes::Nothing, "", "stop the resources that depend on it, before it is revoked"),
-                Opt('a', "activate", Takes::Nothing, "", "reactivate the ticket after --standby"),
-            ],
-        },
-        Group {
-            key: "advanced",
-            title: "Advanced Options",
-            options: &[
-                Opt(
-                    'S',
-                    "set-attr",
-                    Takes::Value,
-                    "NAME",
-                    "set an attribute of a ticket, to the value of --attr-value",
-                ),
-                Opt('D', "delete-attr", Takes::Value, "NAME", "delete an attribute"),
-                Opt('C', "cleanup", Takes::Nothing, "", "delete a ticket with all its attributes"),
-            ],
-        },
-        Group {
-            key: "additional",
-            title: "Additional Options",
-            options: &[
-                Opt('t', "ticket", Takes::Value, "ID", "the ticket"),
-                Opt('v', "attr-value", Takes::Value, "VALUE", "the value for --set-attr"),
-                Opt('d', "default", Takes::Value, "VALUE", "the output of --get-attr if there is no value"),
-                Opt('f', "force", Takes::Nothing, "", "confirm granting, revoking or deleting"),
-                Opt('x', "xml-file", Takes::Value, "FILE", ""),
-            ],
-        },
-        Group {
-            key: "deprecated",
-            title: "Deprecated Options",
-            options: &[
-                Opt('n', "set-name", Takes::Value, "ID", "has no effect"),
-                Opt('i', "nvpair", Takes::Value, "ID", "has no effect"),
-                Opt('Q', "quiet", Takes::Nothing, "", "has no effect"),
-            ],
-        },
+        Group { key: "queries", title: "Queries", options: QUERIES },
+        Group { key: "commands", title: "Commands", options: COMMANDS },
+        Group { key: "advanced", title: "Advanced Options", options: ADVANCED },
+        Group { key: "additional", title: "Additional Options", options: ADDITIONAL },
+        Group { key: "deprecated", title: "Deprecated Options", options: DEPRECATED },
     ],
-    synonyms: &[],
     joined: "dintvxCDGS",
     examples: "\nExamples:\n\nHand ticketA over to another site: revoke it here, then grant it there:\n\n  crm_ticket \
         --ticket ticketA --standby\n  crm_ticket --ticket ticketA --revoke --force\n  crm_ticket --ticket ticketA \
         --grant --force\n",
+    ..Tool::EMPTY
 };
 
 /// `crm_ticket`.
@@ -170,13 +153,11 @@ struct Tickets<'a> {
 
 impl Tickets<'_> {
     fn carry_out(&mut self) -> Result<(), Failure> {
-        const QUERIES: [&str; 7] = ["info", "details", "raw", "query-xml", "constraints", "get-attr", "cleanup"];
-        let query = self.args.options.iter().rev().find(|(name, _)| QUERIES.contains(name));
-        match query {
+        match self.args.last(|name| name == "cleanup" || QUERIES.iter().any(|option| option.1 == name)) {
             Some((list @ ("info" | "details" | "raw"), _)) => self.list(list),
             Some(("query-xml", _)) => self.query(),
             Some(("constraints", _)) => self.constraints(),
-            Some(("get-attr", name)) => self.attribute(name.as_deref().unwrap_or_default()),
+            Some(("get-attr", name)) => self.attribute(name.unwrap_or_default()),
             Some(_) => self.forget(),
             None => self.change(&Changes::of(self.args)?),
         }

@@ -1,6 +1,6 @@
 //! `crmadmin`: shows the configured nodes, and the state of controllers [TR-14].
 
-use super::command_line::{Group, Opt, Takes, Tool, USAGE};
+use super::command_line::{Group, Opt, Takes, Tool, USAGE, flag, valued};
 use super::output::Output;
 use super::state::date;
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
@@ -15,43 +15,37 @@ const NO_DC: u8 = 114;
 /// There was no answer.
 const UNSATISFIED: u8 = 113;
 
+const COMMANDS: &[Opt] = &[
+    valued('S', "status", "NODE", "the state of a node's controller"),
+    flag('P', "pacemakerd", "whether the cluster's services run here"),
+    flag('H', "health", ""),
+    flag('D', "dc_lookup", "which node coordinates the cluster"),
+    Opt(
+        'N',
+        "nodes",
+        Takes::Optional,
+        "TYPES",
+        "list the configured nodes, optionally of these comma-separated types: cluster, guest, remote",
+    ),
+];
+
+const ADDITIONAL: &[Opt] = &[
+    valued('t', "timeout", "TIME", "how long to wait for an answer"),
+    flag('B', "bash-export", "nodes as lines for a shell: export NAME=ID"),
+    valued('i', "ipc-name", "NAME", "without effect; for older scripts"),
+    flag('q', "quiet", "print only the result"),
+];
+
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crmadmin",
     about: "Shows the configured nodes, and the state of the running ones",
-    parameters: "",
     groups: &[
-        Group {
-            key: "command",
-            title: "Commands",
-            options: &[
-                Opt('S', "status", Takes::Value, "NODE", "the state of a node's controller"),
-                Opt('P', "pacemakerd", Takes::Nothing, "", "whether the cluster's services run here"),
-                Opt('H', "health", Takes::Nothing, "", ""),
-                Opt('D', "dc_lookup", Takes::Nothing, "", "which node coordinates the cluster"),
-                Opt(
-                    'N',
-                    "nodes",
-                    Takes::Optional,
-                    "TYPES",
-                    "list the configured nodes, optionally of these comma-separated types: cluster, guest, remote",
-                ),
-            ],
-        },
-        Group {
-            key: "additional",
-            title: "Additional Options",
-            options: &[
-                Opt('t', "timeout", Takes::Value, "TIME", "how long to wait for an answer"),
-                Opt('B', "bash-export", Takes::Nothing, "", "nodes as lines for a shell: export NAME=ID"),
-                Opt('i', "ipc-name", Takes::Value, "NAME", "without effect; for older scripts"),
-                Opt('q', "quiet", Takes::Nothing, "", "print only the result"),
-            ],
-        },
+        Group { key: "command", title: "Commands", options: COMMANDS },
+        Group { key: "additional", title: "Additional Options", options: ADDITIONAL },
     ],
-    synonyms: &[],
     joined: "itKNS",
-    examples: "",
+    ..Tool::EMPTY
 };
 
 /// `crmadmin`.
@@ -61,13 +55,11 @@ pub fn crmadmin(args: &[String]) -> ExitCode {
 }
 
 fn carry_out(args: &Arguments, around: &Surroundings, mut output: Output) -> Finished {
-    const COMMANDS: [&str; 4] = ["status", "pacemakerd", "dc_lookup", "nodes"];
     if args.has("health") {
         // Pacemaker 2.1.5 knows the option, and has no more to say either.
         return output.refuse("Cluster-wide health option not supported: `crm_mon -1` shows all nodes", USAGE);
     }
-    let command = args.options.iter().rev().find(|(name, _)| COMMANDS.contains(name));
-    let Some((command, value)) = command else {
+    let Some((command, value)) = args.last_of(COMMANDS) else {
         output.complain("error: Must specify a command option");
         output.complain(TOOL.help(None, false).trim_end());
         return output.finish(USAGE);
@@ -80,9 +72,9 @@ fn carry_out(args: &Arguments, around: &Surroundings, mut output: Output) -> Fin
         (Source::Node(live), Some(ms @ 1..)) => Source::Node(live.with_timeout(Duration::from_millis(ms))),
         (source, _) => source,
     };
-    let done = match *command {
-        "nodes" => nodes(args, &source, value.as_deref().unwrap_or("all"), &mut output),
-        command => ask(args, &source, command, value.as_deref().unwrap_or_default(), &mut output),
+    let done = match command {
+        "nodes" => nodes(args, &source, value.unwrap_or("all"), &mut output),
+        command => ask(args, &source, command, value.unwrap_or_default(), &mut output),
     };
     match done {
         Ok(()) => output.finish(0),

@@ -8,7 +8,7 @@ use totem_core::member::DIFFERENCES;
 
 use super::access::{connect, fail};
 use crate::command_line::getopt::{self, Word};
-use crate::command_line::{Opt, Takes};
+use crate::command_line::{flag, valued};
 use harness_drive::control::{Answer, Client, LinkReport, MapName, NodeRow, Request, TypedValue, socket_path};
 
 const TOOL: &str = "corosync-cfgtool";
@@ -18,17 +18,17 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
     about: "Shows the links of the ring, and controls the cluster's messaging layer",
     parameters: "",
     options: &[
-        Opt('s', "status", Takes::Nothing, "", "the links of this node, and the nodes that each reaches"),
-        Opt('i', "if", Takes::Value, "LINK", ""),
-        Opt('b', "brief", Takes::Nothing, "", "with -s: one character for each node"),
-        Opt('n', "nodes", Takes::Nothing, "", "the other nodes, and the links to each"),
-        Opt('a', "address", Takes::Value, "ID", "the addresses of a node"),
-        Opt('R', "reload", Takes::Nothing, "", "reload corosync.conf on all nodes"),
-        Opt('L', "reopen", Takes::Nothing, "", "reopen the log files of this node"),
-        Opt('k', "kill", Takes::Value, "ID", "kill a node"),
-        Opt('H', "shutdown", Takes::Nothing, "", "shut this node down"),
-        Opt('F', "force", Takes::Nothing, "", "with -H: even if programs object"),
-        Opt('h', "help", Takes::Nothing, "", "show this help"),
+        flag('s', "status", "the links of this node, and the nodes that each reaches"),
+        valued('i', "if", "LINK", ""),
+        flag('b', "brief", "with -s: one character for each node"),
+        flag('n', "nodes", "the other nodes, and the links to each"),
+        valued('a', "address", "ID", "the addresses of a node"),
+        flag('R', "reload", "reload corosync.conf on all nodes"),
+        flag('L', "reopen", "reopen the log files of this node"),
+        valued('k', "kill", "ID", "kill a node"),
+        flag('H', "shutdown", "shut this node down"),
+        flag('F', "force", "with -H: even if programs object"),
+        flag('h', "help", "show this help"),
     ],
     notes: "",
 };

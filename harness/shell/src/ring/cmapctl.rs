@@ -9,7 +9,7 @@ use totem_core::groups::escape;
 
 use super::access::{connect, error_text, fail};
 use crate::command_line::getopt::{self, Word};
-use crate::command_line::{Opt, Takes};
+use crate::command_line::{flag, valued};
 use harness_drive::control::{Answer, Client, Event, MapName, Request, TypedValue, from_hex, socket_path, to_hex};
 
 /// Why a text is not a value of the given type.
@@ -31,25 +31,24 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
         option it lists all keys, or those that begin with the given prefixes",
     parameters: "[WORD]...",
     options: &[
-        Opt('g', "", Takes::Nothing, "", "the values of these keys"),
-        Opt('s', "", Takes::Nothing, "", "set a key: its name, its type, its value"),
-        Opt('d', "", Takes::Nothing, "", "delete these keys"),
-        Opt('D', "", Takes::Nothing, "", "delete all keys with this prefix"),
-        Opt('t', "", Takes::Nothing, "", "show each change of a key"),
-        Opt('T', "", Takes::Nothing, "", "show each change of the keys with this prefix"),
-        Opt(
+        flag('g', "", "the values of these keys"),
+        flag('s', "", "set a key: its name, its type, its value"),
+        flag('d', "", "delete these keys"),
+        flag('D', "", "delete all keys with this prefix"),
+        flag('t', "", "show each change of a key"),
+        flag('T', "", "show each change of the keys with this prefix"),
+        valued(
             'p',
             "",
-            Takes::Value,
             "FILE",
             "set and delete keys from a file: lines of name, type and value; ^NAME deletes a key, ^^NAME all with \
              this prefix",
         ),
-        Opt('C', "", Takes::Value, "WHAT", "reset counters: knet, ipc, totem, schedmiss or all"),
-        Opt('m', "", Takes::Value, "MAP", "icmap (default), or stats: counters of links and programs"),
-        Opt('b', "", Takes::Nothing, "", "show binary values"),
-        Opt('q', "", Takes::Nothing, "", "with -g: print only the values"),
-        Opt('h', "", Takes::Nothing, "", "show this help"),
+        valued('C', "", "WHAT", "reset counters: knet, ipc, totem, schedmiss or all"),
+        valued('m', "", "MAP", "icmap (default), or stats: counters of links and programs"),
+        flag('b', "", "show binary values"),
+        flag('q', "", "with -g: print only the values"),
+        flag('h', "", "show this help"),
     ],
     notes: "\nTypes: i8, u8, i16, u16, i32, u32, i64, u64, flt, dbl, str, and bin, whose value is the name of a file \
         (- is standard input)\n",

@@ -4,7 +4,7 @@ use super::conf::{self, Conf, Refused};
 use super::logger::{Logger, Terminal};
 use super::member::{End, MemberOptions, drive, listen};
 use crate::command_line::getopt::{self, Word};
-use crate::command_line::{Opt, Takes};
+use crate::command_line::{flag, valued};
 use harness_drive::control::{Client, socket_path};
 use harness_drive::ring::RingError;
 use harness_drive::{keys, priority, transport};
@@ -26,12 +26,12 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
         cluster's configuration",
     parameters: "",
     options: &[
-        Opt('c', "", Takes::Value, "FILE", "the cluster's configuration (/etc/corosync/corosync.conf)"),
-        Opt('t', "", Takes::Nothing, "", "check the configuration and start nothing"),
-        Opt('f', "", Takes::Nothing, "", "stay in the foreground"),
-        Opt('v', "", Takes::Nothing, "", "show the version"),
+        valued('c', "", "FILE", "the cluster's configuration (/etc/corosync/corosync.conf)"),
+        flag('t', "", "check the configuration and start nothing"),
+        flag('f', "", "stay in the foreground"),
+        flag('v', "", "show the version"),
         // This option is for the process in the background.
-        Opt('B', "background", Takes::Nothing, "", ""),
+        flag('B', "background", ""),
     ],
     notes: "",
 };

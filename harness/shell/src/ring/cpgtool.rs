@@ -6,7 +6,7 @@ use totem_core::groups::escape;
 
 use super::access::{connect, fail};
 use crate::command_line::getopt::{self, Word};
-use crate::command_line::{Opt, Takes};
+use crate::command_line::{flag, valued};
 use harness_drive::control::{Answer, GroupRow, Request, from_hex};
 use totem_core::config::CsError;
 
@@ -17,10 +17,10 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
     about: "Shows the process groups of the cluster and their members",
     parameters: "",
     options: &[
-        Opt('n', "", Takes::Nothing, "", "only the names of the groups"),
-        Opt('d', "", Takes::Value, "CHARACTER", "the field delimiter, for scripts"),
-        Opt('e', "", Takes::Nothing, "", "names as they are, even with bytes that cannot be printed"),
-        Opt('h', "", Takes::Nothing, "", "show this help"),
+        flag('n', "", "only the names of the groups"),
+        valued('d', "", "CHARACTER", "the field delimiter, for scripts"),
+        flag('e', "", "names as they are, even with bytes that cannot be printed"),
+        flag('h', "", "show this help"),
     ],
     notes: "",
 };

@@ -5,7 +5,7 @@ use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::process::ExitCode;
 
 use crate::command_line::getopt::{self, Word};
-use crate::command_line::{Opt, Takes};
+use crate::command_line::{flag, valued};
 use crate::texts::error_text;
 use harness_client::playground::current;
 use harness_drive::control::socket_path;
@@ -20,15 +20,15 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
     about: "Generates the key that all nodes of a cluster share. Copy the file to the other nodes",
     parameters: "",
     options: &[
-        Opt('k', "key-file", Takes::Value, "FILE", "the file to write (/etc/corosync/authkey)"),
-        Opt('s', "size", Takes::Value, "BYTES", "the key length, 128 to 4096 (256)"),
-        Opt('r', "random-file", Takes::Value, "FILE", "the source of random bytes (/dev/urandom)"),
+        valued('k', "key-file", "FILE", "the file to write (/etc/corosync/authkey)"),
+        valued('s', "size", "BYTES", "the key length, 128 to 4096 (256)"),
+        valued('r', "random-file", "FILE", "the source of random bytes (/dev/urandom)"),
         // Corosync has it in its help and manual, but refuses it. Here it works as described there.
-        Opt('m', "", Takes::Value, "FILE", "an alias of -r"),
-        Opt('l', "less-secure", Takes::Nothing, "", ""),
-        Opt('R', "renew", Takes::Nothing, "", "replace the key on all nodes of the running cluster"),
-        Opt('F', "force", Takes::Nothing, "", "with --renew: even if some nodes do not run"),
-        Opt('h', "help", Takes::Nothing, "", "show this help"),
+        valued('m', "", "FILE", "an alias of -r"),
+        flag('l', "less-secure", ""),
+        flag('R', "renew", "replace the key on all nodes of the running cluster"),
+        flag('F', "force", "with --renew: even if some nodes do not run"),
+        flag('h', "help", "show this help"),
     ],
     notes: "",
 };

@@ -3,7 +3,7 @@
 use std::process::ExitCode;
 
 use crate::command_line::getopt::{self, Word};
-use crate::command_line::{Opt, Takes};
+use crate::command_line::{flag, valued};
 use crate::signals;
 use harness_drive::control::{Answer, Event, MapName, QuorumReport, Request};
 
@@ -14,15 +14,15 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
     about: "Prints a line whenever a node joins or leaves, a link fails or recovers, or quorum changes",
     parameters: "",
     options: &[
-        Opt('o', "", Takes::Nothing, "", "print events"),
-        Opt('l', "", Takes::Nothing, "", "also prints events"),
-        Opt('f', "", Takes::Nothing, "", "stay in the foreground, as it always does"),
-        Opt('c', "", Takes::Value, "NAME", ""),
-        Opt('m', "", Takes::Value, "ADDRESS", ""),
-        Opt('n', "", Takes::Nothing, "", ""),
-        Opt('s', "", Takes::Nothing, "", ""),
-        Opt('d', "", Takes::Nothing, "", ""),
-        Opt('h', "", Takes::Nothing, "", "show this help"),
+        flag('o', "", "print events"),
+        flag('l', "", "also prints events"),
+        flag('f', "", "stay in the foreground, as it always does"),
+        valued('c', "", "NAME", ""),
+        valued('m', "", "ADDRESS", ""),
+        flag('n', "", ""),
+        flag('s', "", ""),
+        flag('d', "", ""),
+        flag('h', "", "show this help"),
     ],
     notes: "\nSNMP traps (-s, -m, -c) and D-Bus signals (-d) are refused.\n",
 };

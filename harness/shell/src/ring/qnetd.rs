@@ -4,7 +4,7 @@ use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::process::ExitCode;
 
 use crate::command_line::getopt::{self, Word};
-use crate::command_line::{Opt, Takes};
+use crate::command_line::{flag, valued};
 use crate::signals;
 use crate::startup::Cause;
 use harness_drive::device::{ArbiterServer, ArbiterServerOptions, ArbiterTls};
@@ -33,18 +33,18 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
     about: "Runs an arbiter, which gives its vote to one side when a cluster is split. It stays in the foreground",
     parameters: "",
     options: &[
-        Opt('l', "", Takes::Value, "ADDRESS", "the address to listen on; all addresses of the machine if not given"),
-        Opt('p', "", Takes::Value, "PORT", "the port to listen on (5403)"),
-        Opt('4', "", Takes::Nothing, "", "IPv4 only"),
-        Opt('6', "", Takes::Nothing, "", "IPv6 only"),
-        Opt('m', "", Takes::Value, "N", "how many nodes may be connected; 0: any number"),
-        Opt('f', "", Takes::Nothing, "", ""),
-        Opt('d', "", Takes::Nothing, "", ""),
-        Opt('s', "", Takes::Value, "on|off|req", "TLS: offered if there are certificates (on), or required"),
-        Opt('c', "", Takes::Value, "on|off", "whether nodes must show their cluster's certificate in TLS (on)"),
-        Opt('S', "", Takes::Value, "nss_db_dir=DIR", "the directory of the certificates (/etc/corosync/qnetd)"),
-        Opt('v', "", Takes::Nothing, "", "show the version and features"),
-        Opt('h', "", Takes::Nothing, "", "show this help"),
+        valued('l', "", "ADDRESS", "the address to listen on; all addresses of the machine if not given"),
+        valued('p', "", "PORT", "the port to listen on (5403)"),
+        flag('4', "", "IPv4 only"),
+        flag('6', "", "IPv6 only"),
+        valued('m', "", "N", "how many nodes may be connected; 0: any number"),
+        flag('f', "", ""),
+        flag('d', "", ""),
+        valued('s', "", "on|off|req", "TLS: offered if there are certificates (on), or required"),
+        valued('c', "", "on|off", "whether nodes must show their cluster's certificate in TLS (on)"),
+        valued('S', "", "nss_db_dir=DIR", "the directory of the certificates (/etc/corosync/qnetd)"),
+        flag('v', "", "show the version and features"),
+        flag('h', "", "show this help"),
     ],
     notes: "",
 };

@@ -8,7 +8,7 @@ use totem_core::config::CsError;
 
 use super::access::{connect, error_text, fail};
 use crate::command_line::getopt::{self, Word};
-use crate::command_line::{Opt, Takes};
+use crate::command_line::{flag, valued};
 use harness_drive::control::{Answer, Client, Event, QuorumReport, QuorumRow, Request, socket_path};
 
 const TOOL: &str = "corosync-quorumtool";
@@ -19,27 +19,21 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
             The exit status of -s is 0 with quorum, 2 without",
     parameters: "",
     options: &[
-        Opt('s', "", Takes::Nothing, "", "votes, quorum and members (default)"),
-        Opt('m', "", Takes::Nothing, "", "show the status again whenever it changes"),
-        Opt('l', "", Takes::Nothing, "", "list only the members"),
-        Opt('a', "", Takes::Nothing, "", "all names or addresses of each node"),
-        Opt('i', "", Takes::Nothing, "", "addresses instead of names"),
-        Opt('H', "", Takes::Nothing, "", "node ids in hexadecimal digits"),
-        Opt('o', "", Takes::Value, "ORDER", "the order of the members: a by address, n by name, i by node id"),
-        Opt('p', "", Takes::Nothing, "", "always show the quorum device column, for scripts"),
-        Opt('e', "", Takes::Value, "VOTES", "change how many votes are expected"),
-        Opt('v', "", Takes::Value, "VOTES", "change the votes of a node: this one, or that of -n"),
-        Opt('n', "", Takes::Value, "ID", "the node id for -v"),
-        Opt(
-            'f',
-            "",
-            Takes::Nothing,
-            "",
-            "unregister the quorum device. DANGEROUS: without its vote the cluster may stop",
-        ),
-        Opt('d', "", Takes::Value, "", ""),
-        Opt('V', "", Takes::Nothing, "", "show the version"),
-        Opt('h', "", Takes::Nothing, "", "show this help"),
+        flag('s', "", "votes, quorum and members (default)"),
+        flag('m', "", "show the status again whenever it changes"),
+        flag('l', "", "list only the members"),
+        flag('a', "", "all names or addresses of each node"),
+        flag('i', "", "addresses instead of names"),
+        flag('H', "", "node ids in hexadecimal digits"),
+        valued('o', "", "ORDER", "the order of the members: a by address, n by name, i by node id"),
+        flag('p', "", "always show the quorum device column, for scripts"),
+        valued('e', "", "VOTES", "change how many votes are expected"),
+        valued('v', "", "VOTES", "change the votes of a node: this one, or that of -n"),
+        valued('n', "", "ID", "the node id for -v"),
+        flag('f', "", "unregister the quorum device. DANGEROUS: without its vote the cluster may stop"),
+        valued('d', "", "", ""),
+        flag('V', "", "show the version"),
+        flag('h', "", "show this help"),
     ],
     notes: "",
 };

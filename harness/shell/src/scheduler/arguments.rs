@@ -1,7 +1,7 @@
 //! The options of `crm_simulate` [SM-2.1].
 
 use crate::cib_tools::tool;
-use crate::command_line::{Group, Opt, Takes, Tool, UsageError, read};
+use crate::command_line::{Group, Opt, Tool, UsageError, flag, read, valued};
 pub use crate::compat::parse;
 use policy_core::display::simulate::Injections;
 
@@ -61,78 +61,62 @@ pub struct Arguments {
     pub answer: Option<String>,
 }
 
+const INPUT: &[Opt] = &[
+    valued('x', "xml-file", "FILE", "read the CIB from a file; - is standard input"),
+    flag('p', "xml-pipe", "read the CIB from standard input"),
+    flag('L', "live-check", "read the CIB of the local node"),
+];
+
+const OPERATION: &[Opt] = &[
+    flag('R', "run", "schedule and show the transition summary"),
+    flag('S', "simulate", "schedule, simulate the transition and show the resulting status"),
+    flag('X', "in-place", "like --simulate, and write the result to the input file"),
+    flag('A', "show-attrs", "show node attributes"),
+    flag('c', "show-failcounts", "show fail counts and failures"),
+    flag('s', "show-scores", "show assignment scores"),
+    flag('U', "show-utilization", "show utilization"),
+    valued('P', "profile", "DIR", "time the scheduling of every CIB in a directory"),
+    valued('N', "repeat", "N", "how often, with --profile"),
+    flag('j', "pending", ""),
+];
+
+const CHANGES: &[Opt] = &[
+    valued('u', "node-up", "NODE", "bring a node online"),
+    valued('d', "node-down", "NODE", "take a node offline"),
+    valued('f', "node-fail", "NODE", "mark a node as failed"),
+    valued('i', "op-inject", "SPEC", "record a result: RESOURCE_TASK_INTERVAL_MS@NODE=RC"),
+    valued('F', "op-fail", "SPEC", "make an operation fail during the simulation"),
+    valued('t', "set-datetime", "TIME", "effective time (ISO 8601)"),
+    valued('q', "quorum", "VALUE", "set quorum"),
+    valued('w', "watchdog", "VALUE", "set have-watchdog"),
+    valued('g', "ticket-grant", "TICKET", "grant a ticket"),
+    valued('r', "ticket-revoke", "TICKET", "revoke a ticket"),
+    valued('b', "ticket-standby", "TICKET", "put a ticket into standby"),
+    valued('e', "ticket-activate", "TICKET", "activate a ticket"),
+];
+
+const FILES: &[Opt] = &[
+    valued('I', "save-input", "FILE", "the CIB with the changes to try"),
+    valued('O', "save-output", "FILE", "the resulting CIB"),
+    valued('G', "save-graph", "FILE", "the transition graph as XML"),
+    valued('D', "save-dotfile", "FILE", "the transition graph as DOT"),
+    valued(' ', "save-svg", "FILE", "the transition graph as a picture"),
+    flag('a', "all-actions", "optional actions in the DOT file, too"),
+    flag('Q', "quiet", "less output (XML stays complete)"),
+];
+
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_simulate",
     about: "Shows what the scheduler would do with a configuration and its status, and the result",
-    parameters: "",
     groups: &[
-        Group {
-            key: "",
-            title: "Input",
-            options: &[
-                Opt('x', "xml-file", Takes::Value, "FILE", "read the CIB from a file; - is standard input"),
-                Opt('p', "xml-pipe", Takes::Nothing, "", "read the CIB from standard input"),
-                Opt('L', "live-check", Takes::Nothing, "", "read the CIB of the local node"),
-            ],
-        },
-        Group {
-            key: "",
-            title: "Operation",
-            options: &[
-                Opt('R', "run", Takes::Nothing, "", "schedule and show the transition summary"),
-                Opt(
-                    'S',
-                    "simulate",
-                    Takes::Nothing,
-                    "",
-                    "schedule, simulate the transition and show the resulting status",
-                ),
-                Opt('X', "in-place", Takes::Nothing, "", "like --simulate, and write the result to the input file"),
-                Opt('A', "show-attrs", Takes::Nothing, "", "show node attributes"),
-                Opt('c', "show-failcounts", Takes::Nothing, "", "show fail counts and failures"),
-                Opt('s', "show-scores", Takes::Nothing, "", "show assignment scores"),
-                Opt('U', "show-utilization", Takes::Nothing, "", "show utilization"),
-                Opt('P', "profile", Takes::Value, "DIR", "time the scheduling of every CIB in a directory"),
-                Opt('N', "repeat", Takes::Value, "N", "how often, with --profile"),
-                Opt('j', "pending", Takes::Nothing, "", ""),
-            ],
-        },
-        Group {
-            key: "",
-            title: "Changes to try",
-            options: &[
-                Opt('u', "node-up", Takes::Value, "NODE", "bring a node online"),
-                Opt('d', "node-down", Takes::Value, "NODE", "take a node offline"),
-                Opt('f', "node-fail", Takes::Value, "NODE", "mark a node as failed"),
-                Opt('i', "op-inject", Takes::Value, "SPEC", "record a result: RESOURCE_TASK_INTERVAL_MS@NODE=RC"),
-                Opt('F', "op-fail", Takes::Value, "SPEC", "make an operation fail during the simulation"),
-                Opt('t', "set-datetime", Takes::Value, "TIME", "effective time (ISO 8601)"),
-                Opt('q', "quorum", Takes::Value, "VALUE", "set quorum"),
-                Opt('w', "watchdog", Takes::Value, "VALUE", "set have-watchdog"),
-                Opt('g', "ticket-grant", Takes::Value, "TICKET", "grant a ticket"),
-                Opt('r', "ticket-revoke", Takes::Value, "TICKET", "revoke a ticket"),
-                Opt('b', "ticket-standby", Takes::Value, "TICKET", "put a ticket into standby"),
-                Opt('e', "ticket-activate", Takes::Value, "TICKET", "activate a ticket"),
-            ],
-        },
-        Group {
-            key: "",
-            title: "Files to write",
-            options: &[
-                Opt('I', "save-input", Takes::Value, "FILE", "the CIB with the changes to try"),
-                Opt('O', "save-output", Takes::Value, "FILE", "the resulting CIB"),
-                Opt('G', "save-graph", Takes::Value, "FILE", "the transition graph as XML"),
-                Opt('D', "save-dotfile", Takes::Value, "FILE", "the transition graph as DOT"),
-                Opt(' ', "save-svg", Takes::Value, "FILE", "the transition graph as a picture"),
-                Opt('a', "all-actions", Takes::Nothing, "", "optional actions in the DOT file, too"),
-                Opt('Q', "quiet", Takes::Nothing, "", "less output (XML stays complete)"),
-            ],
-        },
+        Group { key: "", title: "Input", options: INPUT },
+        Group { key: "", title: "Operation", options: OPERATION },
+        Group { key: "", title: "Changes to try", options: CHANGES },
+        Group { key: "", title: "Files to write", options: FILES },
     ],
     synonyms: &[(' ', "dot", "save-dotfile"), (' ', "svg", "save-svg")],
-    joined: "",
-    examples: "",
+    ..Tool::EMPTY
 };
 
 /// Reads the command line.
