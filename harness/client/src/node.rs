@@ -338,8 +338,7 @@ fn with_new_option_set(before: &Document, after: &Document) -> Option<Document> 
     let has_set = |cib: &Document| cib.find_id(cib.root(), ID).is_some();
     let mut cib = (has_set(after) && !has_set(before)).then(|| before.clone())?;
     let options = cib.path(cib.root(), &["configuration", "crm_config"])?;
-    let set = cib.append(options, "cluster_property_set");
-    cib.set_attr(set, "id", ID);
+    cib.append_with(options, "cluster_property_set", &[("id", ID)]);
     Some(cib)
 }
 

@@ -245,11 +245,7 @@ impl Draft {
             return Err(t!("fence-impossible"));
         }
         let set = ["transient_attributes", "instance_attributes"].into_iter().fold(state, |above, part| {
-            cib.child(above, part).unwrap_or_else(|| {
-                let made = cib.append(above, part);
-                cib.set_attr(made, "id", &format!("{part}-{name}"));
-                made
-            })
+            cib.child(above, part).unwrap_or_else(|| cib.append_with(above, part, &[("id", &format!("{part}-{name}"))]))
         });
         pairs::append(cib, set, &format!("terminate-{name}"), "terminate", "true");
         let (node, value) = (Some(name.to_owned()), Some("true".to_owned()));

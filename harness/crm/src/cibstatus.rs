@@ -100,8 +100,7 @@ pub(super) fn show(session: &mut Session, arguments: &[String]) -> Result {
 pub(super) fn quorum(session: &mut Session, arguments: &[String]) -> Result {
     let value = parse_boolean(&arguments[0]).ok_or_else(|| format!("Not a boolean: {}", arguments[0]))?;
     let played = open(session)?;
-    let root = played.cib.root();
-    played.cib.set_attr(root, "have-quorum", if value { "1" } else { "0" });
+    played.cib.set_attr(played.cib.root(), "have-quorum", if value { "1" } else { "0" });
     played.changes.push(format!("quorum:{value}"));
     Ok(())
 }

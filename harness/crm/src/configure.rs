@@ -70,12 +70,8 @@ pub(super) fn erase(session: &mut Session, arguments: &[String]) -> Result {
     match arguments.first().map(String::as_str) {
         None => {
             session.protect_running(true);
-            let all: Vec<String> = session
-                .copy()
-                .objects()
-                .into_iter()
-                .map(|object| session.copy().object_id(object).to_owned())
-                .collect();
+            let copy = session.copy();
+            let all: Vec<String> = copy.objects().into_iter().map(|object| copy.object_id(object).to_owned()).collect();
             let running = session.copy().running_among(&words(&all));
             if !running.is_empty() && !session.force() {
                 for id in running {
@@ -151,12 +147,7 @@ pub(super) fn schema(session: &mut Session, arguments: &[String]) -> Result {
     if cib_core::schema::validate(&candidate).is_err() {
         return Err(Error::General(format!("Schema {wanted} conflicts with current configuration")));
     }
-    session.with_copy(|copy| {
-        copy.with_document(|doc| {
-            let root = doc.root();
-            doc.set_attr(root, "validate-with", wanted);
-        });
-    });
+    session.with_copy(|copy| copy.with_document(|doc| doc.set_attr(doc.root(), "validate-with", wanted)));
     Ok(())
 }
 

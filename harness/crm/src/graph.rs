@@ -23,8 +23,6 @@ struct Picture {
     resources: Vec<String>,
     /// Names at the end of an edge.
     heads: Vec<String>,
-    /// Names that are drawn inside a subgraph.
-    inside: Vec<String>,
 }
 
 /// The picture of a working copy.
@@ -116,7 +114,6 @@ fn primitive(copy: &Configuration<'_>, object: Object, picture: &mut Picture) {
         picture.heads.push(own.clone());
     }
     if copy.container(object).is_some_and(|holder| holder.keyword == Keyword::Group) {
-        picture.inside.push(own);
         return;
     }
     let _ = writeln!(picture.nodes, "\t{}", primitive_line(copy, object));
@@ -221,11 +218,8 @@ fn order(copy: &Configuration<'_>, object: Object, picture: &mut Picture) {
         let (Some(first), Some(last)) = (ids.first(), ids.last()) else { continue };
         if let Some((tail, from)) = previous.take() {
             let head = end_primitive(copy, first, false);
-            let mut style = if from.is_some() || label.is_some() {
-                "style=\"dotted\"".to_owned()
-            } else {
-                "style=\"solid\"".to_owned()
-            };
+            let line = if from.is_some() || label.is_some() { "dotted" } else { "solid" };
+            let mut style = format!("style=\"{line}\"");
             if let Some(from) = from {
                 let _ = write!(style, ",ltail=\"{from}\"");
             }
@@ -235,7 +229,7 @@ fn order(copy: &Configuration<'_>, object: Object, picture: &mut Picture) {
             let _ = writeln!(picture.edges, "\t{tail} -> {head} [{style}];");
             picture.heads.push(head);
         }
-        let tail = if any { end_primitive(copy, first, true) } else { end_primitive(copy, last, true) };
+        let tail = end_primitive(copy, if any { first } else { last }, true);
         previous = Some((tail, label));
     }
 }

@@ -426,14 +426,8 @@ pub(super) fn peinputs(session: &mut Session, arguments: &[String]) -> Result {
         }
         return Ok(());
     }
-    println!(
-        "{:<10} {:<8} {:<9} {:<13} {:<10} {:<10} {:<11} Tags",
-        "Date", "Start", "End", "Filename", "Client", "User", "Origin"
-    );
-    println!(
-        "{:<10} {:<8} {:<9} {:<13} {:<10} {:<10} {:<11} ====",
-        "====", "=====", "===", "========", "======", "====", "======"
-    );
+    println!("Date       Start    End       Filename      Client     User       Origin      Tags");
+    println!("====       =====    ===       ========      ======     ====       ======      ====");
     for (one, input) in chosen {
         let cib = history.input(input).ok().and_then(|text| Document::parse_with(&text, &Limits::file()).ok());
         let root = |name: &str| cib.as_ref().and_then(|cib| cib.attr(cib.root(), name)).unwrap_or("-").to_owned();

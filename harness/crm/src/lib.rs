@@ -154,11 +154,7 @@ fn interactive(mut session: Session) -> ExitCode {
     session.interactive = true;
     let Ok(config) = rustyline::Config::builder().max_history_size(100) else { return ExitCode::FAILURE };
     let config = config.completion_type(rustyline::CompletionType::List).build();
-    let Ok(mut editor) =
-        rustyline::Editor::<complete::Completion, rustyline::history::DefaultHistory>::with_config(config)
-    else {
-        return ExitCode::FAILURE;
-    };
+    let Ok(mut editor) = rustyline::Editor::with_config(config) else { return ExitCode::FAILURE };
     let mut line = String::new();
     while !session.is_over() {
         editor.set_helper(Some(session.completion()));

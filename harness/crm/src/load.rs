@@ -78,8 +78,7 @@ fn in_language(session: &mut Session, text: &str) -> Result<String> {
         "cib" => doc,
         "configuration" => {
             let mut cib = Document::new("cib");
-            let root = cib.root();
-            cib.copy(root, &doc, doc.root());
+            cib.copy(cib.root(), &doc, doc.root());
             cib
         }
         other => return Err(Error::General(format!("Element {other} not recognized"))),

@@ -46,13 +46,9 @@ pub(super) fn show(session: &mut Session, arguments: &[String]) -> Result {
             println!("\t{name}: {value}");
         }
         for set in cib.children(node) {
-            let pairs = cib.children_named(set, "nvpair").map(|pair| {
-                format!(
-                    "{}={}",
-                    cib.attr(pair, "name").unwrap_or_default(),
-                    cib.attr(pair, "value").unwrap_or_default()
-                )
-            });
+            let attr = |pair, name| cib.attr(pair, name).unwrap_or_default();
+            let text = |pair| format!("{}={}", attr(pair, "name"), attr(pair, "value"));
+            let pairs = cib.children_named(set, "nvpair").map(text);
             println!("\t{}", pairs.collect::<Vec<_>>().join(" "));
         }
     }

@@ -21,9 +21,7 @@ fn make(cib: &mut Document, id: &str) -> XmlNode {
     let root = cib.root();
     let status = cib.child(root, "status").unwrap_or_else(|| cib.append(root, "status"));
     let tickets = cib.child(status, "tickets").unwrap_or_else(|| cib.append(status, "tickets"));
-    let ticket = cib.append(tickets, "ticket_state");
-    cib.set_attr(ticket, "id", id);
-    ticket
+    cib.append_with(tickets, "ticket_state", &[("id", id)])
 }
 
 /// Sets an attribute in a running cluster. Unlike a difference of documents, this request takes effect without quorum,
@@ -32,9 +30,7 @@ fn withdraw(session: &mut Session, id: &str, name: &str, value: &str) -> Result 
     let node = super::live::require_node(session)?;
     let mut status = Document::new("status");
     let tickets = status.append(status.root(), "tickets");
-    let ticket = status.append(tickets, "ticket_state");
-    status.set_attr(ticket, "id", id);
-    status.set_attr(ticket, name, value);
+    status.append_with(tickets, "ticket_state", &[("id", id), (name, value)]);
     let request = Request { client: Some("crm".to_owned()), ..Request::new(Operation::Modify) };
     let response = node.perform(&request.section("status").options(CallOptions::MAY_CREATE).input(status));
     match response.map_err(Unavailable::from).and_then(|response| response.result.map_err(Unavailable::Refused)) {

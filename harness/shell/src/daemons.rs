@@ -4,11 +4,12 @@
 //! pcs, crmsh and hawk learn from the answers which options there are. No daemon is started here: a node is one
 //! process.
 
+use crate::attributes::option_list::{Row, rows_of};
 use crate::cib_tools::tool::Finished;
 use crate::command_line::USAGE;
 use crate::resources::fencing_options;
 use cib_core::cib::FEATURE_SET;
-use cib_core::options::{CLUSTER_OPTIONS, ClusterOption, Reader, Standing};
+use cib_core::options::{CLUSTER_OPTIONS, Reader};
 use cib_core::xml::{Document, XmlNode};
 
 /// The Pacemaker version that the tools report.
@@ -23,7 +24,7 @@ struct Daemon {
     /// Its name before Pacemaker 2.
     older_name: &'static str,
     about: &'static str,
-    parameters: fn() -> Vec<Parameter>,
+    parameters: fn() -> Vec<Row>,
 }
 
 const DAEMONS: [Daemon; 4] = [
@@ -49,54 +50,13 @@ const DAEMONS: [Daemon; 4] = [
         name: "pacemaker-fenced",
         older_name: "stonithd",
         about: "Parameters of all fence devices",
-        parameters: of_fence_devices,
+        parameters: fencing_options,
     },
 ];
 
-/// An option as a daemon describes it.
-struct Parameter {
-    name: String,
-    /// Its type as `--list-options` calls it.
-    kind: &'static str,
-    choices: Vec<&'static str>,
-    default: String,
-    short: String,
-    long: String,
-}
-
-/// The cluster options of these readers, each under all its names. pcs recognises those for experts by the mark in
-/// their short description.
-fn read_by(readers: &[Reader]) -> Vec<Parameter> {
-    let called = |option: &ClusterOption, name: &str| Parameter {
-        name: name.to_owned(),
-        kind: option.kind.name(),
-        choices: option.kind.choices().to_vec(),
-        default: option.default.unwrap_or_default().to_owned(),
-        short: match option.standing {
-            Standing::Advanced => format!("*** Advanced Use Only *** {}", option.about),
-            _ => option.about.to_owned(),
-        },
-        long: if name == option.name {
-            option.about.to_owned()
-        } else {
-            format!("{}. The same as {}", option.about, option.name)
-        },
-    };
-    let options = CLUSTER_OPTIONS.iter().filter(|option| readers.contains(&option.reader));
-    let names = |option: &ClusterOption| std::iter::once(option.name).chain(option.older_name);
-    options.flat_map(|option| names(option).map(move |name| called(option, name))).collect()
-}
-
-fn of_fence_devices() -> Vec<Parameter> {
-    let rows = fencing_options().into_iter().map(|row| Parameter {
-        kind: row.type_name(),
-        choices: row.choices(),
-        short: if row.advanced { format!("Advanced use only: {}", row.about) } else { row.about.clone() },
-        name: row.name,
-        default: row.default.unwrap_or_default(),
-        long: row.about,
-    });
-    rows.collect()
+/// The cluster options of these readers, each under all its names.
+fn read_by(readers: &[Reader]) -> Vec<Row> {
+    CLUSTER_OPTIONS.iter().filter(|option| readers.contains(&option.reader)).flat_map(rows_of).collect()
 }
 
 /// The type as Pacemaker 2.1.5 calls it. pcs checks values by it, and knows no others.
@@ -120,16 +80,17 @@ impl Daemon {
         doc.append_text(version, "1.1");
         describe(&mut doc, agent, self.about, self.about);
         let parameters = doc.append(agent, "parameters");
-        for Parameter { name, kind, choices, default, short, long } in (self.parameters)() {
-            let parameter = doc.append(parameters, "parameter");
-            doc.set_attr(parameter, "name", &name);
+        // pcs recognises the options for experts by the mark in their short description.
+        let mark = if self.name == "pacemaker-fenced" { "Advanced use only:" } else { "*** Advanced Use Only ***" };
+        for Row { name, kind, choices, default, about, advanced, successor, .. } in (self.parameters)() {
+            let long = successor.map_or_else(|| about.clone(), |name| format!("{about}. The same as {name}"));
+            let short = if advanced { format!("{mark} {about}") } else { about };
+            let default = default.unwrap_or_default();
+            let parameter = doc.append_with(parameters, "parameter", &[("name", &name)]);
             describe(&mut doc, parameter, &long, &short);
-            let content = doc.append(parameter, "content");
-            doc.set_attr(content, "type", older_type(kind));
-            doc.set_attr(content, "default", &default);
+            let content = doc.append_with(parameter, "content", &[("type", older_type(kind)), ("default", &default)]);
             for choice in choices {
-                let option = doc.append(content, "option");
-                doc.set_attr(option, "value", choice);
+                doc.append_with(content, "option", &[("value", choice)]);
             }
         }
         format!("<?xml version=\"1.0\"?>\n{}", doc.write())
@@ -138,8 +99,7 @@ impl Daemon {
 
 pub(crate) fn describe(doc: &mut Document, parent: XmlNode, long: &str, short: &str) {
     for (name, text) in [("longdesc", long), ("shortdesc", short)] {
-        let element = doc.append(parent, name);
-        doc.set_attr(element, "lang", "en");
+        let element = doc.append_with(parent, name, &[("lang", "en")]);
         doc.append_text(element, text);
     }
 }

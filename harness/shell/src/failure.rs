@@ -5,6 +5,7 @@ use crate::output::Output;
 use crate::source::Unavailable;
 use cib_core::cib::Code;
 use harness_client::ClientError;
+use std::process::ExitCode;
 
 /// An argument, name or value is not valid.
 pub(crate) const BAD_DATA: u8 = 65;
@@ -32,12 +33,12 @@ pub(crate) struct Failure {
 }
 
 impl Failure {
-    pub(crate) fn new(text: impl Into<String>, code: u8) -> Failure {
-        Failure { text: text.into(), code, aside: false }
+    pub(crate) fn new(text: impl ToString, code: u8) -> Failure {
+        Failure { text: text.to_string(), code, aside: false }
     }
 
     /// A wrong command line.
-    pub(crate) fn usage(text: impl Into<String>) -> Failure {
+    pub(crate) fn usage(text: impl ToString) -> Failure {
         Failure::new(text, USAGE)
     }
 
@@ -60,6 +61,12 @@ impl Failure {
         Failure::silent(self.code)
     }
 
+    /// Prints the message after the name of a command, and returns the exit code.
+    pub(crate) fn exit(self, command: &str) -> ExitCode {
+        eprintln!("{command}: {}", self.text);
+        ExitCode::from(self.code)
+    }
+
     /// There is no CIB.
     pub(crate) fn unavailable(what: &str, error: &Unavailable) -> Failure {
         Failure::new(format!("{what}: {}", error.reason()), error.code().exit())
@@ -74,6 +81,6 @@ impl From<Code> for Failure {
 
 impl From<ClientError> for Failure {
     fn from(error: ClientError) -> Failure {
-        Failure::new(error.to_string(), NO_CLUSTER)
+        Failure::new(error, NO_CLUSTER)
     }
 }

@@ -121,10 +121,7 @@ impl Output {
     /// Adds lines of information, unless the tool is to be quiet.
     pub(super) fn info(&mut self, text: &str) {
         if !self.quiet {
-            text.lines().for_each(|line| {
-                self.text.push_str(&printable(line));
-                self.text.push('\n');
-            });
+            text.lines().for_each(|line| self.line(&printable(line)));
         }
     }
 
@@ -150,9 +147,7 @@ impl Output {
 
     /// Adds an element to another one.
     pub(super) fn element_in(&mut self, parent: XmlNode, name: &str, attributes: &[(&str, &str)]) -> XmlNode {
-        let element = self.document.append(parent, name);
-        attributes.iter().for_each(|(name, value)| self.document.set_attr(element, name, value));
-        element
+        self.document.append_with(parent, name, attributes)
     }
 
     /// Adds an element with a text.

@@ -3,6 +3,7 @@
 use agents::process::{Found, Listing, Places};
 use agents::standard::{AgentName, Metadata, Standard, info};
 use harness_client::resource_agents::{MetadataError, metadata, places};
+use std::collections::BTreeSet;
 use std::process::ExitCode;
 
 /// Why agents cannot be listed.
@@ -70,9 +71,7 @@ pub fn classes(places: &Places) -> String {
             text.push_str(&format!("{standard}\n"));
             continue;
         }
-        let mut providers = listing.providers();
-        providers.sort();
-        providers.dedup();
+        let providers = sorted(listing.providers());
         if !providers.is_empty() {
             text.push_str(&format!("ocf / {}\n", providers.join(" ")));
         }
@@ -85,9 +84,7 @@ pub fn providers(places: &Places, type_name: &str, class: &str) -> String {
     if class != "ocf" {
         return "\n".to_owned();
     }
-    let mut providers = Listing::new(places).providers_of(type_name);
-    providers.sort();
-    providers.dedup();
+    let providers = sorted(Listing::new(places).providers_of(type_name));
     providers.join(" ") + "\n"
 }
 
@@ -102,17 +99,13 @@ pub fn list(places: &Places, class: &str, provider: Option<&str>) -> Result<Stri
     {
         return Err(ListError::UnknownProvider { provider: provider.to_owned(), class: class.to_owned() });
     }
-    let mut names = listing.agents(&Standard::parse(class), provider);
-    names.sort();
-    names.dedup();
+    let names = sorted(listing.agents(&Standard::parse(class), provider));
     Ok(info::columns(&names, screen_width()))
 }
 
 /// All OCF agents by provider, and the fence agents. Init scripts and units are too many, and only mentioned.
 fn all(places: &Places) -> String {
-    let mut providers = Listing::new(places).providers();
-    providers.sort();
-    providers.dedup();
+    let providers = sorted(Listing::new(places).providers());
     let mut text = String::new();
     for (class, provider) in
         providers.iter().map(|provider| ("ocf", Some(provider.as_str()))).chain([("stonith", None)])
@@ -123,6 +116,11 @@ fn all(places: &Places) -> String {
     }
     text + "'metronome ra info NAME' describes an agent. 'metronome ra list systemd' and 'list lsb' show the \
         services.\n"
+}
+
+/// Sorts names, and removes duplicates.
+fn sorted(names: Vec<String>) -> Vec<String> {
+    BTreeSet::from_iter(names).into_iter().collect()
 }
 
 fn screen_width() -> usize {

@@ -527,9 +527,7 @@ pub(crate) fn node_attribute(id: &str, node: &str, remote: bool, name: &str, val
         return CibWrite::Delete { xpath: format!("//nodes/node[@id='{id}']//nvpair[@id='{pair}']") };
     };
     CibWrite::merge("nodes", |doc, root| {
-        let element = doc.append(root, "node");
-        doc.set_attr(element, "id", id);
-        doc.set_attr(element, "uname", node);
+        let element = doc.append_with(root, "node", &[("id", id), ("uname", node)]);
         if remote {
             doc.set_attr(element, "type", "remote");
         }
@@ -541,8 +539,7 @@ pub(crate) fn node_attribute(id: &str, node: &str, remote: bool, name: &str, val
 fn ticket(id: &str, verb: &str, since: u64) -> CibWrite {
     CibWrite::merge("status", |doc, root| {
         let tickets = doc.append(root, "tickets");
-        let ticket = doc.append(tickets, "ticket_state");
-        doc.set_attr(ticket, "id", id);
+        let ticket = doc.append_with(tickets, "ticket_state", &[("id", id)]);
         let name = if matches!(verb, "grant" | "revoke") { "granted" } else { "standby" };
         doc.set_attr(ticket, name, &matches!(verb, "grant" | "standby").to_string());
         if verb == "grant" {

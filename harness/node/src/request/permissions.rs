@@ -77,9 +77,7 @@ impl Services {
         ids.extend(target.filter(|_| ids.is_empty()));
         let write = CibWrite::merge("status", |doc, root| {
             for id in ids {
-                let state = doc.append(root, "node_state");
-                doc.set_attr(state, "id", id);
-                doc.set_attr(state, "expected", "fenced by hand");
+                doc.append_with(root, "node_state", &[("id", id), ("expected", "fenced by hand")]);
             }
         });
         self.permit_writes(&[write])

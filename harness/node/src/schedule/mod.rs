@@ -155,9 +155,7 @@ impl Services {
     /// Adds a node to the input of the scheduler.
     pub(crate) fn add_node(&self, cib: &mut Document, id: u32) {
         if let Some(nodes) = cib.path(cib.root(), &["configuration", "nodes"]) {
-            let node = cib.append(nodes, "node");
-            cib.set_attr(node, "id", &id.to_string());
-            cib.set_attr(node, "uname", &self.name_of(id));
+            cib.append_with(nodes, "node", &[("id", &id.to_string()), ("uname", &self.name_of(id))]);
         }
     }
 

@@ -112,16 +112,16 @@ fn with_status(configuration: &Configuration, resources: &BTreeMap<String, Resou
     // `have-watchdog` needs a set. Without it and without a fence device, nothing would be managed.
     let options = cib.path(root, &["configuration", "crm_config"])?;
     if cib.child(options, "cluster_property_set").is_none() {
-        append(&mut cib, options, "cluster_property_set", &[("id", "cib-bootstrap-options")]);
+        cib.append_with(options, "cluster_property_set", &[("id", "cib-bootstrap-options")]);
     }
     let nodes = cib.path(root, &["configuration", "nodes"])?;
     if !cib.children(nodes).any(|node| cib.id(node) == Some(&id)) {
-        append(&mut cib, nodes, "node", &identity);
+        cib.append_with(nodes, "node", &identity);
     }
     let status = cib.append(root, "status");
     let online = [("in_ccm", "true"), ("crmd", "online"), ("join", "member"), ("expected", "member")];
-    let state = append(&mut cib, status, "node_state", &[&identity[..], &online].concat());
-    let lrm = append(&mut cib, state, "lrm", &[("id", &id)]);
+    let state = cib.append_with(status, "node_state", &[&identity[..], &online].concat());
+    let lrm = cib.append_with(state, "lrm", &[("id", &id)]);
     let histories = cib.append(lrm, "lrm_resources");
     resources.iter().for_each(|(name, resource)| append_history(&mut cib, histories, name, resource));
     // The other nodes stay in the configuration, which may refer to their attribute sets. They have left cleanly.
@@ -129,7 +129,7 @@ fn with_status(configuration: &Configuration, resources: &BTreeMap<String, Resou
     let others = others.filter_map(|node| Some((cib.id(node)?.to_owned(), cib.attr(node, "uname")?.to_owned())));
     let offline = [("in_ccm", "false"), ("crmd", "offline"), ("join", "down"), ("expected", "down")];
     for (id, name) in others.collect::<Vec<_>>() {
-        append(&mut cib, status, "node_state", &[&[("id", &*id), ("uname", &*name)][..], &offline].concat());
+        cib.append_with(status, "node_state", &[&[("id", &*id), ("uname", &*name)][..], &offline].concat());
     }
     grant_tickets(&mut cib, status);
     Some(cib)
@@ -141,7 +141,7 @@ fn grant_tickets(cib: &mut Document, status: XmlNode) {
     let names: BTreeSet<String> = constraints.filter_map(|it| Some(cib.attr(it, "ticket")?.to_owned())).collect();
     let tickets = cib.append(status, "tickets");
     for name in names {
-        append(cib, tickets, "ticket_state", &[("id", &name), ("granted", "true")]);
+        cib.append_with(tickets, "ticket_state", &[("id", &name), ("granted", "true")]);
     }
 }
 
@@ -149,17 +149,11 @@ fn append_history(cib: &mut Document, histories: XmlNode, name: &str, resource: 
     let agent = &resource.agent;
     let mut attributes = vec![("id", name), ("class", agent.standard.as_str()), ("type", &agent.type_name)];
     attributes.extend(agent.provider.as_deref().map(|provider| ("provider", provider)));
-    let history = append(cib, histories, "lrm_resource", &attributes);
+    let history = cib.append_with(histories, "lrm_resource", &attributes);
     let task = if resource.promoted { "promote" } else { "start" };
     let (id, key) = (format!("{name}_last_0"), format!("{name}_{task}_0"));
     let operation = [("id", &*id), ("operation_key", &*key), ("operation", task), ("interval", "0")];
     let transition = "1:0:0:00000000-0000-0000-0000-000000000000";
     let result = [("call-id", "1"), ("rc-code", "0"), ("op-status", "0"), ("transition-key", transition)];
-    append(cib, history, "lrm_rsc_op", &[operation, result].concat());
-}
-
-fn append(cib: &mut Document, parent: XmlNode, name: &str, attributes: &[(&str, &str)]) -> XmlNode {
-    let element = cib.append(parent, name);
-    attributes.iter().for_each(|(name, value)| cib.set_attr(element, name, value));
-    element
+    cib.append_with(history, "lrm_rsc_op", &[operation, result].concat());
 }

@@ -14,6 +14,7 @@ use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
 use crate::command_line::{Group, Opt, Takes, Tool, USAGE, flag, valued};
 use crate::failure::{BAD_DATA, Failure, MULTIPLE, NO_SUCH};
 use crate::output::Output;
+use crate::resources::state::change;
 use crate::source::Source;
 use harness_client::{ClientError, NodeClient};
 use harness_node::agent_writes;
@@ -82,7 +83,7 @@ pub fn crm_attribute(args: &[String]) -> ExitCode {
     run(args, &Surroundings::of_process()).exit()
 }
 
-fn failure<T>(text: impl Into<String>, code: u8) -> Result<T, Failure> {
+fn failure<T>(text: impl ToString, code: u8) -> Result<T, Failure> {
     Err(Failure::new(text, code))
 }
 
@@ -210,15 +211,6 @@ impl Call<'_> {
             None if self.args.has("node") => "nodes",
             None => "crm_config",
         };
-        if !matches!(
-            section,
-            "crm_config" | "tickets" | "nodes" | "forever" | "status" | "reboot" | "rsc_defaults" | "op_defaults"
-        ) {
-            return failure(
-                format!("there is no section '{section}': crm_attribute --help-additional lists them"),
-                USAGE,
-            );
-        }
         Ok(match section {
             "crm_config" => Place::Cluster,
             "tickets" => Place::Tickets,
@@ -226,7 +218,11 @@ impl Call<'_> {
             "op_defaults" => Place::Defaults("op_defaults"),
             "status" | "reboot" if self.args.has("utilization") => Place::Capacity(self.node()?),
             "status" | "reboot" => Place::Transient(self.node()?),
-            _ => Place::Permanent { node: self.node()?, utilization: self.args.has("utilization") },
+            "nodes" | "forever" => Place::Permanent { node: self.node()?, utilization: self.args.has("utilization") },
+            _ => {
+                let text = format!("there is no section '{section}': crm_attribute --help-additional lists them");
+                return failure(text, USAGE);
+            }
         })
     }
 
@@ -305,11 +301,11 @@ impl Call<'_> {
             if !any {
                 return Err(Code::Enxio.into());
             }
-            return found.into_iter().try_for_each(|pair| self.set(place, Some(pair), value));
+            return found.into_iter().try_for_each(|pair| self.set(place, pair, value));
         }
         let Wanted::Named { name: Some(name), .. } = wanted else { return Ok(()) };
         match self.one(wanted, found)? {
-            Some(pair) => self.set(place, Some(pair), value),
+            Some(pair) => self.set(place, pair, value),
             None => self.create(place, name, value),
         }
     }
@@ -328,8 +324,7 @@ impl Call<'_> {
     }
 
     /// Changes an attribute that is there.
-    fn set(&mut self, place: &Place, pair: Option<Pair>, value: &str) -> Result<(), Failure> {
-        let Some(mut pair) = pair else { return Ok(()) };
+    fn set(&mut self, place: &Place, mut pair: Pair, value: &str) -> Result<(), Failure> {
         let before = std::mem::replace(&mut pair.value, value.to_owned());
         if let Some((live, node)) = self.manager(place) {
             // Computed in the same way as the CIB would.
@@ -341,7 +336,7 @@ impl Call<'_> {
     }
 
     fn perform(&mut self, request: CibRequest, place: &Place, pair: &Pair, set: &str) -> Result<(), Failure> {
-        self.change(place, request).map_err(|code| {
+        change(&self.source, request, self.client(place)).map_err(|code| {
             let (name, value, section) = (&pair.name, &pair.value, place.name());
             let text = code.text();
             self.output.complain(&format!("Error setting {name}={value} (section={section}, set={set}): {text}"));
@@ -388,11 +383,6 @@ impl Call<'_> {
             Some("promoted" | "master") => agent_writes::PROMOTED_AGENT,
             _ => agent_writes::AGENT,
         }
-    }
-
-    fn change(&self, place: &Place, request: CibRequest) -> Result<(), Code> {
-        let request = CibRequest { client: Some(self.client(place).to_owned()), ..request };
-        self.source.perform(&request).map_err(|error| error.code())?.result
     }
 
     /// The running node that takes changes of the status, and the node that the attribute belongs to.
@@ -446,7 +436,7 @@ impl Call<'_> {
                 self.tell_manager(&live, place, &node, &pair, None)?;
                 continue;
             }
-            self.change(place, place.delete(&pair.id))?;
+            change(&self.source, place.delete(&pair.id), self.client(place))?;
             let kind = if matches!(place, Place::Permanent { .. } | Place::Transient(_) | Place::Capacity(_)) {
                 "attribute"
             } else {

@@ -3,7 +3,7 @@
 #![allow(deprecated, reason = "these tools show what single passes of the scheduler find")]
 
 pub(crate) mod crm_attribute;
-mod option_list;
+pub(crate) mod option_list;
 mod places;
 pub(crate) mod wrappers;
 

@@ -141,8 +141,7 @@ impl Place {
         let mut doc = Document::new(path[0].0);
         let mut at = doc.root();
         for (name, attributes) in &path[1..] {
-            at = doc.append(at, name);
-            attributes.iter().for_each(|(name, value)| doc.set_attr(at, name, value));
+            at = doc.append_with(at, name, attributes);
         }
         pairs::append(&mut doc, at, &pair.id, &pair.name, &pair.value);
         self.modify(doc)

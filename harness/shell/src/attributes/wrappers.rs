@@ -120,19 +120,12 @@ fn serve(
 ) -> Finished {
     let words = tool.unabbreviated(words);
     // These tools print errors before the help, so errors are handled here and everything else by the table.
-    let args = match tool.begin(&words) {
-        Ok((args, _)) => args,
-        Err(finished) if finished.code == 0 => return finished,
-        Err(finished) => {
-            let text = finished.stderr.replacen(&format!("{}: ", tool.name), "error: ", 1);
-            return Finished { stdout: format!("\n{}", tool.help(None, true)), stderr: text, code };
-        }
+    let stderr = match tool.begin(&words).map(|(args, _)| act(&args, around)) {
+        Ok(Ok(finished)) | Err(finished @ Finished { code: 0, .. }) => return finished,
+        Ok(Err(text)) => format!("error: {text}\n"),
+        Err(finished) => finished.stderr.replacen(&format!("{}: ", tool.name), "error: ", 1),
     };
-    act(&args, around).unwrap_or_else(|text| Finished {
-        stdout: format!("\n{}", tool.help(None, true)),
-        stderr: format!("error: {text}\n"),
-        code,
-    })
+    Finished { stdout: format!("\n{}", tool.help(None, true)), stderr, code }
 }
 
 /// The options to pass on to `crm_attribute`: all except those in `without`.
@@ -153,8 +146,7 @@ fn standby(args: &Arguments, around: &Surroundings) -> Result<Finished, UsageErr
     if let Some(lifetime) = args.value("lifetime") {
         return Ok(attribute(lifetime, &[]));
     }
-    let command = args.options.iter().rev().find(|(name, _)| matches!(*name, "query" | "update" | "delete"));
-    Ok(match command.map(|(name, _)| *name) {
+    Ok(match args.last(|name| matches!(name, "query" | "update" | "delete")).map(|(name, _)| name) {
         Some("update") => attribute("forever", &[]),
         Some("delete") => {
             let (forever, reboot) = (attribute("forever", &[]), attribute("reboot", &[]));
@@ -198,8 +190,8 @@ fn failcount(args: &Arguments, around: &Surroundings) -> Result<Finished, UsageE
     if args.value("update").is_some_and(|value| value != "0") {
         warnings.push_str("warning: a fail count can only be deleted, or set to 0, which is the same\n");
     }
-    let command = args.options.iter().rev().find(|(name, _)| matches!(*name, "query" | "delete" | "update"));
-    let command = command.map(|(name, _)| *name).ok_or(UsageError::MissingCommand)?;
+    let (command, _) =
+        args.last(|name| matches!(name, "query" | "delete" | "update")).ok_or(UsageError::MissingCommand)?;
     let resource = args.value("resource").filter(|id| !id.is_empty()).ok_or(UsageError::MissingResource)?;
     let source = Source::of(around, args.value("socket"));
     let local = || source.node().and_then(|live| live.status().ok()).map(|report| report.name);

@@ -1,6 +1,7 @@
 //! `metronome bench all`: all documented comparisons with Pacemaker and Corosync, in one table.
 
 use super::{ring, schedule};
+use crate::failure::Failure;
 use benches::cluster::{Cluster, State};
 use std::process::ExitCode;
 
@@ -55,10 +56,7 @@ pub(super) fn all(args: &[String]) -> ExitCode {
     println!("{}", row.line());
     let (ours, theirs) = match ring::compare(64, 3) {
         Ok(figures) => figures,
-        Err(error) => {
-            eprintln!("bench all: the ring could not be measured: {error}");
-            return ExitCode::FAILURE;
-        }
+        Err(error) => return Failure::new(format!("the ring could not be measured: {error}"), 1).exit("bench all"),
     };
     let row = Row {
         what: "ordered messages of 64 bytes",

@@ -27,21 +27,18 @@ pub(super) fn cib(args: &[String]) -> ExitCode {
     let mut args = args.iter();
     while let Some(arg) = args.next() {
         let mut number = || args.next().and_then(|n| n.parse().ok()).filter(|&n: &usize| n > 0);
-        let given = match arg.as_str() {
+        let understood = match arg.as_str() {
             "--growth" => {
                 growing = true;
                 continue;
             }
-            "--resources" | "--runs" => number(),
+            "--resources" => number().map(|given| resources = Some(given)),
+            "--runs" => number().map(|given| runs = given),
             _ => None,
         };
-        match (arg.as_str(), given) {
-            ("--resources", Some(_)) => resources = given,
-            (_, Some(given)) => runs = given,
-            (_, None) => {
-                eprint!("{}", harness_tool::help::wrap(USAGE));
-                return ExitCode::from(64);
-            }
+        if understood.is_none() {
+            eprint!("{}", harness_tool::help::wrap(USAGE));
+            return ExitCode::from(64);
         }
     }
     match growing {

@@ -2,6 +2,7 @@
 
 use super::BenchError;
 use super::schedule::{processor_time, slope};
+use crate::failure::Failure;
 use crate::texts::status_text;
 use benches::cluster::{Cluster, State};
 use cib_core::xml::{Document, Limits};
@@ -59,10 +60,7 @@ pub(super) fn growth(args: &[String]) -> ExitCode {
     for row in rows {
         match line(&row) {
             Ok(line) => println!("{line}"),
-            Err(error) => {
-                eprintln!("bench growth: {}: {error}", row.what);
-                return ExitCode::FAILURE;
-            }
+            Err(error) => return Failure::new(format!("{}: {error}", row.what), 1).exit("bench growth"),
         }
     }
     ExitCode::SUCCESS

@@ -1,6 +1,7 @@
 //! `metronome bench recovery`: how long a recovery takes beside a slow action, in virtual time.
 
 use super::BenchError;
+use crate::failure::Failure;
 use harness_sim::Simulation;
 use harness_sim::scenario::{AgentFault, Event};
 use std::process::ExitCode;
@@ -46,10 +47,7 @@ pub(super) fn recovery(args: &[String]) -> ExitCode {
     for (what, fault) in faults() {
         match line(&fault) {
             Ok(line) => println!("{what:<13} {line}"),
-            Err(error) => {
-                eprintln!("bench recovery: {what}: {error}");
-                return ExitCode::FAILURE;
-            }
+            Err(error) => return Failure::new(format!("{what}: {error}"), 1).exit("bench recovery"),
         }
     }
     ExitCode::SUCCESS

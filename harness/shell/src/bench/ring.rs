@@ -60,17 +60,7 @@ struct Figures {
 
 /// `bench ring`.
 pub(super) fn ring(args: &[String]) -> ExitCode {
-    let arguments = match harness_tool::options::read(args) {
-        Ok(arguments) => arguments,
-        Err(code) => return code,
-    };
-    match run(&arguments) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(e) => {
-            eprintln!("bench ring: {e}");
-            ExitCode::FAILURE
-        }
-    }
+    harness_tool::options::run("bench ring", args, run)
 }
 
 fn run(arguments: &Arguments) -> Result<(), Box<dyn Error>> {

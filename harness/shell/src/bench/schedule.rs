@@ -1,11 +1,11 @@
 //! `metronome bench schedule`: how long a schedule takes, compared with Pacemaker's scheduler if that is installed.
 
 use super::BenchError;
+use crate::failure::Failure;
 use benches::cluster::{Cluster, State};
 use benches::shapes::Shape;
 use cib_core::xml::{Document, Limits};
 use policy_core::scheduler::model::Model;
-use std::io::Write;
 use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
 
@@ -57,10 +57,7 @@ pub(super) fn schedule(args: &[String]) -> ExitCode {
         let text = Cluster { nodes, instances, state }.write();
         return match harness_tool::file::write(file, text) {
             Ok(()) => ExitCode::SUCCESS,
-            Err(error) => {
-                eprintln!("bench: cannot write '{file}': {error}");
-                ExitCode::from(73)
-            }
+            Err(error) => Failure::new(format!("cannot write '{file}': {error}"), 73).exit("bench"),
         };
     }
     if wanted.growth {
@@ -192,20 +189,13 @@ fn peer(text: &str) {
 
 /// Runs Pacemaker's scheduler on the same input, if it is installed.
 pub(super) fn pacemaker(text: &str) -> Option<PacemakerTimes> {
-    let folder = std::env::temp_dir().canonicalize().ok()?;
-    let folder = folder.join(format!("metronome-bench-{}", std::process::id()));
-    std::fs::create_dir_all(&folder).ok()?;
-    let file = folder.join("cluster.xml");
-    let written = std::fs::File::create(&file).and_then(|mut f| f.write_all(text.as_bytes()));
-    let told = written.ok().and_then(|()| {
-        let start = Instant::now();
-        let output = Command::new("crm_simulate").arg("--profile").arg(&folder).output().ok()?;
-        let in_all = start.elapsed().as_secs_f64();
-        let told = String::from_utf8_lossy(&output.stdout);
-        let seconds =
-            told.lines().find_map(|line| line.trim().strip_suffix("secs")?.split_whitespace().last()?.parse().ok())?;
-        Some(PacemakerTimes { seconds, in_all })
-    });
-    let _ = std::fs::remove_dir_all(&folder);
-    told
+    let directory = tempfile::tempdir_in(std::env::temp_dir().canonicalize().ok()?).ok()?;
+    std::fs::write(directory.path().join("cluster.xml"), text).ok()?;
+    let start = Instant::now();
+    let output = Command::new("crm_simulate").arg("--profile").arg(directory.path()).output().ok()?;
+    let in_all = start.elapsed().as_secs_f64();
+    let told = String::from_utf8_lossy(&output.stdout);
+    let seconds =
+        told.lines().find_map(|line| line.trim().strip_suffix("secs")?.split_whitespace().last()?.parse().ok())?;
+    Some(PacemakerTimes { seconds, in_all })
 }

@@ -209,37 +209,29 @@ impl Call<'_> {
             "upgrade" => Operation::Upgrade,
             _ => Operation::Query,
         };
-        let mut request = Request::new(operation);
-        request.input = input;
+        let mut request = Request { input, ..Request::new(operation) };
         if let Some((kind, name)) = scope {
             request = if kind == "xpath" { request.xpath(name) } else { request.section(name) };
         } else if operation == Operation::Create {
             request = placed(request);
         }
         let flags = [
-            ("delete-all", CallOptions::MULTIPLE),
-            ("allow-create", CallOptions::MAY_CREATE),
-            ("no-children", CallOptions::NO_CHILDREN),
-            ("score", CallOptions::SCORE),
-            ("modify", CallOptions::SCORE),
-            ("node-path", CallOptions::PATHS),
+            (command == "delete-all", CallOptions::MULTIPLE),
+            (self.args.has("allow-create"), CallOptions::MAY_CREATE),
+            (self.args.has("no-children"), CallOptions::NO_CHILDREN),
+            (self.args.has("score") || command == "modify", CallOptions::SCORE),
+            (self.args.has("node-path"), CallOptions::PATHS),
         ];
-        for (name, option) in flags {
-            let commanded = COMMANDS.iter().any(|option| option.1 == name);
-            if if commanded { name == command } else { self.args.has(name) } {
-                request = request.options(option);
-            }
+        for (_, option) in flags.into_iter().filter(|(is_set, _)| *is_set) {
+            request = request.options(option);
         }
         request.client = Some("cibadmin".into());
         request.user = self.args.value("user").or(self.around.variable("CIB_user")).map(str::to_owned);
         request.groups = request.user.as_deref().map_or_else(Vec::new, groups_of);
         let whole = |input: &&mut Document| input.name(input.root()) == "cib";
         let replaced = request.input.as_mut().filter(|_| operation == Operation::Replace).filter(whole);
-        if let Some(input) = replaced {
-            let root = input.root();
-            if input.child(root, "status").is_none() {
-                input.append(root, "status");
-            }
+        if let Some(input) = replaced.filter(|input| input.child(input.root(), "status").is_none()) {
+            input.append(input.root(), "status");
         }
         request
     }
@@ -303,10 +295,7 @@ impl Call<'_> {
                 report.document("output", &text);
                 report.finish(0)
             }
-            Err(e) => {
-                report.error(&format!("Could not evaluate ACLs for {user}: {}", e.code().text()));
-                report.finish(78)
-            }
+            Err(e) => report.refuse(&format!("Could not evaluate ACLs for {user}: {}", e.code().text()), 78),
         }
     }
 

@@ -108,11 +108,8 @@ fn add_states(doc: &mut Document) {
         .collect();
     let status = doc.append(root, "status");
     for [id, name] in &members {
-        let state = doc.append(status, "node_state");
         let up = [("in_ccm", "true"), ("crmd", "online"), ("join", "member"), ("expected", "member")];
-        for (name, value) in [("id", id.as_str()), ("uname", name)].into_iter().chain(up) {
-            doc.set_attr(state, name, value);
-        }
+        doc.append_with(status, "node_state", &[&[("id", id.as_str()), ("uname", name)][..], &up].concat());
     }
 }
 

@@ -130,14 +130,11 @@ fn results(args: &Arguments, now: &DateTime, output: &mut Output) -> Result<u8, 
 fn duration_text(duration: &IsoDuration) -> String {
     let plural = |amount: i64, unit: &str| format!("{unit}{}", if amount == 1 { "" } else { "s" });
     let mut text = String::new();
-    if duration.years != 0 {
-        text.push_str(&format!("{:4} {} ", duration.years, plural(duration.years, "year")));
-    }
-    if duration.months != 0 {
-        text.push_str(&format!("{:2} {} ", duration.months, plural(duration.months, "month")));
-    }
-    if duration.days != 0 {
-        text.push_str(&format!("{:2} {} ", duration.days, plural(duration.days, "day")));
+    for (amount, width, unit) in [(duration.years, 4, "year"), (duration.months, 2, "month"), (duration.days, 2, "day")]
+    {
+        if amount != 0 {
+            text.push_str(&format!("{amount:width$} {} ", plural(amount, unit)));
+        }
     }
     let seconds = duration.seconds;
     if seconds == 0 {

@@ -148,7 +148,7 @@ pub(super) fn validate(args: &Arguments, timeout_s: u64, output: &mut Output) ->
 }
 
 fn wait<T>(future: impl Future<Output = T>) -> Result<T, Failure> {
-    Ok(crate::runtime().map_err(|error| Failure::new(error.to_string(), 1))?.block_on(future))
+    Ok(crate::runtime().map_err(|error| Failure::new(error, 1))?.block_on(future))
 }
 
 #[cfg(test)]

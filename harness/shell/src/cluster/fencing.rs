@@ -132,11 +132,8 @@ fn failure_of(what: &str, result: &FenceResult) -> Failure {
         ExecutionStatus::Timeout => (TOO_LATE, "Timer expired"),
         _ => (FAILED, "it failed"),
     };
-    Failure::new(with_reason(what, kind, result.reason.as_deref()), code)
-}
-
-fn with_reason(what: &str, kind: &str, reason: Option<&str>) -> String {
-    reason.map_or_else(|| format!("{what}: {kind}"), |reason| format!("{what}: {kind} ({reason})"))
+    let reason = result.reason.as_ref().map(|reason| format!(" ({reason})")).unwrap_or_default();
+    Failure::new(format!("{what}: {kind}{reason}"), code)
 }
 
 fn carry_out(args: &Arguments, output: &mut Output) -> Result<(), Failure> {

@@ -142,8 +142,7 @@ fn remove(live: &NodeClient, name: &str, online: &[String], force: bool) -> Resu
     for entry in entries {
         let section = if cib.name(entry) == "node" { "nodes" } else { "status" };
         let mut input = Document::new(cib.name(entry));
-        let root = input.root();
-        input.set_attr(root, "id", cib.id(entry).unwrap_or_default());
+        input.set_attr(input.root(), "id", cib.id(entry).unwrap_or_default());
         let mut request = CibRequest::new(Operation::Delete).section(section).input(input);
         request.client = Some("crm_node".to_owned());
         live.perform(&request)?.result.map_err(|code| Failure::of(&format!("'{name}'"), code))?;

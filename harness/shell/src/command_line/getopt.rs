@@ -2,6 +2,7 @@
 
 use super::{Known, Opt, Takes, UsageError, alone, argument, listed};
 use harness_tool::help::wrap;
+use std::process::ExitCode;
 
 /// An option, or a word that is none.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,6 +35,12 @@ impl Tool {
     /// The help.
     pub(crate) fn usage(&self) -> String {
         wrap(&format!("usage: {}\n\n{}\n\n{}{}", self.synopsis(), self.about, listed(self.options), self.notes))
+    }
+
+    /// Prints the help, which ends the tool.
+    pub(crate) fn help(&self) -> ExitCode {
+        print!("{}", self.usage());
+        ExitCode::SUCCESS
     }
 
     /// Describes the tool for manual pages and completion.

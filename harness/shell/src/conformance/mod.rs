@@ -7,6 +7,7 @@
 
 mod compare;
 
+use crate::failure::Failure;
 use crate::scheduler::arguments;
 use crate::scheduler::run::{Outcome, load, run_pair};
 use compare::{normal_dot, normal_graph, normal_scores, print_diff};
@@ -173,17 +174,14 @@ pub fn command(args: &[String]) -> ExitCode {
     }
     let wanted = match parse(args) {
         Ok(wanted) => wanted,
-        Err(text) => {
-            eprintln!("conformance: {text}");
-            return ExitCode::from(64);
-        }
+        Err(text) => return Failure::new(text, 64).exit("conformance"),
     };
     let corpus = wanted.corpus.clone().unwrap_or_default();
     let mut all = match cases(&corpus) {
         Ok(all) => all,
         Err(error) => {
-            eprintln!("conformance: cannot read '{}': {error}", corpus.join("cases.tsv").display());
-            return ExitCode::from(66);
+            return Failure::new(format!("cannot read '{}': {error}", corpus.join("cases.tsv").display()), 66)
+                .exit("conformance");
         }
     };
     if !wanted.names.is_empty() {

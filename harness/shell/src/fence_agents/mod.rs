@@ -71,13 +71,11 @@ fn metadata(command: &clap::Command, actions: &[&str]) -> String {
         let help = option.get_help().map(ToString::to_string).unwrap_or_default();
         doc.set_attr(parameter, "name", option.get_id().as_str());
         describe(&mut doc, parameter, &help, &help);
-        let content = doc.append(parameter, "content");
-        doc.set_attr(content, "type", "string");
+        doc.append_with(parameter, "content", &[("type", "string")]);
     }
     let list = doc.append(agent, "actions");
     for name in actions {
-        let action = doc.append(list, "action");
-        doc.set_attr(action, "name", name);
+        doc.append_with(list, "action", &[("name", name)]);
     }
     format!("<?xml version=\"1.0\"?>\n{}", doc.write())
 }

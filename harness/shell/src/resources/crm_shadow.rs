@@ -139,7 +139,8 @@ impl Shadows<'_> {
             }
             "display" => {
                 let name = self.active()?;
-                let text = self.existing(&name)?.write();
+                self.must_exist(&name)?;
+                let text = self.parsed(&name)?.write();
                 self.output.line(text.trim_end());
                 let shadow = self.output.element("shadow", &[("instance", &name)]);
                 self.output.document_in(Some(shadow), "content", &text);
@@ -166,10 +167,6 @@ impl Shadows<'_> {
         }
     }
 
-    fn force(&self) -> bool {
-        self.args.has("force")
-    }
-
     /// The copy that is in use.
     fn active(&self) -> Result<String, Failure> {
         let name = self.around.variable("CIB_shadow");
@@ -189,12 +186,6 @@ impl Shadows<'_> {
             let code = if error.kind() == io::ErrorKind::PermissionDenied { 4 } else { NO_SUCH };
             (format!("Could not access shadow instance '{name}': {}", error_text(&error)), code)
         })
-    }
-
-    /// The content of a copy.
-    fn existing(&self, name: &str) -> Result<Document, Failure> {
-        self.must_exist(name)?;
-        self.parsed(name)
     }
 
     fn parsed(&self, name: &str) -> Result<Document, Failure> {
@@ -220,7 +211,7 @@ impl Shadows<'_> {
     }
 
     fn must_force(&self, command: &str, name: &str) -> Result<(), Failure> {
-        if self.force() {
+        if self.args.has("force") {
             return Ok(());
         }
         let (reason, what) = match command {
@@ -265,7 +256,7 @@ impl Shadows<'_> {
     }
 
     fn create(&mut self, name: &str, bare: bool) -> Result<Option<Next>, Failure> {
-        if !self.force() && self.shadow(name).find().is_ok() {
+        if !self.args.has("force") && self.shadow(name).find().is_ok() {
             let text = format!("A shadow instance '{name}' already exists.\n{}", accidental("shadow file"));
             return Err((text, CANNOT_CREATE));
         }

@@ -99,27 +99,13 @@ impl Changes {
         let (mut name, mut value) = (None, None);
         for (option, given) in &args.options {
             let given = given.clone().unwrap_or_default();
-            let fixed = match *option {
-                "grant" => ("granted", "true"),
-                "revoke" => ("granted", "false"),
-                "standby" => ("standby", "true"),
-                "activate" => ("standby", "false"),
-                "delete-attr" => {
-                    changes.delete.push(given);
-                    continue;
-                }
-                "set-attr" => {
-                    name = Some(given);
-                    ("", "")
-                }
-                "attr-value" => {
-                    value = Some(given);
-                    ("", "")
-                }
-                _ => continue,
-            };
-            if !fixed.0.is_empty() {
-                changes.put(fixed.0.to_owned(), fixed.1.to_owned());
+            match *option {
+                "grant" | "revoke" => changes.put("granted".to_owned(), (*option == "grant").to_string()),
+                "standby" | "activate" => changes.put("standby".to_owned(), (*option == "standby").to_string()),
+                "delete-attr" => changes.delete.push(given),
+                "set-attr" => name = Some(given),
+                "attr-value" => value = Some(given),
+                _ => {}
             }
             if let (Some(both), Some(set)) = (&name, &value) {
                 changes.put(both.clone(), set.clone());
@@ -169,10 +155,6 @@ impl Tickets<'_> {
 
     fn one(&self, code: u8) -> Result<String, Failure> {
         self.ticket().map(str::to_owned).ok_or_else(|| Failure::new("Must supply ticket ID with -t", code))
-    }
-
-    fn force(&self) -> bool {
-        self.args.has("force")
     }
 
     fn read(&self) -> Result<Reading, Failure> {
@@ -277,7 +259,7 @@ impl Tickets<'_> {
         let granted = changes.set.iter().find(|(name, _)| name == "granted").map(|(_, value)| value.as_str());
 
         let touched = granted.is_some() || changes.delete.iter().any(|name| name == "granted");
-        if touched && !self.force() {
+        if touched && !self.args.has("force") {
             let grants = granted.and_then(parse_boolean) == Some(true);
             self.output.complain(&if grants { grant_warning(&id) } else { revoke_warning(&id) });
             return Err(Failure::new("Ticket modification not allowed without --force", UNSAFE));
@@ -307,7 +289,7 @@ impl Tickets<'_> {
     fn forget(&mut self) -> Result<(), Failure> {
         let id = self.one(USAGE)?;
         let Reading { stored, model, .. } = self.read()?;
-        if !self.force() {
+        if !self.args.has("force") {
             let ticket = model.tickets.iter().find(|ticket| model.text(ticket.id) == id);
             let ticket = ticket.ok_or_else(|| Failure::new(format!("No such ticket '{id}'"), NO_SUCH))?;
             if ticket.granted {
@@ -319,8 +301,7 @@ impl Tickets<'_> {
         // A cluster is asked even if this node knows no state: one that is cut off may still have the grant.
         for _ in 0..states.len().max(usize::from(self.source.node().is_some())) {
             let mut input = Document::new("ticket_state");
-            let root = input.root();
-            input.set_attr(root, "id", &id);
+            input.set_attr(input.root(), "id", &id);
             let request = Request::new(Operation::Delete).section("status").input(input);
             change(&self.source, request, TOOL.name).map_err(|code| Failure::of("Could not clean up ticket", code))?;
         }
@@ -342,8 +323,7 @@ fn states(cib: &Document, ticket: Option<&str>) -> Vec<XmlNode> {
 fn state_of(id: &str, attributes: &[(String, String)]) -> Document {
     let mut document = Document::new("status");
     let tickets = document.append(document.root(), "tickets");
-    let state = document.append(tickets, "ticket_state");
-    document.set_attr(state, "id", id);
+    let state = document.append_with(tickets, "ticket_state", &[("id", id)]);
     let names: Vec<&str> = attributes.iter().map(|(name, _)| name.as_str()).collect();
     for at in table_order(&names, 0) {
         document.set_attr(state, &attributes[at].0, &attributes[at].1);

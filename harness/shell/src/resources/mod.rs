@@ -12,7 +12,7 @@ pub(crate) mod crm_resource;
 pub(crate) mod crm_shadow;
 pub(crate) mod crm_ticket;
 pub(crate) mod crmadmin;
-mod state;
+pub(crate) mod state;
 
 use super::{command_line, output};
 

@@ -54,7 +54,7 @@ impl Reading {
 }
 
 /// Changes the CIB. The tool is named as the client.
-pub(super) fn change(source: &Source, request: Request, tool: &str) -> Result<(), Code> {
+pub(crate) fn change(source: &Source, request: Request, tool: &str) -> Result<(), Code> {
     let request = Request { client: Some(tool.to_owned()), ..request };
     source.perform(&request).map_err(|error| error.code())?.result
 }

@@ -31,8 +31,8 @@ pub(super) fn connect(words: impl FnOnce(CsError) -> String) -> Result<Client, C
 }
 
 /// Prints an error, and returns the exit status 1.
-pub(super) fn fail(text: impl AsRef<str>) -> ExitCode {
-    eprintln!("{}", text.as_ref());
+pub(super) fn fail(text: impl std::fmt::Display) -> ExitCode {
+    eprintln!("{text}");
     ExitCode::from(1)
 }
 

@@ -6,7 +6,7 @@ use std::process::ExitCode;
 use totem_core::config::CsError;
 use totem_core::member::DIFFERENCES;
 
-use super::access::{connect, fail};
+use super::access::{connect, error_text, fail};
 use crate::command_line::getopt::{self, Word};
 use crate::command_line::{flag, valued};
 use harness_drive::control::{Answer, Client, LinkReport, MapName, NodeRow, Request, TypedValue, socket_path};
@@ -51,10 +51,6 @@ enum Action {
 
 fn head(report: &LinkReport) -> String {
     format!("Local node ID {}, transport {}\n", report.node, report.transport)
-}
-
-fn is_knet(report: &LinkReport) -> bool {
-    report.transport == "knet"
 }
 
 /// The output of `-s`. If the transport has no state for links, the address is that of the last other node in the list.
@@ -102,7 +98,7 @@ pub(super) fn nodes(report: &LinkReport) -> String {
     for node in report.nodes.iter().filter(|n| n.node != report.node && n.reachable) {
         writeln!(out, "nodeid: {} reachable", node.node).expect("text");
         for link in &node.links {
-            let word = if is_knet(report) { "udp" } else { "" };
+            let word = if report.transport == "knet" { "udp" } else { "" };
             let path = if link.to.is_empty() { link.from.clone() } else { format!("{}->{}", link.from, link.to) };
             write!(out, "   LINK: {} {word} ({path})", link.link).expect("text");
             if link.enabled {
@@ -116,10 +112,6 @@ pub(super) fn nodes(report: &LinkReport) -> String {
         out.push('\n');
     }
     out
-}
-
-fn node_id(text: &str) -> Option<u32> {
-    text.parse().ok().filter(|id| *id > 0)
 }
 
 /// `corosync-cfgtool`: show ring and link state.
@@ -139,24 +131,17 @@ pub fn corosync_cfgtool(args: &[String]) -> ExitCode {
             Word::Option('H') => action = Action::Shutdown,
             Word::Option('F') => force = true,
             Word::Valued(c @ ('k' | 'a'), text) => {
-                let Some(id) = node_id(&text) else {
-                    eprintln!("The nodeid was not valid, try a positive number");
-                    return ExitCode::from(1);
+                let Ok(id @ 1..) = text.parse::<u32>() else {
+                    return fail("The nodeid was not valid, try a positive number");
                 };
                 action = if c == 'k' { Action::Kill(id) } else { Action::Addresses(id) };
             }
-            Word::Option('h') => {
-                print!("{}", OPTIONS.usage());
-                return ExitCode::SUCCESS;
-            }
+            Word::Option('h') => return OPTIONS.help(),
             _ => {}
         }
     }
-    if action == Action::None {
-        print!("{}", OPTIONS.usage());
-        return ExitCode::SUCCESS;
-    }
     match action {
+        Action::None => return OPTIONS.help(),
         Action::Reload => println!("Reloading corosync.conf..."),
         Action::Kill(id) => println!("Killing node {id}"),
         _ => {}
@@ -170,10 +155,7 @@ pub fn corosync_cfgtool(args: &[String]) -> ExitCode {
     if action == Action::Shutdown {
         println!("Shutting down corosync");
     }
-    run(&mut client, action, brief, force).unwrap_or_else(|error| {
-        eprintln!("{TOOL}: {error}");
-        ExitCode::from(1)
-    })
+    run(&mut client, action, brief, force).unwrap_or_else(|error| fail(format!("{TOOL}: {error}")))
 }
 
 /// Prints which settings the members have rejected, and why. If they cannot be asked, only their logs show it.
@@ -183,7 +165,6 @@ fn explain_reload(everywhere: bool) {
 }
 
 fn run(client: &mut Client, action: Action, brief: bool, force: bool) -> std::io::Result<ExitCode> {
-    let text = |code: u8| CsError::from_code(code).map_or_else(|| code.to_string(), |e| e.to_string());
     let request = match action {
         Action::Links | Action::Nodes | Action::None => Request::Links,
         Action::Reload => Request::Reload,
@@ -229,7 +210,7 @@ fn run(client: &mut Client, action: Action, brief: bool, force: bool) -> std::io
         }
         (Action::Addresses(id), _) => fail(format!("Could not get node address for nodeid {id}")),
         (Action::Reload, Answer::Error(code)) => {
-            eprintln!("Could not reload configuration. Error {}", text(code));
+            eprintln!("Could not reload configuration. Error {}", error_text(code));
             explain_reload(false);
             ExitCode::from(code)
         }
@@ -238,15 +219,9 @@ fn run(client: &mut Client, action: Action, brief: bool, force: bool) -> std::io
             println!("Done");
             ExitCode::SUCCESS
         }
-        (Action::Kill(_), Answer::Error(code)) => {
-            eprintln!("Could not kill node (error = {})", text(code));
-            ExitCode::from(1)
-        }
+        (Action::Kill(_), Answer::Error(code)) => fail(format!("Could not kill node (error = {})", error_text(code))),
         (Action::Shutdown, Answer::Error(code)) => fail(format!("Could not shutdown (error = {code})")),
-        (_, Answer::Error(code)) => {
-            eprintln!("{TOOL}: {}", text(code));
-            ExitCode::from(1)
-        }
+        (_, Answer::Error(code)) => fail(format!("{TOOL}: {}", error_text(code))),
         _ => ExitCode::SUCCESS,
     })
 }

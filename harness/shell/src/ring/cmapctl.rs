@@ -54,8 +54,9 @@ pub const OPTIONS: getopt::Tool = getopt::Tool {
         (- is standard input)\n",
 };
 
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy, Default, PartialEq)]
 enum Action {
+    #[default]
     List,
     Get,
     Set,
@@ -94,6 +95,7 @@ pub(super) fn typed(kind: &str, text: &str) -> Result<TypedValue, InvalidValue> 
 }
 
 /// The arguments of the command line.
+#[derive(Default)]
 struct Invocation {
     action: Action,
     map: MapName,
@@ -109,14 +111,7 @@ pub fn corosync_cmapctl(args: &[String]) -> ExitCode {
         Ok(words) => words,
         Err(error) => return fail(error),
     };
-    let mut asked = Invocation {
-        action: Action::List,
-        map: MapName::Icmap,
-        binary: false,
-        quiet: false,
-        words: Vec::new(),
-        file: String::new(),
-    };
+    let mut asked = Invocation::default();
     for word in words {
         match word {
             Word::Option('g') => asked.action = Action::Get,
@@ -144,10 +139,7 @@ pub fn corosync_cmapctl(args: &[String]) -> ExitCode {
                 asked.file = file;
             }
             Word::Plain(word) => asked.words.push(word),
-            Word::Option('h') => {
-                print!("{}", OPTIONS.usage());
-                return ExitCode::SUCCESS;
-            }
+            Word::Option('h') => return OPTIONS.help(),
             _ => {}
         }
     }
@@ -161,7 +153,7 @@ pub fn corosync_cmapctl(args: &[String]) -> ExitCode {
     }
     let mut client = match connect(|error| format!("Failed to initialize the cmap API. Error {error}")) {
         Ok(client) => client,
-        Err(error) => return fail(error.to_string()),
+        Err(error) => return fail(error),
     };
     run(&mut client, &asked).unwrap_or_else(|error| fail(format!("{TOOL}: {error}")))
 }
@@ -176,19 +168,11 @@ fn run(client: &mut Client, asked: &Invocation) -> std::io::Result<ExitCode> {
             };
             set(client, key, kind, value)
         }
-        Action::Delete => {
-            let mut status = ExitCode::SUCCESS;
-            for key in &asked.words {
-                if !delete(client, key)? {
-                    status = ExitCode::from(1);
-                }
-            }
-            Ok(status)
-        }
-        Action::DeletePrefix => {
+        Action::Delete | Action::DeletePrefix => {
+            let delete = if asked.action == Action::Delete { delete } else { delete_prefix };
             let mut all = true;
-            for prefix in &asked.words {
-                all &= delete_prefix(client, prefix)?;
+            for word in &asked.words {
+                all &= delete(client, word)?;
             }
             Ok(ExitCode::from(u8::from(!all)))
         }
@@ -244,7 +228,7 @@ fn set(client: &mut Client, key: &str, kind: &str, text: &str) -> std::io::Resul
     } else {
         match typed(kind, text) {
             Ok(value) => value,
-            Err(wrong) => return Ok(fail(wrong.to_string())),
+            Err(wrong) => return Ok(fail(wrong)),
         }
     };
     Ok(match client.ask(Request::Set { key: key.to_owned(), value })? {
@@ -272,42 +256,27 @@ fn delete_prefix(client: &mut Client, prefix: &str) -> std::io::Result<bool> {
 
 /// Reads lines of the form `KEY TYPE VALUE`, `^KEY` to delete a key, or `^^PREFIX` to delete all with this prefix.
 fn load(client: &mut Client, file: &str) -> std::io::Result<ExitCode> {
-    let mut text = String::new();
-    let read = if file == "-" {
-        std::io::stdin().read_to_string(&mut text).map(drop)
-    } else {
-        std::fs::read_to_string(file).map(|read| text = read)
+    let read = if file == "-" { std::io::read_to_string(std::io::stdin()) } else { std::fs::read_to_string(file) };
+    let text = match read {
+        Ok(text) => text,
+        Err(error) => return Ok(fail(format!("Can't open file {file}: {error}"))),
     };
-    if let Err(error) = read {
-        return Ok(fail(format!("Can't open file {file}: {error}")));
-    }
-    let mut status = ExitCode::SUCCESS;
+    let mut all = true;
     for line in text.lines().map(str::trim).filter(|l| !l.is_empty() && !l.starts_with('#')) {
-        if let Some(prefix) = line.strip_prefix("^^") {
-            if !delete_prefix(client, prefix.split_whitespace().next().unwrap_or(""))? {
-                status = ExitCode::from(1);
-            }
+        all &= if let Some(prefix) = line.strip_prefix("^^") {
+            delete_prefix(client, prefix.split_whitespace().next().unwrap_or(""))?
         } else if let Some(key) = line.strip_prefix('^') {
             let key = key.split_whitespace().next().unwrap_or("");
             let request = Request::Get { map: MapName::Icmap, keys: vec![key.to_owned()] };
-            if !delete(client, key)? && !keys(client.ask(request)?).is_empty() {
-                status = ExitCode::from(1);
-            }
+            delete(client, key)? || keys(client.ask(request)?).is_empty()
+        } else if let [key, kind, value] = line.splitn(3, char::is_whitespace).collect::<Vec<_>>()[..] {
+            set(client, key, kind, value.trim_start())? == ExitCode::SUCCESS
         } else {
-            let mut words = line.splitn(3, char::is_whitespace);
-            match (words.next(), words.next(), words.next()) {
-                (Some(key), Some(kind), Some(value)) => {
-                    if set(client, key, kind, value.trim_start())? != ExitCode::SUCCESS {
-                        status = ExitCode::from(1);
-                    }
-                }
-                _ => {
-                    status = fail(format!("Can't parse line: {line}"));
-                }
-            }
-        }
+            eprintln!("Can't parse line: {line}");
+            false
+        };
     }
-    Ok(status)
+    Ok(ExitCode::from(u8::from(!all)))
 }
 
 /// A key with its old and its new value.

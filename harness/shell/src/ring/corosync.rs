@@ -12,7 +12,7 @@ use rustix::fs::{FlockOperation, fcntl_lock, flock};
 use std::fs::{File, OpenOptions};
 use std::io::Write;
 use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, ExitCode, Stdio};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -71,37 +71,29 @@ pub fn corosync(args: &[String]) -> ExitCode {
             _ => {}
         }
     }
-    let path = PathBuf::from(path);
-    let read = conf::read(&path, None).and_then(|conf| {
-        let keys = keys::protection(&conf.config).map_err(|error| Refused::new(error.to_string(), 8))?;
-        drop(keys);
-        Ok(conf)
-    });
-    let conf = match read {
-        Ok(conf) => conf,
-        Err(refused) => return end(&refused),
-    };
+    start(Path::new(&path), check, here, detached).unwrap_or_else(|refused| end(&refused))
+}
+
+fn start(path: &Path, check: bool, here: bool, detached: bool) -> Result<ExitCode, Refused> {
+    let conf = conf::read(path, None)?;
+    keys::protection(&conf.config).map_err(|error| Refused::new(error.to_string(), 8))?;
     if check {
-        if let Err(error) = transport::check_addresses(&conf.config) {
-            return end(&Refused::new(error.to_string(), 8));
-        }
+        transport::check_addresses(&conf.config).map_err(|error| Refused::new(error.to_string(), 8))?;
         conf.remarks.iter().for_each(|remark| say("warning", remark));
         say("notice", "Corosync Cluster Engine exiting normally");
-        return ExitCode::SUCCESS;
+        return Ok(ExitCode::SUCCESS);
     }
     if !here {
         // The lock is released here, so that the process in the background can take it.
-        return match only_one().map(drop) {
-            Ok(()) => go_to_background(&path),
-            Err(refused) => end(&refused),
-        };
+        drop(only_one()?);
+        return go_to_background(path);
     }
     if detached {
         crate::startup::name_process(TOOL);
         // This cannot fail, because a new process leads no process group.
         let _ = rustix::process::setsid();
     }
-    run(&path, &conf).unwrap_or_else(|refused| end(&refused))
+    run(path, &conf)
 }
 
 /// Prints a line in the format of the log on the terminal.
@@ -164,25 +156,22 @@ fn run(path: &Path, conf: &Conf) -> Result<ExitCode, Refused> {
 }
 
 /// Starts this program again without a terminal, and waits until tools can reach it.
-fn go_to_background(path: &Path) -> ExitCode {
+fn go_to_background(path: &Path) -> Result<ExitCode, Refused> {
     let mut command = Command::new("/proc/self/exe");
     command.arg0(TOOL).args(["-B", "-c"]).arg(path);
     let started = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn();
-    let mut child = match started {
-        Ok(child) => child,
-        Err(error) => return end(&Refused::new(format!("cannot go to the background: {error}"), 4)),
-    };
+    let mut child = started.map_err(|error| Refused::new(format!("cannot go to the background: {error}"), 4))?;
     let begin = Instant::now();
     while begin.elapsed() < START_TIMEOUT {
         if let Ok(Some(status)) = child.try_wait() {
             let status = status.code().and_then(|code| u8::try_from(code).ok()).unwrap_or(15);
             let text = "it exited immediately; start it with -f to see why".to_owned();
-            return end(&Refused::new(text, status));
+            return Err(Refused::new(text, status));
         }
         if Client::connect(&socket_path()).is_ok() {
-            return ExitCode::SUCCESS;
+            break;
         }
         thread::sleep(Duration::from_millis(50));
     }
-    ExitCode::SUCCESS
+    Ok(ExitCode::SUCCESS)
 }

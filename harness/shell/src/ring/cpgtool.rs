@@ -85,22 +85,15 @@ pub fn corosync_cpgtool(args: &[String]) -> ExitCode {
             Word::Valued('d', text) => display.delimiter = text.chars().next(),
             Word::Option('n') => display.names_only = true,
             Word::Option('e') => display.plain = true,
-            Word::Option('h') => {
-                print!("{}", OPTIONS.usage());
-                return ExitCode::SUCCESS;
-            }
+            Word::Option('h') => return OPTIONS.help(),
             _ => {}
         }
     }
     let words = |error: CsError| format!("Could not initialize corosync cpg API error {}", error.code());
     let answer = connect(words).map(|mut client| client.ask(Request::Groups));
     let Ok(Ok(Answer::Groups(rows))) = answer else {
-        eprintln!("{}", answer.err().map_or_else(|| words(CsError::Library), |error| error.to_string()));
-        return ExitCode::from(1);
+        return fail(answer.err().map_or_else(|| words(CsError::Library), |error| error.to_string()));
     };
     use std::io::Write as _;
-    match std::io::stdout().write_all(&table(&rows, display)) {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(_) => ExitCode::from(1),
-    }
+    std::io::stdout().write_all(&table(&rows, display)).map_or(ExitCode::FAILURE, |()| ExitCode::SUCCESS)
 }

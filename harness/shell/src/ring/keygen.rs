@@ -63,10 +63,7 @@ pub fn corosync_keygen(args: &[String]) -> ExitCode {
                     return fail(1, format!("Unsupported key size (supported <{low},{high}>)\n"));
                 }
             },
-            Word::Option('h') => {
-                print!("{}", OPTIONS.usage());
-                return ExitCode::SUCCESS;
-            }
+            Word::Option('h') => return OPTIONS.help(),
             _ => {}
         }
     }

@@ -1,5 +1,6 @@
 //! `corosync-notifyd`: prints cluster events as lines [QG-16].
 
+use super::access::fail;
 use std::process::ExitCode;
 
 use crate::command_line::getopt::{self, Word};
@@ -74,8 +75,7 @@ pub fn corosync_notifyd(args: &[String]) -> ExitCode {
         match word {
             Word::Option('l' | 'o') => log = true,
             Word::Option('s' | 'd') | Word::Valued('m', _) => {
-                eprintln!("{TOOL}: SNMP traps and D-Bus signals are not supported; use -l or -o");
-                return ExitCode::from(1);
+                return fail(format!("{TOOL}: SNMP traps and D-Bus signals are not supported; use -l or -o"));
             }
             Word::Option('h') => {
                 eprint!("{}", OPTIONS.usage());
@@ -85,16 +85,9 @@ pub fn corosync_notifyd(args: &[String]) -> ExitCode {
         }
     }
     if !log {
-        eprintln!("{TOOL}: no event type enabled, see corosync-notifyd -h, exiting.");
-        return ExitCode::from(1);
+        return fail(format!("{TOOL}: no event type enabled, see corosync-notifyd -h, exiting."));
     }
-    match follow() {
-        Ok(()) => ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("{error}");
-            ExitCode::from(1)
-        }
-    }
+    follow().map_or_else(fail, |()| ExitCode::SUCCESS)
 }
 
 fn follow() -> std::io::Result<()> {

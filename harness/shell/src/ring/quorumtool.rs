@@ -205,16 +205,13 @@ pub fn corosync_quorumtool(args: &[String]) -> ExitCode {
                 Ok(id) if id > 0 => node = id,
                 _ => return fail("The nodeid was not valid, try a positive number"),
             },
-            Word::Option('h') => {
-                print!("{}", OPTIONS.usage());
-                return ExitCode::SUCCESS;
-            }
+            Word::Option('h') => return OPTIONS.help(),
             _ => {}
         }
     }
     let mut client = match connect(|_| "Cannot initialize CMAP service".to_owned()) {
         Ok(client) => client,
-        Err(error) => return fail(error.to_string()),
+        Err(error) => return fail(error),
     };
     run(&mut client, action, node, display).unwrap_or_else(|error| fail(format!("{TOOL}: {error}")))
 }

@@ -6,8 +6,10 @@ pub(crate) mod why;
 
 use crate::cib_tools::tool::{Finished, Report as Output, STATUS_API, Surroundings};
 use crate::command_line;
+use crate::failure::Failure;
 use crate::source::Source;
 use cib_core::rules::DateTime;
+use cib_core::xml::{Document, Limits};
 use harness_client::clock::local_now;
 use harness_drive::calendar::utc_offset;
 use policy_core::display::report::Chunk;
@@ -23,22 +25,18 @@ pub(crate) fn clock() -> i64 {
 
 /// `crm_simulate`: show what the scheduler would do.
 pub fn crm_simulate(args: &[String]) -> ExitCode {
-    let found = command_line::read(&arguments::TOOL, args, &mut String::new());
-    let (found, arguments) = match found.and_then(|found| arguments::taken(&found).map(|arguments| (found, arguments)))
-    {
-        Ok(read) => read,
-        Err(text) => {
-            eprintln!("crm_simulate: {text}");
-            return ExitCode::from(exit::USAGE);
-        }
-    };
+    simulate(args).unwrap_or_else(|failure| failure.exit("crm_simulate"))
+}
+
+fn simulate(args: &[String]) -> Result<ExitCode, Failure> {
+    let found = command_line::read(&arguments::TOOL, args, &mut String::new()).map_err(Failure::usage)?;
+    let arguments = arguments::taken(&found).map_err(Failure::usage)?;
     if let Some(text) = &arguments.answer {
         print!("{text}");
-        return ExitCode::SUCCESS;
+        return Ok(ExitCode::SUCCESS);
     }
     if let Some(text) = arguments.datetime.clone().filter(|text| DateTime::parse(text, &local_now()).is_err()) {
-        eprintln!("crm_simulate: {}", command_line::UsageError::InvalidDate { text });
-        return ExitCode::from(exit::USAGE);
+        return Err(Failure::usage(command_line::UsageError::InvalidDate { text }));
     }
     if let Some(folder) = &arguments.profile {
         return profile(folder, arguments.repeat);
@@ -46,34 +44,21 @@ pub fn crm_simulate(args: &[String]) -> ExitCode {
     let source = arguments.live.then(|| Source::of(&Surroundings::of_process(), found.value("socket")));
     let text = match &source {
         Some(source) if arguments.in_place && source.is_live() => {
-            eprintln!(
-                "crm_simulate: --in-place would write a simulated state to the running cluster: name a file with -x, \
-                 CIB_file or CIB_shadow"
-            );
-            return ExitCode::from(exit::USAGE);
+            return Err(Failure::usage(
+                "--in-place would write a simulated state to the running cluster: name a file with -x, \
+                 CIB_file or CIB_shadow",
+            ));
         }
-        Some(source) => match source.read() {
-            Ok(cib) => Ok(cib.write()),
-            Err(error) => {
-                eprintln!("crm_simulate: {error}");
-                return ExitCode::from(error.code().exit());
-            }
-        },
-        None => read(arguments.xml_file.as_deref()),
+        Some(source) => source.read().map_err(|error| Failure::new(&error, error.code().exit()))?.write(),
+        None => read(arguments.xml_file.as_deref())
+            .map_err(|_| Failure::new("Could not read input XML: Bad input value provided", exit::DATA))?,
     };
-    let Ok(text) = text else {
-        eprintln!("crm_simulate: Could not read input XML: Bad input value provided");
-        return ExitCode::from(exit::DATA);
-    };
-    let outcome = run::run_owned(&arguments, text, clock(), utc_offset);
+    let outcome = run::run_parsed(&arguments, Document::parse_owned(text, &Limits::file()), clock(), utc_offset);
     let code = print(&arguments, args, &outcome);
-    if let (Some(source), Some(result), true) = (&source, &outcome.result, arguments.in_place)
-        && let Err(error) = source.overwrite(result)
-    {
-        eprintln!("crm_simulate: {error}");
-        return ExitCode::from(exit::CANTCREAT);
+    if let (Some(source), Some(result), true) = (&source, &outcome.result, arguments.in_place) {
+        source.overwrite(result).map_err(|error| Failure::new(error, exit::CANTCREAT))?;
     }
-    ExitCode::from(write_files(&arguments, &outcome).unwrap_or(code))
+    Ok(ExitCode::from(write_files(&arguments, &outcome).unwrap_or(code)))
 }
 
 /// Prints the report of a run in the requested form, to the requested place. Returns the exit status.
@@ -108,11 +93,9 @@ fn send(finished: Finished, arguments: &arguments::Arguments) -> u8 {
 }
 
 /// Times the scheduling of every CIB in a directory [SM-11].
-fn profile(folder: &str, repeat: u32) -> ExitCode {
-    let Ok(entries) = std::fs::read_dir(folder) else {
-        eprintln!("crm_simulate: Could not read directory '{folder}'");
-        return ExitCode::from(exit::NOSUCH);
-    };
+fn profile(folder: &str, repeat: u32) -> Result<ExitCode, Failure> {
+    let unreadable = |_| Failure::new(format!("Could not read directory '{folder}'"), exit::NOSUCH);
+    let entries = std::fs::read_dir(folder).map_err(unreadable)?;
     let mut names: Vec<String> = entries
         .flatten()
         .filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_file()))
@@ -120,16 +103,15 @@ fn profile(folder: &str, repeat: u32) -> ExitCode {
         .filter(|name| name.ends_with(".xml") && !name.starts_with('.'))
         .collect();
     names.sort();
-    if names.is_empty() {
-        return ExitCode::SUCCESS;
+    if !names.is_empty() {
+        println!("Timings:");
     }
-    println!("Timings:");
     for name in names {
         let file = format!("{folder}/{name}");
         let Some(time) = run::time(&file, repeat) else { continue };
         println!("  * Testing {file} ... {:.2} secs", time.as_secs_f64());
     }
-    ExitCode::SUCCESS
+    Ok(ExitCode::SUCCESS)
 }
 
 fn read(file: Option<&str>) -> std::io::Result<String> {
@@ -198,17 +180,13 @@ pub fn explain(args: &[String]) -> ExitCode {
         }
     };
     let Ok(text) = read(Some(file)) else {
-        eprintln!("explain: cannot read '{file}'");
-        return ExitCode::from(exit::DATA);
+        return Failure::new(format!("cannot read '{file}'"), exit::DATA).exit("explain");
     };
     match run::explain_at(&text, resource, datetime, local_now()) {
         Ok(text) => {
             print!("{text}");
             ExitCode::SUCCESS
         }
-        Err((status, text)) => {
-            eprintln!("explain: {text}");
-            ExitCode::from(status)
-        }
+        Err((status, text)) => Failure::new(text, status).exit("explain"),
     }
 }

@@ -117,12 +117,7 @@ pub fn run_in(arguments: &Arguments, text: &str, clock: i64, zone: impl Fn(i64) 
     run_parsed(arguments, Document::parse_with(text, &Limits::file()), clock, zone)
 }
 
-/// The same with an owned text, which saves a copy.
-pub(super) fn run_owned(arguments: &Arguments, text: String, clock: i64, zone: impl Fn(i64) -> i32) -> Outcome {
-    run_parsed(arguments, Document::parse_owned(text, &Limits::file()), clock, zone)
-}
-
-fn run_parsed(
+pub(super) fn run_parsed(
     arguments: &Arguments,
     stored: Result<Document, XmlError>,
     clock: i64,
@@ -202,11 +197,8 @@ impl Session<'_> {
         if !self.quiet() {
             self.header(&model);
             self.separate();
-            let display = Display {
-                attributes: self.arguments.attributes,
-                failcounts: self.arguments.failcounts,
-                ..Display::current()
-            };
+            let Arguments { attributes, failcounts, .. } = *self.arguments;
+            let display = Display { attributes, failcounts, ..Display::current() };
             report::status(&mut model, &self.cib, display, "Current cluster status", &mut self.report);
             self.printed = true;
         }
@@ -271,13 +263,9 @@ impl Session<'_> {
         }
     }
 
-    fn copy(cib: &mut Document, clock: i64, add_nodes: bool) -> simulate::Copy<'_> {
-        simulate::Copy::new(cib, clock, add_nodes)
-    }
-
     fn inject(&mut self, model: &Model) -> Result<(), (u8, String)> {
         let (quiet, add_nodes) = (self.quiet(), !self.arguments.injections.node_up.is_empty());
-        let mut copy = Self::copy(&mut self.cib, self.options.clock, add_nodes);
+        let mut copy = simulate::Copy::new(&mut self.cib, self.options.clock, add_nodes);
         self.printed = true;
         let mut unseen = Report::new();
         let shown = if quiet { &mut unseen } else { &mut self.report };
@@ -339,7 +327,7 @@ impl Session<'_> {
             shown.open_as("transition", "Executing Cluster Transition");
         }
         let add_nodes = !self.arguments.injections.node_up.is_empty();
-        let mut copy = Self::copy(&mut self.cib, self.options.clock, add_nodes);
+        let mut copy = simulate::Copy::new(&mut self.cib, self.options.clock, add_nodes);
         let complete = simulate::execute_compact(&mut copy, model, graph, &self.arguments.failures, shown);
         if quiet {
             return Ok(if complete { exit::OK } else { exit::ERROR });
@@ -348,11 +336,8 @@ impl Session<'_> {
         self.effective_time();
         let mut revised = self.read()?;
         self.report.blank();
-        let display = Display {
-            attributes: self.arguments.attributes,
-            failcounts: self.arguments.failcounts,
-            ..Display::revised()
-        };
+        let Arguments { attributes, failcounts, .. } = *self.arguments;
+        let display = Display { attributes, failcounts, ..Display::revised() };
         report::status(&mut revised, &self.cib, display, "Revised Cluster Status", &mut self.report);
         Ok(if complete { exit::OK } else { exit::ERROR })
     }

@@ -3,6 +3,7 @@
 
 use super::run::exit;
 use crate::cib_tools::tool::Surroundings;
+use crate::failure::Failure;
 use crate::source::Source;
 use cib_core::rules::DateTime;
 use cib_core::xml::Document;
@@ -58,10 +59,7 @@ pub fn why(args: &[String]) -> ExitCode {
             }
             ExitCode::SUCCESS
         }
-        Err((status, text)) => {
-            eprintln!("why: {text}");
-            ExitCode::from(status)
-        }
+        Err((status, text)) => Failure::new(text, status).exit("why"),
     }
 }
 

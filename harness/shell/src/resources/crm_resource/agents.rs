@@ -8,7 +8,7 @@ use std::future::Future;
 
 /// Waits for an asynchronous function.
 pub(super) fn wait<T>(future: impl Future<Output = T>) -> Result<T, Failure> {
-    Ok(crate::runtime().map_err(|error| Failure::new(error.to_string(), 71))?.block_on(future))
+    Ok(crate::runtime().map_err(|error| Failure::new(error, 71))?.block_on(future))
 }
 
 pub(super) fn list(call: &mut Call<'_>, command: &str, value: &str) -> Result<(), Failure> {
@@ -18,11 +18,7 @@ pub(super) fn list(call: &mut Call<'_>, command: &str, value: &str) -> Result<()
         "list-standards" => {
             let standards = listing.standards();
             let count = standards.len().to_string();
-            let list = call.output.element("list", &[("name", "standards"), ("count", &count)]);
-            for standard in &standards {
-                call.output.line(standard);
-                call.output.text_in(Some(list), "item", &[], standard);
-            }
+            names(call, ("list", &[("name", "standards"), ("count", &count)]), "item", &standards);
             some(!standards.is_empty(), "No standards found", NO_SUCH)
         }
         "list-ocf-providers" => {
@@ -52,9 +48,9 @@ fn some(any: bool, text: &str, code: u8) -> Result<(), Failure> {
     if any { Ok(()) } else { Err(Failure::new(text, code)) }
 }
 
-fn names(call: &mut Call<'_>, (list, attributes): (&str, &[(&str, &str)]), item: &str, names: &[String]) {
+fn names(call: &mut Call<'_>, (list, attributes): (&str, &[(&str, &str)]), item: &str, names: &[impl AsRef<str>]) {
     let list = call.output.element(list, attributes);
-    for name in names {
+    for name in names.iter().map(AsRef::as_ref) {
         call.output.line(name);
         call.output.text_in(Some(list), item, &[], name);
     }

@@ -21,12 +21,9 @@ impl Call<'_> {
     fn cluster(&self) -> Result<Option<NodeClient>, Failure> {
         match Source::behind_shadow(self.around, self.args.value("socket")) {
             Source::File(_) => Ok(None),
-            source => {
-                let node = source.node().cloned();
-                let nobody = || {
-                    Failure::new("Error connecting to the controller: CIB_port names a cluster elsewhere", NO_CLUSTER)
-                };
-                node.map(Some).ok_or_else(nobody)
+            Source::Node(node) => Ok(Some(node)),
+            Source::Elsewhere => {
+                Err(Failure::new("Error connecting to the controller: CIB_port names a cluster elsewhere", NO_CLUSTER))
             }
         }
     }
@@ -194,12 +191,9 @@ pub(super) fn fail(call: &mut Call<'_>, subject: &Subject) -> Result<(), Failure
         call.output.complain(&format!("Dry run: skipping fail of {name} on {place} due to CIB_file"));
         return Ok(());
     };
-    let refused = |call: &mut Call<'_>, text: String, code| {
-        call.output.complain(&text);
-        Err(Failure::silent(code))
-    };
+    let refused = |text, code| Err(Failure { text, code, aside: true });
     if m[r].kind() != Kind::Primitive {
-        return refused(call, format!("We can only process primitive resources, not {name}"), SOFTWARE);
+        return refused(format!("We can only process primitive resources, not {name}"), SOFTWARE);
     }
     if !m[node].online() {
         let text = if m[node].is_remote_type() {
@@ -207,7 +201,7 @@ pub(super) fn fail(call: &mut Call<'_>, subject: &Subject) -> Result<(), Failure
         } else {
             format!("Node {place} is not online")
         };
-        return refused(call, text, NO_CLUSTER);
+        return refused(text, NO_CLUSTER);
     }
     let request = Request::Fail { resource: history_name(m, r), node: place.to_owned() };
     live.submit(request).map_err(|error| lost(&format!("Could not fail {name} on {place}"), &error))?;

@@ -1,33 +1,15 @@
 //! Lists the options that every resource has, and every fence device [TR-5.5, TR-A].
 
 use super::Call;
+use crate::attributes::option_list::{Row, elements};
 use crate::failure::Failure;
 use crate::texts::possible_values;
 
-/// An option: its name, type, default and description, and whether it is for experts.
-pub(crate) struct Row {
-    pub(crate) name: String,
-    /// The name of its type, or its possible values with blanks between them.
-    kind: &'static str,
-    pub(crate) default: Option<String>,
-    pub(crate) about: String,
-    pub(crate) advanced: bool,
-}
-
-impl Row {
-    /// The possible values, if there is a list of them.
-    pub(crate) fn choices(&self) -> Vec<&'static str> {
-        if self.kind.contains(' ') { self.kind.split(' ').collect() } else { Vec::new() }
-    }
-
-    pub(crate) fn type_name(&self) -> &'static str {
-        if self.choices().is_empty() { self.kind } else { "select" }
-    }
-}
-
 fn row(name: &str, kind: &'static str, default: &str, about: &str) -> Row {
     let default = (!default.is_empty()).then(|| default.to_owned());
-    Row { name: name.to_owned(), kind, default, about: about.to_owned(), advanced: false }
+    // The type is either a name, or the possible values with blanks between them.
+    let (kind, choices) = if kind.contains(' ') { ("select", kind.split(' ').collect()) } else { (kind, Vec::new()) };
+    Row { name: name.to_owned(), kind, choices, default, about: about.to_owned(), ..Row::default() }
 }
 
 fn primitive() -> Vec<Row> {
@@ -115,7 +97,7 @@ pub(super) fn show(call: &mut Call<'_>, kind: &str) -> Result<(), Failure> {
         ("primitive-meta", "Meta-attributes of primitives", long, primitive())
     };
     if call.output.is_xml() {
-        elements(call, name, (short, long), &rows);
+        elements(&mut call.output, name, (short, long), &rows);
         return Ok(());
     }
     let mut report = call.output.fresh_report();
@@ -133,7 +115,7 @@ pub(super) fn show(call: &mut Call<'_>, kind: &str) -> Result<(), Failure> {
             for row in rows {
                 report.blank();
                 report.item(format_args!("{}: {}", row.name, row.about));
-                let values = possible_values(row.kind, &row.choices(), row.default.as_deref());
+                let values = possible_values(row.kind, &row.choices, row.default.as_deref());
                 report.nest(|report| report.item(format_args!("Possible values: {values}")));
             }
             if title.is_some() {
@@ -143,26 +125,4 @@ pub(super) fn show(call: &mut Call<'_>, kind: &str) -> Result<(), Failure> {
     });
     call.output.report(None, &report);
     Ok(())
-}
-
-fn elements(call: &mut Call<'_>, name: &str, (short, long): (&str, &str), rows: &[Row]) {
-    let output = &mut call.output;
-    let agent = output.element("resource-agent", &[("name", name), ("version", env!("CARGO_PKG_VERSION"))]);
-    output.text_in(Some(agent), "version", &[], "1.1");
-    output.text_in(Some(agent), "longdesc", &[("lang", "en")], long);
-    output.text_in(Some(agent), "shortdesc", &[("lang", "en")], short);
-    let parameters = output.element_in(agent, "parameters", &[]);
-    for row in rows {
-        let advanced = if row.advanced { "1" } else { "0" };
-        let attributes = [("name", row.name.as_str()), ("advanced", advanced), ("generated", "0")];
-        let parameter = output.element_in(parameters, "parameter", &attributes);
-        output.text_in(Some(parameter), "longdesc", &[("lang", "en")], &row.about);
-        output.text_in(Some(parameter), "shortdesc", &[("lang", "en")], &row.about);
-        let mut attributes = vec![("type", row.type_name())];
-        attributes.extend(row.default.as_deref().map(|default| ("default", default)));
-        let content = output.element_in(parameter, "content", &attributes);
-        for value in row.choices() {
-            output.element_in(content, "option", &[("value", value)]);
-        }
-    }
 }

@@ -209,7 +209,7 @@ impl Change<'_, '_> {
                 let root = input.root();
                 input.set_attr(root, "id", &id);
                 let element = input.append(root, wanted.kind);
-                input.try_set_attr(element, "id", &set).map_err(|error| Failure::new(error.to_string(), BAD_DATA))?;
+                input.try_set_attr(element, "id", &set).map_err(|error| Failure::new(error, BAD_DATA))?;
                 let made = nvpair(&pair, wanted.name, Some(value))?;
                 input.copy(element, &made, made.root());
                 (pair, Request::new(Operation::Modify).options(CallOptions::MAY_CREATE).input(input))
@@ -252,7 +252,7 @@ impl Change<'_, '_> {
 
 fn nvpair(id: &str, name: &str, value: Option<&str>) -> Result<Document, Failure> {
     for (what, text) in [("id", id), ("name", name), ("value", value.unwrap_or_default())] {
-        check_text(what, text).map_err(|error| Failure::new(error.to_string(), BAD_DATA))?;
+        check_text(what, text).map_err(|error| Failure::new(error, BAD_DATA))?;
     }
     let mut doc = pairs::alone(id, name, value.unwrap_or_default());
     if value.is_none() {
@@ -350,7 +350,7 @@ fn attribute(call: &mut Call<'_>, subject: &Subject, name: &str, value: Option<&
     let root = input.root();
     match value {
         Some(value) => {
-            input.try_set_attr(root, name, value).map_err(|error| Failure::new(error.to_string(), BAD_DATA))?;
+            input.try_set_attr(root, name, value).map_err(|error| Failure::new(error, BAD_DATA))?;
         }
         None => input.remove_attr(root, name),
     }
