@@ -248,14 +248,7 @@ impl Draft {
             cib.child(above, part).unwrap_or_else(|| cib.append_with(above, part, &[("id", &format!("{part}-{name}"))]))
         });
         pairs::append(cib, set, &format!("terminate-{name}"), "terminate", "true");
-        let (node, value) = (Some(name.to_owned()), Some("true".to_owned()));
-        self.orders.push(Request::SetAttribute {
-            node,
-            name: "terminate".to_owned(),
-            value,
-            delay_ms: None,
-            permanent: false,
-        });
+        self.orders.push(transient(name, "terminate", "true"));
         self.fenced.push(name.to_owned());
         Ok(())
     }
@@ -303,12 +296,16 @@ impl Draft {
             let Some(name) = cib.attr(state, "uname").filter(|name| names.contains(name)) else { continue };
             let mut pairs = cib.descendants(state).filter(|&pair| cib.name(pair) == "nvpair");
             if pairs.any(|pair| cib.attr(pair, "name") == Some("standby")) {
-                let (node, value) = (Some(name.to_owned()), Some("off".to_owned()));
-                let name = "standby".to_owned();
-                self.orders.push(Request::SetAttribute { node, name, value, delay_ms: None, permanent: false });
+                self.orders.push(transient(name, "standby", "off"));
             }
         }
     }
+}
+
+/// The request that sets a transient attribute.
+fn transient(node: &str, name: &str, value: &str) -> Request {
+    let (node, value) = (Some(node.to_owned()), Some(value.to_owned()));
+    Request::SetAttribute { node, name: name.to_owned(), value, delay_ms: None, permanent: false }
 }
 
 /// Those of these resources that run, and that the cluster would stop.

@@ -171,17 +171,10 @@ fn status(live: &NodeClient) -> Result<NodeReport, SourceError> {
 
 fn read_snapshot(live: &NodeClient, report: NodeReport, known: Option<&Snapshot>) -> Result<Snapshot, SourceError> {
     // The status of a node says which version of the CIB it has: most of the time nothing else has to be read.
-    match known {
-        Some(known)
-            if known.view.as_ref().is_some_and(|view| view.version == report.version && view.name == report.name) =>
-        {
-            let mut snapshot = known.clone();
-            snapshot.view = Some(report);
-            Ok(snapshot)
-        }
-        _ => {
-            let cib = live.read()?;
-            Snapshot::of(cib, Some(report), Some(live))
-        }
-    }
+    let is_same = |view: &NodeReport| view.version == report.version && view.name == report.name;
+    let Some(mut snapshot) = known.filter(|known| known.view.as_ref().is_some_and(is_same)).cloned() else {
+        return Snapshot::of(live.read()?, Some(report), Some(live));
+    };
+    snapshot.view = Some(report);
+    Ok(snapshot)
 }

@@ -112,7 +112,7 @@ pub fn crm(args: &[String]) -> ExitCode {
     if !invocation.words.is_empty() {
         let line: Vec<String> = invocation.words.iter().map(|word| requoted(word)).collect();
         session.run_one_shot(&line.join(" "));
-        if session.is_at_root() {
+        if session.levels.is_empty() {
             return session.finish();
         }
     }
@@ -156,7 +156,7 @@ fn interactive(mut session: Session) -> ExitCode {
     let config = config.completion_type(rustyline::CompletionType::List).build();
     let Ok(mut editor) = rustyline::Editor::with_config(config) else { return ExitCode::FAILURE };
     let mut line = String::new();
-    while !session.is_over() {
+    while !session.over {
         editor.set_helper(Some(session.completion()));
         let prompt = if line.is_empty() { session.prompt() } else { "   > ".to_owned() };
         match editor.readline(&prompt) {

@@ -6,6 +6,7 @@ use super::error::{Result, fail};
 use super::session::Session;
 use harness_client::{NodeClient, cleanup_requests};
 use harness_drive::cluster::Request;
+use policy_core::coordinator::attributes::Update;
 
 /// The error of a command that needs a running cluster when the session works on a file.
 pub(super) const NO_CLUSTER: &str = "this needs a running cluster";
@@ -31,20 +32,9 @@ pub(super) fn local_name(session: &Session) -> String {
     }
 }
 
-/// Sends a request to the node.
-fn order(session: &Session, request: Request) -> Result {
-    require_node(session)?.submit(request)?;
-    wait_if_requested(session)
-}
-
-/// Finds resource and node among the arguments of `cleanup` and `refresh`.
-fn scope(arguments: &[String]) -> (Option<String>, Option<String>) {
-    let mut words = arguments.iter().filter(|word| *word != "force").cloned();
-    (words.next(), words.next())
-}
-
 pub(super) fn cleanup(session: &mut Session, arguments: &[String]) -> Result {
-    let (resource, node) = scope(arguments);
+    let mut names = arguments.iter().filter(|word| *word != "force").cloned();
+    let (resource, node) = (names.next(), names.next());
     if let Some(id) = &resource
         && session.open_copy()?.find_resource(id).is_none()
     {
@@ -70,7 +60,8 @@ pub(super) fn clear_state(session: &mut Session, arguments: &[String]) -> Result
     };
     let name = known_node(session, &name)?;
     session.confirm(&format!("Do you really want to drop state for node {name}"))?;
-    order(session, Request::ClearState { node: name })
+    live.submit(Request::ClearState { node: name })?;
+    wait_if_requested(session)
 }
 
 /// The name of a node as the running cluster spells it. Fails if there is no such node.
@@ -81,14 +72,8 @@ pub(super) fn known_node(session: &Session, name: &str) -> Result<String> {
 
 /// Sets or removes a transient attribute.
 pub(super) fn transient(session: &mut Session, of: &str, name: &str, value: Option<String>) -> Result {
-    let request = Request::SetAttribute {
-        node: Some(of.to_owned()),
-        name: name.to_owned(),
-        value: value.clone(),
-        delay_ms: None,
-        permanent: false,
-    };
-    order(session, request)?;
+    require_node(session)?.update(Update::new(name, value.as_deref(), of), None)?;
+    wait_if_requested(session)?;
     // The change is accepted, even if the node that was asked is gone by then.
     let _ = require_node(session)?.await_transient(of, name, value.as_deref());
     Ok(())

@@ -241,8 +241,8 @@ pub fn crm_mon(words: &[String]) -> ExitCode {
     let source = source(&args, &around);
     let refuse = |(code, text): Refused| Output::new("crm_mon", words, Form::Text).refuse(&text, code).exit();
     let interval = match refresh(&args, &source) {
-        Ok(Refresh::Once) => return run(words, &around).exit(),
-        Ok(Refresh::Again(interval)) => interval,
+        Ok(None) => return run(words, &around).exit(),
+        Ok(Some(interval)) => interval,
         Err(refused) => return refuse(refused),
     };
     let agent = match wanted(&args, Form::Text).and_then(|_| ExternalAgent::of(&args, source.node())) {
@@ -266,14 +266,8 @@ fn output_file(args: &Arguments) -> Option<&str> {
     args.value("output-to").or(args.value("as-html")).filter(|file| *file != "-")
 }
 
-/// How often to show the status [TD-4.2].
-#[derive(Debug, PartialEq, Eq)]
-enum Refresh {
-    Once,
-    Again(Duration),
-}
-
-fn refresh(args: &Arguments, source: &Source) -> Result<Refresh, Refused> {
+/// The interval at which to show the status, or `None` to show it once [TD-4.2].
+fn refresh(args: &Arguments, source: &Source) -> Result<Option<Duration>, Refused> {
     let interval = match args.value("interval") {
         None => 5000,
         Some(given) => {
@@ -285,10 +279,10 @@ fn refresh(args: &Arguments, source: &Source) -> Result<Refresh, Refused> {
     let interval = Duration::from_millis(interval.max(100));
     let file = output_file(args);
     if !source.is_live() || ["one-shot", "simple-status", "web-cgi"].iter().any(|name| args.has(name)) {
-        return Ok(Refresh::Once);
+        return Ok(None);
     }
     if args.has("external-agent") || (args.has("daemonize") && file.is_some()) {
-        return Ok(Refresh::Again(interval));
+        return Ok(Some(interval));
     } else if args.has("daemonize") {
         return Err((USAGE, "--daemonize needs --output-to=FILE or --external-agent=FILE".to_owned()));
     }
@@ -297,7 +291,7 @@ fn refresh(args: &Arguments, source: &Source) -> Result<Refresh, Refused> {
         && !args.has("disable-ncurses")
         && std::io::stdout().is_terminal();
     let repeats = if file.is_some() { args.has("interval") } else { on_terminal };
-    Ok(if repeats { Refresh::Again(interval) } else { Refresh::Once })
+    Ok(repeats.then_some(interval))
 }
 
 /// Shows the status until the process is ended. If the cluster is away, it may come back.
@@ -481,9 +475,9 @@ mod tests {
     fn a_running_cluster_may_be_shown_again_and_again() {
         let live = Source::of(&Surroundings::default(), Some("/nowhere/socket"));
         let asked = |given: &[&str]| refresh(&TOOL.begin(&modern(&words(given))).unwrap().0, &live);
-        assert_eq!(asked(&["-i", "15", "-h", "mon.html"]), Ok(Refresh::Again(Duration::from_secs(15))));
-        assert_eq!(asked(&["-d", "--output-to=x"]), Ok(Refresh::Again(Duration::from_secs(5))));
-        assert_eq!(asked(&["--output-as=xml"]), Ok(Refresh::Once));
+        assert_eq!(asked(&["-i", "15", "-h", "mon.html"]), Ok(Some(Duration::from_secs(15))));
+        assert_eq!(asked(&["-d", "--output-to=x"]), Ok(Some(Duration::from_secs(5))));
+        assert_eq!(asked(&["--output-as=xml"]), Ok(None));
         assert!(asked(&["-d"]).is_err() && asked(&["-i", "soon"]).is_err());
     }
 }

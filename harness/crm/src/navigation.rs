@@ -10,7 +10,7 @@ pub(super) fn up(session: &mut Session, _arguments: &[String]) -> Result {
 }
 
 pub(super) fn quit(session: &mut Session, _arguments: &[String]) -> Result {
-    session.end();
+    session.over = true;
     session.leave_to(0)
 }
 

@@ -35,13 +35,13 @@ pub(super) struct Session {
     copy: Option<Configuration<'static>>,
     /// The CIB from which the working copy was made. A commit writes the differences to it.
     origin: Option<Document>,
-    agents: &'static SystemAgents,
+    pub(super) agents: &'static SystemAgents,
     /// The path of the present or last command, for messages.
     current: String,
     /// The name of the running command.
     pub(super) command: &'static str,
     pub(super) failed: bool,
-    over: bool,
+    pub(super) over: bool,
     /// Whether the line was written as a line, and not made of the words of a command line.
     written: bool,
 }
@@ -77,10 +77,6 @@ impl Session {
         }
     }
 
-    pub(super) fn agents(&self) -> &'static SystemAgents {
-        self.agents
-    }
-
     pub(super) fn force(&self) -> bool {
         self.force || self.options.is_true("core.force")
     }
@@ -93,18 +89,6 @@ impl Session {
     /// Whether the running command comes from the command line of the program.
     pub(super) fn is_one_shot(&self) -> bool {
         !self.written
-    }
-
-    pub(super) fn is_at_root(&self) -> bool {
-        self.levels.is_empty()
-    }
-
-    pub(super) fn is_over(&self) -> bool {
-        self.over
-    }
-
-    pub(super) fn end(&mut self) {
-        self.over = true;
     }
 
     /// Leaves all levels. Returns the exit status.

@@ -157,8 +157,9 @@ pub(super) fn write_file(path: &Path, cib: &Document) -> Result<(), StoreError> 
 
 /// An empty CIB.
 pub(super) fn empty() -> Document {
-    let mut doc = Document::new("cib");
+    let mut doc = cib_core::cib::empty(None, 0);
     let root = doc.root();
+    doc.clear_attrs(root);
     let attributes = [
         ("crm_feature_set", "3.16.1"),
         ("validate-with", "pacemaker-3.9"),
@@ -169,10 +170,5 @@ pub(super) fn empty() -> Document {
     for (name, value) in attributes {
         doc.set_attr(root, name, value);
     }
-    let configuration = doc.append(root, "configuration");
-    for section in ["crm_config", "nodes", "resources", "constraints"] {
-        doc.append(configuration, section);
-    }
-    doc.append(root, "status");
     doc
 }

@@ -58,7 +58,7 @@ fn carry_out<T>(session: &mut Session, here: Option<String>, run: impl FnOnce(&m
     circumstances.now = Some(local_now());
     circumstances.here = here;
     circumstances.force = session.force();
-    circumstances.agents = session.agents();
+    circumstances.agents = session.agents;
     circumstances.preferences = session.options.preferences();
     circumstances.children = match session.options.get("core.manage_children") {
         "never" => Children::Never,

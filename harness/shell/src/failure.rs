@@ -42,6 +42,11 @@ impl Failure {
         Failure::new(text, USAGE)
     }
 
+    /// A message that is printed before the tool's last line.
+    pub(crate) fn aside(text: impl ToString, code: u8) -> Failure {
+        Failure { aside: true, ..Failure::new(text, code) }
+    }
+
     /// An exit code without a message.
     pub(crate) fn silent(code: u8) -> Failure {
         Failure::new("", code)

@@ -31,6 +31,11 @@ pub struct Transition {
 }
 
 impl Transition {
+    fn new(node: &str, start: i64, input: Option<Input>) -> Transition {
+        let (number, end, tally, causes, tags) = Default::default();
+        Transition { node: node.to_owned(), input, number, start, end, tally, replaced: false, causes, tags }
+    }
+
     /// The name of its file, or its number.
     pub fn name(&self) -> String {
         let number = || self.number.map_or_else(|| "?".to_owned(), |number| format!("transition {number}"));
@@ -66,20 +71,13 @@ pub fn transitions(history: &History, period: Period) -> Vec<Transition> {
                 *incarnation == entry.life && known.number == Some(about.number)
             };
             match about.step {
-                Step::Plan => own.push((
-                    entry.life,
-                    Transition {
-                        node: entry.node.clone(),
-                        input,
-                        number: Some(about.number),
-                        start: entry.time,
-                        end: None,
-                        tally: None,
-                        replaced: false,
-                        causes: about.causes.clone(),
-                        tags: Vec::new(),
-                    },
-                )),
+                Step::Plan => {
+                    let new = Transition::new(&entry.node, entry.time, input);
+                    own.push((
+                        entry.life,
+                        Transition { number: Some(about.number), causes: about.causes.clone(), ..new },
+                    ));
+                }
                 Step::Action => _ = begun.insert((entry.life, Some(about.number))),
                 Step::End => {
                     if let Some((_, known)) = own.iter_mut().rev().find(same) {
@@ -98,23 +96,7 @@ pub fn transitions(history: &History, period: Period) -> Vec<Transition> {
         // Of some decisions only the input still exists.
         for input in &part.inputs {
             if !own.iter().any(|(_, known)| known.input.as_ref() == Some(input)) {
-                let (number, end, tally) = (None, None, None);
-                let (node, start) = (part.node.clone(), input.time);
-                let (causes, tags) = (Vec::new(), Vec::new());
-                own.push((
-                    0,
-                    Transition {
-                        node,
-                        input: Some(input.clone()),
-                        number,
-                        start,
-                        end,
-                        tally,
-                        replaced: false,
-                        causes,
-                        tags,
-                    },
-                ));
+                own.push((0, Transition::new(&part.node, input.time, Some(input.clone()))));
             }
         }
         all.extend(own.into_iter().map(|(_, transition)| transition));

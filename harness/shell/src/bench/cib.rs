@@ -49,7 +49,7 @@ pub(super) fn cib(args: &[String]) -> ExitCode {
 }
 
 /// The least processor time of several runs. Dropping their results is not measured.
-fn least<T>(runs: usize, mut run: impl FnMut() -> T) -> Duration {
+pub(super) fn least<T>(runs: usize, mut run: impl FnMut() -> T) -> Duration {
     let once = |_| {
         let start = processor_time();
         let made = run();

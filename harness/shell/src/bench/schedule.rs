@@ -140,14 +140,10 @@ pub(super) fn processor_time() -> Duration {
 /// The least processor time of three schedules of a CIB.
 fn least(text: &str) -> Option<Duration> {
     let cib = Document::parse_with(text, &Limits::file()).ok()?;
-    let once = || {
-        let start = processor_time();
-        let made = policy_core::schedule(&cib, &policy_core::Options::default()).ok()?;
-        let spent = processor_time().saturating_sub(start);
-        drop(made);
-        Some(spent)
-    };
-    (0..3).filter_map(|_| once()).min()
+    let schedule = || policy_core::schedule(&cib, &policy_core::Options::default());
+    let mut is_valid = true;
+    let time = super::cib::least(3, || schedule().inspect_err(|_| is_valid = false));
+    is_valid.then_some(time)
 }
 
 /// Prints processor times for 1, 2, 4 and 8 times a size for each shape, and the exponent of the growth, which is the

@@ -79,12 +79,8 @@ fn work(args: &Arguments, around: &Surroundings, mut report: Report) -> Finished
     }
     let Ok(old) = old else { return report.refuse("Failed to parse original XML", 65) };
     if let Some(file) = patch {
-        let patch = match around.document(file) {
-            Ok(patch) => patch,
-            Err(error) => {
-                report.unreadable(file, &error);
-                return report.refuse("Failed to parse patch XML", 65);
-            }
+        let Ok(patch) = around.document(file).inspect_err(|error| report.unreadable(file, error)) else {
+            return report.refuse("Failed to parse patch XML", 65);
         };
         if no_version {
             report.complaint("Warning: -u/--no-version ignored with -p/--patch");
@@ -101,13 +97,9 @@ fn work(args: &Arguments, around: &Surroundings, mut report: Report) -> Finished
     } else {
         diff(&old, &new, Ordered::Yes)
     };
-    match patch {
-        None => report.finish(0),
-        Some(patch) => {
-            report.document("patchset", &patch.write());
-            report.finish(1)
-        }
-    }
+    let Some(patch) = patch else { return report.finish(0) };
+    report.document("patchset", &patch.write());
+    report.finish(1)
 }
 
 fn apply(mut report: Report, mut doc: Document, patch: &Patch, checked: bool) -> Finished {

@@ -2,7 +2,7 @@
 
 use crate::cib_tools::tool::{Arguments, Surroundings};
 use crate::command_line::{Group, Opt, Tool, USAGE, flag, valued};
-use crate::failure::{BAD_DATA, NO_CLUSTER, NO_SUCH};
+use crate::failure::{BAD_DATA, Failure, NO_CLUSTER, NO_SUCH};
 use crate::output::Output;
 use cib_core::xml::check_text;
 use harness_client::{ClientError, NodeClient};
@@ -64,10 +64,8 @@ pub fn attrd_updater(args: &[String]) -> ExitCode {
     let around = Surroundings::of_process();
     TOOL.run(args, &around, |args, mut output| {
         let live = NodeClient::at(args.value("socket"));
-        match serve(args, &around, &live, &mut output) {
-            Ok(()) => output.finish(0),
-            Err(Failed(text, code)) => output.refuse(&text, code),
-        }
+        let result = serve(args, &around, &live, &mut output);
+        output.end(result.map_err(|Failed(text, code)| Failure::new(text, code)))
     })
     .exit()
 }

@@ -321,7 +321,7 @@ impl Tool {
             "html" if WITH_PAGES.contains(&self.name) => Form::Html,
             "console" if self.name == "crm_mon" => Form::Text,
             _ => {
-                let text = format!("Error creating output format {wanted}: Unknown output format");
+                let text = UsageError::UnknownFormat { text: wanted.to_owned() }.to_string();
                 let code = if self.name == "crm_ticket" { 105 } else { 1 };
                 return Err(Output::new(self.name, words, Form::Text).refuse(&text, code));
             }

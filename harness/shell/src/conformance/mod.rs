@@ -166,7 +166,7 @@ Runs the scheduler corpus in DIR and prints, per output and for all together, ho
   --floor    fail if fewer than N cases are equal in all outputs
 ";
 
-/// `metronome conformance`.
+/// `conformance`: run a scheduler corpus and report equality.
 pub fn command(args: &[String]) -> ExitCode {
     if args.iter().any(|a| a == "--help" || a == "-h") || args.is_empty() {
         print!("{}", harness_tool::help::wrap(USAGE));

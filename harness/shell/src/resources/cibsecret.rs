@@ -55,14 +55,11 @@ fn run(words: &[String], around: &Surroundings, folder: PathBuf) -> Finished {
     TOOL.run(words, around, |args, output| {
         let mut secrets = Secrets { args, around, folder, output };
         match secrets.carry_out() {
-            Ok(()) => secrets.output.finish(0),
-            Err(Failure { text, code, .. }) if code == USAGE && !text.is_empty() => secrets.output.refuse(&text, code),
-            Err(Failure { text, code, .. }) => {
-                if !text.is_empty() {
-                    secrets.output.complain(&text);
-                }
+            Err(Failure { text, code, .. }) if code != USAGE && !text.is_empty() => {
+                secrets.output.complain(&text);
                 secrets.output.finish(code)
             }
+            result => secrets.output.end(result),
         }
     })
 }
@@ -211,7 +208,8 @@ impl Secrets<'_> {
         let path = self.path(secret);
         let written = self.write(&path, value);
         written.map_err(|error| Failure::new(format!("{}: {error}", path.display()), NOT_WRITTEN))?;
-        self.copy_to_peers(&[path.clone(), Self::sign(&path)])?;
+        let peers = self.peers()?;
+        self.copy(&peers, &[path.clone(), Self::sign(&path)])?;
         self.configure(secret, Some(SECRET))
     }
 
@@ -286,11 +284,6 @@ impl Secrets<'_> {
         self.copy(&peers, &files)
     }
 
-    fn copy_to_peers(&mut self, files: &[PathBuf]) -> Result<(), Failure> {
-        let peers = self.peers()?;
-        self.copy(&peers, files)
-    }
-
     fn copy(&mut self, peers: &[String], files: &[PathBuf]) -> Result<(), Failure> {
         if peers.is_empty() {
             return Ok(());
@@ -326,13 +319,8 @@ impl Secrets<'_> {
 
     /// Runs a shell line on other nodes by ssh, with the user's keys and settings.
     fn order(&mut self, nodes: &[String], line: &str, input: Option<&[u8]>) -> Result<(), Failure> {
-        let mut failed = Vec::new();
-        for node in nodes {
-            let done = ssh(node, line, input);
-            if !done.as_ref().is_ok_and(|done| *done) {
-                failed.push(node.as_str());
-            }
-        }
+        let fails = |node: &&str| !ssh(node, line, input).unwrap_or(false);
+        let failed: Vec<&str> = nodes.iter().map(String::as_str).filter(fails).collect();
         if failed.is_empty() {
             return Ok(());
         }

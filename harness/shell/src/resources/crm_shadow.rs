@@ -76,14 +76,9 @@ pub fn crm_shadow(args: &[String]) -> ExitCode {
     });
     let code = finished.exit();
     // The command ends by starting another program instead of this one.
-    match next {
-        None => code,
-        Some(Next { mut command, failure, code }) => {
-            let error = command.exec();
-            Finished { stderr: format!("crm_shadow: {failure}: {}\n", error_text(&error)), code, ..Finished::default() }
-                .exit()
-        }
-    }
+    let Some(Next { mut command, failure, code }) = next else { return code };
+    eprintln!("crm_shadow: {failure}: {}", error_text(&command.exec()));
+    ExitCode::from(code)
 }
 
 /// A program to start instead of this one, and the error message if that fails.
@@ -122,20 +117,17 @@ impl Shadows<'_> {
     }
 
     fn perform(&mut self, command: &str, name: &str) -> Result<(u8, Option<Next>), Failure> {
-        let done = Ok((0, None));
         match command {
             "which" => {
                 let name = self.active()?;
                 self.output.line(&name);
                 self.output.element("shadow", &[("instance", &name)]);
-                done
             }
             "file" => {
                 let name = self.active()?;
                 let file = self.file(&name).display().to_string();
                 self.output.line(&file);
                 self.output.element("shadow", &[("instance", &name), ("file", &file)]);
-                done
             }
             "display" => {
                 let name = self.active()?;
@@ -144,27 +136,24 @@ impl Shadows<'_> {
                 self.output.line(text.trim_end());
                 let shadow = self.output.element("shadow", &[("instance", &name)]);
                 self.output.document_in(Some(shadow), "content", &text);
-                done
             }
-            "diff" => self.diff().map(|code| (code, None)),
-            "edit" => self.edit().map(|next| (0, Some(next))),
-            "create" | "create-empty" => self.create(name, command == "create-empty").map(|next| (0, next)),
+            "diff" => return Ok((self.diff()?, None)),
+            "edit" => return Ok((0, Some(self.edit()?))),
+            "create" | "create-empty" => return Ok((0, self.create(name, command == "create-empty")?)),
             "reset" => {
                 self.must_force("reset", name)?;
-                let cib = self.real()?;
-                self.store(name, &cib, "reset")?;
-                Ok((0, self.enter(name, "A new shadow instance was created.")))
+                self.store(name, &self.real()?, "reset")?;
+                return Ok((0, self.enter(name, "A new shadow instance was created.")));
             }
             "switch" => {
                 self.must_exist(name)?;
-                Ok((
-                    0,
-                    self.enter(name, "To switch to the named shadow instance, enter the following into your shell:"),
-                ))
+                let why = "To switch to the named shadow instance, enter the following into your shell:";
+                return Ok((0, self.enter(name, why)));
             }
-            "commit" => self.commit(name).map(|()| (0, None)),
-            _ => self.delete(name).map(|()| (0, None)),
+            "commit" => self.commit(name)?,
+            _ => self.delete(name)?,
         }
+        Ok((0, None))
     }
 
     /// The copy that is in use.

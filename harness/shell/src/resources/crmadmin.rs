@@ -76,15 +76,12 @@ fn carry_out(args: &Arguments, around: &Surroundings, mut output: Output) -> Fin
         "nodes" => nodes(args, &source, value.unwrap_or("all"), &mut output),
         command => ask(args, &source, command, value.unwrap_or_default(), &mut output),
     };
-    match done {
-        Ok(()) => output.finish(0),
-        Err(Failure { text, code, .. }) => {
-            if !text.is_empty() {
-                output.complain(&format!("error: {text}"));
-            }
-            output.finish(code)
-        }
+    if let Err(Failure { text, .. }) = &done
+        && !text.is_empty()
+    {
+        output.complain(&format!("error: {text}"));
     }
+    output.finish(done.map_or_else(|failure| failure.code, |()| 0))
 }
 
 fn nodes(args: &Arguments, source: &Source, types: &str, output: &mut Output) -> Result<(), Failure> {
@@ -152,7 +149,7 @@ pub(super) fn configured(cib: &Document) -> Vec<Configured> {
 
 /// Runs a command that needs the node on this machine.
 fn ask(args: &Arguments, source: &Source, command: &str, value: &str, output: &mut Output) -> Result<(), Failure> {
-    let quiet = args.has("quiet");
+    let mut tell = |short: &str, long: String| output.line(if args.has("quiet") { short } else { &long });
     let lost = |error: &dyn std::fmt::Display| Failure::new(format!("Lost connection to controller: {error}"), 102);
     let node = source.node().ok_or_else(|| lost(&Unavailable::Elsewhere))?;
     let report = node.status().map_err(|error| lost(&error))?;
@@ -160,11 +157,7 @@ fn ask(args: &Arguments, source: &Source, command: &str, value: &str, output: &m
         "dc_lookup" => {
             let dc = report.dc.as_deref();
             let shown = dc.unwrap_or("not yet elected");
-            output.line(&if quiet {
-                dc.unwrap_or_default().to_owned()
-            } else {
-                format!("Designated Controller is: {shown}")
-            });
+            tell(dc.unwrap_or_default(), format!("Designated Controller is: {shown}"));
             output.element("dc", &[("node_name", dc.unwrap_or_default())]);
             dc.map(|_| ()).ok_or(Failure::silent(NO_DC))
         }
@@ -174,7 +167,7 @@ fn ask(args: &Arguments, source: &Source, command: &str, value: &str, output: &m
                     format!("Timed out waiting for reply from controller API on {value}: it is not in this partition");
                 return Err(Failure::new(text, UNSATISFIED));
             };
-            output.line(&if quiet { state.clone() } else { format!("Controller on {value} in state {state}: ok") });
+            tell(&state, format!("Controller on {value} in state {state}: ok"));
             output.element("crmd", &[("node_name", value), ("state", &state), ("result", "ok")]);
             Ok(())
         }
@@ -185,11 +178,7 @@ fn ask(args: &Arguments, source: &Source, command: &str, value: &str, output: &m
                 _ => ("running", "Pacemaker is running"),
             };
             let now = date(harness_client::clock::local_now().epoch_seconds());
-            output.line(&if quiet {
-                word.to_owned()
-            } else {
-                format!("Status of pacemakerd: '{text}' (last updated {now})")
-            });
+            tell(word, format!("Status of pacemakerd: '{text}' (last updated {now})"));
             output.element("pacemakerd", &[("sys_from", "pacemakerd"), ("state", word), ("last_updated", &now)]);
             Ok(())
         }

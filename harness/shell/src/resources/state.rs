@@ -24,12 +24,8 @@ impl Reading {
         Reading::of_answer(source.read())
     }
 
-    /// Reads enough to say what runs where. No plan and no change can be based on that.
-    pub(super) fn of_state(source: &Source) -> Result<Reading, Failure> {
-        Reading::of_answer(source.read_state())
-    }
-
-    fn of_answer(answer: Result<Document, Unavailable>) -> Result<Reading, Failure> {
+    /// Makes the model of what a source has returned.
+    pub(super) fn of_answer(answer: Result<Document, Unavailable>) -> Result<Reading, Failure> {
         let stored = answer.map_err(|error| match error {
             Unavailable::Refused(_) => {
                 Failure { aside: true, ..Failure::unavailable("Could not obtain the current CIB", &error) }
@@ -41,10 +37,7 @@ impl Reading {
 
     /// Makes the model of a document.
     pub(super) fn from(stored: Document) -> Result<Reading, Failure> {
-        let unusable = |text: String| {
-            let text = format!("Could not upgrade the current CIB XML: {text}");
-            Failure { aside: true, ..Failure::new(text, 78) }
-        };
+        let unusable = |text: String| Failure::aside(format!("Could not upgrade the current CIB XML: {text}"), 78);
         let document = prepare(stored.clone()).map_err(|error| unusable(error.to_string()))?;
         let now = local_now();
         let options = Options { utc_offset: now.offset(), clock: now.epoch_seconds(), ..Options::default() };

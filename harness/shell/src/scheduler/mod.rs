@@ -6,6 +6,7 @@ pub(crate) mod why;
 
 use crate::cib_tools::tool::{Finished, Report as Output, STATUS_API, Surroundings};
 use crate::command_line;
+pub use crate::conformance::command as conformance;
 use crate::failure::Failure;
 use crate::source::Source;
 use cib_core::rules::DateTime;
@@ -63,29 +64,21 @@ fn simulate(args: &[String]) -> Result<ExitCode, Failure> {
 
 /// Prints the report of a run in the requested form, to the requested place. Returns the exit status.
 fn print(arguments: &arguments::Arguments, args: &[String], outcome: &run::Outcome) -> u8 {
-    let Some(elements) = outcome.report.elements() else {
-        if arguments.output_to.as_ref().is_none_or(|to| to == "-") {
-            print_report(outcome);
-            return outcome.exit;
-        }
-        let errors = outcome.report.chunks().iter().filter_map(|chunk| match chunk {
-            Chunk::Err(text) => Some(text.as_str()),
-            Chunk::Out(_) => None,
-        });
-        let finished = Finished { stdout: outcome.report.output(), stderr: errors.collect(), code: outcome.exit };
-        return send(finished, arguments);
+    let errors = outcome.report.chunks().iter().filter_map(|chunk| match chunk {
+        Chunk::Err(text) => Some(text.as_str()),
+        Chunk::Out(_) => None,
+    });
+    let finished = if let Some(elements) = outcome.report.elements() {
+        let mut output = Output::new("crm_simulate", args, Some("xml")).of_api(STATUS_API);
+        output.elements(elements);
+        errors.for_each(|text| output.complaint(text));
+        output.finish(outcome.exit)
+    } else if arguments.output_to.as_ref().is_none_or(|to| to == "-") {
+        print_report(outcome);
+        return outcome.exit;
+    } else {
+        Finished { stdout: outcome.report.output(), stderr: errors.collect(), code: outcome.exit }
     };
-    let mut output = Output::new("crm_simulate", args, Some("xml")).of_api(STATUS_API);
-    output.elements(elements);
-    for chunk in outcome.report.chunks() {
-        if let Chunk::Err(text) = chunk {
-            output.complaint(text);
-        }
-    }
-    send(output.finish(outcome.exit), arguments)
-}
-
-fn send(finished: Finished, arguments: &arguments::Arguments) -> u8 {
     let finished = finished.sent_to(arguments.output_to.as_deref(), "crm_simulate", &Surroundings::of_process());
     harness_tool::print(&finished.stdout);
     eprint!("{}", finished.stderr);
@@ -151,11 +144,6 @@ fn write_files(arguments: &arguments::Arguments, outcome: &run::Outcome) -> Opti
         }
     }
     None
-}
-
-/// `conformance`: run a scheduler corpus and report equality.
-pub fn conformance(args: &[String]) -> ExitCode {
-    crate::conformance::command(args)
 }
 
 const EXPLAIN: &str = "\

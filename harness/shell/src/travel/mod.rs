@@ -153,13 +153,8 @@ fn open(arguments: &Arguments) -> Result<Cursor, TravelError> {
             let text = reading::text(path).map_err(|error| TravelError::Read { path: path.to_owned(), error })?;
             let script = Script::read(&text).map_err(|error| TravelError::Scenario { path: path.to_owned(), error })?;
             let seed = arguments.seed.or(script.scenario.seed).unwrap_or(1);
-            (
-                Box::new(
-                    replay::Replay::play(script, seed)
-                        .map_err(|error| TravelError::Play { path: path.clone(), error })?,
-                ),
-                0,
-            )
+            let replay = replay::Replay::play(script, seed);
+            (Box::new(replay.map_err(|error| TravelError::Play { path: path.clone(), error })?), 0)
         }
         source => {
             let source = source.as_deref().filter(|source| *source != "live");

@@ -191,9 +191,8 @@ pub(super) fn fail(call: &mut Call<'_>, subject: &Subject) -> Result<(), Failure
         call.output.complain(&format!("Dry run: skipping fail of {name} on {place} due to CIB_file"));
         return Ok(());
     };
-    let refused = |text, code| Err(Failure { text, code, aside: true });
     if m[r].kind() != Kind::Primitive {
-        return refused(format!("We can only process primitive resources, not {name}"), SOFTWARE);
+        return Err(Failure::aside(format!("We can only process primitive resources, not {name}"), SOFTWARE));
     }
     if !m[node].online() {
         let text = if m[node].is_remote_type() {
@@ -201,7 +200,7 @@ pub(super) fn fail(call: &mut Call<'_>, subject: &Subject) -> Result<(), Failure
         } else {
             format!("Node {place} is not online")
         };
-        return refused(text, NO_CLUSTER);
+        return Err(Failure::aside(text, NO_CLUSTER));
     }
     let request = Request::Fail { resource: history_name(m, r), node: place.to_owned() };
     live.submit(request).map_err(|error| lost(&format!("Could not fail {name} on {place}"), &error))?;

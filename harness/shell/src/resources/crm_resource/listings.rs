@@ -28,8 +28,7 @@ pub(super) fn names(call: &mut Call<'_>, subject: &Subject) -> Result<(), Failur
     let m = subject.model();
     let names: Vec<&str> = m.top.iter().flat_map(|&top| m.leaves(top)).map(|r| m.id(r)).collect();
     if names.is_empty() {
-        call.output.complain("NO resources configured\n");
-        return Err(Failure::silent(NO_SUCH));
+        return Err(Failure::aside("NO resources configured\n", NO_SUCH));
     }
     let count = names.len().to_string();
     let list = call.output.element("list", &[("name", "resource names"), ("count", &count)]);

@@ -48,34 +48,6 @@ pub(super) fn locate(call: &mut Call<'_>, subject: &Subject) -> Result<(), Failu
     Ok(())
 }
 
-/// Reasons why a resource does not run, or cannot be started or stopped.
-#[derive(Debug, Default, PartialEq, Eq)]
-struct Checks {
-    stays_stopped: bool,
-    is_not_promoted: bool,
-    unmanaged: bool,
-    locked_to: Option<String>,
-    unhealthy: bool,
-}
-
-/// Looks for reasons, on one node or on all where it may run.
-fn checks(m: &Model, r: ResourceIx, node: Option<NodeIx>) -> Checks {
-    let target = m.meta(r, sym::TARGET_ROLE).and_then(Role::parse);
-    let promotable = m[m.top(r)].is(ResourceFlags::PROMOTABLE);
-    let managed = m.meta(r, "is-managed");
-    let may: Vec<NodeIx> = match node {
-        Some(node) => vec![node],
-        None => m[r].table.iter().map(|(node, _)| node).collect(),
-    };
-    Checks {
-        stays_stopped: target == Some(Role::Stopped),
-        is_not_promoted: target == Some(Role::Unpromoted) && promotable,
-        unmanaged: managed.is_some() && !cib_core::rules::is_true(managed),
-        locked_to: m[r].lock_node.map(|node| m.node_name(node).to_owned()),
-        unhealthy: !may.is_empty() && may.iter().all(|&node| is_unhealthy(m, node)),
-    }
-}
-
 /// Whether a node's health forbids resources there, which depends on the strategy.
 fn is_unhealthy(m: &Model, node: NodeIx) -> bool {
     let has = |colour: &str| {
@@ -89,83 +61,62 @@ fn is_unhealthy(m: &Model, node: NodeIx) -> bool {
     }
 }
 
-fn is_running(m: &Model, r: ResourceIx) -> bool {
-    !m.locations_of(r, true, false, false).is_empty()
-}
-
-fn truth(value: bool) -> &'static str {
-    if value { "true" } else { "false" }
+/// Whether a resource runs, on one node or anywhere.
+pub(super) fn is_running(m: &Model, r: ResourceIx, node: Option<NodeIx>) -> bool {
+    let nodes = m.locations_of(r, true, false, false);
+    node.map_or(!nodes.is_empty(), |node| nodes.contains(&node))
 }
 
 pub(super) fn why(call: &mut Call<'_>, subject: &Subject) -> Result<(), Failure> {
     let m = subject.model();
-    match (subject.resource, subject.node) {
-        (Some(r), None) => {
-            let running = is_running(m, r);
-            let reason = call.output.element("reason", &[("running", truth(running))]);
-            call.output.line(&format!("Resource {} is {}running", m.id(r), if running { "" } else { "not " }));
-            tell(call, m, r, None, Some(reason));
-        }
-        (Some(r), Some(node)) => {
-            let here = m.locations_of(r, true, false, false).contains(&node);
-            let name = m.node_name(node);
-            let place: &[(&str, &str)] = if here { &[("running_on", name)] } else { &[] };
-            let reason = call.output.element("reason", place);
-            call.output.line(&format!(
-                "Resource {} is {}running on host {name}",
-                m.id(r),
-                if here { "" } else { "not " }
-            ));
-            tell(call, m, r, Some(node), Some(reason));
-        }
-        (None, None) => {
-            let reason = call.output.element("reason", &[]);
-            let list = call.output.element_in(reason, "resources", &[]);
-            for &r in &m.top {
-                let (id, running) = (m.id(r), is_running(m, r));
-                call.output.line(&format!("Resource {id} is {}running", if running { "" } else { "not " }));
-                let element = call.output.element_in(list, "resource", &[("id", id), ("running", truth(running))]);
-                tell(call, m, r, None, Some(element));
-            }
-        }
-        (None, Some(node)) => {
-            let reason = call.output.element("reason", &[]);
-            let list = call.output.element_in(reason, "resources", &[]);
-            let name = m.node_name(node);
-            for &r in &m[node].active {
-                let id = m.id(r);
-                call.output.line(&format!("Resource {id} is running on host {name}"));
-                let attributes = [("id", id), ("running", "true"), ("host", name)];
-                let element = call.output.element_in(list, "resource", &attributes);
-                tell(call, m, r, Some(node), Some(element));
-            }
-        }
+    let host = subject.node.map(|node| m.node_name(node));
+    let place = host.map(|name| format!(" on host {name}")).unwrap_or_default();
+    let line = |r, runs: bool| format!("Resource {} is {}running{place}", m.id(r), if runs { "" } else { "not " });
+    let truth = |runs: bool| ("running", if runs { "true" } else { "false" });
+    if let Some(r) = subject.resource {
+        let runs = is_running(m, r, subject.node);
+        let attribute = host.map_or(Some(truth(runs)), |name| runs.then_some(("running_on", name)));
+        let reason = call.output.element("reason", attribute.as_slice());
+        call.output.line(&line(r, runs));
+        tell(call, m, r, subject.node, Some(reason));
+        return Ok(());
+    }
+    let reason = call.output.element("reason", &[]);
+    let list = call.output.element_in(reason, "resources", &[]);
+    for &r in subject.node.map_or(&m.top[..], |node| &m[node].active[..]) {
+        let runs = host.is_some() || is_running(m, r, None);
+        call.output.line(&line(r, runs));
+        let mut attributes = vec![("id", m.id(r)), truth(runs)];
+        attributes.extend(host.map(|name| ("host", name)));
+        let element = call.output.element_in(list, "resource", &attributes);
+        tell(call, m, r, subject.node, Some(element));
     }
     Ok(())
 }
 
-/// Writes the reasons that were found for a resource; as an element if `parent` is given.
+/// Writes why a resource does not run, on one node or on all where it may; as an element if `parent` is given.
 pub(super) fn tell(call: &mut Call<'_>, m: &Model, r: ResourceIx, node: Option<NodeIx>, parent: Option<Element>) {
-    let found = checks(m, r, node);
+    let target = m.meta(r, sym::TARGET_ROLE).and_then(Role::parse);
     let top = m.id(m.top(r));
     let mut attributes = vec![("id", top)];
-    if found.stays_stopped {
+    if target == Some(Role::Stopped) {
         call.output.line(&format!("Configuration specifies '{top}' should remain stopped"));
         attributes.push(("remain_stopped", "true"));
     }
-    if found.is_not_promoted {
+    if target == Some(Role::Unpromoted) && m[m.top(r)].is(ResourceFlags::PROMOTABLE) {
         call.output.line(&format!("Configuration specifies '{top}' should not be promoted"));
         attributes.push(("promotable", "false"));
     }
-    if found.unmanaged {
+    if m.meta(r, "is-managed").is_some_and(|managed| !cib_core::rules::is_true(Some(managed))) {
         call.output.line(&format!("Configuration prevents cluster from stopping or starting unmanaged '{top}'"));
         attributes.push(("unmanaged", "true"));
     }
-    if let Some(node) = &found.locked_to {
+    if let Some(node) = m[r].lock_node.map(|node| m.node_name(node)) {
         call.output.line(&format!("'{top}' is locked to node {node} due to shutdown"));
         attributes.push(("locked-to", node));
     }
-    if found.unhealthy {
+    let allowed = node.map_or_else(|| m[r].table.iter().map(|(node, _)| node).collect(), |node| vec![node]);
+    if !allowed.is_empty() && allowed.iter().all(|&node| is_unhealthy(m, node)) {
         let strategy = match m.options.health_strategy {
             HealthStrategy::OnlyGreen => "only-green",
             _ => "migrate-on-red",

@@ -110,10 +110,9 @@ impl Call<'_> {
     /// Makes the checks in the order of Pacemaker [TR-4.4], then runs the command.
     fn carry_out(&mut self) -> Result<(), Failure> {
         let args = self.args;
-        let command = args.options.iter().rev().find_map(|(name, value)| {
-            COMMANDS.iter().find(|command| command.name == *name).map(|command| (command, value.as_deref()))
-        });
-        let (command, value) = command.unwrap_or((&COMMANDS[0], None));
+        let named = |name: &str| COMMANDS.iter().find(|command| command.name == name);
+        let (name, value) = args.last(|name| named(name).is_some()).unwrap_or_default();
+        let command = named(name).unwrap_or(&COMMANDS[0]);
         let value = value.unwrap_or_default();
         if args.has("expired") && command.name != "clear" {
             return Err(Failure::usage("--expired requires --clear or -U"));
@@ -205,8 +204,8 @@ impl Call<'_> {
 
     /// Reads the CIB, and looks up resource and node.
     fn subject(&self, command: &Command) -> Result<Subject, Failure> {
-        let read = if command.name == "locate" { Reading::of_state } else { Reading::of };
-        let reading = read(&self.source)?;
+        let read = if command.name == "locate" { Source::read_state } else { Source::read };
+        let reading = Reading::of_answer(read(&self.source))?;
         let node = self.args.value("node");
         let node = node.map(|name| reading.model.node(name).ok_or_else(|| no_node(name))).transpose()?;
         let name = self.args.value("resource").filter(|_| command.find != Find::Nothing);

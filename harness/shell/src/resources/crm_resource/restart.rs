@@ -1,6 +1,7 @@
 //! Restarts a resource with everything that depends on it [TR-9].
 
 use super::super::state::Reading;
+use super::locate::is_running;
 use super::wait::{PAUSE, pending, timeout};
 use super::{Call, Subject, find, parameters};
 use crate::failure::{Failure, TOO_LATE};
@@ -20,12 +21,8 @@ const SLACK: Duration = Duration::from_secs(5);
 
 /// The ids of resources that run, on one node or anywhere: those of the top level, and members instead of groups.
 fn active(m: &Model, node: Option<NodeIx>) -> Vec<String> {
-    let runs = |r: ResourceIx| {
-        let nodes = m.locations_of(r, true, false, false);
-        node.map_or(!nodes.is_empty(), |node| nodes.contains(&node))
-    };
     let parts = |&r: &ResourceIx| if m[r].kind() == Kind::Group { m[r].children.clone() } else { vec![r] };
-    m.top.iter().flat_map(parts).filter(|&r| runs(r)).map(|r| m.id(r).to_owned()).collect()
+    m.top.iter().flat_map(parts).filter(|&r| is_running(m, r, node)).map(|r| m.id(r).to_owned()).collect()
 }
 
 /// How many primitives in the resource `id` run: their start has ended, and they have not failed.
@@ -55,15 +52,13 @@ pub(super) fn restart(call: &mut Call<'_>, subject: &Subject) -> Result<(), Fail
     let place = subject.node.map(|node| m.node_name(node).to_owned());
     // Anonymous instances are the same, so the clone on that node is meant.
     let family = m[r].parent.filter(|&parent| m[parent].kind() == Kind::Clone).unwrap_or(r);
-    let nodes = m.locations_of(family, true, false, false);
-    if !subject.node.map_or(!nodes.is_empty(), |node| nodes.contains(&node)) {
+    if !is_running(m, family, subject.node) {
         let place = place.map_or("anywhere".to_owned(), |place| format!("on {place}"));
         call.output.complain(&format!("{} is not running {place} and so cannot be restarted", m.id(r)));
         return Err(Failure::silent(super::NO_SUCH));
     }
     if !m[r].is(ResourceFlags::MANAGED) {
-        call.output.complain("Unmanaged resources cannot be restarted.");
-        return Err(Failure::silent(UNMANAGED));
+        return Err(Failure::aside("Unmanaged resources cannot be restarted.", UNMANAGED));
     }
     let before = active(m, subject.node);
     let collective = matches!(m[family].kind(), Kind::Clone | Kind::Bundle);
@@ -102,33 +97,27 @@ struct Restart<'a, 'c> {
 }
 
 impl Restart<'_, '_> {
-    fn read(&self) -> Result<Reading, Failure> {
-        Reading::of(&self.call.source)
-    }
-
     fn place(&self, m: &Model) -> Option<NodeIx> {
         self.node.as_deref().and_then(|node| m.node(node))
     }
 
     /// Sets the target role, or deletes it.
     fn set_role(&mut self, value: Option<&str>) -> Result<(), Failure> {
-        let reading = self.read()?;
+        let reading = Reading::of(&self.call.source)?;
         let resource = find(&reading.model, self.call.name(), super::Find::Anonymous);
         let mut subject = Subject { reading, resource, node: None };
         let name = self.call.name().to_owned();
-        parameters::alter(self.call, &mut subject, ("target-role", "meta_attributes", value)).map(|_| ()).map_err(
-            |failure| {
-                let text = if failure.text.is_empty() { String::new() } else { format!(": {}", failure.text) };
-                Failure::new(format!("Could not set target-role for {name}{text}"), failure.code)
-            },
-        )
+        let Err(failure) = parameters::alter(self.call, &mut subject, ("target-role", "meta_attributes", value)) else {
+            return Ok(());
+        };
+        let text = if failure.text.is_empty() { String::new() } else { format!(": {}", failure.text) };
+        Err(Failure::new(format!("Could not set target-role for {name}{text}"), failure.code))
     }
 
     fn stop(&mut self) -> Result<(), Failure> {
         match &self.means {
             StopMethod::Ban { node } => {
-                let node = node.clone();
-                self.call.ban_from(&node)?;
+                self.call.ban_from(node)?;
                 self.call.output.set_quiet();
                 Ok(())
             }
@@ -139,10 +128,7 @@ impl Restart<'_, '_> {
     fn undo(&mut self) -> Result<(), Failure> {
         match &self.means {
             StopMethod::Ban { node } => self.call.forget(&[Order::ban(self.call.name(), node).id()]),
-            StopMethod::Role { before } => {
-                let before = before.clone();
-                self.set_role(before.as_deref())
-            }
+            StopMethod::Role { before } => self.set_role(before.clone().as_deref()),
         }
     }
 
@@ -155,7 +141,7 @@ impl Restart<'_, '_> {
 
     /// The resources that run after the cluster has reacted to the change, if nothing fails.
     fn predict(&self) -> Result<Vec<String>, Failure> {
-        let Reading { mut document, mut model, .. } = self.read()?;
+        let Reading { mut document, mut model, .. } = Reading::of(&self.call.source)?;
         let graph = model.decide();
         let clock = local_now().epoch_seconds();
         execute(&mut Copy::new(&mut document, clock, false), &model, &graph, &[], &mut Report::new());
@@ -175,7 +161,7 @@ impl Restart<'_, '_> {
             for _ in 0..self.polls(&left, if stops { Task::Stop } else { Task::Start })? {
                 harness_client::clock::Timer::start().sleep(PAUSE);
                 // A cluster that has nothing left to do will not start what is missing after that.
-                let at_rest = !stops && pending(self.read()?).is_empty();
+                let at_rest = !stops && pending(Reading::of(&self.call.source)?).is_empty();
                 left = self.left(list, stops).map_err(|error| self.give_up(what, error))?;
                 if left.is_empty() || at_rest {
                     break;
@@ -197,7 +183,7 @@ impl Restart<'_, '_> {
 
     /// The resources that have not stopped yet, or do not run again yet.
     fn left(&self, list: &[String], stops: bool) -> Result<Vec<String>, Failure> {
-        let m = self.read()?.model;
+        let m = Reading::of(&self.call.source)?.model;
         let active = active(&m, self.place(&m));
         let lacks = |id: &String| running(&m, id) < self.ran.get(id).map_or(1, |&ran| ran.max(1));
         Ok(list.iter().filter(|id| if stops { active.contains(id) } else { lacks(id) }).cloned().collect())
@@ -208,7 +194,7 @@ impl Restart<'_, '_> {
         let step = match timeout(self.call) {
             Some(step) => step,
             None => {
-                let mut m = self.read()?.model;
+                let mut m = Reading::of(&self.call.source)?.model;
                 let resources = left.iter().filter_map(|id| m.resource(id.as_str())).collect::<Vec<_>>();
                 let leaves: Vec<ResourceIx> = resources.into_iter().flat_map(|r| m.leaves(r)).collect();
                 let timeouts = leaves.into_iter().map(|r| {

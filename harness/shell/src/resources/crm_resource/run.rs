@@ -31,10 +31,6 @@ fn task(command: &str) -> &str {
     }
 }
 
-fn runs_agents(command: &str) -> bool {
-    command == "validate" || command.starts_with("force-")
-}
-
 /// Runs an agent from the options, with their parameters.
 pub(super) fn by_options(call: &mut Call<'_>, command: &str) -> Result<(), Failure> {
     let args = call.args;
@@ -44,7 +40,7 @@ pub(super) fn by_options(call: &mut Call<'_>, command: &str) -> Result<(), Failu
     if args.has("resource") {
         return refuse("--class, --agent, and --provider cannot be used with -r/--resource");
     }
-    if !runs_agents(command) {
+    if command != "validate" && !command.starts_with("force-") {
         return refuse("--class, --agent, and --provider can only be used with --validate and --force-*");
     }
     if ocf && (provider.is_none() || agent.is_none()) {
@@ -55,11 +51,7 @@ pub(super) fn by_options(call: &mut Call<'_>, command: &str) -> Result<(), Failu
     }
     let Some(agent) = agent else { return refuse("--agent is required with --class") };
     let Some(class) = class else { return refuse("--class is required with --agent") };
-    let name = AgentName {
-        standard: Standard::parse(class),
-        provider: provider.map(str::to_owned),
-        type_name: agent.to_owned(),
-    };
+    let name = AgentName::new(class, provider, agent);
     if let Found::Missing(_) = harness_client::resource_agents::places().find(&name) {
         return Err(Failure::usage(if class == "stonith" {
             format!("{agent} is not a known fencing agent")
@@ -71,8 +63,7 @@ pub(super) fn by_options(call: &mut Call<'_>, command: &str) -> Result<(), Failu
     let parameters = options.filter_map(|option| option.split_once('=')).map(|(n, v)| (n.to_owned(), v.to_owned()));
     let subject =
         Called { agent: name, resource: None, id: "test".to_owned(), parameters: parameters.collect(), timeout: None };
-    let level = args.options.iter().rev().find(|(name, _)| *name == command).and_then(|(_, value)| value.clone());
-    execute(call, command, subject, level.as_deref().unwrap_or_default())
+    execute(call, command, subject, args.value(command).unwrap_or_default())
 }
 
 /// A call of an agent.
