@@ -53,6 +53,8 @@ pub(super) struct Session {
     pub(super) unacknowledged: bool,
     /// When the votes that were given before the arbiter started have expired; `None` from then on.
     pub(super) grace_end: Option<Duration>,
+    /// Whether the client may still count a vote from before this arbiter started.
+    pub(super) has_old_vote: bool,
 }
 
 /// State of the even-split algorithm for one cluster.
@@ -248,6 +250,7 @@ impl Arbiter {
             && let (None, Some(algorithm)) = (refused, algorithm)
         {
             client.heartbeat = Duration::from_millis(heartbeat.into());
+            let grace_end = started.map(|at| at + client.heartbeat.mul_f64(1.5)).filter(|end| now < *end);
             client.session = Some(Session {
                 algorithm,
                 preference,
@@ -263,7 +266,8 @@ impl Arbiter {
                 retry: None,
                 sequence: 0,
                 unacknowledged: false,
-                grace_end: started.map(|at| at + client.heartbeat.mul_f64(1.5)).filter(|end| now < *end),
+                grace_end,
+                has_old_vote: grace_end.is_some(),
             });
         }
         let known: Vec<u16> = (0..=17).collect();

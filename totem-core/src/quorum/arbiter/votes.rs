@@ -31,7 +31,7 @@ impl Arbiter {
         }
         let mut result = lms(&reports, &stored, asking, preference);
         // Revoke before granting, and wait for the acknowledgement: until then the old holder still counts the vote.
-        if result.vote == Vote::Ack && (self.revoke_elsewhere(id, &cluster) || self.may_have_old_vote(&cluster)) {
+        if result.vote == Vote::Ack && (self.may_have_old_vote(&cluster) || self.revoke_elsewhere(id, &cluster)) {
             result = LmsResult { vote: Vote::WaitForReply, stored: false };
         }
         if let Some(client) = self.client(id) {
@@ -39,6 +39,7 @@ impl Arbiter {
             if let Some(session) = client.session.as_mut() {
                 if result.stored {
                     session.stored = Some(result.vote);
+                    session.has_old_vote &= result.vote != Vote::Ack;
                 }
                 if result.vote == Vote::WaitForReply {
                     session.retry = Some(now + quarter);
@@ -53,20 +54,18 @@ impl Arbiter {
     pub(super) fn revoke_elsewhere(&mut self, id: ClientId, cluster: &str) -> bool {
         let ring = |s: &Session| s.report.membership.as_ref().map(|(ring, _)| *ring);
         let mine = self.sessions_of(cluster).find(|(other, _)| *other == id).and_then(|(_, s)| ring(s));
-        let elsewhere: Vec<(ClientId, bool, bool)> = self
-            .sessions_of(cluster)
-            .filter(|(_, s)| ring(s) != mine)
-            .map(|(other, s)| (other, s.stored == Some(Vote::Ack), s.unacknowledged))
-            .collect();
-        for (other, holds, _) in &elsewhere {
-            if *holds {
-                if let Ok(session) = self.session(*other) {
-                    session.stored = Some(Vote::Nack);
-                }
-                self.send_vote(*other, Vote::Nack);
+        // A vote names a ring, so it cannot be revoked before the client has reported one.
+        let holds = |s: &Session| s.stored == Some(Vote::Ack) || (s.has_old_vote && ring(s).is_some());
+        let holders = self.sessions_of(cluster).filter(|(_, s)| ring(s) != mine && holds(s));
+        for other in holders.map(|(other, _)| other).collect::<Vec<_>>() {
+            if let Ok(session) = self.session(other) {
+                session.stored = session.stored.and(Some(Vote::Nack));
+                session.has_old_vote = false;
             }
+            self.send_vote(other, Vote::Nack);
         }
-        elsewhere.iter().any(|(_, holds, unconfirmed)| *holds || *unconfirmed)
+        let is_unconfirmed = |s: &Session| s.unacknowledged || (s.has_old_vote && s.grace_end.is_some());
+        self.sessions_of(cluster).any(|(_, s)| ring(s) != mine && is_unconfirmed(s))
     }
 }
 
