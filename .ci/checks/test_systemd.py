@@ -225,7 +225,7 @@ class Daemons(OnSystemd):
         self.becomes("metronome", "active")
         self.crash("metronome")
 
-    def test_the_guardian_stops_units(self) -> None:
+    def test_the_supervisor_stops_units(self) -> None:
         self.boot({**packaged("metronome"), "db.service": SLOW + "Restart=always\n", "web@.service": SLEEPER},
                   {"sql.service": "db.service"})
         self.ctl("start metronome")

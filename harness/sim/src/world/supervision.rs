@@ -47,7 +47,7 @@ pub(crate) enum ProcessEvent {
 #[derive(Debug, Default)]
 pub(crate) struct Processes {
     pub(crate) watchdog: Option<Watchdog>,
-    guarded: bool,
+    supervised: bool,
     pub(crate) starts_fail: bool,
     /// The state that the current or last node has reported since the machine booted.
     node_state: NodeState,
@@ -75,7 +75,7 @@ impl Supervision {
 
     pub(crate) fn processes(&self, node: &String) -> Processes {
         let watchdog = self.timeout(node).map(Watchdog::new);
-        Processes { watchdog, guarded: self.supervisors.contains(node), ..Processes::default() }
+        Processes { watchdog, supervised: self.supervisors.contains(node), ..Processes::default() }
     }
 }
 
@@ -183,7 +183,7 @@ impl Simulation {
         let host = &mut self.hosts[at];
         let processes = &mut host.processes;
         // `metronome node` always records its active resources.
-        let has_record = processes.guarded || processes.watchdog.is_some() || is_detailed;
+        let has_record = processes.supervised || processes.watchdog.is_some() || is_detailed;
         if !std::mem::replace(&mut processes.has_run, true) {
             host.node.iter_mut().for_each(|node| node.parts().1.note_inheritance_complete());
         }
@@ -206,7 +206,7 @@ impl Simulation {
                 let left = std::mem::take(&mut host.processes.node_state);
                 left.resources().for_each(|(name, it)| host.processes.node_state.apply(Message::Active(name, it)));
             }
-            Message::Ends(ExitReason::StaysDown) if host.processes.guarded => {
+            Message::Ends(ExitReason::StaysDown) if host.processes.supervised => {
                 let notice = host.node.as_mut().and_then(|node| node.parts().1.last_notice());
                 notice.iter().for_each(|notice| self.send_notice(at, notice));
             }
@@ -270,7 +270,7 @@ impl Simulation {
 
     fn launch_supervisor(&mut self, at: NodeIx) {
         let host = &mut self.hosts[at];
-        if host.node.is_none() || !host.processes.guarded || host.processes.connected.is_some() {
+        if host.node.is_none() || !host.processes.supervised || host.processes.connected.is_some() {
             return;
         }
         let process = host.processes.next_pid();
