@@ -2,8 +2,8 @@
 //!
 //! A mark that most nodes have stored is kept whatever happens, if every quorum is a majority. With `two_node`, an
 //! arbiter or `last_man_standing`, or with full or erased disks, two quorums need not have a disk in common. Then a
-//! mark may be lost in one way only: nodes that do not have it got as far with the configuration, apart from all that
-//! stored it.
+//! mark may be lost in one way only: apart from all that stored it, nodes that do not have it got as far with the
+//! configuration, or acknowledged a later mark that is kept [CB-14.12]. Two copies are never merged.
 
 use cib_core::xml::Document;
 use harness_node::Node;
@@ -38,6 +38,8 @@ struct Seen {
 #[derive(Debug, Default)]
 pub(crate) struct Marks {
     acknowledged: BTreeMap<u64, Mark>,
+    /// For a mark, the later ones that were acknowledged without it, and without any node that has stored it.
+    conflicts: BTreeMap<u64, BTreeSet<u64>>,
     seen: Vec<Seen>,
     /// The version and the group that each node had last.
     last: BTreeMap<u32, (Epoch, Vec<u32>)>,
@@ -46,7 +48,13 @@ pub(crate) struct Marks {
 }
 
 impl Marks {
-    pub(crate) fn acknowledged(&mut self, number: u64, mark: Mark) {
+    /// A node with this CIB and this group has acknowledged a mark.
+    pub(crate) fn acknowledged(&mut self, number: u64, mark: Mark, cib: &Document, group: &[u32]) {
+        for (earlier, Mark { stored_by, .. }) in &self.acknowledged {
+            if !stored_by.iter().any(|id| group.contains(id)) && !marks_in(cib).contains(earlier) {
+                self.conflicts.entry(*earlier).or_default().insert(number);
+            }
+        }
         self.acknowledged.insert(number, mark);
     }
 
@@ -93,7 +101,8 @@ impl Marks {
             let is_in = |group: &[u32]| mark.stored_by.iter().any(|id| group.contains(id));
             let outvotes =
                 |seen: &Seen| seen.epoch >= mark.epoch && !seen.marks.contains(number) && !is_in(&seen.group);
-            mark.in_every_quorum || (is_in(group) && !self.seen.iter().any(outvotes))
+            let is_replaced = self.conflicts.get(number).is_some_and(|later| !later.is_disjoint(&kept));
+            mark.in_every_quorum || (is_in(group) && !is_replaced && !self.seen.iter().any(outvotes))
         };
         let lost = self.acknowledged.iter().filter(|(number, mark)| !kept.contains(number) && is_owed(number, mark));
         lost.map(|(number, _)| *number).collect()
@@ -110,11 +119,21 @@ fn marks_in(cib: &Document) -> BTreeSet<u64> {
 mod tests {
     use super::*;
 
+    fn cib(marks: &[u64]) -> Document {
+        let mut cib = harness_node::empty_cib();
+        let options = cib.path(cib.root(), &["configuration", "crm_config"]).unwrap();
+        let set = cib.append_with(options, "cluster_property_set", &[("id", "marks")]);
+        for mark in marks {
+            cib.append_with(set, "nvpair", &[("id", &format!("mark-{mark}"))]);
+        }
+        cib
+    }
+
     #[test]
     fn only_a_separate_quorum_may_outvote_a_mark() {
         let is_reported = |in_every_quorum, group: &[u32], epoch, has: &[u64]| {
             let mut marks = Marks::default();
-            marks.acknowledged(7, Mark { epoch: (0, 5), stored_by: vec![1, 2], in_every_quorum });
+            marks.acknowledged(7, Mark { epoch: (0, 5), stored_by: vec![1, 2], in_every_quorum }, &cib(&[7]), &[1, 2]);
             marks.seen.push(Seen { epoch: (0, epoch), group: group.to_vec(), marks: has.iter().copied().collect() });
             marks.lost(&harness_node::empty_cib(), &[1, 2, 3]) == [7]
         };
@@ -123,5 +142,23 @@ mod tests {
         assert!(is_reported(false, &[2, 3], 5, &[]), "one of them had stored it");
         assert!(is_reported(false, &[3], 4, &[]), "its configuration was older");
         assert!(is_reported(false, &[3], 6, &[7]), "it had the mark");
+    }
+
+    #[test]
+    fn a_lower_epoch_outvotes_a_mark_only_with_a_later_one_that_is_kept() {
+        let lost = |in_every_quorum, group: &[u32], had: &[u64], kept: &[u64]| {
+            let mut marks = Marks::default();
+            marks.acknowledged(7, Mark { epoch: (0, 5), stored_by: vec![3], in_every_quorum }, &cib(&[7]), &[1, 3]);
+            let later = Mark { epoch: (0, 4), stored_by: vec![1, 2], in_every_quorum: true };
+            marks.acknowledged(8, later, &cib(had), group);
+            marks.seen.push(Seen { epoch: (0, 4), group: vec![1], marks: [8].into() });
+            marks.lost(&cib(kept), &[1, 2, 3])
+        };
+        assert!(lost(false, &[1, 2], &[8], &[8]).is_empty());
+        assert_eq!(lost(true, &[1, 2], &[8], &[8]), [7], "most nodes had stored it");
+        assert_eq!(lost(false, &[1, 2, 3], &[8], &[8]), [7], "one of them had stored it");
+        assert_eq!(lost(false, &[1, 2], &[7, 8], &[8]), [7], "they had the mark");
+        assert_eq!(lost(false, &[1, 2], &[8], &[7]), [8], "the majority's mark must win");
+        assert_eq!(lost(false, &[1, 2], &[8], &[]), [7, 8]);
     }
 }

@@ -94,8 +94,8 @@ impl Simulation {
     }
 
     fn acknowledged(&mut self, at: NodeIx, number: u64) {
-        if let Some(mark) = self.mark_of(at) {
-            self.check.marks.acknowledged(number, mark);
+        if let Some((node, mark)) = self.hosts[at].node().zip(self.mark_of(at)) {
+            self.check.marks.acknowledged(number, mark, node.cib(), node.group());
         }
     }
 
