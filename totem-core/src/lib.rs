@@ -66,6 +66,7 @@ pub mod link;
 pub mod member;
 pub mod packing;
 pub mod quorum;
+mod random;
 pub mod ring;
 #[cfg(feature = "serde")]
 mod serialization;

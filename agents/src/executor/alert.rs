@@ -12,7 +12,7 @@ use std::fmt;
 const STOP_GRACE: Duration = Duration::from_secs(5);
 
 /// An alert agent in flight.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Running {
     call: Call,
     deadline: Option<Duration>,

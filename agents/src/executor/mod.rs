@@ -92,7 +92,7 @@ impl Default for Options {
 }
 
 /// The executor of one node.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Executor {
     options: Options,
     /// The call ID counter, shared by all kinds of calls.

@@ -24,7 +24,7 @@ pub(super) enum Stage {
 }
 
 /// One operation from its request to its last report.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Op {
     pub(super) call: CallId,
     pub(super) agent: AgentName,
@@ -82,7 +82,7 @@ impl Op {
 }
 
 /// One registered resource.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Resource {
     pub(super) agent: AgentName,
     pub(super) pending: VecDeque<OpKey>,

@@ -23,7 +23,7 @@ pub enum Source {
 const METADATA_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The state of a fence agent's meta-data.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Agent {
     pub(super) state: MetadataState,
     /// Failed attempts to get its meta-data.
@@ -32,7 +32,7 @@ pub(super) struct Agent {
     hangs: bool,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) enum MetadataState {
     #[default]
     NotRequested,
@@ -76,13 +76,13 @@ impl Capabilities {
 }
 
 /// The last list that a device's agent gave.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct DynamicList {
     pub(super) at: Duration,
     pub(super) hosts: Vec<String>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Device {
     pub(super) id: String,
     pub(super) agent: String,

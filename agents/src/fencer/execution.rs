@@ -7,7 +7,7 @@ use super::{Destination, Fencer, Message};
 use crate::standard::ExecutionStatus;
 use core::time::Duration;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Execution {
     owner: String,
     order: Order,

@@ -29,7 +29,7 @@ pub(super) enum Goal {
     Tool(u64),
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Job {
     pub(super) device: String,
     /// What the cluster wants; the agent may have to be asked for something else.
@@ -82,7 +82,7 @@ impl Fencer {
             (Some(requested), Some(target), "off" | "reboot") => {
                 let base = parameters::delay_base_ms(&entry.parameters, target);
                 let (base, max) = parameters::delay_bounds(base, parameters::delay_max_ms(&entry.parameters));
-                let random = if max > base { self.rng.next_u64() % (max - base) } else { 0 };
+                let random = if max > base { self.rng.0.next_u64() % (max - base) } else { 0 };
                 requested.saturating_add(base).saturating_add(random)
             }
             _ => 0,

@@ -114,10 +114,10 @@ enum Timer {
 }
 
 /// The fencer of one node.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Fencer {
     options: Options,
-    rng: ChaCha8Rng,
+    rng: CloneableRng,
     peers: BTreeSet<String>,
     peers_settled: bool,
     node_ids: BTreeMap<u32, String>,
@@ -148,10 +148,20 @@ pub struct Fencer {
     inbox: VecDeque<Message>,
 }
 
+/// The generators of `rand` are not `Clone`.
+#[derive(Debug)]
+struct CloneableRng(ChaCha8Rng);
+
+impl Clone for CloneableRng {
+    fn clone(&self) -> Self {
+        CloneableRng(ChaCha8Rng::deserialize_state(&self.0.serialize_state()))
+    }
+}
+
 impl Fencer {
     /// A fencer without peers and devices.
     pub fn new(options: Options) -> Self {
-        let rng = ChaCha8Rng::seed_from_u64(options.seed);
+        let rng = CloneableRng(ChaCha8Rng::seed_from_u64(options.seed));
         Self {
             rng,
             origin: Duration::from_secs(options.epoch_at_origin),
@@ -347,7 +357,7 @@ impl Fencer {
     }
 
     fn new_operation_id(&mut self) -> OperationId {
-        let (a, b) = (self.rng.next_u64(), self.rng.next_u64());
+        let (a, b) = (self.rng.0.next_u64(), self.rng.0.next_u64());
         let version = (a & 0xffff_ffff_ffff_0fff) | 0x4000;
         let variant = (b & 0x3fff_ffff_ffff_ffff) | 0x8000_0000_0000_0000;
         OperationId(format!(

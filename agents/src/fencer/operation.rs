@@ -19,7 +19,7 @@ pub(super) enum Phase {
 }
 
 /// An operation as this node knows it.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Operation {
     pub(super) record: Record,
     /// The order in which operations became known here.
@@ -37,7 +37,7 @@ pub(super) struct Operation {
     pub(super) duplicate_of: Option<OperationId>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Owned {
     pub(super) request: Request,
     /// The requested delay that is still to be waited for; `None` = no delays at all.
@@ -73,7 +73,7 @@ impl Operation {
 }
 
 /// A request whose target is this node, so another node has to own it.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Relayed {
     request: Request,
     to: String,

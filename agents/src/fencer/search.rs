@@ -15,7 +15,7 @@ const LIST_AGE: Duration = Duration::from_secs(60);
 const CHECK_TIMEOUT_MS: u64 = 60_000;
 
 /// What a search is for.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) enum Purpose {
     /// An answer to a query.
     Offer { owner: String, id: OperationId },
@@ -25,7 +25,7 @@ pub(super) enum Purpose {
     Tool(u64),
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Search {
     purpose: Purpose,
     target: String,

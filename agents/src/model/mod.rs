@@ -80,7 +80,7 @@ pub struct Ended {
     pub effects: Vec<Effect>,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Running {
     call: Call,
     fault: Option<Fault>,
@@ -92,7 +92,7 @@ struct Running {
 }
 
 /// Everything that simulated agents act upon.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct World {
     state: State,
     faults: Vec<Cue>,

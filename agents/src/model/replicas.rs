@@ -30,7 +30,7 @@ pub(super) struct Side {
 }
 
 /// All replicated devices of the cluster.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Replicas {
     pub(super) sides: BTreeMap<String, BTreeMap<String, Side>>,
     connected: BTreeMap<String, BTreeSet<(String, String)>>,

@@ -72,7 +72,7 @@ pub(super) struct Mount {
 }
 
 /// The volatile state of a node.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Node {
     /// Files in directories that do not outlive a boot: state files, pid files, pseudo resources.
     pub(super) files: BTreeMap<String, String>,
@@ -92,7 +92,7 @@ pub(super) struct Node {
 }
 
 /// What all nodes see.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Shared {
     pub(super) has_ideal_agents: bool,
     /// Who sent the last gratuitous ARP for an address.
@@ -139,7 +139,7 @@ impl Shared {
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct State {
     pub(super) nodes: BTreeMap<String, Node>,
     pub(super) attributes: BTreeMap<String, BTreeMap<String, String>>,

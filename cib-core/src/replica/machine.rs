@@ -40,7 +40,7 @@ const ELEMENTS_PER_DELAY: usize = 2000;
 const MAX_DELAY_FACTOR: usize = 180;
 
 /// One member's copy of the cluster information base.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Replica {
     config: Config,
     /// Copy-on-write: readers hold snapshots.

@@ -182,7 +182,7 @@ pub const NEWEST_FORMAT: u32 = wire::NEWEST;
 ///
 /// After each input, execute all outputs **in order**, until [`Node::poll_output`] gives `None`: a write that must be
 /// durable before a datagram leaves comes before that datagram. [`EmbeddedNode`] is simpler to drive.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Node {
     ring: RingMember,
     services: Services,

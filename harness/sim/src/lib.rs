@@ -184,7 +184,7 @@ use std::time::Duration;
 use world::host::Host;
 
 /// A scheduled event.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum SimEvent {
     /// A datagram arrives.
     Datagram { to: NodeIx, boot: u32, link: usize, from: NodeIx, datagram: Bytes },

@@ -7,7 +7,7 @@ const NEVER: (Duration, usize) = (Duration::MAX, usize::MAX);
 
 /// A tournament tree: the second half holds the alarm of each node, and slot `n` the earlier of slots `2n` and
 /// `2n + 1`.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Alarms(Vec<(Duration, usize)>);
 
 impl Alarms {

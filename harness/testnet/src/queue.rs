@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Future events, ordered by time and then by insertion.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Queue<E> {
     /// Boxed, because the map moves its entries.
     events: BTreeMap<(Duration, u64), Box<E>>,

@@ -144,7 +144,7 @@ pub enum ControlOutput {
 }
 
 /// A shutdown for which trackers were asked.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Pending {
     flag: ShutdownFlag,
     requester: u64,
@@ -154,7 +154,7 @@ struct Pending {
 }
 
 /// The service. The caller gives each client a number.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Control {
     me: NodeId,
     trackers: Vec<u64>,

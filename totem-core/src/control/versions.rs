@@ -90,7 +90,7 @@ pub enum VersionOutput {
 }
 
 /// The service.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct ConfigVersions {
     me: NodeId,
     own: Option<u64>,

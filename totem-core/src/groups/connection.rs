@@ -28,7 +28,7 @@ pub(super) enum State {
 }
 
 /// A large message that is being sent, or a message that waits behind it.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Sending {
     pub(super) payload: Bytes,
     pub(super) guarantee: Guarantee,
@@ -41,7 +41,7 @@ pub(super) struct Sending {
 }
 
 /// One client.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Connection {
     pub(super) id: ConnectionId,
     pub(super) pid: u32,

@@ -74,7 +74,7 @@ pub enum Output {
 
 /// The service. Clients connect, join one group each, and send to it. Every member of a group gets the same messages
 /// and changes in the same order.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Groups {
     me: NodeId,
     /// The clients, newest first, which is the order in which they are served.

@@ -16,6 +16,7 @@ pub(crate) enum Anomaly {
 }
 
 /// A link to a host that cannot be reached over any.
+#[derive(Clone)]
 pub(crate) struct Unusable {
     pub(crate) host: NodeId,
     pub(crate) remote: SocketAddr,

@@ -20,7 +20,7 @@ const RATE: i128 = 6;
 const MIN_PAUSE: Duration = Duration::from_millis(100);
 
 /// By how much the clocks of others are ahead of this machine's.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Clocks {
     /// For the last pings of each host, the own time and the difference, in nanoseconds.
     ahead: BTreeMap<NodeId, VecDeque<(i128, i128)>>,

@@ -73,6 +73,7 @@ impl ReplayWindow {
     }
 }
 
+#[derive(Clone)]
 struct Challenge {
     value: [u8; CHALLENGE],
     made: Duration,
@@ -80,6 +81,7 @@ struct Challenge {
 }
 
 /// A boot that has not answered a challenge.
+#[derive(Clone)]
 struct UnverifiedBoot {
     /// `None` for initial packets, each of which has its own boot id.
     boot: Option<u64>,
@@ -89,7 +91,7 @@ struct UnverifiedBoot {
 }
 
 /// The state of a host.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Peer {
     boot: Option<u64>,
     /// When that was proven.
@@ -123,6 +125,7 @@ pub(super) enum Verdict {
 }
 
 /// The boot ids and packet numbers of this node and its peers.
+#[derive(Clone)]
 pub(super) struct ReplayFilter {
     boot: u64,
     sent: BTreeMap<u8, u64>,

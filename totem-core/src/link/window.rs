@@ -48,6 +48,7 @@ impl Bits {
 }
 
 /// Fragments of one message.
+#[derive(Clone)]
 struct Buffer {
     fragments: BTreeMap<u8, Bytes>,
     total: u8,
@@ -57,6 +58,7 @@ struct Buffer {
 }
 
 /// The numbers and fragments received from a host.
+#[derive(Clone)]
 pub(super) struct Window {
     top: u16,
     delivered: Bits,

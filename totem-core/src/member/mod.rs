@@ -65,7 +65,7 @@ pub enum Busy {
 }
 
 /// A message queued for the ring, in parts that are to be joined.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct OutgoingMessage {
     groups: &'static [u8],
     head: Bytes,
@@ -89,6 +89,7 @@ const GRACE: u32 = 8;
 const HEARD: usize = 1024;
 
 /// A cluster member without I/O.
+#[derive(Clone)]
 pub struct Member {
     config: Config,
     now: Duration,

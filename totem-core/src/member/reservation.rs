@@ -42,6 +42,7 @@ impl Member {
 }
 
 /// The durable and the requested end of the reserved range, and the datagrams that wait for it.
+#[derive(Clone)]
 pub(super) struct Reservation {
     stored: u64,
     asked: u64,

@@ -27,7 +27,7 @@ pub struct Mismatch {
 }
 
 /// The assemblers of all originators.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Assembly {
     stage: Stage,
     limit: usize,
@@ -35,7 +35,7 @@ pub struct Assembly {
     synchronising: BTreeMap<NodeId, Assembler>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Assembler {
     buffer: BytesMut,
     last: u8,

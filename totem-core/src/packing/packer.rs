@@ -13,7 +13,7 @@ const VOID: &[u8] = &[0, 0];
 const BLOCK: usize = 32 * 1024;
 
 /// A closed packet with room in front for the multicast header.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Frame {
     /// [`MULTICAST_LEN`] bytes to be written, then the packet.
     pub bytes: BytesMut,
@@ -22,7 +22,7 @@ pub struct Frame {
 }
 
 /// Packs messages into frames. The payload is copied only once, into the frame that is sent.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Packer {
     /// Bytes of a packet for its length table and data.
     capacity: usize,

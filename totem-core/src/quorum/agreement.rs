@@ -24,7 +24,7 @@ struct Announced {
 }
 
 /// The announcements of members, and of nodes that have left.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Agreement {
     nodes: BTreeMap<NodeId, Announced>,
     /// What this node announces in this ring.

@@ -15,7 +15,7 @@ use crate::wire::{NodeId, RingId, WireError};
 pub(super) const DEVICE: NodeId = NodeId(0);
 
 /// The service.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct VoteQuorum {
     pub(super) me: NodeId,
     pub(super) options: Options,

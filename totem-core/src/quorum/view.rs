@@ -40,7 +40,7 @@ pub enum ViewOutput {
 }
 
 /// The quorum service. Without a provider every partition is quorate.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct QuorumView {
     provided: bool,
     quorate: bool,

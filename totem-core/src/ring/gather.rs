@@ -65,7 +65,7 @@ impl Ring {
             return self.multicast_join();
         }
         if !self.timers.is_running(Timer::SendJoin) {
-            let delay = Duration::from_micros(self.rng.random_range(0..bound));
+            let delay = Duration::from_micros(self.rng.0.random_range(0..bound));
             self.start(Timer::SendJoin, delay);
         }
     }

@@ -70,6 +70,7 @@ pub use output::{ConfigurationChange, ConfigurationKind, GatherReason, Guarantee
 pub use status::{Counters, Status, Visit};
 
 use crate::packing::{Assembly, Packer};
+use crate::random::Cloneable;
 use crate::wire::{Body, Datagram, Header, Kind, MulticastHeader, NodeId, RingId};
 use bytes::Bytes;
 use outbox::Outbox;
@@ -131,7 +132,7 @@ pub enum SendError {
 }
 
 /// A member of a ring. [TM-7.2] names its variables.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Ring {
     config: Config,
     me: NodeId,
@@ -141,7 +142,7 @@ pub struct Ring {
     outputs: Outbox,
     /// Own multicasts and tokens on their way back to this node.
     loopback: VecDeque<Bytes>,
-    rng: ChaCha8Rng,
+    rng: Cloneable<ChaCha8Rng>,
     counters: Counters,
 
     // membership
@@ -241,7 +242,7 @@ impl Ring {
             timers: Timers::default(),
             outputs: Outbox::new(Assembly::new(limit)),
             loopback: VecDeque::new(),
-            rng: ChaCha8Rng::seed_from_u64(identity.seed ^ u64::from(identity.node.0)),
+            rng: Cloneable(ChaCha8Rng::seed_from_u64(identity.seed ^ u64::from(identity.node.0))),
             counters: Counters::default(),
             ring: RingId::new(identity.node, identity.ring_sequence),
             old_ring: RingId::default(),

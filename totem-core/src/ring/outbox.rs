@@ -11,7 +11,7 @@ use bytes::Bytes;
 use std::collections::VecDeque;
 
 /// A packet at its place in the total order.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Packet {
     pub(super) from: NodeId,
     pub(super) ring: RingId,
@@ -21,7 +21,7 @@ pub(super) struct Packet {
     pub(super) payload: Bytes,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum Entry {
     Output(Output),
     Packet(Packet),
@@ -29,7 +29,7 @@ enum Entry {
 }
 
 /// Outputs in order.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Outbox {
     entries: VecDeque<Entry>,
     /// Messages of the packet that was opened last.

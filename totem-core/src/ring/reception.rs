@@ -16,7 +16,7 @@ const REPEATS: u8 = 3;
 const LOST_JOINS: u32 = 4;
 
 /// Evidence about connectivity in each direction.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Reception {
     /// When this node began to wait for answers, or got the last one.
     since: Duration,

@@ -16,14 +16,14 @@ pub(super) struct Stored {
     pub(super) safe: bool,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Slot {
     stored: Option<Stored>,
     misses: u32,
 }
 
 /// The window `[head, head + limit)`. Slots are only made up to the highest sequence touched.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Store {
     head: u32,
     slots: VecDeque<Slot>,

@@ -37,7 +37,7 @@ const ALL: [Timer; 10] = [
 const NEVER: u64 = u64::MAX;
 
 /// Deadlines in nanoseconds, which makes it fast to find the first one after every input.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Timers {
     deadlines: [u64; ALL.len()],
 }

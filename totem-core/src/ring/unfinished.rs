@@ -10,7 +10,7 @@ use crate::wire::Join;
 
 /// What a recovery had received when it was abandoned, with nothing missing. The messages stay in their store until the
 /// next one begins.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Unfinished {
     aru: u32,
     high_seq: u32,

@@ -41,7 +41,7 @@ enum Phase {
 
 /// The barrier after each membership change. All members go through the union of their services in ascending order, and
 /// none goes on to the next before all have finished.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Synchroniser {
     local: Vec<ServiceId>,
     services: BTreeSet<u32>,

@@ -13,7 +13,7 @@ use core::time::Duration;
 const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A change that the others must also have on disk before it is acknowledged.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Unconfirmed {
     request: Request,
     output: Option<Document>,

@@ -9,7 +9,7 @@ use crate::replica::identity::{self, Claim, IdentityState};
 use crate::replica::{ClusterId, Conflict, Label, MemberId, Output};
 
 /// What a replica knows about its cluster.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Cluster {
     /// The label of the last document that was read or written.
     pub(super) stored: Option<Label>,

@@ -5,7 +5,7 @@ use crate::cib::{Code, Request};
 use crate::replica::{MemberId, Message};
 
 /// A request that was delivered but not applied here, although others may have applied it.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Held {
     pub(super) origin: MemberId,
     pub(super) number: u64,

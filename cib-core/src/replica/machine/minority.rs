@@ -17,7 +17,7 @@ const REPLAY: RequestId = RequestId(u64::MAX);
 const CLIENT: &str = "crm_attribute";
 
 /// This member's writes without quorum.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Minority {
     /// The changes that wait for quorum, one for each attribute.
     pub(super) changes: Vec<Tentative>,

@@ -17,7 +17,7 @@ const REPEAT: RequestId = RequestId(u64::MAX - 1);
 const CLIENT: &str = "crm_ticket";
 
 /// The withdrawals of this member's clients.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Withdrawals {
     unanswered: BTreeMap<RequestId, Unanswered>,
     /// Acknowledged in this membership, and still in effect. Writing these again needs no further epoch.
@@ -28,7 +28,7 @@ pub(super) struct Withdrawals {
     repeating: usize,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Unanswered {
     withdrawals: Vec<Withdrawal>,
     /// The client's request has succeeded, and the next reply is that of the epoch.

@@ -50,7 +50,7 @@ pub enum RefusalReason {
 }
 
 /// A typed event, or another output.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub enum EventOr<O> {
     /// An event to log.
     Event(NodeEvent),

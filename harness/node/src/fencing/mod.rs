@@ -15,7 +15,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The fence devices that this node may use, as read last.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Devices {
     /// The text they were read from, if the result depends on nothing else.
     sources: Option<String>,

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Records when each node joined the group, to decide whether a fencing target has rebooted since it was fenced.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct JoinTimes {
     /// When this node started.
     started: Duration,
@@ -29,7 +29,7 @@ pub(crate) struct JoinTimes {
 }
 
 /// A remote host or guest. Each new connection may reach a new incarnation.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Remote {
     target: Target,
     /// The member that made the last connection.

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// What this node has seen of one machine.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Target {
     /// When it joined the group, if it is a member; or when its last connection was made.
     pub(crate) since: Option<Duration>,
@@ -13,7 +13,7 @@ pub(crate) struct Target {
 }
 
 /// A successful fencing operation.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Reset {
     reported: Duration,
     /// Whether the target may have started resources since it was off.

@@ -30,7 +30,7 @@ pub(crate) const STOPPED: &str = "stopped";
 const OPTION: [&str; 2] = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"];
 
 /// What was reported last, so as not to repeat it, and how the ring was seen last.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct State {
     /// When the current membership change began.
     forming_since: Option<Duration>,

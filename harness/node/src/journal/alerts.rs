@@ -7,7 +7,7 @@ use super::{Entry, Severity};
 use policy_core::coordinator::controller::{Alert, Event};
 
 /// Follows the events of a controller, which logs a node or resource event before it sends the alerts for it.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct AlertSentences {
     summarizer: Summarizer,
     /// The sentence of the last such event, if it is a fault, the recovery from one, or a node that has left.

@@ -17,7 +17,7 @@ struct Roles {
 
 const ONCE: Roles = Roles { started: Some(Limit::ONE), promoted: Some(Limit::ONE) };
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Limits {
     /// By the id of the primitive.
     primitives: BTreeMap<String, Roles>,

@@ -29,7 +29,7 @@ enum Content {
 }
 
 /// Whether the members of the group have a record.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum Support {
     /// Not all have introduced themselves. The messages for them wait.
     Unknown(Vec<harness_ownership::Message>),
@@ -37,7 +37,7 @@ enum Support {
     NotAll,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Ownership {
     record: Record,
     support: Support,

@@ -38,7 +38,7 @@ impl Dispute {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Refusals {
     /// The first and the last time at which an obstacle caused a refusal, if its machine may need fencing.
     obstacles: BTreeMap<Obstacle, (Duration, Duration)>,

@@ -28,7 +28,7 @@ use totem_core::groups::Address;
 use totem_core::member::GroupChange;
 
 /// The state of a node while it is in Pacemaker's groups.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Peers {
     codec: Codec,
     /// The processes in each group.

@@ -23,7 +23,7 @@ use std::time::Duration;
 use totem_core::groups::Address;
 
 /// The other ring members, by protocol.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Neighbours {
     /// The members of Metronome's own group, while this node speaks Pacemaker's protocol.
     own: Vec<NodeId>,

@@ -12,7 +12,7 @@ use policy_core::coordinator::controller::{Message, NodeId, Receiver};
 use std::time::Duration;
 
 /// What this node knows about the fencing of its earlier incarnations.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Rebooted {
     /// A coordinator's fencer has sent all operations that this node lacked.
     has_history: bool,

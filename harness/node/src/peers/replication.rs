@@ -16,7 +16,7 @@ const QUIET: Duration = Duration::from_secs(5);
 const ATTEMPTS: u8 = 4;
 
 /// The replication state of the coordinator.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Replication {
     pending_sync: Option<PendingSync>,
     ping_at: Option<Duration>,

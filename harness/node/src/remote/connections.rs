@@ -13,10 +13,10 @@ use std::time::Duration;
 const MAX_KINDS: usize = 32;
 
 /// What this node knows of the remote hosts that it is connected to.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct RemoteHosts(BTreeMap<String, RemoteHost>);
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct RemoteHost {
     introduction: Option<Introduction>,
     reported_unreadable: BTreeSet<Unread>,

@@ -149,7 +149,7 @@ impl fmt::Display for RemoteHostNotice {
 const MAX_NOTICES: usize = 32;
 
 /// The executor of a remote host. It serves one cluster node at a time: the one that said hello last.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct RemoteExecutor {
     executor: Executor,
     runs: MetadataRuns,

@@ -7,7 +7,7 @@ use policy_core::coordinator::controller::{Operation, Report};
 use std::collections::BTreeMap;
 
 /// The start of each numbered instance that has not been stopped since, by primitive and number.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Instances(BTreeMap<String, BTreeMap<u32, (Operation, Report)>>);
 
 fn numbered(operation: &Operation) -> Option<(&str, u32)> {

@@ -115,7 +115,7 @@ pub struct Finding {
 }
 
 /// A read request from another node, for the driver to answer.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Wanted {
     /// The request.
@@ -125,7 +125,7 @@ pub struct Wanted {
 }
 
 /// Pending requests and responses.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Records {
     pub(crate) wanted: VecDeque<Wanted>,
     pub(crate) found: VecDeque<(u64, Result<RecordPart, String>)>,

@@ -11,7 +11,7 @@ use totem_core::member::{DIFFERENCES, EXCLUSIONS};
 const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The values that the attributes should have.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Mismatches {
     texts: BTreeMap<String, Option<String>>,
     announced_at: Option<Duration>,

@@ -97,6 +97,7 @@ pub enum RingOutput {
 
 /// A member of the ring, with the messages that wait until the ring takes them. A driver can run it in a loop apart
 /// from the [`Services`](crate::Services), so that nothing there can delay it.
+#[derive(Clone)]
 pub struct RingMember {
     pub(crate) member: Member,
     /// Messages that the ring has not taken yet, in order.
@@ -115,6 +116,7 @@ pub struct RingMember {
 }
 
 /// Pacemaker's group of controllers, with the members that the services were last told of.
+#[derive(Clone)]
 struct Watch {
     group: GroupName,
     members: Vec<Address>,

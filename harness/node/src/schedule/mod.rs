@@ -33,7 +33,7 @@ fn is_over(cib: &Document, element: &policy_core::scheduler::graph::Element) -> 
 }
 
 /// A plan of the coordinator: its input and the resulting graph.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Plan {
     /// The number of the transition.
     pub number: u32,
@@ -56,7 +56,7 @@ pub struct Plan {
 }
 
 /// What a node keeps from one plan to the next.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Planning {
     /// Local time against UTC, in seconds, positive to the east.
     pub(crate) utc_offset: i32,

@@ -45,7 +45,7 @@ impl Series {
 }
 
 /// An input of the scheduler that is to be kept.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct SavedInput {
     /// Which series the input belongs to.
@@ -94,7 +94,7 @@ impl InputPlace {
 }
 
 /// Where inputs are kept.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Inputs {
     /// The directory before and the ending after a file's name, for the log.
     around: (String, String),

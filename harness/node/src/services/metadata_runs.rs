@@ -15,7 +15,7 @@ const FIRST: u64 = 1 << 62;
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(30);
 
 /// All such runs on one machine.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct MetadataRuns {
     count: u64,
     /// The agents that run, and when each must have ended.

@@ -63,6 +63,7 @@ pub(crate) enum Writer {
 /// A [`Node`](crate::Node) drives these and a [`RingMember`](crate::RingMember) as one. A driver that runs them apart
 /// passes the member's outputs to [`handle_ring`](Services::handle_ring), and the services' [ring
 /// commands](crate::ServicesOutput::Ring) to the member.
+#[derive(Clone)]
 pub struct Services {
     pub(crate) config: NodeConfig,
     pub(crate) replica: Replica,

@@ -12,10 +12,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// A computation that can run in any thread.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Work(Task);
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 #[expect(clippy::large_enum_variant, reason = "few at a time, and their documents are far larger")]
 pub(crate) enum Task {
     /// Run the scheduler.

@@ -11,7 +11,7 @@ use std::time::Duration;
 const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The health of this node's disk.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct DiskHealth {
     why: Option<String>,
     /// Since when.

@@ -20,7 +20,7 @@ const NO_DISK_TIMEOUT: Duration = Duration::from_secs(3);
 /// The write queue, with at most one write in flight. A newer document replaces a queued one, so a hung disk costs the
 /// memory of three documents at most. Numbers are written separately, because they still fit on a disk that has no
 /// space for a document.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Durable {
     /// The driver reports when a write is stored. Otherwise each step counts as done when the next output is asked for.
     pub(crate) confirmed: bool,
@@ -46,7 +46,7 @@ pub(crate) struct Durable {
 }
 
 /// An output that relies on the disk.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Held {
     /// It may be released once the document with this number is durable.
     document: u64,
@@ -70,7 +70,7 @@ enum Kind {
 }
 
 /// The write in flight.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum InFlight {
     Numbers {
         numbers: Numbers,

@@ -48,7 +48,7 @@ pub enum Output {
 }
 
 /// Who is responsible for the resources.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum Phase {
     /// The node, since this time.
     Managed(Duration),
@@ -63,7 +63,7 @@ enum Phase {
 }
 
 /// The supervisor of one node.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Supervisor {
     id: u64,
     /// Calendar time at the origin of `now`.

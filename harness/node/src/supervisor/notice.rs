@@ -71,7 +71,7 @@ impl Notice {
 }
 
 /// The notices that a node has received. Any node may become the coordinator.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Notices {
     /// With the end of the lease, by node and sender.
     valid: BTreeMap<(u32, u64), (Notice, Duration)>,

@@ -20,7 +20,7 @@ const TIMEOUT: &str = "CRM_meta_timeout";
 const DEFAULT_TIMEOUT_MS: u64 = 20_000;
 
 /// What is left of the plan.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct StopPlan {
     waiting: Vec<Step>,
     done: BTreeSet<u32>,

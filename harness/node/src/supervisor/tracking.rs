@@ -35,7 +35,7 @@ pub(crate) fn shows_inactive(action: &str, interval_ms: u64, report: &controller
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Tracking {
     resources: BTreeMap<String, Resource>,
     /// Those that an earlier process has left, and of which no agent has reported since.

@@ -67,7 +67,7 @@ pub(crate) struct Maker {
 }
 
 /// A scheduled event of such an agent.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum NativeEvent {
     /// The agent is called.
     Begins(RunId),

@@ -42,7 +42,7 @@ pub struct Command {
 }
 
 /// A scheduled event of a node's replicas.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum Replicated {
     /// A datagram arrives.
     Datagram(NodeIx, Bytes),

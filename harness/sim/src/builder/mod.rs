@@ -482,6 +482,15 @@ impl Builder {
         false
     }
 
+    /// Whether the user has added agents, shared or replicated state, or programs.
+    pub(crate) fn has_application(&self) -> bool {
+        #[cfg(feature = "programs")]
+        if !self.programs.all.is_empty() {
+            return true;
+        }
+        !(self.own.is_empty() && self.shared.is_empty() && self.states.is_empty())
+    }
+
     /// The faults of a seed.
     pub(crate) fn drawn_for(&self, seed: u64, cib: &Document) -> Vec<At<Event>> {
         match &self.faults {

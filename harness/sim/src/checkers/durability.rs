@@ -18,7 +18,7 @@ pub(crate) fn epoch(node: &Node) -> Epoch {
 }
 
 /// An acknowledged mark.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Mark {
     pub(crate) epoch: Epoch,
     /// The ids of the nodes that have stored it.
@@ -28,14 +28,14 @@ pub(crate) struct Mark {
 }
 
 /// A configuration that a group of nodes had.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Seen {
     epoch: Epoch,
     group: Vec<u32>,
     marks: BTreeSet<u64>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Marks {
     acknowledged: BTreeMap<u64, Mark>,
     /// For a mark, the later ones that were acknowledged without it, and without any node that has stored it.

@@ -32,7 +32,7 @@ enum Part {
 type Digests = FxHashMap<(Version, Part), (u64, NodeIx)>;
 
 /// What was seen of the copies.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct EqualCopies {
     compare_every: i64,
     /// For each node that is up: how often its copy had changed, and its version.

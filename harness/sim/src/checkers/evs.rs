@@ -79,7 +79,7 @@ type Place = (u32, u32);
 
 /// A set of messages: for each incarnation of each sender the ranges of their numbers, ascending. It grows only with
 /// the gaps.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Tokens(FxHashMap<(NodeId, u32), SmallVec<[RangeInclusive<u32>; 1]>>);
 
 impl Tokens {
@@ -103,7 +103,7 @@ impl Tokens {
     }
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Watched {
     incarnation: u32,
     /// Members and key of the configuration in force.
@@ -125,7 +125,7 @@ struct Watched {
 }
 
 /// What a node delivered in a ring before it continued to the next one.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Passage {
     node: NodeId,
     transitional: Vec<NodeId>,
@@ -148,7 +148,7 @@ impl Passage {
 }
 
 /// The checker of one run.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Evs {
     nodes: BTreeMap<NodeId, Watched>,
     /// How often each node has lost its stored ring sequence.

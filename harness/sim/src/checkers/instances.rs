@@ -71,7 +71,7 @@ impl Limits {
 }
 
 /// The limits of all primitives that fencing protects.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Instances {
     /// By id, without an instance number. A resource that was deleted keeps its last limits.
     limits: BTreeMap<String, Limits>,

@@ -6,7 +6,7 @@ use policy_core::coordinator::controller::State;
 use rustc_hash::FxHashMap;
 
 /// When each coordinator was last checked.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Joins {
     changes: FxHashMap<NodeIx, u64>,
 }

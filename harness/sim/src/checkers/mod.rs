@@ -59,7 +59,7 @@ const SETTLING: Duration = Duration::from_secs(3);
 const RULES_OF_PLANS: [u8; 5] = [6, 9, 10, 13, 14];
 
 /// Checks the invariants after every step.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Checker {
     pub(crate) violations: Vec<Violation>,
     instances: Instances,

@@ -17,7 +17,7 @@ use policy_core::scheduler::model::base_name;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An action that changes the state of a primitive.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Change {
     primitive: String,
     task: String,
@@ -31,7 +31,7 @@ pub(crate) fn changed<'k>(task: &str, key: &'k str) -> Option<&'k str> {
 }
 
 /// The changes in flight, by coordinator, transition and action.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Overlaps(BTreeMap<(NodeIx, i64, u32), Change>);
 
 impl Overlaps {

@@ -32,7 +32,7 @@ struct PendingAction {
 type ActionId = (NodeIx, i64, u32);
 
 /// All actions that have not ended, and everything that may delay them.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct PendingActions {
     open: BTreeMap<ActionId, PendingAction>,
     /// Those that have a timer, by the time at which they are overdue.

@@ -20,7 +20,7 @@ const REPEATS: usize = 20;
 const WITHIN: Duration = Duration::from_secs(60);
 
 /// The plans that were checked.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Plans {
     /// For each node, its start and the number of its last plan.
     seen: FxHashMap<NodeIx, (u32, u32)>,
@@ -53,7 +53,7 @@ impl Plans {
 }
 
 /// The fingerprints of the last plans, with their times.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Repeats(VecDeque<(Duration, u64)>);
 
 impl Repeats {

@@ -10,13 +10,13 @@ use rustc_hash::FxHashMap;
 use std::collections::BTreeSet;
 
 /// What each node has seen.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Starts {
     seen: FxHashMap<NodeIx, Seen>,
 }
 
 /// What one node has seen.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Seen {
     /// Nodes that have asked it to shut down.
     leaving: BTreeSet<String>,

@@ -26,7 +26,7 @@ enum Verb {
     Activate,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Command {
     verb: Verb,
     ticket: String,
@@ -98,7 +98,7 @@ impl Step {
     }
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Unanswered {
     command: Command,
     node: NodeIx,
@@ -107,7 +107,7 @@ struct Unanswered {
     raced: bool,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Acknowledged {
     command: Command,
     time: Duration,
@@ -115,7 +115,7 @@ struct Acknowledged {
     quorate_since: BTreeSet<NodeIx>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Tickets {
     sent: u64,
     unanswered: BTreeMap<u64, Unanswered>,

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use totem_core::wire::{NodeId, RingId};
 
 /// The checker, and how it numbers the incarnations of each node.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct TotalOrder {
     evs: Evs,
     incarnations: FxHashMap<(u32, u32), u32>,

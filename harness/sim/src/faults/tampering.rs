@@ -20,7 +20,7 @@ use totem_core::member;
 const EVERY: u64 = 40;
 
 /// The injected bug of a node, with its state.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Tampering {
     bug: Bug,
     id: u32,

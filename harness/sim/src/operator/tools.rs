@@ -90,6 +90,10 @@ impl Tools {
         Tools { launcher, queue: VecDeque::new() }
     }
 
+    pub(crate) fn is_idle(&self) -> bool {
+        self.queue.is_empty()
+    }
+
     pub(crate) fn handle_output(&mut self, at: NodeIx, output: &ServicesOutput) {
         if let Some(running) = self.queue.front_mut().filter(|running| running.node == at) {
             running.tool().handle_output(output);

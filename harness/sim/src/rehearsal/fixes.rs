@@ -156,9 +156,9 @@ pub(super) fn suggest(
         }
         let (Some(commands), Some(changed)) = (fix.commands(), fix.apply(input.clone())) else { continue };
         let Some(effect) = immediate_effect(input, &changed) else { continue };
-        let first =
-            Cluster::new(&changed).ok().and_then(|it| runner::run(&it, &report.runs[finding.runs[0]].faults).ok());
-        if !first.is_some_and(|run| is_better(report, finding, &run)) {
+        let Ok(cluster) = Cluster::new(&changed) else { continue };
+        let first = runner::Checkpoint::new(&cluster).map(|it| it.run(&report.runs[finding.runs[0]].faults));
+        if !first.is_ok_and(|run| is_better(report, finding, &run)) {
             continue;
         }
         repeats -= 1;

@@ -46,6 +46,7 @@ use crate::runner::parallel::in_parallel;
 use cluster::Cluster;
 use failures::Failure;
 use input::Input;
+use runner::Checkpoint;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 /// Runs times hosts times resource instances: more needs a [sample](Rehearsal::sample).
@@ -184,17 +185,18 @@ impl Rehearsal {
     /// The report without fixes.
     fn report(&self, input: &Input, progress: &(impl Fn(usize, usize) + Sync)) -> Result<Report, RehearsalError> {
         let cluster = Cluster::new(input)?;
-        let start = runner::run(&cluster, &Failure::none())?;
+        let checkpoint = Checkpoint::new(&cluster)?;
+        let start = checkpoint.fork().run(&Failure::none());
         let (failures, possible) = failures::choose(self, &cluster, &start)?;
         let done = AtomicUsize::new(0);
         progress(0, failures.len());
         let threads = std::num::NonZero::new(self.threads).or_else(|| std::thread::available_parallelism().ok());
         let runs = in_parallel(&failures, threads.map_or(1, usize::from), |failure| {
-            let run = runner::run(&cluster, failure);
+            let run = checkpoint.fork().run(failure);
             progress(done.fetch_add(1, Ordering::Relaxed) + 1, failures.len());
             run
         });
-        let runs = std::iter::once(Ok(start)).chain(runs).collect::<Result<_, _>>()?;
+        let runs = std::iter::once(start).chain(runs).collect();
         Ok(Report::new(input, cluster, runs, possible))
     }
 

@@ -1,4 +1,4 @@
-//! Drives one run: starts the cluster, injects each fault when it has settled, and judges the result.
+//! Starts the cluster once. Each run takes a copy, injects each fault when it has settled, and judges the result.
 
 use super::causes::Cause;
 use super::cluster::Cluster;
@@ -31,30 +31,50 @@ struct Runner<'c> {
     run: Run,
 }
 
-pub(super) fn run(cluster: &Cluster, failure: &Failure) -> Result<Run, BuildError> {
-    let simulation = cluster.script.begin(SEED)?.0;
-    let mut runner = Runner { cluster, simulation, watch: Watch::new(cluster), run: Run::new(failure) };
-    let mut has_settled = runner.play(Injection::default());
-    for steps in cluster.startup.iter().filter(|steps| !steps.is_empty()) {
-        has_settled = runner.play(Injection { steps: steps.clone(), ..Injection::default() });
+/// The cluster after its start, from which every run continues.
+pub(super) struct Checkpoint<'c> {
+    runner: Runner<'c>,
+    has_settled: bool,
+}
+
+impl<'c> Checkpoint<'c> {
+    pub(super) fn new(cluster: &'c Cluster) -> Result<Self, BuildError> {
+        let simulation = cluster.script.begin(SEED)?.0;
+        let mut runner = Runner { cluster, simulation, watch: Watch::new(cluster), run: Run::new(&Failure::none()) };
+        let mut has_settled = runner.play(Injection::default());
+        for steps in cluster.startup.iter().filter(|steps| !steps.is_empty()) {
+            has_settled = runner.play(Injection { steps: steps.clone(), ..Injection::default() });
+        }
+        Ok(Checkpoint { runner, has_settled })
     }
-    if failure.rounds.is_empty() {
-        runner.judge(None, has_settled);
-        runner.watch.record_places(&mut runner.run);
-    } else {
-        runner.watch.begin(&runner.simulation);
-        runner.simulation.lines.clear();
-        runner.simulation.observer.states.clear();
-        runner.simulation.check.violations.clear();
-        failure.rounds.iter().for_each(|faults| runner.round(faults));
+
+    pub(super) fn fork(&self) -> Self {
+        let Runner { cluster, simulation, watch, run } = &self.runner;
+        let simulation = simulation.fork().expect("a rehearsal runs no code of the user");
+        Checkpoint { runner: Runner { cluster, simulation, watch: watch.clone(), run: run.clone() }, ..*self }
     }
-    let Runner { simulation, watch, mut run, .. } = runner;
-    watch.record_outages(simulation.now, &mut run);
-    for (subject, cause) in cluster.findings.iter().filter(|_| failure.rounds.is_empty()) {
-        run.add(Problem::Misconfigured, subject, cause.clone());
+
+    pub(super) fn run(self, failure: &Failure) -> Run {
+        let Checkpoint { mut runner, has_settled } = self;
+        runner.run = Run { steps: runner.run.steps, ..Run::new(failure) };
+        if failure.rounds.is_empty() {
+            runner.judge(None, has_settled);
+            runner.watch.record_places(&mut runner.run);
+        } else {
+            runner.watch.begin(&runner.simulation);
+            // The report keeps these, so their capacity goes too.
+            (runner.simulation.lines, runner.simulation.observer.states) = Default::default();
+            runner.simulation.check.violations.clear();
+            failure.rounds.iter().for_each(|faults| runner.round(faults));
+        }
+        let Runner { cluster, simulation, watch, mut run } = runner;
+        watch.record_outages(simulation.now, &mut run);
+        for (subject, cause) in cluster.findings.iter().filter(|_| failure.rounds.is_empty()) {
+            run.add(Problem::Misconfigured, subject, cause.clone());
+        }
+        (run.end, run.timeline, run.states) = (simulation.now, simulation.lines, simulation.observer.states);
+        run
     }
-    (run.end, run.timeline, run.states) = (simulation.now, simulation.lines, simulation.observer.states);
-    Ok(run)
 }
 
 impl Runner<'_> {

@@ -11,6 +11,7 @@ use policy_core::scheduler::graph::ElementKind;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+#[derive(Clone)]
 pub(super) struct Watch<'c> {
     cluster: &'c Cluster,
     /// The instances at the last look, and the simulation's count of changes then.

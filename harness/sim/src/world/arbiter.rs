@@ -53,7 +53,7 @@ impl fmt::Display for ArbiterFault {
 }
 
 /// What travels on a connection. The first three go to the arbiter.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum Segment {
     Open,
     Bytes(Bytes),
@@ -62,14 +62,14 @@ pub(crate) enum Segment {
 }
 
 /// A scheduled event of the arbiter or its network.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum ArbiterEvent {
     Arrives(NodeIx, ClientId, Segment),
     Timer,
 }
 
 /// The route between a node and the arbiter.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Route {
     /// When the latest segment arrives. None overtakes another.
     last: Duration,
@@ -78,7 +78,7 @@ struct Route {
 }
 
 /// The arbiter's machine and its network.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct ArbiterHost {
     server: Arbiter,
     is_down: bool,
@@ -91,7 +91,7 @@ pub(crate) struct ArbiterHost {
 }
 
 /// The quorum device in a node's process. Its times are those of the node's clock.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct QuorumDevice {
     client: ArbiterClient,
     master_wins: bool,

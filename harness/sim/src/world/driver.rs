@@ -21,7 +21,7 @@ const FULL: &str = "No space left on device";
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// An input for the ring member.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum ToRing {
     Command(Wish),
     /// A ring sequence is on disk.
@@ -29,7 +29,7 @@ enum ToRing {
 }
 
 /// An output of the ring member for the services.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 enum FromRing {
     Output(member::Output),
     /// This ring sequence is to be written to disk.
@@ -37,7 +37,7 @@ enum FromRing {
 }
 
 /// Any other input for the services. It waits while the process hangs.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum Input {
     /// An agent's run has ended.
     Exit(RunId, Exit),
@@ -50,7 +50,7 @@ pub(crate) enum Input {
 }
 
 /// A FIFO queue whose items have arrival times.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Queue<T>(VecDeque<(Duration, T)>);
 
 impl<T> Default for Queue<T> {
@@ -77,7 +77,7 @@ impl<T> Queue<T> {
 }
 
 /// A write in progress.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 struct Writing {
     /// When the first of the steps that are left is done.
     due: Duration,
@@ -85,7 +85,7 @@ struct Writing {
 }
 
 /// The pending inputs of a node.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Waiting {
     to_ring: Queue<ToRing>,
     from_ring: Queue<FromRing>,

@@ -17,7 +17,7 @@ use totem_core::link::LinkStatus;
 use totem_core::wire::NodeId;
 
 /// The last observations, to report only changes.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Observer {
     rings: BTreeSet<String>,
     /// When the last of them formed.

@@ -40,13 +40,13 @@ pub(crate) fn emulate(config: &mut NodeConfig) {
 
 /// Invariant 12: a Pacemaker understands every message, and gets an answer to its offers, pings and requests for a
 /// copy.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct ProtocolChecker {
     listeners: BTreeMap<NodeIx, Listener>,
 }
 
 /// What one Pacemaker has seen.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Listener {
     /// The ids of the nodes in each of its groups.
     groups: BTreeMap<Vec<u8>, BTreeSet<u32>>,

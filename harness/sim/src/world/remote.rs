@@ -33,7 +33,7 @@ fn containers_of(node: &str) -> impl Iterator<Item = String> {
 pub(crate) type RemoteIx = usize;
 
 /// A remote host.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct RemoteHost {
     pub(crate) name: String,
     /// The resource that contains this guest; `None`: it is a machine of its own.
@@ -51,7 +51,7 @@ pub(crate) struct RemoteHost {
 }
 
 /// Finds remote hosts without looking at each.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct RemoteIndex {
     by_name: FxHashMap<String, RemoteIx>,
     by_timer: BTreeSet<(Duration, RemoteIx)>,
@@ -64,7 +64,7 @@ impl RemoteHost {
 }
 
 /// A scheduled event of a remote host.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum RemoteHostEvent {
     /// A node wants to connect.
     Open { from: NodeIx, connection: ConnectionId },

@@ -27,7 +27,7 @@ fn run_of(process: Pid) -> RunId {
 }
 
 /// Something that will happen on a machine, whether its node runs or not.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum ProcessEvent {
     WatchdogDue,
     SupervisorDue(Pid),
@@ -44,7 +44,7 @@ pub(crate) enum ProcessEvent {
     Notice(Notice),
 }
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Processes {
     pub(crate) watchdog: Option<Watchdog>,
     supervised: bool,

@@ -7,7 +7,7 @@ use crate::{Kind, NodeIx, Simulation};
 use harness_node::feeder::{Action, Feeder};
 use std::time::Duration;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Watchdog {
     timeout: Duration,
     /// When it resets the machine, if its timer runs.

@@ -67,7 +67,7 @@ pub enum Output {
 }
 
 /// The attribute manager of one node.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Attributes {
     me: NodeId,
     name: String,

@@ -10,7 +10,7 @@ use std::time::Duration;
 const RETRY: Duration = Duration::from_secs(2);
 
 /// A write that removes the attributes of a node from the CIB.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Erasure {
     node: String,
     /// The node has joined the group since. If it was this node that was cut off, the write lands in the CIB of those

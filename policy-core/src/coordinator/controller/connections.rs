@@ -6,7 +6,7 @@ use std::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Connections by the names of their nodes.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Connections {
     /// Each with the time under which it is in `by_time`.
     by_name: BTreeMap<String, (Connection, Option<Duration>)>,

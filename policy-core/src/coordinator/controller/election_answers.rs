@@ -18,7 +18,7 @@ const WAIT: Duration = Duration::from_secs(1);
 type Rank = (FeatureSet, Reverse<Option<Duration>>, String);
 
 /// The answers that one elector has not sent yet.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Answers {
     /// The best candidate that was answered lately, and until when it counts.
     best: Option<(Rank, Duration)>,

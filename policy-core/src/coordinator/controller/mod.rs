@@ -142,7 +142,7 @@ enum WriteEnd {
 }
 
 /// The controller of one node.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Controller {
     me: Identity,
     /// Local time against UTC, in seconds, positive to the east.

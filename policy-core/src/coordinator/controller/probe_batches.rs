@@ -29,7 +29,7 @@ const BATCH: usize = 256;
 type Call = (Option<String>, u32);
 
 /// The current series of probes of this node, and of the remote nodes that are connected to it.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Probes {
     /// How many have begun.
     count: usize,

@@ -23,7 +23,7 @@ const AT_ONCE: &str = "CRM_meta_probes_at_once";
 const REJECTED: &str = "The probe did not get its turn";
 
 /// A probe that is queued on its node.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Waiting {
     action: Box<Action>,
     key: String,

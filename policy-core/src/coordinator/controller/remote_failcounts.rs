@@ -13,7 +13,7 @@ use std::time::Duration;
 const WAIT_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The attributes that count the latest failures, as far as they are not in the CIB yet.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Counts {
     awaited: BTreeSet<String>,
     /// Whether one of the failures comes from the loss of a connection, or has an old timestamp.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Timers that run, each with the time at which it is due.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Timers {
     by_name: BTreeMap<Timer, Duration>,
     by_time: BTreeSet<(Duration, Timer)>,

@@ -28,7 +28,7 @@ impl ActionRef {
 }
 
 /// The transitions of a coordinator.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Transitions {
     /// The newest one, which may be complete or superseded.
     pub(super) current: Transition,

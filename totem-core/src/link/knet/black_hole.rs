@@ -26,7 +26,7 @@ struct Probe {
 }
 
 /// The state of the detection on one path.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Detection {
     probe: Option<Probe>,
     /// Bytes sent since the last check. No packet or batch was larger.

@@ -11,7 +11,7 @@ const LARGE: usize = 4096;
 /// The block grows until a burst fits, but not beyond this.
 const MOST: usize = 2 << 20;
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Block {
     /// What is not handed out.
     free: BytesMut,

@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use crate::random::Cloneable;
 use rand::rngs::ChaCha12Rng;
 use rand::{Rng, SeedableRng};
 
@@ -48,6 +49,7 @@ const WARNING_INTERVAL: Duration = Duration::from_secs(5);
 const PROBE_TIMEOUT_FACTOR: std::ops::RangeInclusive<u32> = 2..=128;
 
 /// One link to one host.
+#[derive(Clone)]
 struct Path {
     remote: SocketAddr,
     /// The address in the configuration.
@@ -102,6 +104,7 @@ impl Path {
 }
 
 /// One remote host.
+#[derive(Clone)]
 struct Host {
     /// By the number of their link; those of an earlier configuration from [`FORMER`] on.
     paths: BTreeMap<u8, Path>,
@@ -233,6 +236,7 @@ pub struct Settings {
 }
 
 /// The link layer of one node.
+#[derive(Clone)]
 pub struct Knet {
     me: NodeId,
     mode: LinkMode,
@@ -252,7 +256,7 @@ pub struct Knet {
     /// Largest packet that the interface of each link takes, where it is known.
     interface_mtu: BTreeMap<u8, u32>,
     sequence: u16,
-    random: ChaCha12Rng,
+    random: Cloneable<ChaCha12Rng>,
     replay: ReplayFilter,
     clocks: Clocks,
     vm_event: Option<Lapse>,
@@ -314,7 +318,7 @@ impl Knet {
             replay: ReplayFilter::new(random.next_u64()),
             clocks: Clocks::default(),
             vm_event: None,
-            random,
+            random: Cloneable(random),
             manual_mtu: config.totem.knet.mtu,
             search_interval: Duration::from_secs(config.totem.knet.pmtud_interval.into()),
             block_unlisted: config.totem.block_unlisted_ips,

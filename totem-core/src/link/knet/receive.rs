@@ -143,7 +143,7 @@ impl Knet {
         }
         match (envelope.kind, clear.first_chunk::<CHALLENGE>()) {
             (Kind::Packet, _) => {
-                let challenge = match self.replay.admit(now, envelope, &mut self.random) {
+                let challenge = match self.replay.admit(now, envelope, &mut self.random.0) {
                     Verdict::Fresh => return true,
                     Verdict::Replayed(challenge) => {
                         self.refusals.replayed += 1;
@@ -167,7 +167,7 @@ impl Knet {
                     self.renew_boot(id, value);
                 }
                 self.transmit_proof(envelope, key, Kind::Answer, &clear.slice(..CHALLENGE));
-                let challenge = self.replay.challenge_of(now, envelope, &mut self.random);
+                let challenge = self.replay.challenge_of(now, envelope, &mut self.random.0);
                 self.ask(envelope, key, challenge);
             }
             (Kind::Answer, Some(value)) => match self.replay.answered(now, envelope, value) {

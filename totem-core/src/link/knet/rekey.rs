@@ -23,7 +23,7 @@ use std::collections::BTreeSet;
 const REKEY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A change of keys under way.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Rekeying {
     slot: usize,
     /// Hosts that have sent with the new keys.

@@ -112,7 +112,7 @@ impl Knet {
             None => clear.clone(),
             Some(Guard::Stock(protection)) => {
                 let mut salt = [0; 16];
-                self.random.fill_bytes(&mut salt);
+                self.random.0.fill_bytes(&mut salt);
                 protection.seal_salted(clear, &salt)
             }
             Some(Guard::Own(secret)) => {
@@ -120,7 +120,7 @@ impl Knet {
                     Envelope { version: OLDEST, reads: NEWEST, kind, from: self.me, to, link, boot: 0, number: 0 };
                 let Some(version) = version else { return secret.seal_initial(&envelope, clear) };
                 envelope.version = version;
-                (envelope.boot, envelope.number) = self.replay.number(link, &mut self.random);
+                (envelope.boot, envelope.number) = self.replay.number(link, &mut self.random.0);
                 self.slots.seal_native(&envelope, clear).unwrap_or_default()
             }
         }

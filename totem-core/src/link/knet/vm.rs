@@ -42,11 +42,11 @@ impl Knet {
     /// random value is mixed in.
     pub(super) fn renew_boot(&mut self, by: NodeId, value: &[u8; CHALLENGE]) {
         let mut seed = [0; 32];
-        self.random.fill_bytes(&mut seed);
+        self.random.0.fill_bytes(&mut seed);
         seed.iter_mut().zip(value).for_each(|(byte, fresh)| *byte ^= fresh);
-        self.random = ChaCha12Rng::from_seed(seed);
-        self.replay.renew(self.random.next_u64());
-        self.vm_event = Some(Lapse::SetBack(self.random.next_u64()));
+        self.random.0 = ChaCha12Rng::from_seed(seed);
+        self.replay.renew(self.random.0.next_u64());
+        self.vm_event = Some(Lapse::SetBack(self.random.0.next_u64()));
         let text = format!(
             "host {by} has received later packets of this node than it remembers: this machine was set back to a \
              snapshot, or is a copy of one that runs. Restart the service here; if the other one runs, stop one of the \

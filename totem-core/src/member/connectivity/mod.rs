@@ -27,7 +27,7 @@ const PATIENCE: u32 = 8;
 /// It also begins if a message is still missing after so many rotations: the token need not use the broken path.
 const RETRANSMISSIONS: u32 = 8;
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Connectivity {
     monitor: Monitor,
     lease: Option<Duration>,

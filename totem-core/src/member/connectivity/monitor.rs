@@ -42,7 +42,7 @@ struct Schedule {
     next_review: Duration,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Monitor {
     me: NodeId,
     started: Duration,

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use twox_hash::XxHash3_128;
 
 /// Entries without a gap, behind those that are known to be stable.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Log {
     /// The number of the last entry that was taken out.
     stable: u64,

@@ -67,6 +67,7 @@ enum Stage {
 }
 
 /// The fast path of one group.
+#[derive(Clone)]
 pub(super) struct FastPath {
     /// The services' group, and its members with their process ids.
     group: (ConnectionId, GroupName),

@@ -51,7 +51,7 @@ pub(super) enum Step {
 }
 
 /// What is known of a member, this one included.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Peer {
     /// How many of its parts are in the order.
     ordered: u64,
@@ -69,7 +69,7 @@ struct Peer {
 type Waits = [Option<u64>; 2];
 
 /// The state of loss detection.
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct LossDetector {
     tick_at: Option<Duration>,
     /// At the last tick.
@@ -80,6 +80,7 @@ struct LossDetector {
     visit: u64,
 }
 
+#[derive(Clone)]
 pub(super) struct Term {
     pub(super) name: u64,
     me: NodeId,

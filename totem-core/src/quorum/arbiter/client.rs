@@ -58,7 +58,7 @@ enum Stage {
 }
 
 /// The device. The driver connects, sends and runs checks for it, and passes its vote to the quorum service.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct ArbiterClient {
     options: ClientOptions,
     stage: Stage,

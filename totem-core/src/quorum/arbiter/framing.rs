@@ -6,7 +6,7 @@ use super::wire::HEADER;
 use super::{ArbiterError, MAX_MESSAGE, Message};
 
 /// Cuts a stream of bytes into messages.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Framing {
     buffer: BytesMut,
 }

@@ -27,7 +27,7 @@ pub enum ArbiterOutput {
 }
 
 /// The state of a client.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Client {
     pub(super) framing: Framing,
     pub(super) cluster: Option<String>,
@@ -37,7 +37,7 @@ pub(super) struct Client {
     pub(super) silent_until: Duration,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Session {
     pub(super) algorithm: Algorithm,
     pub(super) preference: Preference,
@@ -58,7 +58,7 @@ pub(super) struct Session {
 }
 
 /// State of the even-split algorithm for one cluster.
-#[derive(Default, Debug)]
+#[derive(Clone, Default, Debug)]
 pub(super) struct Split {
     pub(super) winner: Vec<NodeId>,
     /// Whether winners still wait until all losers have confirmed.
@@ -66,7 +66,7 @@ pub(super) struct Split {
 }
 
 /// The arbiter of many clusters.
-#[derive(Default, Debug)]
+#[derive(Clone, Default, Debug)]
 pub struct Arbiter {
     /// In the order in which they connected.
     pub(super) clients: Vec<(ClientId, Client)>,

@@ -15,7 +15,7 @@ const REAPS: u8 = 6;
 const TICKET: &str = "metronome_ticket";
 
 /// The latest tickets that asked for confirmations. Peers repeat only a call id, which has 31 bits.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Tickets(VecDeque<u64>);
 
 impl Tickets {

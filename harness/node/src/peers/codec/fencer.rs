@@ -42,7 +42,7 @@ struct Fencing {
 }
 
 /// The latest operations, newest first.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Fencings(VecDeque<Fencing>);
 
 impl Fencings {

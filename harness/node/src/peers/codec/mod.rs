@@ -196,7 +196,7 @@ impl Outgoing {
 }
 
 /// Writes and reads the messages of one node.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Codec {
     name: String,
     process: u32,

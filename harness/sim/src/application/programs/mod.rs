@@ -42,7 +42,7 @@ impl UnwindSafe for Process {}
 impl RefUnwindSafe for Process {}
 
 /// A scheduled event of a process.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) enum Running {
     /// A datagram arrives.
     Datagram(NodeIx, Bytes),

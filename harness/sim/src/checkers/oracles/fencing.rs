@@ -14,7 +14,7 @@ use std::time::Duration;
 const LEAVING: Duration = Duration::from_secs(2);
 
 /// An unanswered fencing.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Request {
     time: Duration,
     /// The target had a quorum of its own, because of an old node list.

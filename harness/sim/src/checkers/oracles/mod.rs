@@ -12,7 +12,7 @@ use policy_core::scheduler::model::base_name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct Oracles {
     /// The non-recurring agents that executors wait for, by host.
     running: BTreeMap<(String, RunId), Call>,

@@ -1,0 +1,99 @@
+//! Copies a running simulation, so that many runs can continue from one checkpoint.
+
+use crate::Simulation;
+use crate::tools::Tools;
+use crate::world::host::Host;
+use harness_node::Readings;
+use rand::rngs::ChaCha8Rng;
+
+impl Simulation {
+    /// An independent copy, which continues exactly as this simulation would. `None` if there are agents, replicated
+    /// states, programs or tools of the user, since those cannot be copied.
+    pub(crate) fn fork(&self) -> Option<Simulation> {
+        if self.builder.has_application() || !self.tools.is_idle() {
+            return None;
+        }
+        // Copies on different threads would contend for one cache.
+        let readings = Readings::default();
+        Some(Simulation {
+            builder: self.builder.clone(),
+            rng: ChaCha8Rng::deserialize_state(&self.rng.serialize_state()),
+            hosts: self.hosts.iter().map(|host| host.fork(&readings)).collect(),
+            alarms: self.alarms.clone(),
+            remotes: self.remotes.clone(),
+            remote_index: self.remote_index.clone(),
+            links: self.links.clone(),
+            alerts: self.alerts.clone(),
+            saved_cib: self.saved_cib.clone(),
+            tools: Tools::new(self.builder.script.launcher),
+            network: self.network.clone(),
+            arbiter: self.arbiter.clone(),
+            world: self.world.clone(),
+            corosync: self.corosync.clone(),
+            queue: self.queue.clone(),
+            lines: self.lines.clone(),
+            check: self.check.clone(),
+            observer: self.observer.clone(),
+            oracles: self.oracles.clone(),
+            stalled: self.stalled.clone(),
+            shared: self.shared.clone(),
+            dead_processes: Vec::new(),
+            dead: Vec::new(),
+            #[cfg(feature = "programs")]
+            programs: crate::application::programs::Programs::new(self.builder.programs.clone(), false),
+            commands: self.commands.clone(),
+            known: self.known.clone(),
+            ordered: self.ordered.clone(),
+            ..*self
+        })
+    }
+}
+
+impl Host {
+    fn fork(&self, readings: &Readings) -> Host {
+        let mut node = self.node.clone();
+        node.iter_mut().for_each(|node| node.parts().1.share_readings(readings.clone()));
+        Host {
+            name: self.name.clone(),
+            config: self.config.clone(),
+            node,
+            readings: readings.clone(),
+            disk: self.disk.clone(),
+            other_files: self.other_files.clone(),
+            last_copy: self.last_copy.clone(),
+            waiting: self.waiting.clone(),
+            tampering: self.tampering.clone(),
+            processes: self.processes.clone(),
+            own: Default::default(),
+            copies: Default::default(),
+            paused: self.paused.clone(),
+            ..*self
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::scenario::Script;
+    use crate::{Builder, Simulation};
+    use std::time::Duration;
+
+    #[test]
+    fn a_fork_continues_as_its_original_does() {
+        for seed in 0..8 {
+            let mut original = Builder::new(seed, Script::swarm(seed)).details(true).build().unwrap();
+            let mut copy = original.fork().unwrap();
+            for time in (0..150).step_by(7).map(Duration::from_secs) {
+                original.run_until(time);
+                copy.run_until(time);
+                copy = copy.fork().unwrap();
+            }
+            assert_eq!((copy.steps, copy.timeline()), (original.steps, original.timeline()), "seed {seed}");
+        }
+    }
+
+    #[test]
+    fn state_of_the_user_is_not_forked() {
+        assert!(Simulation::builder(1).nodes(&["a"]).shared(|| 0).build().unwrap().fork().is_none());
+    }
+}
