@@ -58,15 +58,20 @@ fn run(volume: &Volume, writes: &[(Write, Commit)], batch: usize, discards: bool
     store.close();
 }
 
-/// Starts on an image, which must need no repair. Returns the position, if it has a state, and the ring sequence.
-fn restart(volume: &Volume, image: &Image) -> (Option<services::Position>, u64) {
+/// Starts on an image. Returns the services and the ring sequence.
+fn start(volume: &Volume, image: &Image) -> (Services, u64) {
     volume.load(image);
     let (_, found) = Store::open(&volume.directory(), NAME).unwrap();
     let identity = Identity::new(NODE, 2).with_stored(found.state.into()).with_commit(found.commit);
-    let services = Services::new(settings(), identity, Duration::ZERO).unwrap();
+    (Services::new(settings(), identity, Duration::ZERO).unwrap(), found.ring)
+}
+
+/// Starts on an image, which must need no repair. Returns the position, if it has a state, and the ring sequence.
+fn restart(volume: &Volume, image: &Image) -> (Option<services::Position>, u64) {
+    let (services, ring) = start(volume, image);
     let (health, stored) = (services.health(), Some(services.delivered()).filter(|at| at.number > 0));
     assert!(health.defect.is_none() && health.cluster.is_some() == stored.is_some(), "{health:?} {:?}", image.keys());
-    (stored, found.ring)
+    (stored, ring)
 }
 
 /// The directory after an undisturbed run.
@@ -99,6 +104,24 @@ fn no_crash_loses_an_acknowledged_write_or_needs_a_repair() {
             assert!(position >= after[acknowledged].0 && ring >= acknowledged as u64, "step {acknowledged}");
         };
         each_crash(&volume, &Image::new(), |acknowledge| run(&volume, &writes, batch, false, acknowledge), check);
+    }
+}
+
+/// This needs the sync of the commit record. [SV-17.4]
+#[test]
+fn damage_to_an_acknowledged_write_is_detected_after_any_crash() {
+    let (volume, (writes, _)) = (Volume::new(), workload());
+    let after: Vec<_> = (0..=writes.len()).map(|n| restart(&volume, &written(&volume, &writes[..n])).0).collect();
+    volume.load(&Image::new());
+    let recording = Recording::of(&volume, None, |acknowledge| run(&volume, &writes, 1, false, acknowledge));
+    for (mut image, step) in recording.crashes.into_iter().filter(|(_, step)| *step > 0) {
+        let (inode, state) = image[std::ffi::OsStr::new(STATE)].clone();
+        let (last, truncated) = state.split_last().unwrap();
+        for damaged in [truncated.to_vec(), [truncated, &[!last]].concat()] {
+            image.insert(STATE.into(), (inode, damaged));
+            let (services, _) = start(&volume, &image);
+            assert!(services.health().defect.is_some() || Some(services.delivered()) >= after[step], "step {step}");
+        }
     }
 }
 
