@@ -7,7 +7,7 @@ use crate::scheduler::config;
 use crate::scheduler::model::{Document, Kind, Model, NodeIx, ResourceFlags, ResourceIx, Role};
 use crate::scheduler::{placement, sources};
 use crate::{Error, Options};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A fence device that a node may use.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -54,8 +54,12 @@ pub fn devices(cib: &Document, node: &str, options: &Options) -> Result<Vec<Devi
 pub fn sources(cib: &Document) -> Option<String> {
     let mut text = sources::text(cib, |section| !matches!(section, "alerts" | "acls" | "fencing-topology"))?;
     // Some nodes may have only a state.
-    let states = cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status));
-    text.extend(states.flat_map(|state| [cib.attr(state, "uname").unwrap_or_default(), "\u{1}"]));
+    let names = |path: &[&str]| {
+        let elements = cib.path(cib.root(), path).into_iter().flat_map(|section| cib.children(section));
+        elements.map(|element| cib.attr(element, "uname").unwrap_or_default())
+    };
+    let configured: BTreeSet<&str> = names(&["configuration", "nodes"]).collect();
+    text.extend(names(&["status"]).filter(|name| !configured.contains(name)).flat_map(|name| [name, "\u{1}"]));
     Some(text)
 }
 
@@ -120,6 +124,16 @@ mod tests {
 
     fn one(id: &str, agent: &str, parameters: &str) -> (String, String, String) {
         (id.to_owned(), agent.to_owned(), parameters.to_owned())
+    }
+
+    #[test]
+    fn only_the_state_of_an_unconfigured_node_is_a_source() {
+        let with = |states: &str| {
+            let nodes = "<configuration><nodes><node id='1' uname='n1'/></nodes></configuration>";
+            sources(&Document::parse(&format!("<cib>{nodes}<status>{states}</status></cib>")).unwrap()).unwrap()
+        };
+        assert_eq!(with("<node_state id='1' uname='n1'/>"), with(""));
+        assert_ne!(with("<node_state id='2' uname='n2'/>"), with(""));
     }
 
     #[test]

@@ -43,7 +43,7 @@ impl Services {
         let sources = fencing::sources(self.cib());
         if sources.is_none() || sources != self.devices.sources {
             // If the configuration cannot be read, the known devices stay: they may still be able to fence.
-            let Ok(cib) = policy_core::prepare(self.cib().clone()) else { return };
+            let Ok(cib) = policy_core::prepare(without_histories(self.cib())) else { return };
             let Ok(found) = fencing::devices(&cib, &self.config.name, &self.scheduling(now)) else { return };
             self.devices = Devices { sources, found };
         }
@@ -62,6 +62,14 @@ impl Services {
         let timers = &self.config.totem.totem.timers;
         timers.token + 2 * timers.consensus
     }
+}
+
+/// Operation histories are most of a large CIB, and do not decide which devices a node may use.
+fn without_histories(cib: &Document) -> Document {
+    let mut copy = cib.clone();
+    let states = cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status));
+    states.flat_map(|state| cib.children_named(state, "lrm")).for_each(|history| copy.remove(history));
+    copy
 }
 
 fn pairs<'d>(doc: &'d Document, owner: XmlNode, set: &'d str) -> impl Iterator<Item = (&'d str, &'d str)> {
