@@ -43,17 +43,8 @@ fn whole(c: &mut Criterion) {
     group.bench_function("xpath by id", |b| b.iter(|| doc.select(black_box("//primitive[@id='rsc5000']"))));
     group.bench_function("apply one change", |b| {
         let patch = patch::diff(doc, changed, Ordered::Yes).expect("one change");
-        b.iter_batched_ref(|| in_use(doc), |doc| patch.apply(doc).expect("it fits"), PerIteration);
+        b.iter_batched_ref(|| doc.clone(), |doc| patch.apply(doc).expect("it fits"), PerIteration);
     });
-}
-
-/// A copy with spare capacity, like a document that has been changed before. The first change of a plain copy would
-/// move all its text.
-fn in_use(doc: &Document) -> Document {
-    let mut copy = doc.clone();
-    let note = copy.append_comment(copy.root(), "room");
-    copy.remove(note);
-    copy
 }
 
 fn operations(c: &mut Criterion) {

@@ -63,7 +63,6 @@ pub(super) struct Node {
 }
 
 /// An XML document: one root element and its content.
-#[derive(Clone)]
 pub struct Document {
     pub(super) text: String,
     pub(super) names: Names,
@@ -77,6 +76,25 @@ pub struct Document {
     pub(super) dead_attrs: usize,
     /// How to undo the changes since the last checkpoint.
     pub(super) journal: Option<Vec<Undo>>,
+}
+
+/// A clone has some spare capacity. Most are made to be changed, and the first change would copy everything again.
+impl Clone for Document {
+    fn clone(&self) -> Self {
+        let capacity = |len: usize| len + len / 8;
+        let mut copy = Document {
+            text: String::with_capacity(capacity(self.text.len())),
+            names: self.names.clone(),
+            nodes: Vec::with_capacity(capacity(self.nodes.len())),
+            attrs: Vec::with_capacity(capacity(self.attrs.len())),
+            journal: self.journal.clone(),
+            ..*self
+        };
+        copy.text.push_str(&self.text);
+        copy.nodes.extend_from_slice(&self.nodes);
+        copy.attrs.extend_from_slice(&self.attrs);
+        copy
+    }
 }
 
 impl Document {

@@ -14,7 +14,11 @@ impl<'a> Iterator for Attributes<'a> {
     type Item = (&'a str, &'a str);
 
     fn next(&mut self) -> Option<Self::Item> {
-        let attr = self.attrs.next()?;
+        self.nth(0)
+    }
+
+    fn nth(&mut self, n: usize) -> Option<Self::Item> {
+        let attr = self.attrs.nth(n)?;
         Some((self.doc.names.text(attr.name), self.doc.str(attr.value)))
     }
 
