@@ -43,6 +43,18 @@ fn variant(base: &str, paragraph: &str, sign: char) -> Report {
 }
 
 #[test]
+fn a_run_from_the_checkpoint_equals_one_from_the_start() {
+    let configuration = format!("{SOUND}primitive far ocf:pacemaker:remote op monitor interval=10s\n");
+    let quorum = "device {\nmodel: net\nvotes: 1\nnet {\nhost: arbiter\n}\n}";
+    let rehearsal = Rehearsal::new(&configuration).corosync(&corosync(2, 2, quorum)).random(1);
+    let cluster = Cluster::new(&Input::read(&rehearsal).unwrap()).unwrap();
+    for run in rehearsal.run().unwrap().runs {
+        let full = Checkpoint::new(&cluster).unwrap().run(&run.faults);
+        assert_eq!(format!("{run:?}"), format!("{full:?}"));
+    }
+}
+
+#[test]
 fn classic_mistakes_are_found_and_their_corrections_pass() {
     let paragraphs: Vec<&str> = include_str!("mistakes.txt").split("\n\n").collect();
     assert!(paragraphs.len() > 20);
