@@ -182,6 +182,8 @@ pub const NEWEST_FORMAT: u32 = wire::NEWEST;
 ///
 /// After each input, execute all outputs **in order**, until [`Node::poll_output`] gives `None`: a write that must be
 /// durable before a datagram leaves comes before that datagram. [`EmbeddedNode`] is simpler to drive.
+///
+/// Clones are for simulations and model checkers. Never run two on a real network: they would use the same nonces.
 #[derive(Clone, Debug)]
 pub struct Node {
     ring: RingMember,

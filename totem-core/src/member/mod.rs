@@ -89,6 +89,8 @@ const GRACE: u32 = 8;
 const HEARD: usize = 1024;
 
 /// A cluster member without I/O.
+///
+/// Clones are for simulations and model checkers. Never run two on a real network: they would use the same nonces.
 #[derive(Clone)]
 pub struct Member {
     config: Config,

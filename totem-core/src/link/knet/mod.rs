@@ -236,6 +236,8 @@ pub struct Settings {
 }
 
 /// The link layer of one node.
+///
+/// Clones are for simulations and model checkers. Never run two on a real network: they would use the same nonces.
 #[derive(Clone)]
 pub struct Knet {
     me: NodeId,
