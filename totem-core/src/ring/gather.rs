@@ -56,6 +56,7 @@ impl Ring {
         self.consensus.clear();
         self.consensus.push(self.me);
         self.reception.listen(self.now);
+        self.reset_backoff();
     }
 
     /// Multicasts a join, at once or after the configured random delay.
@@ -207,6 +208,7 @@ impl Ring {
 
     /// A message of another ring came from `node`. Returns true if that matters now.
     pub(super) fn foreign(&mut self, node: NodeId, ring: RingId, [operational, gather]: [GatherReason; 2]) -> bool {
+        self.reset_backoff();
         match self.state {
             State::Operational => {
                 // A member of this ring cannot be in an older one any more, so this is a late copy.

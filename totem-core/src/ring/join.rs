@@ -97,13 +97,15 @@ impl Ring {
         let mut merged = false;
         // Only identical lists count as agreement. With a subset, two nodes could commit to different memberships.
         if nodes::same(&join.proc, &self.proc) && nodes::same(&join.failed, &self.failed) {
-            if !leave {
-                nodes::add(&mut self.consensus, join.system_from);
+            if !leave && !self.consensus.contains(&join.system_from) {
+                self.consensus.push(join.system_from);
+                self.reset_backoff();
             }
             if self.agreed() {
                 return;
             }
         } else {
+            self.reset_backoff();
             let nothing_new = nodes::subset(&join.proc, &self.proc) && nodes::subset(&join.failed, &self.failed);
             if !nothing_new && !self.failed.contains(&join.system_from) {
                 self.merge(join);

@@ -45,6 +45,7 @@
 //!
 //! See `docs/differences.md` in the repository.
 
+mod backoff;
 mod commit;
 mod config;
 mod deliver;
@@ -163,6 +164,8 @@ pub struct Ring {
     leavers: Vec<NodeId>,
     consensus: Vec<NodeId>,
     reception: Reception,
+    /// How often this node has repeated its join since the backoff was reset.
+    repeated_joins: u32,
     /// Nodes that run Metronome, as their last join says, with the factor that they accept.
     native_peers: BTreeMap<NodeId, u8>,
     failed_to_recv: bool,
@@ -260,6 +263,7 @@ impl Ring {
             leavers: Vec::new(),
             consensus: Vec::new(),
             reception: Reception::default(),
+            repeated_joins: 0,
             native_peers: BTreeMap::new(),
             failed_to_recv: false,
             last_alive: now,
@@ -524,12 +528,7 @@ impl Ring {
                 }
             }
             Timer::MergeDetect => self.send_merge_detect(),
-            Timer::Join => {
-                if matches!(self.state, State::Gather | State::Commit) {
-                    self.send_join();
-                    self.start(Timer::Join, self.config.timers.join);
-                }
-            }
+            Timer::Join => self.repeat_join(),
             Timer::Consensus => self.consensus_expired(),
             Timer::SendJoin => self.multicast_join(),
             Timer::Pause => self.watch_pause(),

@@ -5,6 +5,7 @@
 #[cfg(feature = "links")]
 mod connectivity;
 mod groups;
+mod join_backoff;
 #[cfg(feature = "links")]
 mod knet;
 #[cfg(feature = "links")]
