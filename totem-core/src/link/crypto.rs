@@ -1,13 +1,14 @@
 //! Encryption and signature of packets as in Corosync [LK-13], and the two slots for changing keys while the ring runs
 //! [LK-14].
 
-use aes::Block;
-use aes::cipher::block_padding::{Padding, Pkcs7};
+use aes::cipher::block_padding::Pkcs7;
 use aes::cipher::consts::U16;
-use aes::cipher::{BlockCipherDecrypt, BlockModeDecrypt, BlockModeEncrypt, KeyIvInit};
-use bytes::{Bytes, BytesMut};
+use aes::cipher::{BlockCipherDecrypt, BlockCipherEncrypt, BlockModeDecrypt, BlockModeEncrypt, InnerIvInit};
+use bytes::Bytes;
 use hmac::{Hmac, KeyInit, Mac};
 use smallvec::SmallVec;
+use std::panic::RefUnwindSafe;
+use std::sync::Arc;
 use subtle::ConstantTimeEq;
 
 use super::Siv;
@@ -42,6 +43,7 @@ pub enum Refused {
 pub struct Protection {
     crypto: Crypto,
     key: Bytes,
+    cipher: Option<Arc<dyn Cbc>>,
     signer: Box<Signer>,
     /// Makes salts. Its key follows from the other one.
     salts: Box<Siv>,
@@ -59,6 +61,30 @@ impl std::fmt::Debug for Protection {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Protection").field("crypto", &self.crypto).finish_non_exhaustive()
     }
+}
+
+/// AES in CBC mode, with an expanded key of any length. Both directions work in place.
+trait Cbc: Send + Sync + RefUnwindSafe {
+    /// Pads and encrypts the first `len` bytes. `buffer` has the padded length.
+    fn encrypt(&self, salt: &[u8; SALT], buffer: &mut [u8], len: usize);
+
+    /// Returns the length without padding.
+    fn decrypt(&self, salt: &[u8; SALT], buffer: &mut [u8]) -> Option<usize>;
+}
+
+impl<C: BlockCipherEncrypt<BlockSize = U16> + BlockCipherDecrypt + Send + Sync + RefUnwindSafe> Cbc for C {
+    fn encrypt(&self, salt: &[u8; SALT], buffer: &mut [u8], len: usize) {
+        cbc::Encryptor::inner_iv_init(self, salt.into()).encrypt_padded::<Pkcs7>(buffer, len).expect("padding fits");
+    }
+
+    fn decrypt(&self, salt: &[u8; SALT], buffer: &mut [u8]) -> Option<usize> {
+        cbc::Decryptor::inner_iv_init(self, salt.into()).decrypt_padded::<Pkcs7>(buffer).ok().map(<[u8]>::len)
+    }
+}
+
+/// Expands the first bytes of the key file.
+fn expand<C: Cbc + KeyInit + 'static>(key: &[u8]) -> Arc<dyn Cbc> {
+    Arc::new(C::new_from_slice(&key[..C::key_size()]).expect("the slice has the key's size"))
 }
 
 /// A keyed HMAC. It is cached, because keying costs more than signing a token.
@@ -116,7 +142,13 @@ impl Protection {
         let mut salts = [0; 32];
         salts.copy_from_slice(&Signer::new(Hash::Sha256, &key).sign(b"metronome salts"));
         let signer = Box::new(Signer::new(crypto.hash, &key));
-        Ok(Protection { crypto, key, signer, salts: Box::new(Siv::new(&salts)) })
+        let cipher = match crypto.cipher {
+            Cipher::None => None,
+            Cipher::Aes128 => Some(expand::<aes::Aes128>(&key)),
+            Cipher::Aes192 => Some(expand::<aes::Aes192>(&key)),
+            Cipher::Aes256 => Some(expand::<aes::Aes256>(&key)),
+        };
+        Ok(Protection { crypto, key, cipher, signer, salts: Box::new(Siv::new(&salts)) })
     }
 
     /// The algorithms.
@@ -157,29 +189,20 @@ impl Protection {
 
     /// Encrypts and signs a clear packet. The salt must not repeat: see [`seal_salted`](Self::seal_salted).
     pub fn seal(&self, clear: &[u8], salt: &[u8; SALT]) -> Bytes {
-        let mut out = BytesMut::with_capacity(clear.len() + 2 * SALT + self.hash_len());
-        let cipher_text = match self.crypto.cipher {
-            Cipher::None => None,
-            Cipher::Aes128 => cbc::Encryptor::<aes::Aes128>::new_from_slices(&self.key[..16], salt)
-                .map(|c| c.encrypt_padded_vec::<Pkcs7>(clear))
-                .ok(),
-            Cipher::Aes192 => cbc::Encryptor::<aes::Aes192>::new_from_slices(&self.key[..24], salt)
-                .map(|c| c.encrypt_padded_vec::<Pkcs7>(clear))
-                .ok(),
-            Cipher::Aes256 => cbc::Encryptor::<aes::Aes256>::new_from_slices(&self.key[..32], salt)
-                .map(|c| c.encrypt_padded_vec::<Pkcs7>(clear))
-                .ok(),
-        };
-        match cipher_text {
-            Some(text) => {
+        let padded = (clear.len() + 1).next_multiple_of(SALT);
+        let mut out = Vec::with_capacity(SALT + padded + self.hash_len());
+        match &self.cipher {
+            Some(cipher) => {
                 out.extend_from_slice(salt);
-                out.extend_from_slice(&text);
+                out.extend_from_slice(clear);
+                out.resize(SALT + padded, 0);
+                cipher.encrypt(salt, &mut out[SALT..], clear.len());
             }
             None => out.extend_from_slice(clear),
         }
         let signature = self.signer.sign(&out);
         out.extend_from_slice(&signature);
-        out.freeze()
+        out.into()
     }
 
     /// Checks the signature, then decrypts.
@@ -192,34 +215,13 @@ impl Protection {
         if !bool::from(signature.ct_eq(&packet[signed..])) {
             return Err(Refused::Altered);
         }
-        if self.crypto.cipher == Cipher::None {
-            return Ok(packet.slice(..signed));
-        }
-        if signed <= SALT {
-            return Err(Refused::Altered);
-        }
-        let (salt, text) = (&packet[..SALT], &packet[SALT..signed]);
+        let Some(cipher) = &self.cipher else { return Ok(packet.slice(..signed)) };
+        let (salt, text) = packet[..signed].split_first_chunk().filter(|_| signed > SALT).ok_or(Refused::Altered)?;
         let mut clear = text.to_vec();
-        let (blocks, []) = Block::slice_as_chunks_mut(&mut clear) else { return Err(Refused::Altered) };
-        match self.crypto.cipher {
-            Cipher::None => Ok(()),
-            Cipher::Aes128 => decrypt::<aes::Aes128>(&self.key[..16], salt, blocks),
-            Cipher::Aes192 => decrypt::<aes::Aes192>(&self.key[..24], salt, blocks),
-            Cipher::Aes256 => decrypt::<aes::Aes256>(&self.key[..32], salt, blocks),
-        }?;
-        let length = Pkcs7::unpad_blocks(blocks).map_err(|_| Refused::Altered)?.len();
+        let length = cipher.decrypt(salt, &mut clear).ok_or(Refused::Altered)?;
         clear.truncate(length);
         Ok(clear.into())
     }
-}
-
-/// Decrypts CBC blocks in place.
-fn decrypt<C>(key: &[u8], salt: &[u8], blocks: &mut [Block]) -> Result<(), Refused>
-where
-    C: BlockCipherDecrypt<BlockSize = U16> + KeyInit,
-{
-    cbc::Decryptor::<C>::new_from_slices(key, salt).map_err(|_| Refused::Altered)?.decrypt_blocks(blocks);
-    Ok(())
 }
 
 /// How packets are protected.

@@ -20,7 +20,7 @@
 //! whether two packets are equal (RFC 8452, section 9). So version 1 is used only for peers that support no other, and
 //! for [initial packets](Secret::seal_initial) to peers whose version is unknown.
 
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{BufMut, Bytes};
 use chacha20poly1305::aead::{Aead, Payload};
 use chacha20poly1305::{ChaCha20Poly1305, KeyInit, Nonce};
 use hkdf::Hkdf;
@@ -115,9 +115,17 @@ impl Envelope {
     }
 }
 
-/// The key of each sender's last authentic packet, so that it need not be derived again.
+/// The cipher of a version, with its key. GCM-SIV still derives and expands a further key for each nonce (RFC 8452,
+/// section 4).
+#[derive(Clone)]
+enum Key {
+    ChaCha(ChaCha20Poly1305),
+    Siv(Box<Siv>),
+}
+
+/// The key of each sender's last authentic packet, so that it need not be derived and expanded again.
 #[derive(Clone, Default)]
-pub(super) struct Keys(BTreeMap<NodeId, (u32, u8, u64, [u8; 32])>);
+pub(super) struct Keys(BTreeMap<NodeId, ((u32, u8, u64), Key)>);
 
 impl std::fmt::Debug for Keys {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -126,19 +134,26 @@ impl std::fmt::Debug for Keys {
 }
 
 impl Keys {
-    fn of(&self, secret: &Secret, envelope: &Envelope) -> [u8; 32] {
-        match self.0.get(&envelope.from) {
-            Some((name, version, boot, key))
-                if (*name, *version, *boot) == (secret.name, envelope.version, envelope.boot) =>
-            {
-                *key
-            }
-            _ => secret.packets_key(envelope),
+    /// Seals or opens a packet with its key.
+    fn apply(
+        &mut self,
+        secret: &Secret,
+        envelope: &Envelope,
+        with: impl Fn(&Key) -> Option<Vec<u8>>,
+    ) -> Option<Vec<u8>> {
+        let id = (secret.name, envelope.version, envelope.boot);
+        if let Some((_, key)) = self.0.get(&envelope.from).filter(|(cached, _)| *cached == id) {
+            return with(key);
         }
-    }
-
-    fn keep(&mut self, secret: &Secret, envelope: &Envelope, key: [u8; 32]) {
-        self.0.insert(envelope.from, (secret.name, envelope.version, envelope.boot, key));
+        let key = secret.packets_key(envelope);
+        let key = match envelope.version {
+            OLDEST => Key::ChaCha(ChaCha20Poly1305::new(&key.into())),
+            _ => Key::Siv(Box::new(Siv::new(&key))),
+        };
+        let bytes = with(&key)?;
+        // Cache only after authentication, so that forged headers can neither evict keys nor grow the map.
+        self.0.insert(envelope.from, (id, key));
+        Some(bytes)
     }
 }
 
@@ -206,19 +221,13 @@ impl Secret {
 
     /// Seals a clear packet. In the oldest version the envelope's number must not repeat on its link in this boot.
     pub(super) fn seal(&self, keys: &mut Keys, envelope: &Envelope, clear: &[u8]) -> Bytes {
-        let key = keys.of(self, envelope);
-        keys.keep(self, envelope, key);
-        let prefix = envelope.encode(self.name);
-        let mut out = BytesMut::with_capacity(PREFIX + clear.len() + TAG);
-        out.put_slice(&prefix);
-        let payload = Payload { msg: clear, aad: &prefix };
-        let sealed = match envelope.version {
-            OLDEST => ChaCha20Poly1305::new(&key.into()).encrypt(&envelope.nonce(), payload).ok(),
-            _ => Siv::new(&key).seal(envelope.nonce().into(), &prefix, clear),
-        };
+        let (prefix, nonce) = (envelope.encode(self.name), envelope.nonce());
+        let sealed = keys.apply(self, envelope, |key| match key {
+            Key::ChaCha(key) => key.encrypt(&nonce, Payload { msg: clear, aad: &prefix }).ok(),
+            Key::Siv(key) => key.seal(nonce.into(), &prefix, clear),
+        });
         // This only fails for packets of 64 GiB.
-        out.put_slice(&sealed.unwrap_or_default());
-        out.freeze()
+        [&prefix[..], &sealed.unwrap_or_default()].concat().into()
     }
 
     /// Checks and decrypts a packet. Does not check whether it was received before, or whether its sender may send it.
@@ -228,16 +237,11 @@ impl Secret {
         if name != self.name {
             return Err(Refused::OtherKey);
         }
-        let payload = Payload { msg: sealed, aad: prefix };
-        let key = keys.of(self, &envelope);
-        let clear = match envelope.version {
-            OLDEST => ChaCha20Poly1305::new(&key.into()).decrypt(&envelope.nonce(), payload).ok(),
-            _ => Siv::new(&key).open(envelope.nonce().into(), prefix, sealed),
-        };
-        let clear = clear.ok_or(Refused::Altered)?;
-        // Cache only after authentication, so that forged headers can neither evict keys nor grow the map.
-        keys.keep(self, &envelope, key);
-        Ok((envelope, clear.into()))
+        let clear = keys.apply(self, &envelope, |key| match key {
+            Key::ChaCha(key) => key.decrypt(&envelope.nonce(), Payload { msg: sealed, aad: prefix }).ok(),
+            Key::Siv(key) => key.open(envelope.nonce().into(), prefix, sealed),
+        });
+        Ok((envelope, clear.ok_or(Refused::Altered)?.into()))
     }
 }
 
@@ -320,6 +324,17 @@ mod tests {
         .collect();
         for (n, text) in texts.iter().enumerate() {
             assert!(texts[..n].iter().all(|other| other[..16] != text[..16]));
+        }
+    }
+
+    #[test]
+    fn cached_keys_give_the_same_packets() {
+        let (mut sender, mut receiver) = (Keys::default(), Keys::default());
+        for (key, version, boot) in [(1, 1, 1), (1, 1, 1), (1, 2, 1), (1, 2, 1), (1, 2, 2), (2, 2, 2)] {
+            let (secret, envelope) = (secret("c", key), Envelope { version, boot, ..envelope() });
+            let sealed = secret.seal(&mut sender, &envelope, b"clear");
+            assert_eq!(sealed, secret.seal(&mut Keys::default(), &envelope, b"clear"));
+            assert_eq!(secret.open(&mut receiver, &sealed), Ok((envelope, "clear".into())));
         }
     }
 
