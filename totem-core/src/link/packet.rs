@@ -150,14 +150,23 @@ impl Packet {
 
     /// The packet in bytes.
     pub fn encode(&self) -> Bytes {
-        let payload = if let Body::Data(data) = &self.body { data.payload.len() } else { 0 };
-        let mut out = BytesMut::with_capacity(MAX_HEADER + payload);
+        // With spare capacity, `Bytes` would need a second allocation.
+        let mut out = Vec::with_capacity(self.encoded_len());
         self.put(&mut out);
-        out.freeze()
+        out.into()
+    }
+
+    pub(super) fn encoded_len(&self) -> usize {
+        match &self.body {
+            Body::Ping(_) | Body::Pong(_) => PING_LEN,
+            Body::Probe { fill, .. } => PROBE_LEN + fill,
+            Body::ProbeReply { .. } => PROBE_LEN,
+            Body::Data(data) => DATA_LEN + data.payload.len(),
+        }
     }
 
     /// Appends these bytes.
-    pub(super) fn put(&self, out: &mut BytesMut) {
+    pub(super) fn put(&self, out: &mut impl BufMut) {
         let kind = match &self.body {
             Body::Ping(_) => 0x81,
             Body::Pong(_) => 0x82,
@@ -188,9 +197,6 @@ impl Packet {
         }
     }
 }
-
-/// More than any header takes.
-pub(super) const MAX_HEADER: usize = 32;
 
 /// Marks a timestamp that carries the sender's port for [liveness connections](super::Knet::offer_lifelines). Corosync
 /// has the upper half of a nanosecond count there, or on big-endian machines the lower, which never begins like this.

@@ -63,10 +63,10 @@ impl OutstandingPings {
 
     /// Whether a pong is late. `missed` is time in which this process did not run, and does not count. After `longest`
     /// the host counts as failed.
-    pub(super) fn is_late(&mut self, now: Duration, missed: Duration, longest: Duration) -> bool {
+    pub(super) fn is_late(&mut self, now: Duration, missed: Duration, longest: impl FnOnce() -> Duration) -> bool {
         self.since = self.since.map(|at| at.saturating_add(missed).min(now));
         self.late = self.due().is_some_and(|at| at <= now);
-        if self.due().is_some_and(|at| at.saturating_add(longest) <= now) {
+        if self.late && self.due().is_some_and(|at| at.saturating_add(longest()) <= now) {
             (self.since, self.given_up) = (None, true);
         }
         self.late
@@ -78,8 +78,8 @@ impl OutstandingPings {
     }
 
     /// When [`is_late`](Self::is_late) changes.
-    pub(super) fn next(&self, longest: Duration) -> Option<Duration> {
-        self.due().map(|at| if self.late { at.saturating_add(longest) } else { at })
+    pub(super) fn next(&self, longest: impl FnOnce() -> Duration) -> Option<Duration> {
+        self.due().map(|at| if self.late { at.saturating_add(longest()) } else { at })
     }
 }
 

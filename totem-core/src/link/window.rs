@@ -136,8 +136,9 @@ impl Window {
                 false
             }
         };
-        let top = self.top;
-        self.buffers.retain(|number, _| usize::from(top.wrapping_sub(*number)) <= BUFFERS);
+        if !self.buffers.is_empty() {
+            self.buffers.retain(|number, _| usize::from(self.top.wrapping_sub(*number)) <= BUFFERS);
+        }
         seen
     }
 

@@ -3,7 +3,7 @@
 //! If each had its own, the allocator would give it back to the system after every burst, and the next burst would pay
 //! for each page again.
 
-use crate::link::packet::{Body, MAX_HEADER, Packet};
+use crate::link::packet::{Body, Packet};
 use bytes::{Bytes, BytesMut};
 
 /// Packets with less content have memory of their own.
@@ -22,7 +22,7 @@ impl Block {
     /// As [`Packet::encode`].
     pub(super) fn encode(&mut self, packet: &Packet) -> Bytes {
         let len = match &packet.body {
-            Body::Data(data) if data.payload.len() >= LARGE => MAX_HEADER + data.payload.len(),
+            Body::Data(data) if data.payload.len() >= LARGE => packet.encoded_len(),
             _ => return packet.encode(),
         };
         // All of it is free again when the earlier packets have left.

@@ -21,8 +21,10 @@ impl Knet {
     /// A host is heard from this address. Returns false if it is somebody else who uses its name, because the host is
     /// known to be elsewhere.
     pub(super) fn follow(&mut self, id: NodeId, link: u8, from: SocketAddr) -> bool {
-        let path = self.hosts.get_mut(&id).and_then(|host| host.paths.get_mut(&link));
-        let Some(path) = path.filter(|path| self.follows && path.remote.ip() == from.ip()) else { return true };
+        if !self.follows {
+            return true;
+        }
+        let Some(path) = self.path_mut(id, link).filter(|path| path.remote.ip() == from.ip()) else { return true };
         if path.remote != from && path.beats.connected {
             self.refusals.unlisted += 1;
             return false;

@@ -46,11 +46,12 @@ impl Knet {
 
     /// Updates hosts and paths from the configuration. Those that stay are not changed.
     pub(super) fn list_hosts(&mut self, now: Duration, config: &Config) {
-        self.hosts.retain(|id, _| config.nodes.iter().any(|node| node.id == id.0));
+        self.hosts.set_ids(config.nodes.iter().map(|node| NodeId(node.id)).filter(|id| *id != self.me).collect());
         self.sockets = config.links.iter().map(|link| (link.number, SocketAddr::new(link.bind, link.port))).collect();
-        for node in config.nodes.iter().filter(|node| node.id != self.me.0) {
+        for node in &config.nodes {
             let id = NodeId(node.id);
-            let host = self.hosts.entry(id).or_insert_with(Host::new);
+            let Some(host) = self.hosts.get_mut(&id) else { continue };
+            host.is_watched = self.visits.is_some();
             let mut old = std::mem::take(&mut host.paths);
             for link in &config.links {
                 let Some(address) = node.addresses.get(&link.number) else { continue };
@@ -90,7 +91,8 @@ impl Knet {
     /// it has forgotten.
     pub(super) fn retire_paths(&mut self, now: Duration) {
         let mut moved = Vec::new();
-        for (id, host) in self.hosts.iter_mut().filter(|(_, host)| host.paths.range(FORMER..).next().is_some()) {
+        let has_former = |host: &Host| host.paths.last_key_value().is_some_and(|(key, _)| *key >= FORMER);
+        for (id, host) in self.hosts.iter_mut().filter(|(_, host)| has_former(host)) {
             let working = host.listed().filter(|(_, path)| path.usable());
             let Some(wait) = working.map(|(_, path)| path.beats.max_time_to_up()).max() else {
                 host.superseded_at = None;

@@ -23,7 +23,7 @@ pub(super) struct Suspicion {
     since: Duration,
     asked: u32,
     /// When to ask again, or to stop.
-    next: Duration,
+    pub(super) next: Duration,
 }
 
 impl Knet {
@@ -114,9 +114,5 @@ impl Knet {
                 }
             }
         }
-    }
-
-    pub(super) fn suspicion_deadline(&self) -> Option<Duration> {
-        self.hosts.values().filter_map(|host| host.suspicion).map(|suspicion| suspicion.next).min()
     }
 }

@@ -3,6 +3,7 @@
 mod black_hole;
 mod block;
 mod follow;
+mod hosts;
 mod listing;
 mod liveness;
 mod paths;
@@ -22,6 +23,7 @@ use rand::rngs::ChaCha12Rng;
 use rand::{Rng, SeedableRng};
 
 use self::black_hole::Detection;
+use self::hosts::Hosts;
 use self::listing::FORMER;
 use self::liveness::Suspicion;
 use self::rekey::Rekeying;
@@ -101,6 +103,15 @@ impl Path {
     fn usable(&self) -> bool {
         self.beats.connected && self.mtu_valid
     }
+
+    /// When MTU discovery takes its next step.
+    fn search_deadline(&self) -> Duration {
+        match &self.search {
+            Some((_, at)) => *at,
+            None if self.beats.connected => self.search_at,
+            None => Duration::MAX,
+        }
+    }
 }
 
 /// One remote host.
@@ -125,6 +136,8 @@ struct Host {
     /// When to warn again that it was cloned.
     copied: Duration,
     pings: OutstandingPings,
+    /// Whether late answers to them count ([`Knet::watch`]).
+    is_watched: bool,
     /// Set while it is not known whether the host has ended.
     suspicion: Option<Suspicion>,
     ended: bool,
@@ -147,15 +160,25 @@ impl Host {
             warnings: 0,
             copied: Duration::ZERO,
             pings: OutstandingPings::default(),
+            is_watched: false,
             suspicion: None,
             ended: false,
             unreported: false,
         }
     }
 
+    /// When its next timer is due; `Duration::MAX` if it has none.
+    fn deadline(&self) -> Duration {
+        let mut first = self.suspicion.map_or(Duration::MAX, |suspicion| suspicion.next);
+        for path in self.paths.values() {
+            first = first.min(path.beats.next()).min(path.search_deadline());
+        }
+        self.silence_deadline().map_or(first, |at| at.min(first))
+    }
+
     /// The paths that the configuration names.
     fn listed(&self) -> impl Iterator<Item = (&u8, &Path)> {
-        self.paths.range(..FORMER)
+        self.paths.iter().take_while(|(key, _)| **key < FORMER)
     }
 
     /// The paths that may carry messages. Former ones do while no listed one works.
@@ -169,8 +192,10 @@ impl Host {
     /// late for the ring. Corosync uses such a link again at once: three members of 3.1.7 with `token: 1000` formed six
     /// new rings while their first link went down and up seven times for 3 s each.
     fn best(&self) -> Option<u8> {
-        let rank = |(link, path): &(&u8, &Path)| (Reverse(path.beats.timeout_factor()), path.priority, Reverse(**link));
-        self.carriers().max_by_key(rank).map(|(link, _)| *link)
+        let rank = |(link, path): &(&u8, &Path)| {
+            (**link < FORMER, Reverse(path.beats.timeout_factor()), path.priority, Reverse(**link))
+        };
+        self.paths.iter().filter(|(_, path)| path.usable()).max_by_key(rank).map(|(link, _)| *link)
     }
 }
 
@@ -252,7 +277,7 @@ pub struct Knet {
     sockets: BTreeMap<u8, SocketAddr>,
     /// Whether paths of an earlier configuration stay until the new ones work.
     hands_over: bool,
-    hosts: BTreeMap<NodeId, Host>,
+    hosts: Hosts,
     /// Ports of hosts that do not use the link's port.
     ports: BTreeMap<(NodeId, u8), u16>,
     /// Largest packet that the interface of each link takes, where it is known.
@@ -313,7 +338,7 @@ impl Knet {
             announced_early: BTreeMap::new(),
             sockets: BTreeMap::new(),
             hands_over: false,
-            hosts: BTreeMap::new(),
+            hosts: Hosts::default(),
             ports,
             interface_mtu,
             sequence: 0,
@@ -369,7 +394,7 @@ impl Knet {
                 path.priority = settings.priority.max(1);
             }
         }
-        let ids: Vec<NodeId> = self.hosts.keys().copied().collect();
+        let ids = self.hosts.ids().to_vec();
         ids.into_iter().for_each(|id| self.recompute(id));
     }
 

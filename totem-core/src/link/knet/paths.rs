@@ -6,9 +6,11 @@ use std::time::Duration;
 use super::listing::{FORMER, number_of};
 use super::{Knet, Output, PROBE_TIMEOUT_FACTOR, Path};
 use crate::config::LinkMode;
+use crate::deadlines::earliest;
 use crate::link::heartbeat::Change;
 use crate::link::mtu::{self, Search, Step};
 use crate::link::packet::{self, Body, Packet};
+use crate::link::watch::Visits;
 use crate::quorum::{Level, LogLine};
 use crate::wire::NodeId;
 
@@ -17,23 +19,33 @@ impl Knet {
     pub fn handle_timeout(&mut self, now: Duration) {
         self.expedite(now);
         self.check_suspects(now);
-        let all: Vec<(NodeId, u8)> =
-            self.hosts.iter().flat_map(|(id, host)| host.paths.keys().map(|link| (*id, *link))).collect();
-        for (id, link) in all {
-            let Some(path) = self.hosts.get_mut(&id).and_then(|h| h.paths.get_mut(&link)) else { continue };
-            if path.beats.tick(now) == Change::Down {
+        for (id, link) in self.path_keys() {
+            let Some(path) = self.path_mut(id, link) else { continue };
+            let change = path.beats.tick(now);
+            let (pings, searches) = (path.beats.ping_due(now), path.search_deadline() <= now);
+            if change == Change::Down {
                 path.search = None;
                 self.link_changed(id, link, false);
             }
-            let Some(path) = self.hosts.get_mut(&id).and_then(|h| h.paths.get_mut(&link)) else { continue };
-            if path.beats.ping_due(now) {
+            if pings {
                 self.ping(now, id, link, true);
             }
-            self.search_timers(now, id, link);
+            if searches {
+                self.search_timers(now, id, link);
+            }
         }
         self.retire_paths(now);
         self.choose_again();
         self.rekeying_timeout(now);
+    }
+
+    /// The host and link of every path.
+    pub(super) fn path_keys(&self) -> Vec<(NodeId, u8)> {
+        let mut keys = Vec::with_capacity(self.hosts.len() * self.sockets.len());
+        for (id, host) in self.hosts.iter() {
+            host.paths.keys().for_each(|link| keys.push((*id, *link)));
+        }
+        keys
     }
 
     /// Chooses links again, since one may have been up for long enough to be preferred.
@@ -47,22 +59,12 @@ impl Knet {
 
     /// When to call [`handle_timeout`](Knet::handle_timeout) at the latest.
     pub fn poll_timeout(&self) -> Option<Duration> {
-        let search = |path: &Path| match &path.search {
-            Some((_, at)) => *at,
-            None if path.beats.connected => path.search_at,
-            None => Duration::MAX,
-        };
-        let paths = self.hosts.values().flat_map(|h| h.paths.values());
-        paths
-            .map(|p| p.beats.next().min(search(p)))
-            .chain(self.rekeying_deadline())
-            .chain(self.silence_deadline())
-            .chain(self.suspicion_deadline())
-            .min()
+        earliest(&[self.hosts.deadline(), self.rekeying_deadline(), self.visits.as_ref().and_then(Visits::late)])
     }
 
     /// The next thing to do, in order.
     pub fn poll_output(&mut self) -> Option<Output> {
+        self.hosts.refresh();
         self.outputs.pop_front()
     }
 

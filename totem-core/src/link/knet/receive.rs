@@ -219,7 +219,7 @@ impl Knet {
         let Some(path) = self.hosts.get_mut(&id).and_then(|h| h.paths.get_mut(&link)) else { return };
         // Only a time stamp that was sent on this link counts, so that a recorded pong cannot keep a dead link up for
         // long.
-        if !path.stamps.contains(&stamp) {
+        if !path.stamps.iter().rev().any(|sent| *sent == stamp) {
             self.refusals.forged_pongs += 1;
             return;
         }

@@ -89,7 +89,7 @@ impl Knet {
     pub fn announced(&mut self, now: Duration, by: NodeId, name: u32) -> bool {
         let Some(rekeying) = &mut self.rekeying else {
             // This node may still be reading its file.
-            if self.hosts.contains_key(&by) {
+            if self.hosts.get(&by).is_some() {
                 self.announced_early.insert(by, (name, now));
             }
             return false;
@@ -132,7 +132,7 @@ impl Knet {
             path.search = None;
             path.search_at = Duration::ZERO;
         }
-        let ids: Vec<NodeId> = self.hosts.keys().copied().collect();
+        let ids = self.hosts.ids().to_vec();
         ids.into_iter().for_each(|id| self.recompute(id));
     }
 

@@ -1,9 +1,10 @@
 //! Sends messages: splits them into fragments, encrypts them, and chooses links [LK-12].
 
+use std::borrow::Cow;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use rand::Rng;
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
@@ -24,19 +25,20 @@ impl Knet {
     /// Sends a message of the ring to one host, or to all that can be reached. A message to this node is delivered
     /// here.
     pub fn send(&mut self, now: Duration, to: Option<NodeId>, message: &Bytes) {
-        let (mut message, target) = (message.clone(), to.map_or(0, |node| node.0).to_le_bytes());
+        let (mut message, target) = (Cow::Borrowed(message), to.map_or(0, |node| node.0).to_le_bytes());
         if message.get(TARGET).is_some_and(|written| written != target) {
-            let mut copy = BytesMut::from(&message[..]);
+            let mut copy = message.to_vec();
             copy[TARGET].copy_from_slice(&target);
-            message = copy.freeze();
+            message = Cow::Owned(copy.into());
         }
         if to == Some(self.me) {
-            self.outputs.push_back(Output::Deliver(message));
+            self.outputs.push_back(Output::Deliver(message.into_owned()));
             return;
         }
-        let wanted = |id: &NodeId| to.is_none_or(|node| node == *id);
-        let targets: SmallVec<[NodeId; 8]> =
-            self.hosts.iter().filter(|(id, host)| wanted(id) && host.reachable).map(|(id, _)| *id).collect();
+        let targets: SmallVec<[NodeId; 8]> = match to {
+            Some(id) => self.is_reachable(id).then_some(id).into_iter().collect(),
+            None => self.hosts.iter().filter(|(_, host)| host.reachable).map(|(id, _)| *id).collect(),
+        };
         if targets.is_empty() || message.is_empty() || message.len() > MAX_MESSAGE {
             return;
         }
@@ -183,9 +185,7 @@ impl Knet {
     }
 
     fn ping_everywhere(&mut self, now: Duration) {
-        let all: Vec<(NodeId, u8)> =
-            self.hosts.iter().flat_map(|(id, host)| host.paths.keys().map(|link| (*id, *link))).collect();
-        for (id, link) in all {
+        for (id, link) in self.path_keys() {
             self.ping(now, id, link, false);
         }
     }

@@ -1,16 +1,21 @@
 //! Fast failure detection: pings again as soon as a pong or the token is late, and reports hosts that stay silent.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Host, Knet};
+use super::{Host, Knet, Path};
 use crate::link::watch::{TICK, Visits};
 use crate::wire::NodeId;
 
+/// How long a host with these paths may be silent. Their timers decide.
+fn longest_silence(paths: &BTreeMap<u8, Path>) -> Duration {
+    let connected = paths.values().filter(|path| path.beats.connected);
+    connected.map(|path| path.beats.longest_silence()).max().unwrap_or(Duration::MAX)
+}
+
 impl Host {
-    /// How long it may be silent. Its links' timers decide.
-    fn longest_silence(&self) -> Duration {
-        let connected = self.paths.values().filter(|path| path.beats.connected);
-        connected.map(|path| path.beats.longest_silence()).max().unwrap_or(Duration::MAX)
+    pub(super) fn silence_deadline(&self) -> Option<Duration> {
+        if self.is_watched { self.pings.next(|| longest_silence(&self.paths)) } else { None }
     }
 }
 
@@ -23,7 +28,10 @@ impl Knet {
             // Silence from the time of the lower ping rate does not count.
             self.hosts.values_mut().for_each(|host| host.pings.heard());
         }
-        self.hosts.values_mut().flat_map(|host| host.paths.values_mut()).for_each(|path| path.beats.watch(closely));
+        for host in self.hosts.values_mut() {
+            host.is_watched = closely;
+            host.paths.values_mut().for_each(|path| path.beats.watch(closely));
+        }
     }
 
     /// The ring's token has come.
@@ -62,8 +70,7 @@ impl Knet {
         let missed = due.map_or(Duration::ZERO, |due| now.saturating_sub(due));
         let missed = if missed > TICK { missed } else { Duration::ZERO };
         for host in self.hosts.values_mut() {
-            let longest = host.longest_silence();
-            let late = host.pings.is_late(now, missed, longest);
+            let late = host.pings.is_late(now, missed, || longest_silence(&host.paths));
             for path in host.paths.values_mut() {
                 path.beats.expedite(late);
                 if all {
@@ -71,11 +78,5 @@ impl Knet {
                 }
             }
         }
-    }
-
-    pub(super) fn silence_deadline(&self) -> Option<Duration> {
-        let visits = self.visits.as_ref()?;
-        let hosts = self.hosts.values().filter_map(|host| host.pings.next(host.longest_silence()));
-        hosts.chain(visits.late()).min()
     }
 }
