@@ -100,6 +100,8 @@ impl Ring {
             if !leave && !self.consensus.contains(&join.system_from) {
                 self.consensus.push(join.system_from);
                 self.reset_backoff();
+            } else if !leave && self.state == State::Gather && join.system_from != self.me {
+                return; // A repetition cannot complete the consensus.
             }
             if self.agreed() {
                 return;

@@ -72,7 +72,9 @@ pub use status::{Counters, Status, Visit};
 
 use crate::packing::{Assembly, Packer};
 use crate::random::Cloneable;
-use crate::wire::{Body, Datagram, Header, Kind, MulticastHeader, NodeId, RingId};
+use crate::wire::{
+    CommitToken, Header, HoldCancel, Join, Kind, MergeDetect, MulticastHeader, NodeId, OrfToken, RingId,
+};
 use bytes::Bytes;
 use outbox::Outbox;
 use rand::SeedableRng;
@@ -482,23 +484,20 @@ impl Ring {
         if datagram.len() > self.config.datagram_limit {
             return Err(crate::wire::WireError::Oversized { kind: "datagram", have: datagram.len() });
         }
-        if header.kind == Kind::Multicast {
-            let fields = MulticastHeader::read(&datagram, header.order)?;
-            self.on_multicast(header.order, fields, datagram);
-            return Ok(());
-        }
-        match Datagram::decode(datagram.clone())?.body {
-            Body::Token(token) => self.on_token(token),
-            Body::Join(join) => {
+        let order = header.order;
+        match header.kind {
+            Kind::Multicast => self.on_multicast(order, MulticastHeader::read(&datagram, order)?, datagram),
+            Kind::Token => self.on_token(OrfToken::decode(&datagram, order)?),
+            Kind::Join => {
+                let join = Join::decode(&datagram, order)?;
                 if join.says_installed(&datagram) {
                     self.on_installed_elsewhere(&join);
                 }
                 self.on_join(join, header.nodeid.0 == 0);
             }
-            Body::MergeDetect(merge) => self.on_merge_detect(merge),
-            Body::CommitToken(token) => self.on_commit_token(token),
-            Body::HoldCancel(cancel) => self.on_hold_cancel(cancel),
-            Body::Multicast(_) => {}
+            Kind::MergeDetect => self.on_merge_detect(MergeDetect::decode(&datagram, order)?),
+            Kind::CommitToken => self.on_commit_token(CommitToken::decode(&datagram, order)?),
+            Kind::HoldCancel => self.on_hold_cancel(HoldCancel::decode(&datagram, order)?),
         }
         Ok(())
     }

@@ -22,7 +22,7 @@ pub(super) fn subset(a: &[NodeId], b: &[NodeId]) -> bool {
 
 /// Whether the lists hold the same nodes.
 pub(super) fn same(a: &[NodeId], b: &[NodeId]) -> bool {
-    bits(a).zip(bits(b)).map_or_else(|| subset(a, b) && subset(b, a), |(a, b)| a == b)
+    a == b || bits(a).zip(bits(b)).map_or_else(|| subset(a, b) && subset(b, a), |(a, b)| a == b)
 }
 
 /// `a` without the nodes of `b`, in `a`'s order.

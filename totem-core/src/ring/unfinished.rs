@@ -27,6 +27,9 @@ impl Ring {
 
     /// The sender of this join has installed the ring that it names.
     pub(super) fn on_installed_elsewhere(&mut self, join: &Join) {
+        if self.state != State::Recovery && self.unfinished.is_none() {
+            return;
+        }
         let members = &self.new_memb;
         if join.ring_seq == self.ring.seq && members.contains(&join.system_from) && nodes::subset(members, &join.proc) {
             if self.state == State::Recovery {

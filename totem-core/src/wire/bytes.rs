@@ -82,11 +82,12 @@ impl<'a> Reader<'a> {
 
     /// `n` node ids from `at` on.
     pub(crate) fn nodes(&self, at: usize, n: usize) -> Result<Vec<NodeId>, WireError> {
-        let mut nodes = Vec::with_capacity(n.min(super::MAX_NODES));
-        for i in 0..n {
-            nodes.push(self.node(at + 4 * i)?);
-        }
-        Ok(nodes)
+        self.need(at + 4 * n)?;
+        let ids = self.data[at..at + 4 * n].as_chunks().0.iter();
+        Ok(match self.order {
+            ByteOrder::Little => ids.map(|id| NodeId(u32::from_le_bytes(*id))).collect(),
+            ByteOrder::Big => ids.map(|id| NodeId(u32::from_be_bytes(*id))).collect(),
+        })
     }
 }
 

@@ -48,9 +48,10 @@ impl OrfToken {
         }
         let n = r.count(53, MAX_REQUESTS)?;
         r.need(57 + 16 * n)?;
-        let requests = (0..n)
-            .map(|i| Ok(Request { ring: r.ring(57 + 16 * i)?, seq: r.u32(69 + 16 * i)? }))
-            .collect::<Result<_, WireError>>()?;
+        let mut requests = Vec::with_capacity(n);
+        for i in 0..n {
+            requests.push(Request { ring: r.ring(57 + 16 * i)?, seq: r.u32(69 + 16 * i)? });
+        }
         Ok(Self {
             seq: r.u32(13)?,
             token_seq: r.u32(17)?,

@@ -11,7 +11,7 @@ use super::Host;
 use crate::wire::NodeId;
 
 /// Hosts in the order of their ids.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(super) struct Hosts {
     ids: Vec<NodeId>,
     hosts: Vec<Host>,

@@ -23,7 +23,7 @@ use crate::config::Value;
 use crate::link::Anomaly;
 use crate::quorum::{Level, LogLine};
 use crate::ring::State;
-use crate::wire::{Body, Datagram, Header, Kind, MAX_NODES, MergeDetect, NodeId};
+use crate::wire::{Body, Datagram, Header, Join, Kind, MAX_NODES, MergeDetect, NodeId};
 use bytes::Bytes;
 use list::{Advertisement, Nodes, Own};
 use std::collections::{BTreeMap, BTreeSet};
@@ -413,14 +413,17 @@ impl Member {
         let Ok(header) = Header::decode(datagram) else { return true };
         let (from, proposed, failed) = match header.kind {
             Kind::Multicast => return self.is_heard(header.nodeid),
-            Kind::Join | Kind::MergeDetect => match Datagram::decode(datagram.clone()).map(|datagram| datagram.body) {
-                Ok(Body::Join(mut join)) => {
+            Kind::Join => {
+                let Ok(mut join) = Join::decode(datagram, header.order) else { return true };
+                if !join.failed.is_empty() {
                     join.proc.retain(|node| !join.failed.contains(node));
-                    (join.system_from, join.proc, join.failed)
                 }
-                Ok(Body::MergeDetect(merge)) => (merge.system_from, Vec::new(), Vec::new()),
-                _ => return true,
-            },
+                (join.system_from, join.proc, join.failed)
+            }
+            Kind::MergeDetect => {
+                let Ok(merge) = MergeDetect::decode(datagram, header.order) else { return true };
+                (merge.system_from, Vec::new(), Vec::new())
+            }
             _ => return true,
         };
         let advert = Advertisement::of(datagram);
@@ -462,9 +465,8 @@ impl Member {
     /// takes.
     fn give_up_unheard(&mut self, failed: Vec<NodeId>) {
         for node in failed {
-            let ring = self.ring.status();
             let unheard = !self.reaches(node) || !self.lists.others.contains_key(&node);
-            if unheard && ring.state == State::Gather && !ring.members.contains(&node) {
+            if unheard && self.ring.state() == State::Gather && !self.ring.members().contains(&node) {
                 self.ring.write_off(self.now, node);
             }
         }
@@ -477,7 +479,7 @@ impl Member {
         match self.lists.others.get(&from) {
             _ if ring.contains(&from) => true,
             // Recovery needs the messages of the new members, and ignores those of other rings.
-            _ if self.ring.status().state == State::Recovery => true,
+            _ if self.ring.state() == State::Recovery => true,
             None => ring.len() < 2 || self.lists.others.values().any(|other| other.advert.is_none()),
             Some(other) => other.advert.is_none() || other.apart.is_none() && self.lists.agree(self.lists.me, from),
         }
