@@ -66,8 +66,9 @@ impl Connection {
     }
 
     /// Whether this client gets messages and changes of the group.
-    pub(super) fn hears(&self, group: &GroupName) -> bool {
-        matches!(self.state, State::Joined | State::LeaveStarted) && self.group.as_ref() == Some(group)
+    pub(super) fn hears(&self, group: &[u8]) -> bool {
+        matches!(self.state, State::Joined | State::LeaveStarted)
+            && self.group.as_ref().is_some_and(|own| own.as_bytes() == group)
     }
 
     /// Checks whether the state allows this request.

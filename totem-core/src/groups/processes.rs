@@ -33,9 +33,9 @@ impl Processes {
     }
 
     /// Whether a node has a process in a group.
-    pub(super) fn has_member(&self, node: NodeId, group: &GroupName) -> bool {
+    pub(super) fn has_member(&self, node: NodeId, group: &[u8]) -> bool {
         let from = self.list.partition_point(|p| p.node < node);
-        self.list[from..].iter().take_while(|p| p.node == node).any(|p| p.group == *group)
+        self.list[from..].iter().take_while(|p| p.node == node).any(|p| p.group.as_bytes() == group)
     }
 
     fn range(&self, process: &Process) -> impl Iterator<Item = &Process> {

@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::connection::{Connection, MAX_PART, Sending, State};
 use super::processes::Processes;
+use super::wire::Multicast;
 use super::{ConnectionId, GroupName, Message, Part, Process, Reason};
 use crate::config::CsError;
 use crate::quorum::{Level, LogLine};
@@ -206,16 +207,15 @@ impl Groups {
 
     /// Sends messages of the client's queue: all that fit into one piece, or the next part of a large one.
     fn send_next(&mut self, id: ConnectionId) {
-        let me = self.me;
-        loop {
-            let Ok(connection) = self.connection(id) else { return };
-            let (pid, Some(group)) = (connection.pid, connection.group.clone()) else { return };
-            let Some(sending) = connection.sending.front_mut() else { return };
+        let Some(connection) = self.connections.iter_mut().find(|c| c.id == id) else { return };
+        let (pid, source, Some(group)) = (connection.pid, (self.me, id.0), &connection.group) else { return };
+        while let Some(sending) = connection.sending.front_mut() {
             let (total, guarantee) = (sending.payload.len(), sending.guarantee);
-            let source = (me, id.0);
             if total <= MAX_PART {
                 let payload = connection.sending.pop_front().map(|s| s.payload).unwrap_or_default();
-                self.send_with(Message::Multicast { group, pid, source, payload }, guarantee);
+                let mut message = Multicast { group: group.as_bytes(), pid, source }.encode(payload);
+                message.guarantee = guarantee;
+                self.sends.push_back(message);
                 continue;
             }
             if sending.interrupted {
@@ -229,7 +229,7 @@ impl Groups {
             };
             sending.in_flight = end - sending.done;
             let payload = sending.payload.slice(sending.done..end);
-            let message = Message::Partial { group, pid, source, total: total as u32, part, payload };
+            let message = Message::Partial { group: group.clone(), pid, source, total: total as u32, part, payload };
             self.send_with(message, guarantee);
             return;
         }
@@ -302,24 +302,22 @@ impl Groups {
     }
 
     /// Gives a message to every client in the group. Ignored if the sender's node has no process in it.
-    fn deliver_message(&mut self, node: NodeId, pid: u32, group: GroupName, part: Option<Part>, payload: Bytes) {
-        if !self.connections.iter().any(|c| c.hears(&group)) {
-            return;
-        }
-        if !self.processes.has_member(node, &group) {
-            let text = "Unknown node -> we will not deliver message";
-            self.outputs.push_back(Output::Log(LogLine::new(Level::Warning, SUBSYSTEM, text)));
-            return;
-        }
-        let limit = self.limit;
-        for connection in self.connections.iter_mut().filter(|c| c.hears(&group)) {
-            let whole = match part {
-                None => Some(payload.clone()),
-                Some(part) => connection.assemble((node, pid), part, &payload, limit),
-            };
-            if let Some((payload, group)) = whole.zip(connection.group.clone()) {
-                let to = connection.id;
-                self.outputs.push_back(Output::Message { to, group, node, pid, payload });
+    /// `whole` returns the message for a client, if it is complete.
+    fn deliver_message(
+        &mut self,
+        node: NodeId,
+        pid: u32,
+        group: &[u8],
+        whole: impl Fn(&mut Connection) -> Option<Bytes>,
+    ) {
+        for connection in self.connections.iter_mut().filter(|c| c.hears(group)) {
+            if !self.processes.has_member(node, group) {
+                let text = "Unknown node -> we will not deliver message";
+                self.outputs.push_back(Output::Log(LogLine::new(Level::Warning, SUBSYSTEM, text)));
+                return;
+            }
+            if let (Some(payload), Some(group)) = (whole(connection), connection.group.clone()) {
+                self.outputs.push_back(Output::Message { to: connection.id, group, node, pid, payload });
             }
         }
     }
@@ -336,7 +334,7 @@ impl Groups {
         }
         let gone = |a: &Address| left.iter().any(|l| l.node == a.node && l.pid == a.pid);
         let members: Vec<Address> = self.membership(group).into_iter().filter(|a| !gone(a)).collect();
-        for connection in self.connections.iter_mut().filter(|c| c.hears(group)) {
+        for connection in self.connections.iter_mut().filter(|c| c.hears(group.as_bytes())) {
             for address in &left {
                 connection.forget((address.node, address.pid));
             }
@@ -440,7 +438,12 @@ impl Service for Groups {
     }
 
     fn handle_message(&mut self, _now: Duration, message: &ServiceMessage) -> Result<(), WireError> {
-        let node = message.from;
+        let (node, limit) = (message.from, self.limit);
+        if message.function == Multicast::FUNCTION {
+            let (Multicast { group, pid, .. }, payload) = Multicast::decode(&message.data, message.order)?;
+            self.deliver_message(node, pid, group, |_| Some(message.data.slice(payload.clone())));
+            return Ok(());
+        }
         match Message::decode(message.function, &message.data, message.order)? {
             Message::Join { group, pid } => self.deliver_join(node, pid, group),
             Message::Leave { group, pid, reason } => self.deliver_leave(node, pid, group, reason),
@@ -449,9 +452,9 @@ impl Service for Groups {
                     self.kept.insert(0, Process { node, pid, group });
                 }
             }
-            Message::Multicast { group, pid, payload, .. } => self.deliver_message(node, pid, group, None, payload),
+            Message::Multicast { .. } => {} // delivered above
             Message::Partial { group, pid, payload, part, source, .. } => {
-                self.deliver_message(node, pid, group, Some(part), payload);
+                self.deliver_message(node, pid, group.as_bytes(), |c| c.assemble((node, pid), part, &payload, limit));
                 if node == self.me {
                     self.part_returned(source.1, part);
                 }

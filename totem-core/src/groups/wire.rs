@@ -1,12 +1,14 @@
 //! The messages of process groups [QG-5.4].
 
+use std::ops::Range;
+
 use bytes::Bytes;
-use smallvec::SmallVec;
 
 use super::GroupName;
 use super::name::MAX_NAME;
+use crate::ring::Guarantee;
 use crate::sync::{Outgoing, ServiceId};
-use crate::wire::{ByteOrder, MAX_NODES, NodeId, Reader, WireError};
+use crate::wire::{ByteOrder, Executive, MAX_NODES, NodeId, Reader, WireError};
 
 /// Bytes of a group name on the wire.
 const NAME_LEN: usize = 136;
@@ -18,8 +20,6 @@ const ENTRIES: usize = 24;
 const MULTICAST_LEN: usize = 184;
 /// Where the bytes of a part begin.
 const PART_LEN: usize = 200;
-/// The bytes after the executive header. For a user's message they need no allocation.
-type Body = SmallVec<[u8; 256]>;
 /// Bytes of a down list.
 const DOWN_LIST_LEN: usize = 32 + 4 * MAX_NODES;
 
@@ -144,7 +144,7 @@ fn group_name(r: &Reader<'_>, data: &[u8], at: usize) -> Result<GroupName, WireE
 }
 
 /// Where the bytes of the name are whose field begins at `at`.
-fn name_range(r: &Reader<'_>, at: usize) -> Result<std::ops::Range<usize>, WireError> {
+fn name_range(r: &Reader<'_>, at: usize) -> Result<Range<usize>, WireError> {
     r.need(at + NAME_LEN)?;
     Ok(at + 8..at + 8 + r.count(at, MAX_NAME)?)
 }
@@ -153,9 +153,37 @@ fn source(r: &Reader<'_>, at: usize) -> Result<(NodeId, u64), WireError> {
     Ok((r.node(at)?, r.u64(at + 8)?))
 }
 
-fn tail(r: &Reader<'_>, data: &Bytes, at: usize, len: usize) -> Result<Bytes, WireError> {
+fn tail(r: &Reader<'_>, at: usize, len: usize) -> Result<Range<usize>, WireError> {
     r.need(at.saturating_add(len))?;
-    Ok(data.slice(at..at + len))
+    Ok(at..at + len)
+}
+
+/// The header of a [`Message::Multicast`]. Nearly all messages are of this kind, so it borrows the group's name.
+pub(super) struct Multicast<'a> {
+    pub(super) group: &'a [u8],
+    pub(super) pid: u32,
+    pub(super) source: (NodeId, u64),
+}
+
+impl<'a> Multicast<'a> {
+    pub(super) const FUNCTION: u16 = 3;
+
+    /// Returns the header, and where the payload is.
+    pub(super) fn decode(data: &'a [u8], order: ByteOrder) -> Result<(Self, Range<usize>), WireError> {
+        let r = Reader::new(data, order, "cpg multicast", MULTICAST_LEN)?;
+        let payload = tail(&r, MULTICAST_LEN, r.u32(152)? as usize)?;
+        Ok((Self { group: &data[name_range(&r, 16)?], pid: r.u32(160)?, source: source(&r, 168)? }, payload))
+    }
+
+    pub(super) fn encode(&self, payload: Bytes) -> Outgoing {
+        let mut head = Vec::with_capacity(MULTICAST_LEN);
+        head.extend(Executive::of(ServiceId::CPG.0, Self::FUNCTION, MULTICAST_LEN + payload.len()).encode());
+        put_name(&mut head, self.group);
+        put_padded(&mut head, payload.len() as u32);
+        put_padded(&mut head, self.pid);
+        put_source(&mut head, self.source);
+        Outgoing { head: head.into(), payload, guarantee: Guarantee::Agreed, during_sync: false }
+    }
 }
 
 impl Message {
@@ -174,12 +202,10 @@ impl Message {
                 Ok(Message::Leave { group, pid, reason: Reason::from_number(r.u32(160)?) })
             }
             2 => decode_join_list(data, order),
-            3 => {
-                let r = Reader::new(data, order, "cpg multicast", MULTICAST_LEN)?;
-                let payload = tail(&r, data, MULTICAST_LEN, r.u32(152)? as usize)?;
-                // Nobody keeps this name, so it is not copied.
-                let (group, pid) = (GroupName::checked(data.slice(name_range(&r, 16)?)), r.u32(160)?);
-                Ok(Message::Multicast { group, pid, source: source(&r, 168)?, payload })
+            Multicast::FUNCTION => {
+                let (Multicast { group, pid, source }, payload) = Multicast::decode(data, order)?;
+                let group = GroupName::checked(data.slice_ref(group));
+                Ok(Message::Multicast { group, pid, source, payload: data.slice(payload) })
             }
             4 => Ok(Message::OldDownList),
             5 => {
@@ -196,7 +222,7 @@ impl Message {
                     3 => Part::Last,
                     found => return Err(WireError::TooMany { kind: "cpg partial multicast", found }),
                 };
-                let payload = tail(&r, data, PART_LEN, r.u32(160)? as usize)?;
+                let payload = data.slice(tail(&r, PART_LEN, r.u32(160)? as usize)?);
                 let (group, pid, total) = (group_name(&r, data, 16)?, r.u32(168)?, r.u32(152)?);
                 Ok(Message::Partial { group, pid, source: source(&r, 184)?, total, part, payload })
             }
@@ -210,7 +236,7 @@ impl Message {
             Message::Join { .. } => 0,
             Message::Leave { .. } => 1,
             Message::JoinList(_) => 2,
-            Message::Multicast { .. } => 3,
+            Message::Multicast { .. } => Multicast::FUNCTION,
             Message::OldDownList => 4,
             Message::DownList { .. } => 5,
             Message::Partial { .. } => 6,
@@ -220,7 +246,7 @@ impl Message {
     /// The structure, ready to be multicast. A user's payload is not copied. Down lists and join lists are sent while
     /// services synchronise, and everything else after that.
     pub fn encode(&self) -> Outgoing {
-        let mut body = Body::new();
+        let mut body = Vec::new();
         let mut payload = Bytes::new();
         let mut in_sync = false;
         match self {
@@ -231,15 +257,11 @@ impl Message {
                 body.extend_from_slice(&[0; ENTRIES - 16]);
                 for (pid, group) in entries {
                     put_padded(&mut body, *pid);
-                    put_name(&mut body, group);
+                    put_name(&mut body, group.as_bytes());
                 }
             }
-            Message::Multicast { group, pid, source, payload: bytes } => {
-                put_name(&mut body, group);
-                put_padded(&mut body, bytes.len() as u32);
-                put_padded(&mut body, *pid);
-                put_source(&mut body, *source);
-                payload = bytes.clone();
+            Message::Multicast { group, pid, source, payload } => {
+                return Multicast { group: group.as_bytes(), pid: *pid, source: *source }.encode(payload.clone());
             }
             Message::OldDownList => {}
             Message::DownList { old_members, left } => {
@@ -253,7 +275,7 @@ impl Message {
                 body.resize(DOWN_LIST_LEN - 16, 0);
             }
             Message::Partial { group, pid, source, total, part, payload: bytes } => {
-                put_name(&mut body, group);
+                put_name(&mut body, group.as_bytes());
                 put_padded(&mut body, *total);
                 put_padded(&mut body, bytes.len() as u32);
                 put_padded(&mut body, *pid);
@@ -278,25 +300,23 @@ fn decode_join_list(data: &Bytes, order: ByteOrder) -> Result<Message, WireError
     Ok(Message::JoinList((0..count).map(entry).collect::<Result<_, WireError>>()?))
 }
 
-fn put_padded(body: &mut Body, value: u32) {
-    body.extend_from_slice(&value.to_le_bytes());
-    body.extend_from_slice(&[0; 4]);
+fn put_padded(body: &mut Vec<u8>, value: u32) {
+    body.extend_from_slice(&u64::from(value).to_le_bytes());
 }
 
-fn put_name(body: &mut Body, group: &GroupName) {
-    let bytes = group.as_bytes();
+fn put_name(body: &mut Vec<u8>, bytes: &[u8]) {
     put_padded(body, bytes.len() as u32);
     body.extend_from_slice(bytes);
     body.resize(body.len() + MAX_NAME - bytes.len(), 0);
 }
 
-fn put_process(body: &mut Body, group: &GroupName, pid: u32, reason: Reason) {
-    put_name(body, group);
+fn put_process(body: &mut Vec<u8>, group: &GroupName, pid: u32, reason: Reason) {
+    put_name(body, group.as_bytes());
     put_padded(body, pid);
     put_padded(body, reason.number());
 }
 
-fn put_source(body: &mut Body, (node, token): (NodeId, u64)) {
+fn put_source(body: &mut Vec<u8>, (node, token): (NodeId, u64)) {
     put_padded(body, node.0);
     body.extend_from_slice(&token.to_le_bytes());
 }

@@ -401,7 +401,8 @@ impl Member {
         }
         let Some((connection, payload)) = self.divert(connection, payload) else { return Ok(()) };
         self.groups.multicast(connection, payload, guarantee).map_err(Busy::Refused)?;
-        self.services_changed();
+        self.drain_groups();
+        self.pump();
         Ok(())
     }
 

@@ -62,11 +62,18 @@ impl Reservation {
         if self.wanted.is_none() && !self.held.is_empty() {
             return self.held.pop_front();
         }
-        std::iter::from_fn(|| outputs.pop_front()).find_map(|output| match output {
-            Output::PersistRingSequence(sequence) => self.enter(sequence).map(Output::PersistRingSequence),
-            Output::Transmit { .. } => self.pass(output),
-            other => Some(other),
-        })
+        loop {
+            match *outputs.front()? {
+                Output::PersistRingSequence(sequence) => {
+                    outputs.pop_front();
+                    if let Some(asked) = self.enter(sequence) {
+                        return Some(Output::PersistRingSequence(asked));
+                    }
+                }
+                Output::Transmit { .. } if self.wanted.is_some() => self.hold(outputs.pop_front()?),
+                _ => return outputs.pop_front(),
+            }
+        }
     }
 
     /// The member enters a ring of this sequence. Returns the one that must be stored, if it is time for more.
@@ -82,16 +89,12 @@ impl Reservation {
         })
     }
 
-    /// Returns the datagram if it may leave now. Otherwise it waits for the disk.
-    fn pass(&mut self, datagram: Output) -> Option<Output> {
-        if self.wanted.is_none() {
-            return Some(datagram);
-        }
+    /// Keeps a datagram until the sequence is stored.
+    fn hold(&mut self, datagram: Output) {
         self.held.push_back(datagram);
         if self.held.len() > HELD {
             self.held.pop_front();
         }
-        None
     }
 
     fn note_stored(&mut self, sequence: u64) {

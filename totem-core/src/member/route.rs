@@ -7,7 +7,9 @@ use crate::link;
 use crate::quorum::{self, ViewOutput};
 use crate::ring::{self, ConfigurationChange, Guarantee, Message, Notice};
 use crate::sync::{Outgoing, Progress, Service, ServiceId, ServiceMessage, Step, SyncPhase};
-use crate::wire::{Executive, GROUP_SERVICES, GROUP_SYNC, GroupHeader, NodeId, RingId, SyncMessage, WireError};
+use crate::wire::{
+    ByteOrder, Executive, GROUP_SERVICES, GROUP_SYNC, GroupHeader, NodeId, RingId, SyncMessage, WireError,
+};
 use bytes::{Buf, Bytes};
 
 /// The group header of the services' group. [TM-5.2]
@@ -140,8 +142,10 @@ impl Member {
 
     fn deliver(&mut self, message: Message) -> Result<(), WireError> {
         self.place = (message.ring, message.seq);
-        let groups = [GROUP_SYNC, GROUP_SERVICES];
-        let ([sync, services], at) = GroupHeader::addressed(&message.payload, message.order, groups)?;
+        let ([sync, services], at) = match message.order {
+            ByteOrder::Little if message.payload.starts_with(TO_SERVICES) => ([false, true], TO_SERVICES.len()),
+            order => GroupHeader::addressed(&message.payload, order, [GROUP_SYNC, GROUP_SERVICES])?,
+        };
         let mut data = message.payload;
         data.advance(at);
         if sync {
@@ -156,7 +160,7 @@ impl Member {
         let result = match ServiceId(executive.service()) {
             ServiceId::CMAP => self.versions.handle_message(now, &message),
             ServiceId::CFG => self.control.handle_message(now, &message),
-            ServiceId::CPG => self.groups.handle_message(now, &message),
+            ServiceId::CPG => return self.groups.handle_message(now, &message).map(|()| self.drain_groups()),
             ServiceId::QUORUM => self.view.handle_message(now, &message),
             ServiceId::VOTEQUORUM => self.votes.as_mut().map_or(Ok(()), |v| v.handle_message(now, &message)),
             // A service that does not exist here [TM-5.3].
@@ -276,22 +280,25 @@ impl Member {
         while let Some(output) = self.control.poll_output() {
             self.outputs.push_back(Output::Control(output));
         }
+        self.drain_groups();
+        self.drain_votes();
+        self.drain_view();
+    }
+
+    pub(super) fn drain_groups(&mut self) {
         while let Some(send) = self.groups.poll_send() {
             self.post(send);
         }
         while let Some(output) = self.groups.poll_output() {
             self.on_groups(output);
         }
-        self.drain_votes();
-        self.drain_view();
     }
 
     fn drain_votes(&mut self) {
-        let Some(votes) = &mut self.votes else { return };
-        let sends: Vec<_> = std::iter::from_fn(|| votes.poll_send()).collect();
-        let told: Vec<_> = std::iter::from_fn(|| votes.poll_output()).collect();
-        sends.into_iter().for_each(|send| self.post(send));
-        for output in told {
+        while let Some(send) = self.votes.as_mut().and_then(Service::poll_send) {
+            self.post(send);
+        }
+        while let Some(output) = self.votes.as_mut().and_then(Service::poll_output) {
             match output {
                 quorum::Output::Decided { quorate, ring, members } => {
                     self.view.handle_decision(quorate, ring, &members);

@@ -159,14 +159,19 @@ pub fn finish(driver: &mut impl Driver, transport: &mut Transport, woken: Woken)
 /// # Errors
 /// If a ring sequence cannot be stored.
 pub fn carry_out<D: Driver>(driver: &mut D, transport: &mut Transport) -> Result<(), RingError> {
+    let mut is_flushed = false;
     loop {
         while let Some(output) = driver.poll_output() {
             match output {
-                Output::Transmit { link, to, datagram } => transport.queue(link.0, to, datagram),
+                Output::Transmit { link, to, datagram } => {
+                    transport.queue(link.0, to, datagram);
+                    is_flushed = false;
+                }
                 Output::PersistRingSequence(sequence) => driver.store(sequence)?,
                 other => {
-                    if !D::COLLECTS {
+                    if !D::COLLECTS && !is_flushed {
                         transport.flush();
+                        is_flushed = true;
                     }
                     driver.take(other);
                 }
