@@ -46,10 +46,11 @@ pub fn scan_integer(text: &str) -> (Integer, &str) {
 /// The integer that `text` begins with, or `None` where it has no digits or is beyond 64 bits [IN-3.2].
 #[must_use]
 pub fn parse_integer(text: &str) -> Option<i64> {
-    match scan_integer(text).0 {
+    // Nearly all texts are only a number, which the standard parser reads faster.
+    text.parse().ok().or_else(|| match scan_integer(text).0 {
         Integer::Value(value) => Some(value),
         Integer::Clipped(_) | Integer::Missing => None,
-    }
+    })
 }
 
 /// The integer that `text` begins with, at least `minimum` and at most 2147483647; absent or invalid is `minimum`

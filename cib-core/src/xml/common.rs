@@ -1,11 +1,12 @@
 //! The names that have the same number in every document.
 //!
 //! Each change of a cluster's status is a small document, and so is its patch set. With these names such documents need
-//! no table of names, and copies between documents translate none.
+//! no table of names, and copies between documents translate none. Those of the configuration are looked up for every
+//! resource.
 
 /// The names, by number.
 #[rustfmt::skip]
-pub(super) const NAMES: [&str; 76] = [
+pub(super) const NAMES: [&str; 102] = [
     "id", "name", "value", "type", "class", "provider", "nvpair", "instance_attributes",
     // The root.
     "cib", "configuration", "status", "admin_epoch", "epoch", "num_updates", "validate-with", "crm_feature_set",
@@ -24,6 +25,10 @@ pub(super) const NAMES: [&str; 76] = [
     // Requests.
     "cib_command", "t", "cib_op", "cib_section", "cib_clientname", "cib_delegated_from", "cib_callid", "cib_callopt",
     "cib_calldata", "cib_transaction", "view", "number",
+    // The configuration.
+    "crm_config", "cluster_property_set", "nodes", "node", "resources", "constraints", "rsc_defaults", "op_defaults",
+    "primitive", "group", "clone", "template", "meta_attributes", "utilization", "operations", "op", "timeout", "role",
+    "on-fail", "enabled", "id-ref", "rule", "score", "rsc_location", "rsc_colocation", "rsc_order",
 ];
 
 /// Marks a slot without a name.

@@ -138,22 +138,26 @@ impl Document {
         }
     }
 
+    #[inline]
     pub(super) fn node(&self, n: XmlNode) -> &Node {
         let node = &self.nodes[n.0 as usize];
         debug_assert!(node.name != Name::FREE, "node {n:?} was removed");
         node
     }
 
+    #[inline]
     pub(super) fn str(&self, span: Span) -> &str {
         &self.text[span.start as usize..(span.start + span.len) as usize]
     }
 
+    #[inline]
     pub(super) fn attr_slice(&self, n: XmlNode) -> &[Attr] {
         let node = self.node(n);
         &self.attrs[node.attrs as usize..node.attrs as usize + usize::from(node.attrs_len)]
     }
 
     /// The root element.
+    #[inline]
     pub fn root(&self) -> XmlNode {
         XmlNode(self.root)
     }
@@ -169,6 +173,7 @@ impl Document {
     }
 
     /// What `n` is.
+    #[inline]
     pub fn kind(&self, n: XmlNode) -> Kind {
         match self.node(n).name {
             Name::COMMENT => Kind::Comment,
@@ -179,6 +184,7 @@ impl Document {
     }
 
     /// Whether `n` is an element.
+    #[inline]
     pub fn is_element(&self, n: XmlNode) -> bool {
         self.node(n).name.is_element()
     }
@@ -194,6 +200,7 @@ impl Document {
     }
 
     /// The element's name in interned form; `None` for other nodes.
+    #[inline]
     pub fn name_ix(&self, n: XmlNode) -> Option<Name> {
         Some(self.node(n).name).filter(|name| name.is_element())
     }
@@ -223,11 +230,13 @@ impl Document {
     }
 
     /// The value of the attribute with an interned name.
+    #[inline]
     pub fn attr_ix(&self, n: XmlNode, name: Name) -> Option<&str> {
         self.attr_slice(n).iter().find(|a| a.name == name).map(|a| self.str(a.value))
     }
 
     /// All attributes, in document order.
+    #[inline]
     pub fn attrs(&self, n: XmlNode) -> Attributes<'_> {
         Attributes { doc: self, attrs: self.attr_slice(n).iter() }
     }
@@ -268,6 +277,7 @@ impl Document {
     }
 
     /// The child elements, in document order.
+    #[inline]
     pub fn children(&self, n: XmlNode) -> Children<'_> {
         Children { doc: self, next: self.node(n).first, name: None }
     }
@@ -281,6 +291,7 @@ impl Document {
     }
 
     /// All child nodes (elements, text, CDATA, comments), in document order.
+    #[inline]
     pub fn nodes(&self, n: XmlNode) -> Nodes<'_> {
         Nodes { doc: self, next: self.node(n).first }
     }
@@ -357,6 +368,7 @@ impl Document {
     }
 }
 
+#[inline]
 pub(super) fn link(ix: u32) -> Option<XmlNode> {
     (ix != NONE).then_some(XmlNode(ix))
 }

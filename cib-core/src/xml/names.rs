@@ -17,11 +17,13 @@ impl Name {
     /// The name `id`, the same in every document.
     pub const ID: Name = Name(0);
     /// The number of the name in its document, for small side tables.
+    #[inline]
     pub(crate) fn index(self) -> usize {
         self.0 as usize
     }
 
     /// Whether it has the same number in every document.
+    #[inline]
     pub(crate) fn is_common(self) -> bool {
         self.0 < OWN
     }
@@ -36,6 +38,7 @@ impl Name {
     pub(super) const FREE: Name = Name(u32::MAX - 3);
 
     /// Whether this names an element (or attribute), not one of the markers.
+    #[inline]
     pub(super) const fn is_element(self) -> bool {
         self.0 < Name::FREE.0
     }
@@ -96,6 +99,7 @@ impl Names {
     }
 
     /// Takes a name of any document, if it is a common one.
+    #[inline]
     pub(super) fn adopt(&mut self, name: Name) -> Option<Name> {
         name.is_common().then(|| {
             self.common[name.index() / 8] |= 1 << (name.0 % 8);

@@ -13,6 +13,7 @@ pub struct Attributes<'a> {
 impl<'a> Iterator for Attributes<'a> {
     type Item = (&'a str, &'a str);
 
+    #[inline]
     fn next(&mut self) -> Option<Self::Item> {
         self.nth(0)
     }
@@ -40,6 +41,7 @@ pub struct Children<'a> {
 impl Iterator for Children<'_> {
     type Item = XmlNode;
 
+    #[inline]
     fn next(&mut self) -> Option<XmlNode> {
         while self.next != NONE {
             let at = self.next;
@@ -63,6 +65,7 @@ pub struct Nodes<'a> {
 impl Iterator for Nodes<'_> {
     type Item = XmlNode;
 
+    #[inline]
     fn next(&mut self) -> Option<XmlNode> {
         let at = link(self.next)?;
         self.next = self.doc.nodes[at.0 as usize].next;
@@ -82,6 +85,7 @@ pub struct Descendants<'a> {
 impl Iterator for Descendants<'_> {
     type Item = XmlNode;
 
+    #[inline]
     fn next(&mut self) -> Option<XmlNode> {
         loop {
             self.at = self.doc.after(self.at, self.top);
@@ -95,6 +99,7 @@ impl Iterator for Descendants<'_> {
 
 impl Document {
     /// The node that follows `at` in document order below `top`; `NONE` at the end, forever.
+    #[inline]
     pub(super) fn after(&self, at: u32, top: u32) -> u32 {
         if at == NONE {
             return NONE;
@@ -107,6 +112,7 @@ impl Document {
     }
 
     /// The node that follows `at` and everything below it in document order below `top`.
+    #[inline]
     pub(super) fn after_subtree(&self, mut at: u32, top: u32) -> u32 {
         while at != top {
             let node = &self.nodes[at as usize];
