@@ -6,7 +6,7 @@ use super::operation::{find_enabled, readable_interval};
 use super::{recurring, unfence};
 use crate::scheduler::model::{
     ActionKey, DeferredCheck, EntryIx, HistoryIx, Kind, Kinds, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx,
-    Symbol, Task,
+    Task,
 };
 use crate::scheduler::ordering::order;
 use crate::scheduler::status::digest::{self, Match};
@@ -22,16 +22,21 @@ pub fn changes(m: &mut Model) {
             if m[history].entries.is_empty() {
                 continue;
             }
-            for r in resources_of(m, m[history].id) {
+            for r in resources_to_check(m, history, node) {
                 check_resource(m, r, node, history);
             }
         }
     }
 }
 
-/// The primitives that a history may be about, last found first.
-fn resources_of(m: &Model, id: Symbol) -> Vec<ResourceIx> {
-    let mut found: Vec<ResourceIx> = m.named(id).iter().copied().filter(|&r| m[r].is_primitive()).collect();
+/// The primitives that a history may be about, last found first, if they are active on its node, removed, or have
+/// another agent.
+fn resources_to_check(m: &Model, history: HistoryIx, node: NodeIx) -> Vec<ResourceIx> {
+    let matters = |r: ResourceIx| {
+        m[r].active.contains(&node) || m[r].is(ResourceFlags::REMOVED) || agent_differences(m, r, history) > 0
+    };
+    let mut found: Vec<_> =
+        m.named(m[history].id).iter().copied().filter(|&r| m[r].is_primitive() && matters(r)).collect();
     if found.len() > 1 {
         found.sort_by_cached_key(|&r| m.position(r));
         found.dedup();
@@ -62,14 +67,16 @@ fn check_resource(m: &mut Model, r: ResourceIx, node: NodeIx, history: HistoryIx
     }
 }
 
+/// How many of the agent's type, class and provider differ from the recorded ones.
+fn agent_differences(m: &Model, r: ResourceIx, history: HistoryIx) -> usize {
+    let (h, c) = (&m[history], &m[r]);
+    usize::from(h.agent != c.agent) + usize::from(h.class != c.class) + usize::from(h.provider != c.provider)
+}
+
 /// Whether the agent's type, class or provider differs from the recorded one. An active resource is then stopped
 /// `[AC-6.3]`.
 fn agent_changed(m: &mut Model, r: ResourceIx, node: NodeIx, history: HistoryIx, active: bool) -> bool {
-    let (h, c) = (&m[history], &m[r]);
-    let differences = [h.agent != c.agent, h.class != c.class, h.provider != c.provider]
-        .into_iter()
-        .filter(|&differs| differs)
-        .count();
+    let differences = agent_differences(m, r, history);
     for _ in 0..differences {
         if active {
             unfence::trigger(m, Some(r), node, Some("Device definition changed"));
@@ -118,7 +125,7 @@ fn check_entry_of_active(m: &mut Model, r: ResourceIx, node: NodeIx, entry: Entr
         return;
     }
     let once = [Task::Monitor, Task::Start, Task::Promote, Task::MigrateFrom];
-    let is = |wanted: &Task| task.text(&m.symbols).eq_ignore_ascii_case(wanted.text(&m.symbols));
+    let is = |wanted: &Task| task.eq_ignore_case(*wanted, &m.symbols);
     if interval_ms == 0 && !once.iter().any(is) {
         return;
     }

@@ -101,7 +101,9 @@ pub fn meta(
 ) -> TextMap {
     let fences = m[r].is(ResourceFlags::FENCE_DEVICE) && (task == Task::Start || is_probe(task, interval_ms));
     let resource = &m[r];
-    let key = (op, resource.ops.clone(), resource.class, resource.provider, resource.agent, task, interval_ms);
+    // Probes and demotions inherit values from monitors.
+    let others = if is_probe(task, interval_ms) || task == Task::Demote { resource.ops.clone() } else { 0..0 };
+    let key = (op, others, resource.class, resource.provider, resource.agent, task, interval_ms);
     if !fences && let Some(known) = m.op_meta.get(&key) {
         return known.clone();
     }

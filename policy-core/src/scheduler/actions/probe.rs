@@ -78,7 +78,7 @@ pub(crate) fn is_discoverable(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
 pub(crate) fn histories(m: &Model, r: ResourceIx, node: NodeIx) -> impl Iterator<Item = HistoryIx> {
     // Anonymous instances have no number in the history.
     let names = [Some(m.id(r)), m.id(r).split_once(':').map(|(name, _)| name)];
-    let named = move |name: Option<&str>| m.histories_of.get(&(m[node].name, m.symbols.find(name?)?));
+    let named = move |name: Option<&str>| Some(m.histories_of(m[node].name, m.symbols.find(name?)?));
     names.into_iter().filter_map(named).flatten().copied().filter(|&h| m[h].lock == 0)
 }
 
@@ -90,9 +90,9 @@ pub(crate) fn may_be_active(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
 /// Whether the state of a primitive on a node is known. After an interrupted migration, the results of an anonymous
 /// group's members can count for different instances, and so would those of each further probe.
 fn is_known(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
-    let is_in_group = m[r].parent.is_some_and(|parent| m[parent].kind() == Kind::Group);
-    let shares_history = m.strict.enabled && is_in_group && m.history_name(r) != m[r].id;
-    m[r].known.contains(node) || (shares_history && instances(m, r).any(|other| m[other].known.contains(node)))
+    let is_in_group = || m[r].parent.is_some_and(|parent| m[parent].kind() == Kind::Group);
+    let shares_history = || m.strict.enabled && is_in_group() && m.history_name(r) != m[r].id;
+    m[r].known.contains(node) || (shares_history() && instances(m, r).any(|other| m[other].known.contains(node)))
 }
 
 fn probe_primitive(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {

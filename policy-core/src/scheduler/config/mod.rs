@@ -120,15 +120,19 @@ impl Model {
     /// The context of all rules: the time, and the scores of health colours.
     #[must_use]
     pub fn rule_context(&self) -> Context<'_> {
-        let score = |s: crate::scheduler::model::Score| cib_core::rules::Score::new(s.value().into());
         Context {
             local: DateTime::from_epoch(self.now, self.utc_offset),
-            health: HealthScores {
-                red: score(self.options.health_red),
-                yellow: score(self.options.health_yellow),
-                green: score(self.options.health_green),
-            },
+            health: self.health_scores(),
             ..Context::at(self.time)
+        }
+    }
+
+    fn health_scores(&self) -> HealthScores {
+        let score = |s: crate::scheduler::model::Score| cib_core::rules::Score::new(s.value().into());
+        HealthScores {
+            red: score(self.options.health_red),
+            yellow: score(self.options.health_yellow),
+            green: score(self.options.health_green),
         }
     }
 
@@ -148,7 +152,7 @@ impl Model {
     /// Reads a score, which may be a health colour [IN-3.3]; `None` if the text is not a score.
     #[must_use]
     pub fn parse_score(&self, text: &str) -> Option<crate::scheduler::model::Score> {
-        let score = cib_core::rules::Score::parse(text, &self.rule_context().health).ok()?;
+        let score = cib_core::rules::Score::parse(text, &self.health_scores()).ok()?;
         Some(crate::scheduler::model::Score::clamped(score.get().into()))
     }
 }

@@ -35,12 +35,17 @@ pub(crate) fn cluster_option<'a>(name: &str, get: impl Fn(&str) -> Option<&'a st
     options::cluster_option(name).and_then(|option| Found::of(option, get).value).unwrap_or_default()
 }
 
-/// Values by option, after defaults.
+/// The configured options.
 struct Values(TextMap);
 
 impl Values {
+    fn configured<'a>(&self, m: &'a Model, name: &str) -> Option<&'a str> {
+        Some(m.text(self.0.get(m.symbols.find(name)?)?))
+    }
+
+    /// The effective value.
     fn text<'a>(&self, m: &'a Model, name: &str) -> &'a str {
-        m.symbols.find(name).and_then(|n| self.0.get(n)).map_or("", |v| m.text(v))
+        cluster_option(name, |name| self.configured(m, name))
     }
 
     fn is(&self, m: &Model, name: &str) -> bool {
@@ -75,10 +80,10 @@ pub(super) fn unpack(m: &mut Model) {
             &mut configured,
         );
     }
-    let values = look_up(m, &configured);
+    let values = Values(configured);
+    check(m, &values);
     store(m, &values);
-    let configured = Values(configured);
-    m.strict = Strict::read(|name| configured.text(m, name));
+    m.strict = Strict::read(|name| values.configured(m, name).unwrap_or_default());
     set_health(m, &values);
     m.options.no_quorum_policy = quorum_policy(m, values.text(m, "no-quorum-policy").to_owned());
     if !m.quorate && m.options.no_quorum_policy != QuorumPolicy::Ignore {
@@ -86,13 +91,11 @@ pub(super) fn unpack(m: &mut Model) {
     }
 }
 
-/// Looks each option up by its name, its alias, its default [IN-8.1].
-fn look_up(m: &mut Model, configured: &TextMap) -> Values {
-    let mut values = TextMap::new();
+/// Reports older names and invalid values [IN-8.1].
+fn check(m: &mut Model, values: &Values) {
     for option in options::CLUSTER_OPTIONS {
-        let get = |name: &str| m.symbols.find(name).and_then(|n| configured.get(n)).map(|v| m.text(v));
-        let Found { value, alias, refused } = Found::of(option, get);
-        let (value, refused) = (value.map(str::to_owned), refused.map(str::to_owned));
+        let Found { alias, refused, .. } = Found::of(option, |name| values.configured(m, name));
+        let refused = refused.map(str::to_owned);
         if let Some(alias) = alias {
             m.config_warning(format!(
                 "Support for legacy name '{alias}' for cluster option '{}' is deprecated and will be removed in a \
@@ -106,12 +109,7 @@ fn look_up(m: &mut Model, configured: &TextMap) -> Values {
                 option.name
             ));
         }
-        if let Some(value) = value {
-            let (name, value) = (m.symbols.intern(option.name), m.symbols.intern(&value));
-            values.set(name, value);
-        }
     }
-    Values(values)
 }
 
 fn store(m: &mut Model, values: &Values) {
@@ -119,9 +117,7 @@ fn store(m: &mut Model, values: &Values) {
         let text = values.text(m, name).to_owned();
         m.symbols.intern(&text)
     };
-    let name = values.text(m, "cluster-name").to_owned();
-    m.options.cluster_name =
-        (m.symbols.find("cluster-name").and_then(|n| values.0.get(n)).is_some()).then(|| m.symbols.intern(&name));
+    m.options.cluster_name = m.symbols.find("cluster-name").and_then(|name| values.0.get(name));
     m.options.shutdown_lock = values.is(m, "shutdown-lock");
     m.options.shutdown_lock_limit_ms =
         if m.options.shutdown_lock { values.duration(m, "shutdown-lock-limit") } else { 0 };

@@ -77,7 +77,7 @@ impl Attributes {
 
     fn add_meta(&mut self, name: &str, value: &str) {
         if !name.contains(['#', ':']) {
-            self.add(&format!("CRM_meta_{}", name.replace('-', "_")), value);
+            self.pairs.entry(["CRM_meta_", &name.replace('-', "_")].concat()).or_insert_with(|| value.to_owned());
         }
     }
 }

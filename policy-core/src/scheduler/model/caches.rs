@@ -1,8 +1,12 @@
 //! Intermediate results that the passes keep in the model. The passes compute them; the types are here so that the
 //! model depends on no pass.
 
-use super::{ColocationIx, ResourceIx, Score};
+use super::{ColocationIx, HistoryIx, ResourceIx, Score, Symbol};
 use rustc_hash::FxHashMap;
+use smallvec::SmallVec;
+
+/// Histories by the name of the node and that of the resource.
+pub(crate) type HistoryIndex = FxHashMap<(Option<Symbol>, Symbol), SmallVec<[HistoryIx; 1]>>;
 
 /// The fail counts among a node's attributes, by the name of the resource in them.
 #[derive(Clone, Debug, Default)]

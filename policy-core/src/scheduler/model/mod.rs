@@ -50,12 +50,12 @@ pub use table::{NodeEntry, NodeTable, ProbeMode};
 pub use task::{ActionKey, NotifyWhen, Task};
 pub use text::{Name, TextMap, base_name};
 
-use caches::{Chains, FailCounts, ParameterSets, Record};
+use caches::{Chains, FailCounts, HistoryIndex, ParameterSets, Record};
 use cib_core::rules::DateTime;
 use hashbrown::HashMap;
 use rustc_hash::{FxBuildHasher, FxHashMap, FxHashSet};
 use smallvec::SmallVec;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 /// How serious a [`Message`] is.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -149,8 +149,8 @@ pub struct Wants {
     pub location_only: bool,
 }
 
-/// The inputs of an operation's meta values: its `<op>` and its siblings, the agent's class, provider and type, the
-/// name and the interval.
+/// The inputs of an operation's meta values: its `<op>`, those that it may inherit from, the agent's class, provider
+/// and type, the name and the interval.
 pub(crate) type OpMetaKey =
     (Option<OpIx>, std::ops::Range<u32>, Option<Symbol>, Option<Symbol>, Option<Symbol>, Task, u32);
 
@@ -266,8 +266,8 @@ pub struct Model {
     pub histories: Vec<History>,
     /// Entries of all histories.
     pub entries: Vec<Entry>,
-    /// Histories by the name of the node and that of the resource.
-    pub(crate) histories_of: FxHashMap<(Symbol, Symbol), SmallVec<[HistoryIx; 1]>>,
+    /// Built on first use: most runs do not need it.
+    pub(crate) history_index: OnceLock<HistoryIndex>,
     /// The list of failed actions [ST-17].
     pub failed: Vec<FailedAction>,
     pub(crate) failed_keys: FxHashSet<(Symbol, NodeIx)>,
@@ -277,6 +277,8 @@ pub struct Model {
     pub(crate) fail_counts: FxHashMap<NodeIx, FailCounts>,
     /// Digests by resource, operation and node [ST-16.5].
     pub(crate) digests: FxHashMap<(ResourceIx, Task, u32, NodeIx), Record>,
+    /// Digests by their sorted parameters, which many operations share.
+    pub(crate) parameter_digests: FxHashMap<Vec<(Symbol, Symbol)>, String>,
     /// The recursion depth of placement.
     pub effort: Effort,
     /// Chains of mandatory dependents, summed up.
@@ -357,12 +359,13 @@ impl Model {
             template_elements: None,
             histories: Vec::new(),
             entries: Vec::new(),
-            histories_of: FxHashMap::default(),
+            history_index: OnceLock::new(),
             failed: Vec::new(),
             failed_keys: FxHashSet::default(),
             deferred: Vec::new(),
             fail_counts: FxHashMap::default(),
             digests: FxHashMap::default(),
+            parameter_digests: FxHashMap::default(),
             effort: Effort::default(),
             chains: Chains::default(),
             scores: Vec::new(),

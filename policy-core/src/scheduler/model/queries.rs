@@ -457,12 +457,14 @@ impl Model {
             let child = self[resource].children[at];
             self.allow_everywhere(child);
         }
-        for at in 0..self.node_order.len() {
-            let node = self.node_order[at];
-            if self[node].base.probe != super::ProbeMode::Never {
-                self.adjust_row(resource, node, Score::ZERO);
+        let mut table = std::mem::take(&mut self[resource].table);
+        table.reserve(self.nodes.len());
+        for &node in &self.node_order {
+            if !table.contains(node) && self[node].base.probe != super::ProbeMode::Never {
+                table.insert(node, self[node].base);
             }
         }
+        self[resource].table = table;
     }
 
     /// Replaces a resource's own table by all nodes at -INFINITY [ST-10.5].

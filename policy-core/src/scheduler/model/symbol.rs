@@ -1,8 +1,9 @@
 //! Interned text: every name, attribute and value of a run is stored once and compared as a number.
 
 use hashbrown::HashTable;
-use rustc_hash::FxBuildHasher;
-use std::hash::BuildHasher;
+use rustc_hash::FxHasher;
+use std::hash::Hasher;
+use std::ops::Range;
 
 /// A piece of text of the run's [`Symbols`]. Two symbols of one run are equal exactly when their texts are.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -19,14 +20,16 @@ impl Symbol {
 /// The table of texts of one run.
 #[derive(Clone)]
 pub struct Symbols {
-    texts: Vec<Box<str>>,
+    /// All texts, one after the other.
+    text: String,
+    /// Where each of them is.
+    ranges: Vec<Range<usize>>,
     table: HashTable<Symbol>,
-    hasher: FxBuildHasher,
 }
 
 impl std::fmt::Debug for Symbols {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Symbols").field("len", &self.texts.len()).finish_non_exhaustive()
+        f.debug_struct("Symbols").field("len", &self.ranges.len()).finish_non_exhaustive()
     }
 }
 
@@ -42,8 +45,11 @@ impl Symbols {
     pub fn new() -> Self {
         // Even a small configuration has some hundred texts.
         const USUAL: usize = 448;
-        let (texts, table) = (Vec::with_capacity(USUAL), HashTable::with_capacity(USUAL));
-        let mut symbols = Self { texts, table, hasher: FxBuildHasher };
+        let mut symbols = Self {
+            text: String::with_capacity(USUAL * 16),
+            ranges: Vec::with_capacity(USUAL),
+            table: HashTable::with_capacity(USUAL),
+        };
         for text in sym::WELL_KNOWN {
             symbols.intern(text);
         }
@@ -52,29 +58,47 @@ impl Symbols {
 
     /// The symbol of `text`, which is created if it is new.
     pub fn intern(&mut self, text: &str) -> Symbol {
-        let hash = self.hasher.hash_one(text);
-        if let Some(&found) = self.table.find(hash, |s| &*self.texts[s.index()] == text) {
-            return found;
-        }
-        let symbol = Symbol(u32::try_from(self.texts.len()).expect("fewer than 2^32 texts"));
-        self.texts.push(text.into());
-        let (texts, hasher) = (&self.texts, &self.hasher);
-        self.table.insert_unique(hash, symbol, |s| hasher.hash_one(&*texts[s.index()]));
+        let hash = hash_of(text);
+        self.table.find(hash, |&s| self.is(s, text)).copied().unwrap_or_else(|| self.add(hash, text))
+    }
+
+    /// As [`Self::intern`], but without a search if the result is `likely`.
+    #[inline]
+    pub(crate) fn intern_with_hint(&mut self, text: &str, likely: Option<Symbol>) -> Symbol {
+        likely.filter(|&s| self.is(s, text)).unwrap_or_else(|| self.intern(text))
+    }
+
+    fn add(&mut self, hash: u64, text: &str) -> Symbol {
+        let symbol = Symbol(u32::try_from(self.ranges.len()).expect("fewer than 2^32 texts"));
+        self.ranges.push(self.text.len()..self.text.len() + text.len());
+        self.text.push_str(text);
+        self.table.insert_unique(hash, symbol, |s| hash_of(&self.text[self.ranges[s.index()].clone()]));
         symbol
+    }
+
+    #[inline]
+    fn is(&self, symbol: Symbol, text: &str) -> bool {
+        self.text.as_bytes()[self.ranges[symbol.index()].clone()] == *text.as_bytes()
     }
 
     /// The symbol of `text` if any part of the run has used it.
     #[must_use]
     pub fn find(&self, text: &str) -> Option<Symbol> {
-        let hash = self.hasher.hash_one(text);
-        self.table.find(hash, |s| &*self.texts[s.index()] == text).copied()
+        self.table.find(hash_of(text), |&s| self.is(s, text)).copied()
     }
 
     /// The text of `symbol`.
     #[must_use]
     pub fn text(&self, symbol: Symbol) -> &str {
-        &self.texts[symbol.index()]
+        &self.text[self.ranges[symbol.index()].clone()]
     }
+}
+
+#[inline]
+fn hash_of(text: &str) -> u64 {
+    let mut hasher = FxHasher::default();
+    hasher.write(text.as_bytes());
+    hasher.finish()
 }
 
 /// Symbols that every run knows.
@@ -202,6 +226,9 @@ mod tests {
         let a = symbols.intern("vip");
         assert_eq!(symbols.intern("vip"), a);
         assert_eq!(symbols.text(a), "vip");
+        for hint in [None, Some(a), Some(sym::OFF)] {
+            assert_eq!(symbols.intern_with_hint("vip", hint), a);
+        }
         assert_eq!(symbols.find("other"), None);
         assert_eq!(symbols.find("start"), Some(sym::START));
         assert_eq!(symbols.text(sym::RELOAD_AGENT), "reload-agent");

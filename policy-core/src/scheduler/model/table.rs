@@ -71,6 +71,12 @@ impl NodeTable {
         self.get(node).is_some()
     }
 
+    /// Reserves capacity for the rows of this many nodes.
+    pub(super) fn reserve(&mut self, nodes: usize) {
+        self.rows.reserve(nodes.saturating_sub(self.rows.len()));
+        self.order.reserve(nodes.saturating_sub(self.order.len()));
+    }
+
     /// Adds or replaces a row.
     pub fn insert(&mut self, node: NodeIx, entry: NodeEntry) {
         if node.index() >= self.rows.len() {

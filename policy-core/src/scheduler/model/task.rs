@@ -96,6 +96,14 @@ impl Task {
     pub fn text(self, symbols: &Symbols) -> &str {
         symbols.text(self.symbol())
     }
+
+    /// Whether the names are equal in any case of letters.
+    pub(crate) fn eq_ignore_case(self, other: Self, symbols: &Symbols) -> bool {
+        match (self, other) {
+            (Self::Other(_), _) | (_, Self::Other(_)) => self.text(symbols).eq_ignore_ascii_case(other.text(symbols)),
+            _ => self == other,
+        }
+    }
 }
 
 /// Which of the four notifications around an operation.

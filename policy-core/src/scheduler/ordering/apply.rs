@@ -10,6 +10,7 @@ type Found = SmallVec<[ActionIx; 4]>;
 /// Turns every constraint into relations, in creation order `[OR-6.1]`. May create missing first actions `[OR-6.2]`.
 pub(super) fn apply_constraints(m: &mut Model) {
     let orders = core::mem::take(&mut m.orders);
+    m.relations.reserve(orders.len());
     for order in &orders {
         apply_one(m, order);
     }

@@ -5,7 +5,7 @@ use crate::scheduler::actions::create_op;
 use crate::scheduler::model::{
     ActionIx, Cause, Kind, LocationIx, Model, NodeFlags, NodeIx, ProbeMode, ResourceFlags, ResourceIx, Score, Task, sym,
 };
-use crate::scheduler::status::{causes, fail_count};
+use crate::scheduler::status::{causes, fail_count, has_fail_counts};
 use cib_core::rules::parse_integer;
 
 /// Shutdown locks, locations, stickiness, thresholds, exclusive discovery [PL-9].
@@ -21,10 +21,13 @@ pub fn criteria(m: &mut Model) {
             stick(m, leaf);
         }
     }
+    let nodes: Vec<_> = m.nodes_in_order().map(|node| (node, has_fail_counts(m, node))).collect();
     // Resource by resource, because each has a table of its own.
     for r in m.top.clone() {
-        for node in m.nodes_in_order() {
-            ban_failed(m, r, node);
+        for &(node, has_failures) in &nodes {
+            if has_failures {
+                ban_failed(m, r, node);
+            }
             ban_unless_exclusive(m, r, node);
         }
     }

@@ -85,6 +85,11 @@ fn hash(symbols: &Symbols, parameters: &[(Symbol, Symbol)]) -> String {
     hash_text(pairs)
 }
 
+/// As [`hash`], computed once for equal parameters.
+fn cached_hash(m: &mut Model, parameters: Parameters) -> String {
+    m.parameter_digests.entry(parameters).or_insert_with_key(|parameters| hash(&m.symbols, parameters)).clone()
+}
+
 /// The digest of pairs of names and values [ST-16.2].
 pub fn hash_text<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> String {
     cib_core::patch::digest::operation("parameters", pairs)
@@ -98,7 +103,7 @@ fn listed(list: &str) -> impl Iterator<Item = &str> {
 /// The digest without private parameters [ST-16.3]; `entry` is none for unfencing.
 fn secure(m: &mut Model, r: ResourceIx, node: NodeIx, all: &Parameters, entry: Option<&Entry>) -> String {
     let public = public_parameters(m, r, node, all, entry);
-    hash(&m.symbols, &public)
+    cached_hash(m, public)
 }
 
 /// The parameters that are not private.
@@ -229,10 +234,10 @@ fn needing_restart(m: &Model, all: &Parameters, entry: &Entry) -> Parameters {
 
 fn record(m: &mut Model, r: ResourceIx, task: Task, interval_ms: u32, node: NodeIx, entry: &Entry) -> Record {
     let (parameters, extra) = all_parameters(m, r, task, interval_ms, node);
-    let restart = entry.restart_digest.map(|_| hash(&m.symbols, &needing_restart(m, &parameters, entry)));
+    let restart = entry.restart_digest.map(|_| cached_hash(m, needing_restart(m, &parameters, entry)));
     let secure = m.sanitized.then(|| secure(m, r, node, &parameters, Some(entry)));
     Record {
-        all: hash(&m.symbols, &parameters),
+        all: cached_hash(m, parameters),
         restart,
         secure,
         result: if extra { Match::Restart } else { Match::Same },
@@ -277,7 +282,7 @@ pub fn of_unfencing(m: &mut Model, device: ResourceIx, node: NodeIx) -> (String,
     let task = Task::parse("stonith-on", &mut m.symbols);
     let (parameters, _) = all_parameters(m, device, task, 0, node);
     let secure = secure(m, device, node, &parameters, None);
-    (hash(&m.symbols, &parameters), secure)
+    (cached_hash(m, parameters), secure)
 }
 
 #[cfg(test)]
@@ -291,6 +296,14 @@ mod tests {
         assert_eq!(of(&[]), "f2317cad3d54cec5d7d7aa7d0bf35cf8");
         assert_eq!(of(&[("CRM_meta_timeout", "20000")]), "4811cef7f7f94e3a35a70be7916cb2fd");
         assert_eq!(of(&[("Z", ""), ("a", "é 1"), ("b", "x&<\"y")]), "a8d92c6123b1736a83d13ae40911537f");
+    }
+
+    #[test]
+    fn cached_digests_equal_computed_ones() {
+        let mut m = Model::new();
+        for value in [sym::ON, sym::OFF, sym::ON] {
+            assert_eq!(cached_hash(&mut m, vec![(sym::NAME, value)]), hash(&m.symbols, &[(sym::NAME, value)]));
+        }
     }
 
     #[test]

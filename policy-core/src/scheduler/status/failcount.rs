@@ -121,17 +121,21 @@ pub fn fail_count(
     if count.value() > 0 && last > 0 { (count, last) } else { (count, 0) }
 }
 
-fn raw(m: &mut Model, r: ResourceIx, node: NodeIx) -> (Score, i64) {
+/// Whether any resource has a fail count on the node.
+pub(crate) fn has_fail_counts(m: &mut Model, node: NodeIx) -> bool {
     let current = m.fail_counts.get(&node).is_some_and(|known| known.attributes == m[node].attributes.len());
     if !current {
         let counts = FailCounts::of(m, node);
         m.fail_counts.insert(node, counts);
     }
-    let counts = &m.fail_counts[&node];
-    if counts.by_name.is_empty() {
+    !m.fail_counts[&node].by_name.is_empty()
+}
+
+fn raw(m: &mut Model, r: ResourceIx, node: NodeIx) -> (Score, i64) {
+    if !has_fail_counts(m, node) {
         return (Score::ZERO, 0);
     }
-    let name = m.text(m.history_name(r));
+    let (counts, name) = (&m.fail_counts[&node], m.text(m.history_name(r)));
     if m[r].is(ResourceFlags::UNIQUE) { counts.of_name(name, false) } else { counts.of_name(base_name(name), true) }
 }
 
@@ -147,8 +151,8 @@ pub fn blocked_by_failure(m: &Model, r: ResourceIx, node: NodeIx, context: Optio
     if let Some(entry) = context {
         return candidates.iter().any(|&op| is_failure_of(m, op, entry, base));
     }
-    let histories = m.histories_of.get(&(m[node].name, base_symbol));
-    let mut entries = histories.into_iter().flatten().flat_map(|&h| m[h].entries());
+    let histories = m.histories_of(m[node].name, base_symbol);
+    let mut entries = histories.iter().flat_map(|&h| m[h].entries());
     entries.any(|e| {
         candidates.iter().any(|&op| {
             m[e].task == Some(m[op].name) && m[e].interval_ms == m[op].interval_ms && is_failure_of(m, op, e, base)
@@ -159,7 +163,7 @@ pub fn blocked_by_failure(m: &Model, r: ResourceIx, node: NodeIx, context: Optio
 fn is_failure_of(m: &Model, op: OpIx, entry: EntryIx, base: &str) -> bool {
     let (op, entry) = (&m[op], &m[entry]);
     let (Some(task), Some(id)) = (entry.task, entry.id) else { return false };
-    let same_name = task.text(&m.symbols).eq_ignore_ascii_case(op.name.text(&m.symbols));
+    let same_name = task.eq_ignore_case(op.name, &m.symbols);
     if !same_name || op.interval_ms != entry.interval_ms {
         return false;
     }

@@ -35,8 +35,7 @@ pub(super) fn resource(m: &mut Model, name: Symbol, node: NodeIx) -> Option<Reso
 fn first_named(m: &Model, name: Symbol) -> Option<ResourceIx> {
     let all = m.named(name);
     let (&first, rest) = all.split_first()?;
-    let top = m.top(first);
-    if rest.iter().all(|&r| m.top(r) == top) && m.is_anonymous(first) {
+    if rest.is_empty() || (m.is_anonymous(first) && rest.iter().all(|&r| m.top(r) == m.top(first))) {
         return Some(first);
     }
     m.resource(name)

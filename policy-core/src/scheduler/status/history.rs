@@ -24,12 +24,13 @@ pub(super) fn unpack(m: &mut Model, status: &mut Status<'_>, history: HistoryIx,
         shutdown_lock(m, history, r, node);
     }
     let saved = std::mem::replace(&mut m[r].role, Role::Unknown);
-    let sorted = order::sorted(m, history);
-    let mut accumulated = entry::Accumulated::new(!(m.strict.enabled && is_broken_connection(m, r, &sorted)));
-    for &e in &sorted {
+    order::sort_into(m, history, &mut status.sorted);
+    let sorted = &status.sorted;
+    let mut accumulated = entry::Accumulated::new(!(m.strict.enabled && is_broken_connection(m, r, sorted)));
+    for &e in sorted {
         entry::unpack(m, r, node, e, &mut accumulated);
     }
-    recurring(m, r, node, &sorted);
+    recurring(m, r, node, sorted);
     settle(m, status, r, node, accumulated.on_fail);
     apply_target_role(m, r);
     m[r].role = m[r].role.max(saved);
@@ -69,7 +70,7 @@ pub fn start_and_stop(m: &Model, sorted: &[EntryIx]) -> (Option<usize>, Option<u
     for (at, &e) in sorted.iter().enumerate() {
         let e = &m[e];
         let Some(task) = e.task else { continue };
-        let is = |wanted: Task| task == wanted || task.text(&m.symbols).eq_ignore_ascii_case(wanted.text(&m.symbols));
+        let is = |wanted: Task| task.eq_ignore_case(wanted, &m.symbols);
         if is(Task::Stop) && e.status == Some(0) {
             stop = Some(at);
         } else if is(Task::Start) || is(Task::MigrateFrom) {
@@ -98,6 +99,9 @@ pub fn active_range<'e>(m: &Model, sorted: &'e [EntryIx]) -> &'e [EntryIx] {
 
 /// Recurring operations in force [ST-12.2].
 fn recurring(m: &mut Model, r: ResourceIx, node: NodeIx, sorted: &[EntryIx]) {
+    if sorted.iter().all(|&e| m[e].interval_ms == 0) {
+        return;
+    }
     let (start, stop) = start_and_stop(m, sorted);
     for (at, &e) in sorted.iter().enumerate() {
         if !m[node].online() {

@@ -30,7 +30,7 @@ fn ends(m: &mut Model, case: &Case, here: fn(&Model, &Case) -> Option<Symbol>) -
 
 /// The histories of the resource on the node of this name.
 fn histories<'m>(m: &'m Model, case: &Case, node: Symbol) -> &'m [HistoryIx] {
-    m.histories_of.get(&(node, m[case.r].id)).map_or(&[], |all| all)
+    m.histories_of(node, m[case.r].id)
 }
 
 /// Further conditions besides the operation.
@@ -66,8 +66,8 @@ fn is_anonymous(m: &Model, case: &Case) -> bool {
 /// Whether an instance of an anonymous clone was stopped or started after this entry. The other rules do not find its
 /// history, and would take a finished migration to a remote node for a failed one.
 fn is_superseded(m: &Model, case: &Case, node: Symbol) -> bool {
-    let histories = m.histories_of.get(&(node, m.history_name(case.r)));
-    is_anonymous(m, case) && histories.is_some_and(|all| has_newer_change(m, all, case.entry))
+    let histories = m.histories_of(node, m.history_name(case.r));
+    is_anonymous(m, case) && has_newer_change(m, histories, case.entry)
 }
 
 /// Recovers an anonymous instance whose source has not been stopped after its migration. The history of the target

@@ -19,11 +19,11 @@ mod passes;
 mod read;
 mod remote;
 
+pub(crate) use failcount::has_fail_counts;
 pub use failcount::{FailCounts, blocked_by_failure, fail_count};
 pub use history::{active_range, start_and_stop};
 
-use crate::scheduler::model::{Document, Element, HistoryIx, Model, NodeIx, ResourceIx, Symbol};
-use read::Names;
+use crate::scheduler::model::{Document, Element, EntryIx, HistoryIx, Model, NodeIx, ResourceIx, Symbol};
 use std::ops::Range;
 
 /// One `node_state`.
@@ -38,27 +38,28 @@ pub(crate) struct NodeState {
 /// The section while it is being read.
 pub(crate) struct Status<'d> {
     cib: &'d Document,
-    names: Names,
     states: Vec<NodeState>,
+    /// The entries of the current history, oldest first.
+    sorted: Vec<EntryIx>,
     /// Containers of bundles that have to stop because of a failure inside; the last is handled first [ST-7.4].
     containers_to_stop: Vec<ResourceIx>,
 }
 
 /// Reads the status section.
 pub fn unpack(m: &mut Model, cib: &Document) {
-    let Some(section) = crate::scheduler::config::section(cib, "status") else {
-        passes::close(
-            m,
-            &mut Status { cib, names: Names::of(cib), states: Vec::new(), containers_to_stop: Vec::new() },
-        );
-        return;
-    };
-    let mut status = Status { cib, names: Names::of(cib), states: Vec::new(), containers_to_stop: Vec::new() };
+    let mut status = Status { cib, states: Vec::new(), sorted: Vec::new(), containers_to_stop: Vec::new() };
+    let Some(section) = crate::scheduler::config::section(cib, "status") else { return passes::close(m, &mut status) };
+    // Nearly all elements of the status are histories or their entries.
+    let elements = cib.table_len().saturating_sub(m.config.table_len());
+    m.histories.reserve(elements / 2);
+    m.entries.reserve(elements);
+    // Even a resource that stays where it is gets optional actions.
+    m.actions.reserve(m.resources.len() * 4);
     for child in cib.children(section) {
         match cib.name(child) {
             "tickets" => node_state::tickets(m, cib, child),
             "node_state" => {
-                if let Some(state) = read::node_state(m, &status, child) {
+                if let Some(state) = read::node_state(m, cib, child) {
                     node_state::unpack(m, &status, &state);
                     status.states.push(state);
                 }

@@ -80,8 +80,15 @@ fn by_coordinator(a: &Entry, b: &Entry) -> Option<Ordering> {
 /// The entries of a history, oldest first [ST-9.2]: equal ones in reverse document order.
 #[must_use]
 pub fn sorted(m: &Model, history: HistoryIx) -> Vec<EntryIx> {
-    let mut entries: Vec<EntryIx> = m[history].entries().rev().collect();
-    // The comparison is not transitive: the standard sort could panic, or give another order than Pacemaker.
-    merge_sort(&mut entries, &mut |a, b| compare(m, &m[a], &m[b]));
+    let mut entries = Vec::new();
+    sort_into(m, history, &mut entries);
     entries
+}
+
+/// As [`sorted`], reusing a buffer.
+pub(super) fn sort_into(m: &Model, history: HistoryIx, entries: &mut Vec<EntryIx>) {
+    entries.clear();
+    entries.extend(m[history].entries().rev());
+    // The comparison is not transitive: the standard sort could panic, or give another order than Pacemaker.
+    merge_sort(entries, &mut |a, b| compare(m, &m[a], &m[b]));
 }

@@ -1,58 +1,28 @@
 //! Converts the elements of the status section into plain values.
 
-use super::{NodeState, Status};
+use super::NodeState;
+use crate::scheduler::model::caches::HistoryIndex;
 use crate::scheduler::model::{
-    Document, Element, Entry, EntryIx, History, HistoryIx, Model, Symbol, Symbols, Task, TransitionKey,
+    Document, Element, Entry, EntryIx, History, HistoryIx, Model, Symbol, Task, TransitionKey, sym,
 };
 use cib_core::rules::parse_integer;
-use cib_core::xml::Name;
+use rustc_hash::FxBuildHasher;
 
-macro_rules! names {
-    ($($field:ident = $text:literal,)*) => {
-        /// Attribute names, looked up once per document.
-        #[derive(Clone, Copy)]
-        pub(crate) struct Names { $(pub(crate) $field: Option<Name>,)* }
-
-        impl Names {
-            pub(crate) fn of(doc: &Document) -> Self {
-                Self { $($field: doc.find_name($text),)* }
+/// Binds variables to the values of attributes, in one pass over them.
+macro_rules! let_attributes {
+    ($attributes:expr; $($variable:ident = $name:literal,)*) => {
+        $(let mut $variable = None;)*
+        for (name, value) in $attributes {
+            match name {
+                $($name => $variable = Some(value),)*
+                _ => {}
             }
         }
     };
 }
 
-names! {
-    id = "id",
-    class = "class",
-    provider = "provider",
-    agent = "type",
-    container = "container",
-    lock = "shutdown-lock",
-    entry = "lrm_rsc_op",
-    key = "operation_key",
-    operation = "operation",
-    interval = "interval",
-    status = "op-status",
-    rc = "rc-code",
-    transition_key = "transition-key",
-    magic = "transition-magic",
-    call = "call-id",
-    change = "last-rc-change",
-    on_node = "on_node",
-    digest = "op-digest",
-    restart_digest = "op-restart-digest",
-    force_restart = "op-force-restart",
-    secure_digest = "op-secure-digest",
-    secure_params = "op-secure-params",
-    feature_set = "crm_feature_set",
-    source = "migrate_source",
-    target = "migrate_target",
-    exit_reason = "exit-reason",
-}
-
 /// Reads one `node_state` with its histories; `None` without an id.
-pub(super) fn node_state(m: &mut Model, status: &Status<'_>, element: Element) -> Option<NodeState> {
-    let cib = status.cib;
+pub(super) fn node_state(m: &mut Model, cib: &Document, element: Element) -> Option<NodeState> {
     let Some(id) = cib.id(element) else {
         m.config_error("Ignoring invalid node_state entry without id");
         return None;
@@ -63,119 +33,141 @@ pub(super) fn node_state(m: &mut Model, status: &Status<'_>, element: Element) -
     let resources = cib.child(element, "lrm").and_then(|lrm| cib.child(lrm, "lrm_resources"));
     if let Some(resources) = resources {
         for child in cib.children_named(resources, "lrm_resource") {
-            history(m, status, uname, child);
+            history(m, cib, uname, child);
         }
     }
+    m.history_index.take();
     Some(NodeState { element, id, uname, histories: start..m.histories.len() as u32 })
 }
 
 /// Reads one `lrm_resource`.
-fn history(m: &mut Model, status: &Status<'_>, uname: Option<Symbol>, element: Element) {
-    let (cib, names) = (status.cib, &status.names);
-    let Some(id) = cib.id(element) else { return };
+fn history(m: &mut Model, cib: &Document, uname: Option<Symbol>, element: Element) {
+    let_attributes! { cib.attrs(element);
+        id = "id", class = "class", provider = "provider", agent = "type", container = "container",
+        lock = "shutdown-lock",
+    }
+    let Some(id) = id else { return };
     let id = m.symbols.intern(id);
     let ix = HistoryIx::new(m.histories.len());
     let start = m.entries.len() as u32;
-    for child in cib.children(element) {
-        if cib.name_ix(child) == names.entry {
-            let entry = entry(&mut m.symbols, cib, names, ix, child);
-            m.entries.push(entry);
-        }
+    for child in cib.children_named(element, "lrm_rsc_op") {
+        entry(m, cib, ix, child);
     }
-    let mut read = |name: Option<Name>| Some(m.symbols.intern(cib.attr_ix(element, name?)?));
+    let last = m.histories.last();
+    let mut symbol = |text: Option<&str>, likely| Some(m.symbols.intern_with_hint(text?, likely));
     let new = History {
         uname,
         id,
-        class: read(names.class),
-        provider: read(names.provider),
-        agent: read(names.agent),
-        container: read(names.container),
-        lock: names.lock.and_then(|n| cib.attr_ix(element, n)).and_then(parse_integer).unwrap_or(0),
+        class: symbol(class, last.and_then(|h| h.class)),
+        provider: symbol(provider, last.and_then(|h| h.provider)),
+        agent: symbol(agent, last.and_then(|h| h.agent)),
+        container: symbol(container, None),
+        lock: lock.and_then(parse_integer).unwrap_or(0),
         element,
         entries: start..m.entries.len() as u32,
     };
     m.histories.push(new);
-    if let Some(uname) = uname {
-        m.histories_of.entry((uname, id)).or_default().push(ix);
-    }
 }
 
-fn entry(symbols: &mut Symbols, cib: &Document, names: &Names, history: HistoryIx, element: Element) -> Entry {
-    let text = |name: Option<Name>| cib.attr_ix(element, name?);
-    let integer = |name: Option<Name>| text(name).and_then(parse_integer);
-    let small = |name: Option<Name>| integer(name).and_then(|v| i32::try_from(v).ok());
-    let mut symbol = |name: Option<Name>| text(name).map(|t| symbols.intern(t));
-    let id = symbol(names.id);
-    Entry {
+/// Reads one `lrm_rsc_op`.
+fn entry(m: &mut Model, cib: &Document, history: HistoryIx, element: Element) {
+    let_attributes! { cib.attrs(element);
+        id = "id", key = "operation_key", operation = "operation", interval = "interval", on_node = "on_node",
+        status = "op-status", rc = "rc-code", exit_reason = "exit-reason", call = "call-id", change = "last-rc-change",
+        request = "transition-key", magic = "transition-magic", feature_set = "crm_feature_set",
+        digest = "op-digest", restart_digest = "op-restart-digest", force_restart = "op-force-restart",
+        secure_digest = "op-secure-digest", secure_params = "op-secure-params",
+        source = "migrate_source", target = "migrate_target",
+    }
+    let in_magic = magic.and_then(key_in_magic);
+    let parsed = in_magic.and_then(transition_key);
+    let request = if request == in_magic { parsed } else { request.and_then(transition_key) };
+    let small = |text: &str| i32::try_from(parse_integer(text)?).ok();
+    let (last, symbols) = (m.entries.last(), &mut m.symbols);
+    let id = id.map(|text| symbols.intern(text));
+    let new = Entry {
         history,
         element,
         id,
-        key: symbol(names.key.filter(|_| text(names.key).is_some_and(|k| !k.is_empty()))).or(id),
-        task: symbol(names.operation).map(Task::of),
-        digest: symbol(names.digest),
-        restart_digest: symbol(names.restart_digest),
-        force_restart: symbol(names.force_restart),
-        secure_digest: symbol(names.secure_digest),
-        secure_params: symbol(names.secure_params),
-        feature_set: symbol(names.feature_set),
-        migrate_source: symbol(names.source),
-        migrate_target: symbol(names.target),
-        exit_reason: symbol(names.exit_reason),
+        key: key.filter(|text| !text.is_empty()).map(|text| symbols.intern(text)).or(id),
+        task: operation.map(|text| Task::of(symbols.intern_with_hint(text, Some(sym::MONITOR)))),
+        digest: digest.map(|text| symbols.intern(text)),
+        restart_digest: restart_digest.map(|text| symbols.intern(text)),
+        force_restart: force_restart.map(|text| symbols.intern(text)),
+        secure_digest: secure_digest.map(|text| symbols.intern(text)),
+        secure_params: secure_params.map(|text| symbols.intern(text)),
+        feature_set: feature_set.map(|text| symbols.intern_with_hint(text, last.and_then(|e| e.feature_set))),
+        migrate_source: source.map(|text| symbols.intern(text)),
+        migrate_target: target.map(|text| symbols.intern(text)),
+        exit_reason: exit_reason.map(|text| if text.is_empty() { sym::EMPTY } else { symbols.intern(text) }),
         // Shown only if private parameters can be distinguished.
-        magic_text: symbol(names.magic.filter(|_| text(names.secure_digest).is_some())),
-        on_node: symbol(names.on_node),
-        interval_ms: integer(names.interval).and_then(|v| u32::try_from(v).ok()).unwrap_or(0),
-        status: small(names.status),
-        rc: small(names.rc),
-        expected: text(names.transition_key).and_then(transition_key).map_or(-1, |k| k.expected),
-        call_id: integer(names.call).unwrap_or(-1),
-        last_change: integer(names.change),
-        magic: text(names.magic).and_then(magic).map(|parsed| TransitionKey {
-            transition: parsed.transition,
-            expected: parsed.expected,
-            uuid: symbols.intern(parsed.uuid),
+        magic_text: secure_digest.and(magic).map(|text| symbols.intern(text)),
+        on_node: on_node.map(|text| symbols.intern_with_hint(text, last.and_then(|e| e.on_node))),
+        interval_ms: interval.and_then(parse_integer).and_then(|v| u32::try_from(v).ok()).unwrap_or(0),
+        status: status.and_then(small),
+        rc: rc.and_then(small),
+        expected: request.map_or(-1, |key| key.expected),
+        call_id: call.and_then(parse_integer).unwrap_or(-1),
+        last_change: change.and_then(parse_integer),
+        magic: parsed.map(|Parsed { transition, expected, uuid }| TransitionKey {
+            transition,
+            expected,
+            uuid: symbols.intern_with_hint(uuid, last.and_then(|e| e.magic).map(|key| key.uuid)),
         }),
-    }
+    };
+    m.entries.push(new);
 }
 
 /// A transition key in its parts.
+#[derive(Clone, Copy)]
 struct Parsed<'a> {
     transition: i32,
     expected: i32,
     uuid: &'a str,
 }
 
-/// `<action id>:<transition id>:<expected exit status>:<uuid>` [ST-1.3]
-fn transition_key(text: &str) -> Option<Parsed<'_>> {
-    let (action, rest) = text.split_once(':')?;
-    let (transition, rest) = rest.split_once(':')?;
-    let (expected, rest) = rest.split_once(':')?;
-    let number = |t: &str| t.trim_start().parse::<i32>().ok();
-    number(action)?;
-    // 36 characters, or up to the first white space.
-    let bytes = rest.as_bytes();
-    let plain = bytes.iter().take(36).take_while(|b| b.is_ascii_graphic()).count();
-    let end = match bytes.get(plain) {
-        Some(b) if plain < 36 && !b.is_ascii_whitespace() => {
-            let blank = rest.find(|c: char| c.is_ascii_whitespace()).unwrap_or(rest.len());
-            rest[..blank].char_indices().nth(36).map_or(blank, |(at, _)| at)
-        }
-        _ => plain,
-    };
-    let uuid = rest.get(..end).filter(|u| !u.is_empty())?;
-    Some(Parsed { transition: number(transition)?, expected: number(expected)?, uuid })
+/// The number before an ASCII separator, and the text after it.
+#[inline]
+fn number_before(text: &str, separator: u8) -> Option<(i32, &str)> {
+    let at = text.bytes().position(|b| b == separator)?;
+    let number = &text[..at];
+    Some((number.parse().or_else(|_| number.trim_start().parse()).ok()?, &text[at + 1..]))
 }
 
-/// `<op-status>:<rc-code>;<transition key>`
-fn magic(text: &str) -> Option<Parsed<'_>> {
-    let (status, rest) = text.split_once(':')?;
-    let (rc, key) = rest.split_once(';')?;
-    status.trim_start().parse::<i32>().ok()?;
-    rc.trim_start().parse::<i32>().ok()?;
-    transition_key(key)
+/// `<action id>:<transition id>:<expected exit status>:<uuid>` [ST-1.3]
+fn transition_key(text: &str) -> Option<Parsed<'_>> {
+    let (_action, rest) = number_before(text, b':')?;
+    let (transition, rest) = number_before(rest, b':')?;
+    let (expected, rest) = number_before(rest, b':')?;
+    // 36 characters, or up to the first white space. Unlike `all`, the fold is vectorised.
+    let is_plain = |uuid: &[u8; 36]| uuid.iter().fold(true, |plain, b| plain & b.is_ascii_graphic());
+    let end = if rest.as_bytes().first_chunk().is_some_and(is_plain) {
+        36
+    } else {
+        rest.chars().take(36).take_while(|c| !c.is_ascii_whitespace()).map(char::len_utf8).sum()
+    };
+    (end > 0).then(|| Parsed { transition, expected, uuid: &rest[..end] })
+}
+
+/// The key in `<op-status>:<rc-code>;<transition key>`.
+fn key_in_magic(text: &str) -> Option<&str> {
+    let (_status, rest) = number_before(text, b':')?;
+    number_before(rest, b';').map(|(_rc, key)| key)
 }
 
 impl Model {
+    /// The histories with these names of a node and a resource.
+    pub(crate) fn histories_of(&self, node: Symbol, resource: Symbol) -> &[HistoryIx] {
+        let index = self.history_index.get_or_init(|| {
+            let mut index = HistoryIndex::with_capacity_and_hasher(self.histories.len(), FxBuildHasher);
+            for (at, history) in self.histories.iter().enumerate() {
+                index.entry((history.uname, history.id)).or_default().push(HistoryIx::new(at));
+            }
+            index
+        });
+        index.get(&(Some(node), resource)).map_or(&[], |all| all)
+    }
+
     /// An attribute of a history entry in `cib`, the document that was read.
     #[must_use]
     pub fn entry_attribute<'d>(&self, cib: &'d Document, entry: EntryIx, name: &str) -> Option<&'d str> {
@@ -192,8 +184,8 @@ mod tests {
         let key = transition_key("12:3:7:e9b3f8e0-0000-4000-8000-0123456789ab").unwrap();
         assert_eq!((key.transition, key.expected, key.uuid.len()), (3, 7, 36));
         assert!(transition_key("12:3:x:y").is_none());
-        assert_eq!(magic("0:0;5:-1:0:xxxx").unwrap().transition, -1);
-        assert!(magic("0;5:1:0:xxxx").is_none());
+        assert_eq!(key_in_magic("0:0;5: -1:0:xxxx").and_then(transition_key).unwrap().transition, -1);
+        assert!(key_in_magic("0;5:1:0:xxxx").is_none());
         for (text, uuid) in
             [("u v", "u"), ("u\u{1}v", "u\u{1}v"), ("ü v", "ü"), (&*"ü".repeat(40), &*"ü".repeat(36)), (" u", "")]
         {
