@@ -18,6 +18,7 @@ impl<'a> Iterator for Attributes<'a> {
         self.nth(0)
     }
 
+    #[inline]
     fn nth(&mut self, n: usize) -> Option<Self::Item> {
         let attr = self.attrs.nth(n)?;
         Some((self.doc.names.text(attr.name), self.doc.str(attr.value)))
