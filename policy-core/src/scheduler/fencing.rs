@@ -38,6 +38,7 @@ pub fn devices(cib: &Document, node: &str, options: &Options) -> Result<Vec<Devi
     if m.unreadable {
         return Err(Error::Newer(cib.attr(cib.root(), "crm_feature_set").unwrap_or_default().to_owned()));
     }
+    name_anonymous_instances(&mut m);
     config::constraints::unpack(&mut m);
     placement::apply_locations(&mut m);
     let node = m.node(node);
@@ -61,6 +62,18 @@ pub fn sources(cib: &Document) -> Option<String> {
     let configured: BTreeSet<&str> = names(&["configuration", "nodes"]).collect();
     text.extend(names(&["status"]).filter(|name| !configured.contains(name)).flat_map(|name| [name, "\u{1}"]));
     Some(text)
+}
+
+/// A constraint may name the primitive inside an anonymous clone. The scheduler learns that name from the primitive's
+/// history, but a device is needed before it has one.
+fn name_anonymous_instances(m: &mut Model) {
+    let clones = m.top.iter().filter(|&&top| m[top].kind() == Kind::Clone && m.is_anonymous(top));
+    let primitives: Vec<_> = clones.filter_map(|&top| m[top].children.first()).flat_map(|&r| m.leaves(r)).collect();
+    for r in primitives {
+        let name = m.base_name(m[r].id).to_owned();
+        let name = m.symbols.intern(&name);
+        m.set_history_id(r, Some(name));
+    }
 }
 
 fn collect(m: &mut Model, r: ResourceIx, node: Option<NodeIx>, found: &mut Vec<Device>) {
@@ -160,6 +173,17 @@ mod tests {
         }
         let weak = r#"<rsc_location id="l" rsc="power" node="n2" score="INFINITY"/>"#;
         assert_eq!(found("n1", resources, weak).len(), 1, "a preference for another node is no ban");
+    }
+
+    #[test]
+    fn a_ban_may_name_the_primitive_inside_a_clone() {
+        let primitive = r#"<primitive id="power" class="stonith" type="fence_x"/>"#;
+        let ban = r#"<rsc_location id="l" rsc="power" node="n1" score="-INFINITY"/>"#;
+        for inner in [primitive.to_owned(), format!("<group id='g'>{primitive}</group>")] {
+            let clone = format!("<clone id='c'>{inner}</clone>");
+            assert_eq!(found("n1", &clone, ban), []);
+            assert_eq!(found("n2", &clone, ban), [one("power", "fence_x", "")]);
+        }
     }
 
     #[test]

@@ -115,3 +115,24 @@ pub(crate) fn node_attributes(doc: &Document) -> BTreeMap<String, BTreeMap<Strin
         })
         .collect()
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_recorded_failure_takes_no_device_from_a_node() {
+        let cib = Document::parse(
+            "<cib have-quorum='1'><configuration><nodes><node id='1' uname='n1'/></nodes>
+             <resources><primitive id='power' class='stonith' type='fence_x'/></resources></configuration>
+             <status><node_state id='1' uname='n1' in_ccm='true' crmd='online' join='member' expected='member'>
+             <lrm id='1'><lrm_resources><lrm_resource id='power' class='stonith' type='fence_x'>
+             <lrm_rsc_op id='power_last_0' operation='start' interval='0' call-id='1' op-status='0' rc-code='5'
+               transition-key='1:1:0:u'/></lrm_resource></lrm_resources></lrm></node_state></status></cib>",
+        )
+        .unwrap();
+        let count = |cib| fencing::devices(cib, "n1", &policy_core::Options::at(0)).unwrap().len();
+        let stripped = without_histories(&cib);
+        assert_eq!((count(&cib), count(&stripped)), (0, 1));
+    }
+}
