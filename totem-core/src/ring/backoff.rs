@@ -13,7 +13,8 @@ const FAST_JOINS: u32 = 16;
 /// The fewest joins that another node is sent within its consensus timeout, whenever that has started.
 const JOINS_PER_CONSENSUS: u32 = 64;
 /// The fewest within the time by which that timeout exceeds the token timeout. A node that hears none for so long
-/// [repeats its attempt](Ring::must_listen_again).
+/// [repeats its attempt](Ring::must_listen_again). Also the fewest within a token timeout, which is all that a node
+/// waits after a consensus without a commit token.
 const JOINS_PER_MARGIN: u32 = 8;
 
 impl Ring {
@@ -39,7 +40,7 @@ impl Ring {
         if self.proc.len() <= SMALL_CLUSTER || self.repeated_joins <= FAST_JOINS {
             return timers.join;
         }
-        let margin = timers.consensus.saturating_sub(timers.token);
+        let margin = timers.consensus.saturating_sub(timers.token).min(timers.token);
         let longest = (timers.consensus / JOINS_PER_CONSENSUS).min(margin / JOINS_PER_MARGIN);
         let factor = 2u32.saturating_pow(self.repeated_joins - FAST_JOINS);
         timers.join.saturating_mul(factor).min(longest).max(timers.join)
