@@ -1,14 +1,16 @@
-//! `linearizable FILE`: gives what the example `histories` has written to the linearizability tester of `stateright`,
-//! object by object. [SV-14.6]
+//! `linearizable FILE`: checks what the example `histories` has written, object by object [SV-14.6].
+//!
+//! Porcupine caches the states that it has visited. The tester of `stateright` does not, and needs exponential time
+//! when concurrent sends are taken much later.
 
-use stateright::semantics::{ConsistencyTester, LinearizabilityTester, SequentialSpec};
+use porcupine_rs::{Model, Operation, check_operations};
 use std::collections::BTreeMap;
 use std::process::ExitCode;
 
 type Words<'a> = Vec<&'a str>;
 
 /// The sequential specification of a map entry, a lock and a queue.
-#[derive(Clone, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Object<'a> {
     value: Option<&'a str>,
     /// The last token that was granted.
@@ -17,10 +19,7 @@ struct Object<'a> {
     messages: Vec<(&'a str, i64)>,
 }
 
-impl<'a> SequentialSpec for Object<'a> {
-    type Op = Words<'a>;
-    type Ret = String;
-
+impl<'a> Object<'a> {
     fn invoke(&mut self, question: &Words<'a>) -> String {
         match question[..] {
             ["get"] => return self.value.unwrap_or("none").to_owned(),
@@ -37,17 +36,6 @@ impl<'a> SequentialSpec for Object<'a> {
         "ok".to_owned()
     }
 
-    /// Grants and messages may have gone to callers that crashed before recording them, so several answers are valid.
-    fn is_valid_step(&mut self, question: &Words<'a>, answer: &String) -> bool {
-        match question[..] {
-            ["lock"] => answer.parse().is_ok_and(|token| std::mem::replace(&mut self.token, token) < token),
-            ["take"] => self.take(answer) == Some(true),
-            _ => self.invoke(question) == *answer,
-        }
-    }
-}
-
-impl Object<'_> {
     fn take(&mut self, answer: &str) -> Option<bool> {
         let (taken, attempts) = answer.split_once(' ')?;
         let (place, attempts) =
@@ -58,32 +46,54 @@ impl Object<'_> {
     }
 }
 
+impl<'a> Model for Object<'a> {
+    type State = Self;
+    /// A call and its answer, if it got one.
+    type Op = (Words<'a>, Option<String>);
+    type Metadata = ();
+
+    fn init() -> Self {
+        Self::default()
+    }
+
+    fn step(before: &Self, (question, answer): &Self::Op) -> (bool, Self) {
+        let mut after = before.clone();
+        // Grants and messages may have gone to callers that crashed before recording them, so several answers are valid.
+        let is_valid = match (&question[..], answer) {
+            (["lock"], Some(answer)) => answer.parse().is_ok_and(|new| std::mem::replace(&mut after.token, new) < new),
+            (["take"], Some(answer)) => after.take(answer) == Some(true),
+            _ => {
+                let expected = after.invoke(question);
+                answer.as_ref().is_none_or(|answer| *answer == expected)
+            }
+        };
+        (is_valid, after)
+    }
+}
+
 /// How many calls there were, if the lines of this object are linearizable.
 fn check(lines: &[Words<'_>]) -> Result<usize, Box<dyn std::error::Error>> {
-    let mut tester = LinearizabilityTester::new(Object::default());
-    // The tester's threads, each with the call that it waits for.
-    let mut threads: Vec<Option<&str>> = Vec::new();
-    for line in lines {
+    let mut history: Vec<Operation<Object<'_>>> = Vec::new();
+    let mut open = BTreeMap::new();
+    for (time, line) in (0..).zip(lines) {
         match line[..] {
-            [call, ">", verb, ..] => {
-                let answer = lines.iter().find(|line| line.starts_with(&[call, "<"]));
-                if answer.map_or(["put", "swap", "send", "done"].contains(&verb), |answer| answer[2..] != ["-"]) {
-                    let thread = threads.iter().position(Option::is_none).unwrap_or(threads.len());
-                    threads.resize(threads.len().max(thread + 1), None);
-                    threads[thread] = Some(call);
-                    tester.on_invoke(thread, line[2..].to_vec())?;
-                }
+            [call, ">", _, ..] => {
+                open.insert(call, history.len());
+                let op = (line[2..].to_vec(), None);
+                history.push(Operation { client_id: None, call_time: time, return_time: i64::MAX, op, metadata: None });
             }
-            [_, "<", "-"] => {}
             [call, "<", ..] => {
-                let thread = threads.iter().position(|open| *open == Some(call)).ok_or("an answer without a call")?;
-                threads[thread] = None;
-                tester.on_return(thread, line[2..].join(" "))?;
+                let operation = &mut history[open.remove(call).ok_or("an answer without a call")?];
+                (operation.return_time, operation.op.1) = (time, Some(line[2..].join(" ")));
             }
             _ => return Err(format!("neither call nor answer: {line:?}").into()),
         }
     }
-    if tester.is_consistent() { Ok(tester.len()) } else { Err("not linearizable".into()) }
+    history.retain(|Operation { op: (question, answer), .. }| match answer {
+        Some(answer) => answer != "-",
+        None => ["put", "swap", "send", "done"].contains(&question[0]),
+    });
+    if check_operations(&history) { Ok(history.len()) } else { Err("not linearizable".into()) }
 }
 
 fn main() -> Result<ExitCode, Box<dyn std::error::Error>> {
