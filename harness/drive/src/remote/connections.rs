@@ -12,6 +12,7 @@ use harness_node::{Asker, RemoteEvent, RemoteOutput};
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::AbortHandle;
 
@@ -84,7 +85,9 @@ impl Connections {
             RemoteOutput::Disconnect => drop(self.open.remove(remote)),
             RemoteOutput::Send(message) => {
                 let Some(open) = self.open.get(remote) else { return };
-                if open.messages.try_send(Frame::Message(message.to_vec())).is_err() {
+                // A task that has ended reports that itself, after the host's last messages. If one of those announces a
+                // takeover, the end is no failure.
+                if let Err(TrySendError::Full(_)) = open.messages.try_send(Frame::Message(message.to_vec())) {
                     // The host does not read its messages.
                     open.task.abort();
                     self.open.remove(remote);

@@ -27,6 +27,9 @@ use tokio::task::AbortHandle;
 const CONNECTIONS: usize = 32;
 /// How long a new connection may take for its handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a node has to close a connection that the host has shut down. A closed socket answers data with a reset,
+/// which can discard the last message (RFC 9293, section 3.6.1).
+const LINGER: Duration = Duration::from_secs(10);
 /// The most messages that wait, in either direction.
 const QUEUE_CAPACITY: usize = 256;
 /// The most answers that tools wait for.
@@ -336,8 +339,12 @@ async fn run_connection(
     };
     let (messages, to_send) = mpsc::channel(QUEUE_CAPACITY);
     let _ = tell.send((connection, ConnectionEvent::Open(from, messages))).await;
+    let send_and_linger = async {
+        send_all(sender, to_send).await;
+        tokio::time::sleep(LINGER).await;
+    };
     tokio::select! {
-        () = send_all(sender, to_send) => {}
+        () = send_and_linger => {}
         () = receive_all(connection, receiver, tell) => {}
     }
     let _ = tell.send((connection, ConnectionEvent::Closed)).await;

@@ -55,13 +55,18 @@ impl Frame {
     }
 }
 
-/// Sends frames until their channel is closed or the connection ends.
+/// Sends frames until their channel is closed.
+///
+/// A failed write shuts down only this direction. The reader reports the end of the connection, after the messages that
+/// have already arrived.
 async fn send_all(mut sender: channel::Sender, mut frames: mpsc::Receiver<Frame>) {
     while let Some(frame) = frames.recv().await {
         if sender.send(&frame.encode()).await.is_err() {
-            return;
+            break;
         }
     }
+    drop(sender);
+    while frames.recv().await.is_some() {}
 }
 
 #[cfg(test)]

@@ -177,6 +177,49 @@ fn a_node_connects_and_a_host_that_leaves_asks_to_shut_down() {
     });
 }
 
+/// If a ping hid the announcement of a takeover, a healthy host would be fenced.
+#[test]
+fn sending_to_a_closed_connection_does_not_lose_its_last_message() {
+    runtime().block_on(async {
+        let key = Key::new(b"a secret of some length");
+        let (requests, _asked) = tokio::sync::mpsc::channel(8);
+        let mut connections = Connections::new(Some(key.clone()), Sockets::new(requests).node);
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        for task_ends_first in [false, true].repeat(10) {
+            connections.carry_out("r1", to(listener.local_addr().unwrap()));
+            let mut host = channel::accept(listener.accept().await.unwrap().0, &key).await.unwrap();
+            assert_eq!(event(&mut connections).await, RemoteEvent::Connected);
+            host.0.send(&Frame::Message(b"last".to_vec()).encode()).await.unwrap();
+            drop(host);
+            if task_ends_first {
+                tokio::time::sleep(Duration::from_millis(20)).await;
+            }
+            connections.carry_out("r1", RemoteOutput::Send("ping".into()));
+            assert_eq!(event(&mut connections).await, RemoteEvent::Message("last".into()), "{task_ends_first}");
+            assert_eq!(event(&mut connections).await, RemoteEvent::Closed);
+        }
+    });
+}
+
+#[test]
+fn a_host_does_not_reset_a_connection_that_is_taken_over() {
+    tokio::task::LocalSet::new().block_on(&runtime(), async {
+        let key = Key::new(b"a secret of some length");
+        let (address, _end) = host(&key);
+        let greet = async || {
+            let mut node = channel::connect(TcpStream::connect(address).await.unwrap(), &key).await.unwrap();
+            node.0.send(&Frame::Message(harness_node::remote_hello().to_vec()).encode()).await.unwrap();
+            node.1.receive().await.unwrap();
+            node
+        };
+        let ((mut sender, mut receiver), _successor) = (greet().await, greet().await);
+        while receiver.receive().await.is_ok() {}
+        for _ in 0..3 {
+            assert!(sender.send(b"ping").await.is_ok());
+        }
+    });
+}
+
 #[test]
 fn a_node_without_the_key_is_refused() {
     let local = tokio::task::LocalSet::new();
