@@ -30,6 +30,9 @@ const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a node has to close a connection that the host has shut down. A closed socket answers data with a reset,
 /// which can discard the last message (RFC 9293, section 3.6.1).
 const LINGER: Duration = Duration::from_secs(10);
+/// How long the connection of a node of 0.4.0 or earlier stays open after a takeover. If such a node pings a closed
+/// connection, it misses the announcement of the takeover, and has the host fenced.
+pub(super) const OLD_NODE_CLOSE_DELAY: Duration = Duration::from_secs(2);
 /// The most messages that wait, in either direction.
 const QUEUE_CAPACITY: usize = 256;
 /// The most answers that tools wait for.
@@ -103,6 +106,8 @@ struct Host {
     next: u64,
     /// Whether the host is moving its resources away.
     leaving: bool,
+    /// Whether the node that was served before the latest event needs [`OLD_NODE_CLOSE_DELAY`].
+    served_old_node: bool,
 }
 
 impl Host {
@@ -127,6 +132,7 @@ impl Host {
             asked: BTreeMap::new(),
             next: 1,
             leaving: false,
+            served_old_node: false,
         })
     }
 
@@ -272,10 +278,23 @@ impl Host {
                         self.executor.handle_closed(connection);
                     }
                 }
-                RemoteHostOutput::Close { connection } => drop(self.connections.remove(&connection)),
+                RemoteHostOutput::Close { connection } => self.close(connection),
                 RemoteHostOutput::Run(call) => self.runner.start(&call),
                 RemoteHostOutput::Kill { run, scope } => self.runner.kill(run, scope),
             }
+        }
+        // 0.1.0 does not introduce itself, and 0.4.0 reports 0.3.0.
+        self.served_old_node = self.executor.node().is_none_or(|node| matches!(&*node.release, "0.2.0" | "0.3.0"));
+    }
+
+    /// Closes the connection of a node that has been replaced.
+    fn close(&mut self, connection: ConnectionId) {
+        let messages = self.connections.remove(&connection);
+        if self.served_old_node {
+            tokio::spawn(async move {
+                tokio::time::sleep(OLD_NODE_CLOSE_DELAY).await;
+                drop(messages);
+            });
         }
     }
 

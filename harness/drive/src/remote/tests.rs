@@ -202,7 +202,7 @@ fn sending_to_a_closed_connection_does_not_lose_its_last_message() {
 }
 
 #[test]
-fn a_host_does_not_reset_a_connection_that_is_taken_over() {
+fn a_host_closes_the_connection_of_a_replaced_old_node_late_and_without_a_reset() {
     tokio::task::LocalSet::new().block_on(&runtime(), async {
         let key = Key::new(b"a secret of some length");
         let (address, _end) = host(&key);
@@ -212,8 +212,10 @@ fn a_host_does_not_reset_a_connection_that_is_taken_over() {
             node.1.receive().await.unwrap();
             node
         };
+        let began = std::time::Instant::now();
         let ((mut sender, mut receiver), _successor) = (greet().await, greet().await);
         while receiver.receive().await.is_ok() {}
+        assert!(began.elapsed() >= host::OLD_NODE_CLOSE_DELAY);
         for _ in 0..3 {
             assert!(sender.send(b"ping").await.is_ok());
         }
