@@ -275,6 +275,7 @@ impl Services {
         let before = std::mem::replace(&mut self.names, self.config.names());
         self.remember_names(&before);
         self.fencer.set_node_ids(self.names.clone());
+        self.update_watchdog_nodes();
         self.controller.set_nodes(self.config.whole_cluster());
         self.replica.set_nodes(self.config.whole_cluster().len());
         self.replica.set_voters(self.config.voters());

@@ -5,6 +5,7 @@
 //! node promises it, by the attribute [`PROMISE`] in the configuration, and only nodes that have promised are assumed
 //! to be reset. The attribute is permanent, so that it still counts for a node that stays off after a power cut.
 
+use crate::ownership::configured_members;
 use crate::remote::{Later, ToRemote};
 use crate::services::Writer;
 use crate::services::routing::LEAVE_DELAY;
@@ -49,6 +50,12 @@ pub(crate) struct State {
     refusal: Option<String>,
     /// The promise that is being written, and the epoch then. A write may be lost, so it is repeated in the next epoch.
     promise: Option<(i64, Option<String>)>,
+    /// The nodes that have promised to be reset within the configured wait.
+    promised: BTreeSet<String>,
+    /// Those of them that are not `listed`.
+    unlisted: BTreeSet<String>,
+    /// The nodes that have been in this process's node list.
+    listed: BTreeSet<u32>,
 }
 
 impl State {
@@ -195,12 +202,32 @@ impl Services {
         // A node that needs longer than the configured wait could still be running when that ends.
         let within = |promise: Duration| wait.is_some_and(|wait| promise <= wait);
         let longest = promised.iter().map(|(_, promise)| *promise).filter(|promise| within(*promise)).max();
-        let nodes: BTreeSet<String> =
+        self.watchdogs.promised =
             promised.into_iter().filter(|(_, promise)| within(*promise)).map(|(name, _)| name).collect();
-        self.fencer.set_watchdog_nodes(nodes);
+        self.update_watchdog_nodes();
         // The configured wait is only a minimum: the lost node keeps feeding until its quorum lease expires.
         let wait = wait.max(longest.map(|promise| self.reset_bound(promise)));
         self.fencer.set_watchdog(now, wait);
+    }
+
+    /// Tells the fencer whose promises count. A node that the list lacks may have quorum by a longer list, and so go on
+    /// feeding its watchdog. One that an administrator has removed by a reload still counts.
+    pub(crate) fn update_watchdog_nodes(&mut self) {
+        self.watchdogs.listed.extend(self.config.whole_cluster());
+        if self.is_beside_pacemaker() {
+            return;
+        }
+        let State { promised, listed, .. } = &self.watchdogs;
+        let members = configured_members(self.cib()).filter(|(id, _)| !listed.is_empty() && !listed.contains(id));
+        let unlisted: BTreeSet<String> = members.filter_map(|(_, name)| promised.get(name).cloned()).collect();
+        self.fencer.set_watchdog_nodes(promised - &unlisted);
+        for name in &unlisted - &self.watchdogs.unlisted {
+            self.call_attention(format!(
+                "{name} is in the configuration, but not in this node's corosync.conf, so its watchdog cannot fence \
+                it. Correct the node list; or, if {name} is off for good, run `crm node delete {name}`"
+            ));
+        }
+        self.watchdogs.unlisted = unlisted;
     }
 
     /// Pacemaker assumes that every lost node is reset, and records no promises. A node that cannot honour the setting

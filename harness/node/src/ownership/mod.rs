@@ -117,7 +117,7 @@ fn member_id(machine: &str) -> Option<NodeId> {
 }
 
 /// The ids and names of the members in the configuration that may run resources.
-fn configured_members(cib: &cib_core::xml::Document) -> impl Iterator<Item = (NodeId, &str)> {
+pub(crate) fn configured_members(cib: &cib_core::xml::Document) -> impl Iterator<Item = (NodeId, &str)> {
     let nodes = cib.path(cib.root(), &["configuration", "nodes"]).into_iter().flat_map(|all| cib.children(all));
     let members = nodes.filter(|&node| cib.attr(node, "type").is_none_or(|kind| kind == "member"));
     members.filter_map(|node| Some((cib.id(node)?.parse().ok()?, cib.attr(node, "uname")?)))
