@@ -21,6 +21,8 @@ struct Announced {
     expected: u32,
     loses_tie: bool,
     has_device_vote: bool,
+    /// It had quorum, and did not wait for all.
+    ends_waiting: bool,
 }
 
 /// The announcements of members, and of nodes that have left.
@@ -42,6 +44,7 @@ impl VoteQuorum {
     /// - The votes of a member do not count towards the quorum of a smaller cluster than it is configured for.
     /// - A tie is won only with exactly half of the votes, and if the tie breakers of all members say so.
     /// - The device's vote for one member counts for all.
+    /// - No member waits for all nodes if one of them had quorum.
     pub fn require_agreement(&mut self) {
         self.agreement.get_or_insert_default();
     }
@@ -75,6 +78,7 @@ impl VoteQuorum {
                 expected,
                 loses_tie: flags.has(LOSES_TIE),
                 has_device_vote: flags.has(Flags::CAST_VOTE),
+                ends_waiting: flags.has(Flags::QUORATE) && !flags.has(Flags::WAITING),
             };
             // Members reload one after the other, and must not lose quorum in between.
             agreement.overridden |=
@@ -93,6 +97,14 @@ impl VoteQuorum {
         agreement.list_in_doubt &= self.history.lowest.is_none();
         (agreement.loses_tie, agreement.overridden) = (!wins || agreement.list_in_doubt, false);
         agreement.nodes.values_mut().for_each(|node| node.loses_tie = false);
+    }
+
+    /// All members have announced themselves. If one had quorum, none waits for all. By Corosync's rules that depends
+    /// on the order of the announcements, because each count of too few votes resumes the wait.
+    pub(super) fn finish_agreement(&mut self) {
+        if self.options.wait_for_all && self.current.iter().any(|&node| self.announced(node).ends_waiting) {
+            self.set_waiting_silently(false);
+        }
     }
 
     /// An administrator has set the expected votes. This overrides the announcements of departed nodes, and for this

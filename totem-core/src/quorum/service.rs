@@ -217,6 +217,7 @@ impl VoteQuorum {
     }
 
     fn sync_activate(&mut self) {
+        self.finish_agreement();
         self.recalculate(false, false);
         self.log_dispute();
         self.tell_decision();
