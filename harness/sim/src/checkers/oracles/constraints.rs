@@ -3,8 +3,8 @@
 //! The constraints are read from the XML, independently of the scheduler: plain ones, sequential sets, and groups.
 //! Bundles and relations between sets are not judged.
 
-use crate::Simulation;
 use crate::checkers::section;
+use crate::{NodeIx, Simulation};
 use agents::model::Role;
 use agents::standard::Call;
 use cib_core::rules::is_true;
@@ -30,6 +30,10 @@ impl<'c> End<'c> {
             Some(_) => return None,
         };
         (cib.name(resource) != "bundle").then_some(End { cib, resource, role })
+    }
+
+    fn id(self) -> &'c str {
+        self.cib.id(self.resource).unwrap_or_default()
     }
 
     fn primitives(self) -> impl Iterator<Item = &'c str> {
@@ -108,11 +112,22 @@ impl Simulation {
         self.hosts[self.index(host).or_else(holder)?].node()
     }
 
+    /// A member passes an operation to the executor of a host.
+    pub(super) fn note_orderings(&mut self, at: NodeIx, host: &str, resource: &str) {
+        let member = &self.hosts[at];
+        if let Some((oracles, node)) = self.oracles.as_mut().zip(member.node()).filter(|_| member.name != host) {
+            let ids = orderings(node.cib()).map(|pair| pair.map(|end| end.id().to_owned()));
+            oracles.sent_under.insert((host.to_owned(), base_name(resource).to_owned()), ids.collect());
+        }
+    }
+
     /// The ordering that an agent breaks by beginning now. Only agents in one partition can wait for each other.
     pub(super) fn broken_ordering(&self, host: &str, call: &Call) -> Option<String> {
         let (oracles, node) = (self.oracles.as_ref()?, self.controller_of(host)?);
         let begins = format!("the {} of {} on {host} begins", call.action, call.resource);
-        orderings(node.cib()).find_map(|[first, then]| {
+        let known = oracles.sent_under.get(&(host.to_owned(), base_name(&call.resource).to_owned()));
+        let was_known = |pair: &[End<'_>; 2]| known.is_none_or(|all| all.iter().any(|ids| *ids == pair.map(End::id)));
+        orderings(node.cib()).filter(was_known).find_map(|[first, then]| {
             let has_to_wait = |&(other, running): &(&str, &Call)| {
                 ((then.enters_role(call) && first.enters_role(running))
                     || (first.leaves_role(call) && then.leaves_role(running)))

@@ -32,6 +32,23 @@ fn a_start_before_the_end_of_another_breaks_their_ordering() {
 }
 
 #[test]
+fn an_operation_on_a_remote_host_is_judged_by_the_orderings_when_it_was_sent() {
+    let configuration = format!(
+        "{SWITCH}\nprimitive far ocf:pacemaker:remote\nprimitive a Dummy meta target-role=Stopped\nprimitive b Dummy\n\
+        location l b -inf: n1"
+    );
+    let statements = "nodes n1\nremote far\nat 30s configure {\norder o Mandatory: a b\n}";
+    let mut simulation = after(29, statements, &configuration);
+    let is_start = |call: &&agents::standard::Call| call.resource == "b" && call.action == "start";
+    let start = simulation.world.calls().iter().map(|(_, call)| call).find(is_start).unwrap().clone();
+    let earlier = simulation.oracles.clone();
+    simulation.run_until(Duration::from_secs(40));
+    assert!(simulation.broken_ordering("far", &start).unwrap().contains("before a is Started"));
+    simulation.oracles = earlier;
+    assert_eq!(simulation.broken_ordering("far", &start), None);
+}
+
+#[test]
 fn an_instance_elsewhere_breaks_a_colocation() {
     let configuration =
         format!("{SWITCH}\nprimitive a Dummy\nprimitive b Dummy\ncolocation c inf: b a\nlocation l a inf: n1");
