@@ -402,7 +402,7 @@ impl Controller {
     }
 
     /// A node wants to leave ([CT-7.2]).
-    fn shutdown_requested(&mut self, now: Duration, from: NodeId) {
+    pub(super) fn shutdown_requested(&mut self, now: Duration, from: NodeId) {
         let epoch = self.epoch_seconds(now);
         let Some(peer) = self.peers.get_mut(from) else { return };
         peer.expected = Some(Expected::Down);

@@ -166,7 +166,8 @@ impl Controller {
         };
         let known = self.agents.contains_key(&key);
         if !known || operation.task == "start" {
-            let asked = self.waiting.contains_key(&key);
+            // Another host may be dead, and never answer.
+            let asked = self.waiting.get(&key).is_some_and(|all| all.iter().any(|it| it.remote == operation.remote));
             if !asked {
                 self.outputs.push_back(Output::AskAgent { agent: key.clone(), remote: operation.remote.clone() });
             }

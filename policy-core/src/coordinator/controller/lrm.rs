@@ -176,6 +176,8 @@ impl Controller {
             // The node that had the connection before may have started it.
             self.ask_cancel(&Operation { task: task.to_owned(), interval_ms: interval, ..asked.clone() });
         }
+        // If its first result was a failure, its entry is still the pending one, which has no call number.
+        let call = call.filter(|_| running.is_none());
         self.delete_entry(remote.as_deref(), &operation_key(&resource, task, interval, &[]), call);
         asked.task = "cancel".to_owned();
         self.reply(&asked, Report::default());

@@ -124,6 +124,11 @@ impl Controller {
         }
         if from == State::FinalizeJoin && to == State::PolicyEngine {
             self.write_all_nodes(now, status::Fields::ALL);
+            // Its request may have gone to a coordinator that was lost. Without one, this node would count as pending:
+            // its resources would be neither stopped nor probed.
+            if self.shutting_down && !self.leaving.contains_key(&self.me.id) {
+                self.shutdown_requested(now, self.me.id);
+            }
         }
         match to {
             State::Pending | State::Election => self.dc = None,
