@@ -25,7 +25,7 @@ const NOT_STARTING: &str = "strict-planning-not-starting";
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Strict {
     pub(crate) enabled: bool,
-    /// Resources that are stopped and started, because their migration would wait for itself.
+    /// Resources that are stopped and started, because their migration would keep the plan from finishing.
     pub(crate) without_migration: BTreeSet<String>,
     /// Clones and bundles whose starts are all blocked, and therefore restart nothing else.
     not_starting: BTreeSet<String>,
@@ -137,7 +137,7 @@ impl Model {
     #[must_use]
     pub fn revised_input(&self, input: &Document, graph: &CompactGraph) -> Option<Document> {
         let revisions = [
-            (WITHOUT_MIGRATION, &self.strict.without_migration, self.deadlocked_migrations(graph)),
+            (WITHOUT_MIGRATION, &self.strict.without_migration, self.stuck_migrations(graph)),
             (NOT_STARTING, &self.strict.not_starting, self.clones_without_starts(graph)),
         ];
         let mut revised = None;
@@ -214,6 +214,15 @@ impl Model {
         let needed: BTreeSet<ResourceIx> = self.colocations.iter().filter_map(needed_primary).collect();
         missing.retain(|(primary, _)| needed.contains(primary));
         missing
+    }
+
+    /// The resources whose migration is deadlocked, or cannot run although another action waits for it.
+    fn stuck_migrations(&self, graph: &CompactGraph) -> Vec<&str> {
+        let missing = graph.others.iter().map(|element| &self[ActionIx::new(element.id as usize - 1)]);
+        let migrations = missing.filter(|action| matches!(action.task, Task::MigrateTo | Task::MigrateFrom));
+        let resources = migrations.filter_map(|action| action.resource);
+        let ids = resources.filter(|&r| !self[r].is(ResourceFlags::REMOTE_CONNECTION)).map(|r| self.id(r));
+        ids.chain(self.deadlocked_migrations(graph)).collect()
     }
 
     fn deadlocked_migrations(&self, graph: &CompactGraph) -> Vec<&str> {

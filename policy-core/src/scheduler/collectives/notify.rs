@@ -185,7 +185,8 @@ pub(super) fn notify_leaves(m: &mut Model, leaves: &[ResourceIx], around: Around
                 keys.put(m, a);
             }
         }
-        if around != Around::Stop && !keys.wants(around) {
+        // Pacemaker announces stops even if all are blocked, in every plan.
+        if (around != Around::Stop || m.strict.enabled) && !keys.wants(around) {
             continue;
         }
         match around {

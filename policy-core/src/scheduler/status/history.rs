@@ -126,7 +126,9 @@ fn settle(m: &mut Model, status: &mut Status<'_>, r: ResourceIx, node: NodeIx, o
     if is_active && !m[node].online() && !m[node].is(NodeFlags::MAINTENANCE) && m[r].is(ResourceFlags::MANAGED) {
         active_on_lost_node(m, r, node);
     }
-    let effective = if m[node].unclean() { OnFail::Ignore } else { on_fail };
+    // Fencing the member of a failed connection does not stop the remote host, whose history may be incomplete.
+    let awaits_reconnect = m.strict.enabled && on_fail == OnFail::ResetRemote && !is_active;
+    let effective = if m[node].unclean() && !awaits_reconnect { OnFail::Ignore } else { on_fail };
     respond(m, status, r, node, effective, is_active);
     let remote = m[r].is(ResourceFlags::REMOTE_CONNECTION).then(|| m.node(m.id(r))).flatten();
     if let Some(remote) = remote.filter(|&n| m[r].is(ResourceFlags::FAILED) && m[n].unclean()) {
