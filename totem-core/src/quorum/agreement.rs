@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::log::Level;
-use super::{Flags, VoteQuorum};
+use super::{Flags, Options, VoteQuorum};
 use crate::wire::NodeId;
 
 /// In a node info: the sender's tie breaker does not choose this ring.
@@ -21,8 +21,7 @@ struct Announced {
     expected: u32,
     loses_tie: bool,
     has_device_vote: bool,
-    /// It had quorum, and did not wait for all.
-    ends_waiting: bool,
+    had_quorum: bool,
 }
 
 /// The announcements of members, and of nodes that have left.
@@ -44,7 +43,8 @@ impl VoteQuorum {
     /// - The votes of a member do not count towards the quorum of a smaller cluster than it is configured for.
     /// - A tie is won only with exactly half of the votes, and if the tie breakers of all members say so.
     /// - The device's vote for one member counts for all.
-    /// - No member waits for all nodes if one of them had quorum.
+    /// - No member waits for all nodes if one of them had quorum. With `last_man_standing`, those that had it must
+    ///   keep it without the others.
     pub fn require_agreement(&mut self) {
         self.agreement.get_or_insert_default();
     }
@@ -78,7 +78,7 @@ impl VoteQuorum {
                 expected,
                 loses_tie: flags.has(LOSES_TIE),
                 has_device_vote: flags.has(Flags::CAST_VOTE),
-                ends_waiting: flags.has(Flags::QUORATE) && !flags.has(Flags::WAITING),
+                had_quorum: flags.has(Flags::QUORATE) && !flags.has(Flags::WAITING),
             };
             // Members reload one after the other, and must not lose quorum in between.
             agreement.overridden |=
@@ -99,12 +99,42 @@ impl VoteQuorum {
         agreement.nodes.values_mut().for_each(|node| node.loses_tie = false);
     }
 
-    /// All members have announced themselves. If one had quorum, none waits for all. By Corosync's rules that depends
+    /// Whether announcements have no effect until all have arrived. With `last_man_standing`, joining nodes could
+    /// otherwise give quorum to a minority of the last ring, while its majority has it by lowered expected votes.
+    pub(super) fn decides_after_round(&self) -> bool {
+        let Options { last_man_standing, wait_for_all, two_node, .. } = self.options;
+        self.in_round && self.agreement.is_some() && last_man_standing && wait_for_all && !two_node
+    }
+
+    /// All members have announced themselves: decides whether they wait for all nodes. By Corosync's rules that depends
     /// on the order of the announcements, because each count of too few votes resumes the wait.
     pub(super) fn finish_agreement(&mut self) {
-        if self.options.wait_for_all && self.current.iter().any(|&node| self.announced(node).ends_waiting) {
-            self.set_waiting_silently(false);
+        let quorate = self.current.iter().copied().filter(|&node| self.announced(node).had_quorum);
+        let source = quorate.max_by_key(|&node| self.announced(node).expected);
+        let Some(source) = source.filter(|_| self.options.wait_for_all) else { return };
+        if !self.decides_after_round() {
+            return self.set_waiting_silently(false);
         }
+        let expected = self.announced(source).expected;
+        if !self.keeps_quorum_without_newcomers(expected) {
+            self.quorate = false;
+            self.records.members_mut().for_each(|member| member.flags.put(Flags::QUORATE, false));
+            return self.set_waiting(true);
+        }
+        self.set_waiting_silently(false);
+        if !self.quorate && self.may_adopt_from(source) {
+            let (me, tracking) = (self.me, self.options.expected_votes_tracking);
+            self.records.members_mut().filter(|it| it.node == me || !tracking).for_each(|it| it.expected = expected);
+            self.recalculate(true, false);
+        }
+    }
+
+    /// Whether the members that had quorum have a majority of these expected votes, or win a tie.
+    fn keeps_quorum_without_newcomers(&self, expected: u32) -> bool {
+        let members = || self.records.members().filter(|member| self.announced(member.node).had_quorum);
+        let votes: u64 = members().map(|member| u64::from(member.votes)).sum();
+        let wins_tie = self.options.tie_breaker.is_on() && !members().any(|it| self.announced(it.node).loses_tie);
+        2 * votes + u64::from(wins_tie) > u64::from(expected)
     }
 
     /// An administrator has set the expected votes. This overrides the announcements of departed nodes, and for this

@@ -32,7 +32,8 @@ impl VoteQuorum {
             record.state = NodeState::Leaving;
         }
         let announced = flags.has(Flags::QUORATE);
-        let adopts = !quorate && announced && self.may_adopt_from(node);
+        let is_deferred = self.decides_after_round() && !leaving;
+        let adopts = !is_deferred && !quorate && announced && self.may_adopt_from(node);
         if adopts {
             self.own().expected = expected;
         }
@@ -43,10 +44,10 @@ impl VoteQuorum {
         if votes > 1 && self.options.last_man_standing {
             self.disable_last_man_standing();
         }
-        if fresh || node == self.me || flags.has(Flags::FIRST) || before != after {
+        if !is_deferred && (fresh || node == self.me || flags.has(Flags::FIRST) || before != after) {
             self.recalculate(leaving || adopts, leaving);
         }
-        if self.options.wait_for_all && announced && !flags.has(Flags::WAITING) {
+        if !is_deferred && self.options.wait_for_all && announced && !flags.has(Flags::WAITING) {
             // A node that joins a running partition need not wait any longer. This takes effect at the next
             // calculation.
             self.set_waiting_silently(false);
