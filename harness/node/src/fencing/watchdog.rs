@@ -52,7 +52,7 @@ pub(crate) struct State {
     promise: Option<(i64, Option<String>)>,
     /// The nodes that have promised to be reset within the configured wait.
     promised: BTreeSet<String>,
-    /// Those of them that are not `listed`.
+    /// Those of them that the current node list lacks.
     unlisted: BTreeSet<String>,
     /// The nodes that have been in this process's node list.
     listed: BTreeSet<u32>,
@@ -211,20 +211,24 @@ impl Services {
     }
 
     /// Tells the fencer whose promises count. A node that the list lacks may have quorum by a longer list, and so go on
-    /// feeding its watchdog. One that an administrator has removed by a reload still counts.
+    /// feeding its watchdog. One that an administrator has removed by a reload counts until this process ends.
     pub(crate) fn update_watchdog_nodes(&mut self) {
-        self.watchdogs.listed.extend(self.config.whole_cluster());
+        let current = BTreeSet::from_iter(self.config.whole_cluster());
+        self.watchdogs.listed.extend(&current);
         if self.is_beside_pacemaker() {
             return;
         }
         let State { promised, listed, .. } = &self.watchdogs;
-        let members = configured_members(self.cib()).filter(|(id, _)| !listed.is_empty() && !listed.contains(id));
-        let unlisted: BTreeSet<String> = members.filter_map(|(_, name)| promised.get(name).cloned()).collect();
-        self.fencer.set_watchdog_nodes(promised - &unlisted);
+        let [never_listed, unlisted] = [listed, &current].map(|list| -> BTreeSet<String> {
+            let missing = configured_members(self.cib()).filter(|(id, _)| !list.is_empty() && !list.contains(id));
+            missing.filter_map(|(_, name)| promised.get(name).cloned()).collect()
+        });
+        self.fencer.set_watchdog_nodes(promised - &never_listed);
         for name in &unlisted - &self.watchdogs.unlisted {
             self.call_attention(format!(
-                "{name} is in the configuration, but not in this node's corosync.conf, so its watchdog cannot fence \
-                it. Correct the node list; or, if {name} is off for good, run `crm node delete {name}`"
+                "{name} is in the CIB, but not in this node's corosync.conf. A node that starts with this list does \
+                not rely on the watchdog of {name}, which can block all resources. Correct the list, or run \
+                `crm node delete {name}` if it is off for good"
             ));
         }
         self.watchdogs.unlisted = unlisted;
