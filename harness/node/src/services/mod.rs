@@ -274,7 +274,6 @@ impl Services {
         // The fencer counts its runs from 2^63 + 1.
         if MetadataRuns::owns(run) {
             if let Some((agent, meta)) = self.runs.finish(run, &exit) {
-                self.described_by.retain(|(_, asked)| *asked != agent);
                 self.controller.handle_agent(now, agent, meta);
             }
         } else if run.0 > 1 << 63 {

@@ -54,7 +54,10 @@ fn may_help(change: &CibChange) -> bool {
 /// Whether a change is one of attributes that say what must not be started any more.
 fn is_urgent(change: &CibChange, patch: &Document) -> bool {
     const URGENT: [&str; 4] = ["standby", "maintenance", "shutdown", "terminate"];
-    let Some(object) = change.object else { return !change.path.contains("/nvpair[") };
+    let Some(object) = change.object else {
+        // A deletion has only the id of the attribute, which contains its name.
+        return change.path.split_once("/nvpair[").is_none_or(|(_, id)| URGENT.iter().any(|name| id.contains(name)));
+    };
     let mut names = std::iter::once(object).chain(patch.descendants(object)).filter_map(|n| patch.attr(n, "name"));
     names.any(|name| URGENT.contains(&name) || name.starts_with("fail-count-"))
 }

@@ -182,7 +182,9 @@ impl Controller {
     /// The meta-data of an agent has arrived, or it has none: executes the operations that waited for it.
     pub fn handle_agent(&mut self, now: Duration, agent: super::AgentKey, meta: Option<super::AgentMeta>) {
         let waiting = self.waiting.remove(&agent).unwrap_or_default();
-        self.agents.insert(agent, meta.map(Arc::new));
+        // A host that is lost, or lacks the agent, does not undo the answer of another.
+        let known = self.agents.entry(agent).or_default();
+        *known = meta.map(Arc::new).or(known.take());
         for operation in waiting {
             let active =
                 self.lrm(operation.remote.as_deref()).is_some_and(|l| l.operations.contains_key(&operation.call));

@@ -113,11 +113,11 @@ impl Simulation {
     }
 
     /// A member passes an operation to the executor of a host.
-    pub(super) fn note_orderings(&mut self, at: NodeIx, host: &str, resource: &str) {
+    pub(super) fn note_orderings(&mut self, at: NodeIx, host: &str, resource: &str, task: &str) {
         let member = &self.hosts[at];
         if let Some((oracles, node)) = self.oracles.as_mut().zip(member.node()).filter(|_| member.name != host) {
             let ids = orderings(node.cib()).map(|pair| pair.map(|end| end.id().to_owned()));
-            oracles.sent_under.insert((host.to_owned(), base_name(resource).to_owned()), ids.collect());
+            oracles.sent_under.insert([host, base_name(resource), task].map(str::to_owned), ids.collect());
         }
     }
 
@@ -125,7 +125,7 @@ impl Simulation {
     pub(super) fn broken_ordering(&self, host: &str, call: &Call) -> Option<String> {
         let (oracles, node) = (self.oracles.as_ref()?, self.controller_of(host)?);
         let begins = format!("the {} of {} on {host} begins", call.action, call.resource);
-        let known = oracles.sent_under.get(&(host.to_owned(), base_name(&call.resource).to_owned()));
+        let known = oracles.sent_under.get(&[host, base_name(&call.resource), &call.action].map(str::to_owned));
         let was_known = |pair: &[End<'_>; 2]| known.is_none_or(|all| all.iter().any(|ids| *ids == pair.map(End::id)));
         orderings(node.cib()).filter(was_known).find_map(|[first, then]| {
             let has_to_wait = |&(other, running): &(&str, &Call)| {

@@ -61,8 +61,8 @@ impl Simulation {
     }
 
     pub(crate) fn judge_event(&mut self, at: NodeIx, event: &Event) {
-        if let Event::Executing { resource, node, .. } = event {
-            self.note_orderings(at, node, resource);
+        if let Event::Executing { resource, node, task } = event {
+            self.note_orderings(at, node, resource, task);
         }
         let keeps_quorum =
             matches!(event, Event::FencingAsked { target, .. } if self.old_list_splits_quorum(at, target));

@@ -19,9 +19,9 @@ pub(crate) struct Oracles {
     /// The roles that agents have reported, by instance and host. A crash changes nothing here, because the cluster may
     /// not know of it yet.
     reported: BTreeMap<(String, String), Role>,
-    /// The orderings of the last operation that went to each remote host for each primitive, by the ids of their ends.
-    /// It can arrive long after the configuration has changed.
-    sent_under: BTreeMap<(String, String), Vec<[String; 2]>>,
+    /// The orderings when an operation last went to a remote host, by host, primitive and task. It can arrive long
+    /// after the configuration has changed.
+    sent_under: BTreeMap<[String; 3], Vec<[String; 2]>>,
     /// When each machine first took part in a cluster with quorum since it booted.
     in_service: BTreeMap<String, Duration>,
     /// When a member of each node's ring, or the node itself, last shut down.

@@ -41,11 +41,10 @@ fn an_operation_on_a_remote_host_is_judged_by_the_orderings_when_it_was_sent() {
     let mut simulation = after(29, statements, &configuration);
     let is_start = |call: &&agents::standard::Call| call.resource == "b" && call.action == "start";
     let start = simulation.world.calls().iter().map(|(_, call)| call).find(is_start).unwrap().clone();
-    let earlier = simulation.oracles.clone();
     simulation.run_until(Duration::from_secs(40));
-    assert!(simulation.broken_ordering("far", &start).unwrap().contains("before a is Started"));
-    simulation.oracles = earlier;
     assert_eq!(simulation.broken_ordering("far", &start), None);
+    simulation.note_orderings(0, "far", "b", "start");
+    assert!(simulation.broken_ordering("far", &start).unwrap().contains("before a is Started"));
 }
 
 #[test]
