@@ -2,6 +2,7 @@
 
 use crate::scenario::Event;
 use crate::{Kind, NodeIx, Simulation};
+use totem_core::quorum::Roster;
 
 impl Simulation {
     /// All other nodes take a node out of their lists. Its own list stays as it is.
@@ -33,7 +34,10 @@ impl Simulation {
             self.list(at, &names);
             let config = self.hosts[at].config.totem.clone();
             let mut refusal = None;
-            self.with_ring(at, |ring, now| refusal = ring.member().reconfigure(now, &config).err());
+            self.with_ring(at, |ring, now| match ring.member().reconfigure(now, &config) {
+                Ok(_) => _ = ring.member().with_votes(|votes| votes.reconfigure(&config.quorum, Roster::of(&config))),
+                Err(error) => refusal = Some(error),
+            });
             match refusal {
                 Some(error) => self.note(Some(at), Kind::Fault, format!("cannot reload its configuration: {error}")),
                 None => self.with_services(at, |services, _| services.reconfigure(&config)),
