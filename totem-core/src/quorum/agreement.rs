@@ -122,18 +122,23 @@ impl VoteQuorum {
             return self.set_waiting(true);
         }
         self.set_waiting_silently(false);
-        if !self.quorate && self.may_adopt_from(source) {
-            let (me, tracking) = (self.me, self.options.expected_votes_tracking);
-            self.records.members_mut().filter(|it| it.node == me || !tracking).for_each(|it| it.expected = expected);
-            self.recalculate(true, false);
+        if self.may_adopt_from(source) {
+            let newcomers = self.records.members_mut().filter(|member| !member.flags.has(Flags::QUORATE));
+            newcomers.for_each(|member| member.expected = expected);
+            self.recalculate(!self.quorate, false);
         }
     }
 
-    /// Whether the members that had quorum have a majority of these expected votes, or win a tie.
+    /// Whether the members that had quorum have a majority of these expected votes, or half of them while the other
+    /// half cannot have quorum.
     fn keeps_quorum_without_newcomers(&self, expected: u32) -> bool {
         let members = || self.records.members().filter(|member| self.announced(member.node).had_quorum);
         let votes: u64 = members().map(|member| u64::from(member.votes)).sum();
-        let wins_tie = self.options.tie_breaker.is_on() && !members().any(|it| self.announced(it.node).loses_tie);
+        let wins_tie = if self.options.tie_breaker.is_on() {
+            !members().any(|member| self.announced(member.node).loses_tie)
+        } else {
+            self.is_majority_of(self.size())
+        };
         2 * votes + u64::from(wins_tie) > u64::from(expected)
     }
 
@@ -162,10 +167,11 @@ impl VoteQuorum {
         }
     }
 
-    /// The expected votes. Members that wait for all wait for the same number, although `last_man_standing` may have
-    /// lowered it for some.
+    /// The expected votes. Members that wait for all wait for the same number, although `last_man_standing` or
+    /// `allow_downscale` may have lowered it for some.
     pub(super) fn awaited_votes(&self) -> u32 {
-        let waits = self.options.wait_for_all && self.waiting && self.options.last_man_standing;
+        let may_be_lowered = self.options.last_man_standing || self.options.allow_downscale;
+        let waits = self.options.wait_for_all && self.waiting && may_be_lowered;
         let all_wait = waits && !self.records.members().any(|member| member.flags.has(Flags::QUORATE));
         let others = self.records.members().filter(|member| all_wait && member.node != self.me);
         others.map(|member| self.announced(member.node).expected).fold(self.own_record().expected, u32::max)

@@ -308,7 +308,10 @@ impl Service for VoteQuorum {
     fn handle_timeout(&mut self, now: Duration) {
         if self.window_ends.is_some_and(|at| at <= now) {
             self.window_ends = None;
-            if self.quorate {
+            if self.in_round && self.agreement.is_some() {
+                // The quorum is that of the last ring, and the members are those of the new one.
+                self.window_ends = Some(now + Duration::from_secs(1));
+            } else if self.quorate {
                 self.recalculate(true, true);
             }
         }
