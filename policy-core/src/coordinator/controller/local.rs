@@ -120,7 +120,8 @@ impl Controller {
             operation.parameters.extend(remembered.stop_parameters.iter().cloned());
         }
         let moves_connection = operation.is_connection() && operation.task == "migrate_to";
-        if operation.task == "stop" {
+        // A demotion cancels the monitors, so the stop after it would find none.
+        if matches!(operation.task.as_str(), "stop" | "demote") {
             self.end_pending_of(remote.as_deref(), &operation.resource);
         }
         // Cancel monitors first, or they would report the intended change of state as a failure.
