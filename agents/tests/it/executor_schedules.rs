@@ -248,7 +248,7 @@ impl Checker {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 20_000, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(testkit::seeded_cases!(20_000))]
 
     #[test]
     fn every_schedule_keeps_the_invariants(steps in prop::collection::vec(step(), 1..60), limit in 0..4_usize) {

@@ -195,6 +195,8 @@ fn tree() -> impl Strategy<Value = String> {
 }
 
 proptest! {
+    #![proptest_config(testkit::seeded_cases!(256))]
+
     #[test]
     fn writing_what_was_read_gives_it_back(text in tree()) {
         let doc = Document::parse(&text).unwrap();
@@ -261,6 +263,8 @@ fn change(doc: &mut Document, node: usize, what: u8, other: usize) {
 }
 
 proptest! {
+    #![proptest_config(testkit::seeded_cases!(256))]
+
     #[test]
     fn a_rollback_takes_everything_back(
         text in tree(),

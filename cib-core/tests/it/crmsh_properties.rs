@@ -148,6 +148,8 @@ fn check(text: &str) -> Result<bool, TestCaseError> {
 }
 
 proptest! {
+    #![proptest_config(testkit::seeded_cases!(256))]
+
     #[test]
     fn any_text_is_read_or_refused(text in text()) {
         match parse(&text) {

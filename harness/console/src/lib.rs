@@ -5,6 +5,7 @@
 //! socket with the permissions of the user who starts it.
 //!
 //! ```no_run
+//! # mod harness { pub use harness_console as console; }
 //! use harness::console::Console;
 //!
 //! let running = Console::of_nodes(["/run/metronome/control".into()]).start()?;

@@ -8,8 +8,8 @@
 //! ```no_run
 //! use harness_fleet::{Config, Fleet};
 //!
-//! # async fn invoice(token: harness::fleet::Token, until_lost: impl Future<Output = ()>) {}
-//! # async fn run(key: [u8; 32]) -> Result<(), harness::fleet::JoinError> {
+//! # async fn invoice(token: harness_fleet::Token, until_lost: impl Future<Output = ()>) {}
+//! # async fn run(key: [u8; 32]) -> Result<(), harness_fleet::JoinError> {
 //! let members = [("n1", "10.0.0.1"), ("n2", "10.0.0.2"), ("n3", "10.0.0.3")];
 //! let config = Config::new("n1").members(members).secret(key).state_dir("/var/lib/billing");
 //! let fleet = Fleet::join(config).await?;

@@ -4,6 +4,7 @@
 //! If any one machine is lost, is `db` back within 30 seconds, and does it never run twice?
 //!
 //! ```
+//! # mod harness { pub use harness_sim as sim; }
 //! use {harness::sim::Simulation, std::time::Duration};
 //!
 //! Simulation::builder(1).nodes(&["m1", "m2", "m3"])
@@ -24,6 +25,7 @@
 //! This test describes a cluster, injects a fault, and checks its state:
 //!
 //! ```
+//! # mod harness { pub use harness_sim as sim; }
 //! use harness::sim::scenario::{Condition, Event};
 //! use harness::sim::Simulation;
 //! use std::time::Duration;
@@ -45,7 +47,7 @@
 //! for line in simulation.timeline() {
 //!     println!("{line}");
 //! }
-//! # Ok::<(), harness::sim::BuildError>(())
+//! # Ok::<(), harness_sim::BuildError>(())
 //! ```
 //!
 //! # Testing your own services
@@ -55,6 +57,7 @@
 //! events that lead to it, with the seed and the command that repeats it.
 //!
 //! ```
+//! # mod harness { pub use harness_sim as sim; }
 //! use agents::native::{Agent, Context, Progress};
 //! use agents::standard::ExitStatus;
 //! use harness::sim::{Faults, Simulation};
@@ -88,6 +91,7 @@
 
 #![cfg_attr(feature = "programs", doc = "```")]
 #![cfg_attr(not(feature = "programs"), doc = "```ignore")]
+//! # mod harness { pub use {harness_fleet as fleet, harness_sim as sim}; }
 //! use harness::fleet::{Fleet, Token};
 //! use harness::sim::Simulation;
 //! use std::sync::{Arc, Mutex};

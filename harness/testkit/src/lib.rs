@@ -47,3 +47,18 @@ pub fn seeds(default: Range<u64>) -> Range<u64> {
 pub fn wants_trace() -> bool {
     seeds(0..0).count() == 1
 }
+
+/// The configuration of a property test: this many cases from a fixed seed.
+///
+/// `proptest!` lets `PROPTEST_RNG_SEED` and `PROPTEST_CASES` override both. This is a macro so that the other users of
+/// this crate need no `proptest`.
+#[macro_export]
+macro_rules! seeded_cases {
+    ($cases:expr) => {
+        ::proptest::test_runner::Config {
+            cases: $cases,
+            rng_seed: ::proptest::test_runner::RngSeed::Fixed(1),
+            ..Default::default()
+        }
+    };
+}

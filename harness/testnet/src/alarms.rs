@@ -37,11 +37,7 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
-        #![proptest_config(ProptestConfig {
-            cases: 64,
-            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
-            ..ProptestConfig::default()
-        })]
+        #![proptest_config(testkit::seeded_cases!(64))]
 
         #[test]
         fn the_first_is_the_one_that_a_search_finds(

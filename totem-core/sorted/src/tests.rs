@@ -5,7 +5,6 @@ use std::ops::Bound;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 
 use crate::map::{Entry, OccupiedEntry};
 use crate::{Arrange, SortedMap, SortedSet};
@@ -58,9 +57,7 @@ fn from_both_ends<T>(mut items: impl DoubleEndedIterator<Item = T>, ends: u64) -
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig {
-        cases: 200, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default()
-    })]
+    #![proptest_config(testkit::seeded_cases!(200))]
 
     #[test]
     fn a_map_has_the_same_entries_after_each_change(steps in steps()) {

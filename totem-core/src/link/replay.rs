@@ -440,6 +440,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(testkit::seeded_cases!(256))]
+
         /// Compares the window with a set of all numbers: none is accepted twice, and every new one is, unless it is
         /// too old.
         #[test]

@@ -339,6 +339,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(testkit::seeded_cases!(256))]
+
         #[test]
         fn what_is_sealed_opens_and_what_is_altered_does_not(
             clear in proptest::collection::vec(any::<u8>(), 0..300),

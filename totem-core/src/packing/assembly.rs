@@ -163,6 +163,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(testkit::seeded_cases!(256))]
+
         #[test]
         fn what_is_packed_is_assembled(
             sizes in proptest::collection::vec(2usize..5000, 1..60),

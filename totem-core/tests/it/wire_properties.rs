@@ -89,6 +89,8 @@ fn datagram() -> impl Strategy<Value = Datagram> {
 }
 
 proptest! {
+    #![proptest_config(testkit::seeded_cases!(256))]
+
     #[test]
     fn every_message_round_trips(d in datagram()) {
         prop_assert_eq!(Datagram::decode(d.encode()).unwrap(), d);

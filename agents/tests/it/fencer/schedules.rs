@@ -5,7 +5,6 @@ use super::cluster::{Agent, Cluster, Run, START};
 use agents::fencer::Request;
 use core::time::Duration;
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use std::collections::{BTreeMap, BTreeSet};
 use testnet::Driver;
 
@@ -258,12 +257,7 @@ fn pass(c: &mut Cluster, time: Duration, dies: &mut Option<(&'static str, Durati
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig {
-        cases: 20_000,
-        rng_seed: RngSeed::Fixed(1),
-        failure_persistence: None,
-        ..ProptestConfig::default()
-    })]
+    #![proptest_config(testkit::seeded_cases!(20_000))]
 
     /// Whatever devices do, and whoever falls silent or dies: each request of a node that lives on is answered exactly
     /// once and in bounded time, nothing waits forever, no node acts against itself unless it may, and levels,
@@ -299,4 +293,23 @@ proptest! {
             prop_assert_eq!(&c.verdicts, &again.verdicts);
         }
     }
+}
+
+/// The metadata of the first level's agent cannot be read, and the request has a timeout of one second.
+#[test]
+#[should_panic(expected = "level 0 after level 1")]
+fn known_defect_a_device_runs_after_that_of_a_later_level() {
+    let broken = Device { node: 0, behaves: 3, kind: 6, delay: (2, 0) };
+    let working = Device { node: 0, behaves: 0, kind: 0, delay: (0, 0) };
+    let reboot =
+        Asked { node: 0, client: 0, target: 0, action: 1, timeout_s: 1, delay_s: None, allow_self: false, after: 0 };
+    let plan = Plan {
+        devices: vec![broken, working],
+        levels: vec![1, 2, 0, 0, 0, 0],
+        requests: vec![reboot],
+        silent: None,
+        dies: None,
+        watchdog: false,
+    };
+    plan.check_levels(&plan.play().0).unwrap();
 }

@@ -67,6 +67,7 @@ impl NodeHandle {
 /// run on any tokio runtime, and there are no [`Adapters`] to put together.
 ///
 /// ```no_run
+/// # mod harness { pub use {harness_drive as drive, harness_node as node}; }
 /// use agents::native::{Agent, Context, Progress, Registry};
 /// use agents::standard::ExitStatus;
 /// use harness::drive::node::Embedded;

@@ -21,6 +21,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 /// All members declare the same services, and the policy engine decides where each one runs.
 ///
 /// ```no_run
+/// # mod harness { pub use harness_fleet as fleet; }
 /// use agents::native::{Agent, Context, Progress};
 /// use agents::standard::ExitStatus;
 /// use harness::fleet::{Config, Placement};
@@ -35,7 +36,7 @@ const RETRY_INTERVAL: Duration = Duration::from_millis(200);
 ///     }
 /// }
 ///
-/// # async fn start(config: Config) -> Result<(), harness::fleet::JoinError> {
+/// # async fn start(config: Config) -> Result<(), harness_fleet::JoinError> {
 /// let placed = Placement::new(config.port(5600))
 ///     .service("db", Job::default)
 ///     .service("web", Job::default)

@@ -1,7 +1,6 @@
 use super::*;
 use proptest::collection::{btree_map, hash_map, hash_set, vec};
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 use serde::{Deserialize, Deserializer};
 use std::collections::{BTreeMap, BinaryHeap, HashMap, HashSet};
 use std::ffi::CString;
@@ -145,7 +144,7 @@ types! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..Default::default() })]
+    #![proptest_config(testkit::seeded_cases!(256))]
 
     #[test]
     fn the_whole_data_model_survives(value in values(), wide: (u128, i128), shift in 0..128) {

@@ -191,6 +191,7 @@ pub enum ConfigError {
 /// The configuration of one process. All processes use the same settings, except for their name and state directory.
 ///
 /// ```
+/// # mod harness { pub use harness_fleet as fleet; }
 /// use harness::fleet::Config;
 ///
 /// let config = Config::new("n1")

@@ -14,6 +14,7 @@
 //! entries that a [`Filter`] selects, and continues from there when there are more:
 //!
 //! ```
+//! # mod harness { pub use harness_node::journal; }
 //! use harness::journal::{Entry, Filter, Kind, Limits, Reader, Writer};
 //!
 //! # let directory = tempfile::tempdir()?;

@@ -12,7 +12,7 @@
 //!    part.
 //!
 //! ```
-//! # use harness::node::{Node, NodeConfig, Stored};
+//! # use harness_node::{Node, NodeConfig, Stored};
 //! # use std::time::Duration;
 //! # let conf = "totem {\n version: 2\n transport: udpu\n}\n\
 //! #     nodelist {\n node {\n ring0_addr: 10.0.0.1\n name: n1\n nodeid: 1\n }\n}\n";

@@ -2,7 +2,7 @@
 
 use agents::{Agent, Context, ExitStatus, FenceAgent, Progress, native::Registry};
 use bytes::Bytes;
-use harness::node::{EmbeddedNode, EmbeddedOutput, MemoryStorage, NodeConfig, Reply, Request};
+use harness_node::{EmbeddedNode, EmbeddedOutput, MemoryStorage, NodeConfig, Reply, Request};
 use rand::RngExt;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;

@@ -3,7 +3,7 @@
 use crate::cluster::{Cluster, NODES};
 use cib_core::cib::{self, Operation};
 use cib_core::xml::Document;
-use harness::node::Request;
+use harness_node::Request;
 use rand::RngExt;
 
 fn change(number: u64) -> Request {

@@ -1,7 +1,7 @@
 //! Three nodes under `turmoil`. The holder of a service is cut off and fenced three times; then all lose power.
 
 use agents::{Agent, Context, ExitStatus, FenceAgent, Progress, native::Registry};
-use harness::node::{EmbeddedNode, EmbeddedOutput, MemoryStorage, NodeConfig};
+use harness_node::{EmbeddedNode, EmbeddedOutput, MemoryStorage, NodeConfig};
 use std::{mem::take, sync::Mutex, time::Duration};
 
 const NAMES: [&str; 3] = ["n1", "n2", "n3"];

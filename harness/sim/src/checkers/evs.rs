@@ -520,11 +520,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig {
-            cases: 64,
-            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
-            ..ProptestConfig::default()
-        })]
+        #![proptest_config(testkit::seeded_cases!(64))]
 
         #[test]
         fn runs_hold_what_a_set_holds(added in prop::collection::vec((0..2_u32, 0..24_u32), 0..40)) {

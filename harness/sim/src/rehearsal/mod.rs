@@ -1,6 +1,7 @@
 //! Rehearses failures on a simulated copy of a real cluster, and reports what goes wrong.
 //!
 //! ```
+//! # mod harness { pub use harness_sim as sim; }
 //! use harness::sim::rehearsal::{Problem, Rehearsal};
 //!
 //! let configuration = "primitive db ocf:heartbeat:pgsql op monitor interval=10s
@@ -11,7 +12,7 @@
 //! let report = Rehearsal::new(&configuration.replace("n1 n2", "n2")).nodes(&["n1", "n2", "n3"]).run()?;
 //! assert_eq!(report.findings[0].problem, Problem::StaysDown);
 //! assert!(report.findings[0].cause.starts_with("no device can fence n1"));
-//! # Ok::<(), harness::sim::rehearsal::RehearsalError>(())
+//! # Ok::<(), harness_sim::rehearsal::RehearsalError>(())
 //! ```
 //!
 //! Nothing real is contacted, and the same input gives the same report. `docs/rehearse.md` lists the failures and the

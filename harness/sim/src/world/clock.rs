@@ -54,6 +54,8 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
+        #![proptest_config(testkit::seeded_cases!(256))]
+
         #[test]
         fn waiting_until_a_local_time_reaches_it(
             ppm in -100_000i64..100_000,

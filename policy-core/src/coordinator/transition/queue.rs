@@ -329,11 +329,7 @@ mod tests {
     }
 
     proptest! {
-        #![proptest_config(ProptestConfig {
-            cases: 48,
-            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
-            ..ProptestConfig::default()
-        })]
+        #![proptest_config(testkit::seeded_cases!(48))]
 
         #[test]
         fn only_probes_that_know_the_limit_exceed_it_and_all_end(

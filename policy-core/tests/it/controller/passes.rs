@@ -158,6 +158,8 @@ fn limits() -> impl Strategy<Value = Limits> {
 }
 
 proptest! {
+    #![proptest_config(testkit::seeded_cases!(256))]
+
     #[test]
     fn a_transition_starts_what_a_walk_over_its_graph_finds(
         rows in prop::collection::vec(

@@ -89,6 +89,8 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
+        #![proptest_config(testkit::seeded_cases!(256))]
+
         #[test]
         fn the_cached_deadline_equals_the_computed_one(steps: Vec<(u8, u8, u8)>) {
             let mut hosts = Hosts::default();

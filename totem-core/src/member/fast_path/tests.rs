@@ -111,7 +111,7 @@ fn packet() -> impl Strategy<Value = Packet> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(1), ..ProptestConfig::default() })]
+    #![proptest_config(testkit::seeded_cases!(256))]
 
     #[test]
     fn no_datagram_makes_a_term_panic_or_spin(me in 1..3u32, notes in prop::collection::vec(packet(), 0..30)) {

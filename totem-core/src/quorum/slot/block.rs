@@ -69,6 +69,8 @@ mod tests {
     use proptest::prelude::*;
 
     proptest! {
+        #![proptest_config(testkit::seeded_cases!(256))]
+
         #[test]
         fn blocks_read_back_and_torn_ones_do_not(
             members in proptest::collection::vec(1u32.., 0..1009),

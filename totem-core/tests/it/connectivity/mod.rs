@@ -260,17 +260,30 @@ fn an_excluded_member_returns_at_once_when_quorum_needs_it() {
     }
 }
 
+/// Lets all paths lose packets for `time`.
+fn assert_loss_excludes_nobody(loss_percent: u32, seed: u64, time: fn(&World) -> Duration) {
+    for setup in setups(3 + seed as usize % 2 * 2, seed) {
+        let mut world = World::formed(setup);
+        world.net.paths.iter_mut().for_each(|from| from.fill(Path { loss: 10 * loss_percent, ..Path::default() }));
+        world.run(time(&world));
+        let mut log = world.machines.iter().flat_map(|machine| &machine.log);
+        let exclusion = log.find(|line| line.contains("excluded"));
+        assert_eq!(exclusion, None, "a member is excluded at {loss_percent} % loss: {setup:?}");
+    }
+}
+
 #[test]
 fn loss_everywhere_excludes_nobody() {
     for (loss_percent, seed) in [1, 3, 6, 10].into_iter().zip(0..) {
-        for setup in setups(3 + seed as usize % 2 * 2, seed) {
-            let mut world = World::formed(setup);
-            world.net.paths.iter_mut().for_each(|from| from.fill(Path { loss: 10 * loss_percent, ..Path::default() }));
-            world.run(length(&world, 50));
-            let mut log = world.machines.iter().flat_map(|machine| &machine.log);
-            assert_eq!(log.find(|line| line.contains("excluded")), None, "{setup:?}, {loss_percent} %");
-        }
+        assert_loss_excludes_nobody(loss_percent, seed, |world| length(world, 50));
     }
+}
+
+/// The part of the test above that fails with `METRONOME_FULL_GRAPHS`.
+#[test]
+#[should_panic(expected = "a member is excluded at 3 % loss")]
+fn known_defect_ten_minutes_of_loss_everywhere_exclude_a_member() {
+    assert_loss_excludes_nobody(3, 1, |_| Duration::from_secs(600));
 }
 
 #[test]

@@ -30,12 +30,13 @@ impl Script {
     /// Another release may draw another scenario from the same seed: [write](Self::write) one that is to be kept.
     ///
     /// ```
+    /// # mod harness { pub use harness_sim as sim; }
     /// use harness::sim::{RunOptions, scenario::Script};
     ///
     /// let script = Script::swarm(7);
     /// let outcome = script.run(7, &RunOptions::default())?;
     /// assert!(outcome.is_ok(), "{}", script.minimize(7, 300).write());
-    /// # Ok::<(), harness::sim::BuildError>(())
+    /// # Ok::<(), harness_sim::BuildError>(())
     /// ```
     pub fn swarm(seed: u64) -> Script {
         let mut draw = Draw(ChaCha8Rng::seed_from_u64(seed ^ 0x5a4a_2300_0000_0000));
