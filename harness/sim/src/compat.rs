@@ -87,6 +87,7 @@ pub fn parse(text: &str) -> Result<Scenario, ScenarioError> {
         return Ok(scenario);
     }
     let lines = rest.steps.iter().map(|it| it.line).chain(rest.confirmed.iter().map(|it| it.line));
+    let lines = lines.chain(rest.coverage.iter().map(|it| it.line));
     let line = lines.chain(rest.spared.map(|it| it.line)).min().unwrap_or(1);
     Err(ScenarioError { line, column: 1, what: "this file has statements that need Script::read".to_owned() })
 }

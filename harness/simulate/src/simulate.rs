@@ -101,8 +101,11 @@ fn print_run(scenario: &Scenario, outcome: &Outcome) {
 
 fn verdict(args: &Args, runs: &Runs<'_>, script: &Script, outcome: &Outcome) -> ExitCode {
     let scenario = &script.scenario;
-    let count =
-        scenario.expectations.len() + scenario.invariants.len() + scenario.recoveries.len() + script.confirmed.len();
+    let count = scenario.expectations.len()
+        + scenario.invariants.len()
+        + scenario.recoveries.len()
+        + script.confirmed.len()
+        + script.checked_coverage_marks(outcome.seed, &runs.options);
     let Some(broken) = &outcome.broken else {
         let settled =
             if scenario.settles || args.faults != FaultMix::None { ", and the cluster is stable" } else { "" };

@@ -34,6 +34,16 @@ impl<E> Queue<E> {
         self.events.pop_first().map(|(_, event)| *event)
     }
 
+    /// The number of events that were ever scheduled.
+    pub fn pushed(&self) -> u64 {
+        self.pushed
+    }
+
+    /// The pending events in their order, without those that were among the first `count` to be scheduled.
+    pub fn pushed_after(self, count: u64) -> impl Iterator<Item = (Duration, E)> {
+        self.events.into_iter().filter(move |((_, number), _)| *number > count).map(|((at, _), event)| (at, *event))
+    }
+
     /// Removes all events that match.
     pub fn cancel(&mut self, matches: impl Fn(&E) -> bool) {
         self.events.retain(|_, event| !matches(event));

@@ -266,6 +266,7 @@ impl Script {
         let mut script = self.clone();
         script.add_gray_failures(seed, kinds, &Builder::cib(&self.scenario.configuration)?);
         script.scenario.settles = true;
+        script.coverage.clear();
         Ok(script)
     }
 

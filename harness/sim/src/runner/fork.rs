@@ -5,6 +5,43 @@ use crate::tools::Tools;
 use crate::world::host::Host;
 use harness_node::Readings;
 use rand::rngs::ChaCha8Rng;
+use std::time::Duration;
+
+/// A simulation that can continue with the events of another scenario, if the two differ only in later events.
+pub(crate) struct Checkpoint {
+    simulation: Simulation,
+    /// How many events its builder has scheduled.
+    initial_events: u64,
+}
+
+impl Checkpoint {
+    /// Takes a simulation that has not run yet.
+    pub(crate) fn new(simulation: Simulation) -> Self {
+        debug_assert_eq!(simulation.steps, 0);
+        Checkpoint { initial_events: simulation.queue.pushed(), simulation }
+    }
+
+    /// Runs until just before `time`, and returns a copy if [one can be made](Simulation::fork).
+    pub(crate) fn before(&mut self, time: Duration) -> Option<Checkpoint> {
+        // Scenario files have a resolution of one microsecond.
+        self.simulation.run_until(time.checked_sub(Duration::from_micros(1))?);
+        debug_assert!(self.simulation.now < time);
+        Some(Checkpoint { simulation: self.simulation.fork()?, ..*self })
+    }
+
+    /// What `other`, which has not run yet, would be at this time.
+    pub(crate) fn continue_as(self, other: Simulation) -> Simulation {
+        let Simulation { builder, known, mut queue, .. } = other;
+        while queue.next_time().is_some_and(|time| time <= self.simulation.now) {
+            queue.pop();
+        }
+        // Among events of the same time, those of the builder come first, as in a run from the start.
+        for (time, event) in self.simulation.queue.pushed_after(self.initial_events) {
+            queue.push(time, event);
+        }
+        Simulation { builder, known, queue, ..self.simulation }
+    }
+}
 
 impl Simulation {
     /// An independent copy, which continues exactly as this simulation would. `None` if there are agents, replicated

@@ -2,7 +2,7 @@
 
 mod availability;
 pub(crate) mod determinism;
-mod fork;
+pub(crate) mod fork;
 pub(crate) mod parallel;
 pub(crate) mod rules;
 pub(crate) mod sometimes;

@@ -52,8 +52,14 @@
 //! | `always CONDITION`, `never CONDITION` | must hold (or not) at every instant |
 //! | `during T..T always CONDITION`, `during T..T never CONDITION` | the same, from one time to another |
 //! | `always RESOURCE back within D` | once up, it is never down for longer |
+//! | `reaches "TEXT"` | a line of the verbose timeline, read as `NODE MESSAGE`, contains this; `*` is any text |
+//! | `reaches "A" then "B"... [without "C"]` | such lines come in this order, and none with C between them |
+//!
+//! `reaches` proves that a run gets into the situation that it tests. It is not checked with further random faults, or
+//! with another seed than that of the statement `seed`.
 
 mod cib_edit;
+mod coverage;
 mod event;
 mod execute;
 mod parse;
@@ -113,6 +119,8 @@ pub struct Script {
     pub(crate) without_record: bool,
     /// `marks off`
     pub(crate) without_marks: bool,
+    /// `reaches`
+    pub(crate) coverage: Vec<coverage::CoverageMark>,
     /// Runs each [`Step::Command`]. It is not part of the file.
     pub launcher: Option<Launcher>,
 }

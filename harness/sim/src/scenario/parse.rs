@@ -1,5 +1,6 @@
 //! Reading scenario files.
 
+use super::coverage::CoverageMark;
 use super::event::action;
 use super::words::Words;
 use super::{Action, At, Condition, Invariant, NetworkSetting, Recovery, Remote, Scenario, ScenarioError, Script};
@@ -9,7 +10,7 @@ use crate::world::pacemaker;
 
 const STATEMENTS: &str = "'title', 'seed', 'nodes', 'remote', 'guest', 'links', 'link', 'totem', 'quorum', 'votes', \
     'nat', 'sequence', 'network', 'format', 'pacemaker', 'guardian', 'watchdog', 'configure', 'settles', 'mutation', \
-    'agents', 'duration', 'until', 'at', 'by', 'during', 'always' or 'never'";
+    'agents', 'duration', 'until', 'at', 'by', 'reaches', 'during', 'always' or 'never'";
 
 pub(super) type Lines<'l> = dyn Iterator<Item = (usize, &'l str)> + 'l;
 
@@ -56,6 +57,7 @@ impl Script {
             "refusals" => self.refusals_fail = words.expect("fail").map(|()| true)?,
             "ownership" => self.without_record = words.expect("off").map(|()| true)?,
             "marks" => self.without_marks = words.expect("off").map(|()| true)?,
+            "reaches" => self.coverage.push(CoverageMark::read(words)?),
             "duration" => {
                 let key = (words.next("a resource")?.to_owned(), words.next("an action")?.to_owned());
                 self.durations.insert(key, words.duration()?);

@@ -1,7 +1,7 @@
 //! Runs a scenario to its end and checks the result.
 
 use crate::checkers::{primitives, switches};
-use crate::scenario::{At, Condition, Event, Invariant, Recovery, Scenario, Script};
+use crate::scenario::{At, Condition, Event, Invariant, Recovery, Scenario, Script, coverage};
 use crate::{BuildError, Builder, Faults, Line, Simulation};
 use cib_core::xml::Document;
 use std::time::Duration;
@@ -99,7 +99,14 @@ impl Script {
         let mut simulation = build(self, seed, options, &extra)?;
         self.check_names(&simulation)?;
         let end = options.until.unwrap_or_else(|| end_of(self, &extra));
-        let broken = play(self, &mut simulation, end, settles);
+        let marks = self.required_coverage(seed, options);
+        simulation.builder.details |= !marks.is_empty();
+        let mut broken = play(self, &mut simulation, end, settles);
+        if !marks.is_empty() {
+            broken = broken.or_else(|| coverage::unreached(marks, &simulation));
+            simulation.builder.details = options.details;
+            simulation.lines.retain(|line| options.details || !line.kind.is_detail());
+        }
         Ok(Outcome { simulation, broken, seed, extra })
     }
 
@@ -127,6 +134,7 @@ impl Script {
     #[doc(alias = "trace")]
     pub fn story(&self, outcome: &Outcome, options: &RunOptions, extra: &[At<Event>]) -> Script {
         let mut trace = self.with_options(options, extra);
+        trace.coverage = self.required_coverage(outcome.seed, options).to_vec();
         trace.scenario.seed = Some(outcome.seed);
         trace.scenario.until = Some(options.until.unwrap_or_else(|| end_of(self, &outcome.extra)));
         trace

@@ -82,6 +82,17 @@ impl<'a> Words<'a> {
         &self.text[from..]
     }
 
+    /// Words in double quotes, joined by single spaces.
+    pub(super) fn quoted(&mut self) -> Result<String, ScenarioError> {
+        let opening = |word: &'a str| word.strip_prefix('"').filter(|rest| !matches!(*rest, "" | "\""));
+        let mut text = self.parsed("a text in double quotes, such as \"has no quorum\"", opening)?.to_owned();
+        while !text.ends_with('"') {
+            text.extend([" ", self.next("a closing quote")?]);
+        }
+        text.pop();
+        Ok(text)
+    }
+
     pub(super) fn parsed<T>(&mut self, what: &str, read: impl Fn(&'a str) -> Option<T>) -> Result<T, ScenarioError> {
         let value = self.peek().and_then(read).ok_or_else(|| self.expected(what))?;
         self.at += 1;

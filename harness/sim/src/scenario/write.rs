@@ -12,6 +12,7 @@ impl Script {
         lines.extend(self.spared.iter().map(|it| format!("spared {} from {}", it.what.join(" "), span(it.time))));
         lines.extend(self.bug.map(|bug| format!("mutation {}", bug.name())));
         lines.extend(self.confirmed.iter().map(|it| format!("by {} format {} confirmed", span(it.time), it.what)));
+        lines.extend(self.coverage.iter().map(ToString::to_string));
         lines.join("\n") + "\n"
     }
 

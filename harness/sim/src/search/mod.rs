@@ -8,6 +8,7 @@
 //! For the programs of a fleet, use `Builder::search` instead.
 //!
 //! ```
+//! # mod harness { pub use harness_sim as sim; }
 //! use harness::sim::{scenario::Script, search::Search};
 //!
 //! let script = Script::read(
@@ -136,23 +137,20 @@ impl Search {
 
     fn explore(&mut self, script: &Script, seed: u64, from: Duration) -> Result<Vec<Finding>, BuildError> {
         let (base, faults) = (Base::new(script, seed, from)?, faults::all(script)?);
-        if let Some(finding) = base.run(&[]) {
+        if let Some(finding) = base.run(&[], None) {
             return Ok(vec![finding]);
         }
         let mut rng = ChaCha8Rng::seed_from_u64(seed);
         let singles = self.choose(&base.points(&[]), &faults, self.limit.unwrap_or(usize::MAX), &mut rng);
-        let results = in_parallel(&singles, self.jobs, |&single| base.run(&[single]));
+        let mut results = base.run_each(&[], &singles, self.jobs);
         let passed = singles.iter().zip(&results).filter(|(_, finding)| finding.is_none()).map(|(single, _)| *single);
         let firsts: Vec<Injection<'_>> = passed.take(self.depth_two.div_ceil(SECOND_FAULTS)).collect();
-        let mut pairs = Vec::new();
         for (first, points) in firsts.iter().zip(in_parallel(&firsts, self.jobs, |&first| base.points(&[first]))) {
             let seconds = self.choose(&points, &faults, self.depth_two.div_ceil(firsts.len()), &mut rng);
-            pairs.extend(seconds.into_iter().map(|second| [*first, second]));
+            results.extend(base.run_each(&[*first], &seconds, self.jobs));
         }
-        let findings =
-            results.into_iter().chain(in_parallel(&pairs, self.jobs, |pair| base.run(pair))).flatten().collect();
         self.refusals.extend(base.refusals.into_inner().unwrap_or_default());
-        Ok(findings)
+        Ok(results.into_iter().flatten().collect())
     }
 
     /// Chooses up to `limit` injections, those first whose situation was tried least, and counts them as tried.

@@ -3,10 +3,13 @@
 use super::Finding;
 use super::faults::{Fault, LAST};
 use super::points::Point;
+use crate::runner::fork::Checkpoint;
+use crate::runner::parallel::in_order;
 use crate::scenario::run::{end_of, last_event, play};
 use crate::scenario::{Condition, Script};
 use crate::{Broken, BuildError, RunOptions, Simulation};
 use std::collections::BTreeSet;
+use std::panic::catch_unwind;
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
@@ -41,6 +44,7 @@ impl Base {
             without_marks: true,
             spared: None,
             confirmed: Vec::new(),
+            coverage: Vec::new(),
             ..script.clone()
         };
         let scenario = &mut script.scenario;
@@ -93,10 +97,35 @@ impl Base {
         simulation.injection_points(self.repair_time(injections) - Duration::from_secs(1))
     }
 
-    pub(super) fn run(&self, injections: &[Injection<'_>]) -> Option<Finding> {
+    /// Adds each of `last` to `earlier`, whose own run has passed. What these runs have in common is simulated once.
+    pub(super) fn run_each(
+        &self,
+        earlier: &[Injection<'_>],
+        last: &[Injection<'_>],
+        jobs: usize,
+    ) -> Vec<Option<Finding>> {
+        let mut common = self.checkpoint(earlier);
+        let mut findings = vec![None; last.len()];
+        let mut runs = Vec::from_iter(last.iter().zip(&mut findings));
+        runs.sort_by_key(|(injection, _)| injection.time);
+        // The iterator is lazy, so there is one copy for each thread.
+        let runs = runs.into_iter().map(|(injection, finding)| (common.before(injection.time), *injection, finding));
+        in_order(runs, jobs, |(checkpoint, injection, finding)| {
+            *finding = self.run(&[earlier, &[injection]].concat(), checkpoint);
+            true
+        });
+        findings
+    }
+
+    fn checkpoint(&self, injections: &[Injection<'_>]) -> Checkpoint {
+        Checkpoint::new(self.with(injections).begin(self.seed).expect("this scenario has run before").0)
+    }
+
+    /// Runs from the checkpoint, or else from the start.
+    pub(super) fn run(&self, injections: &[Injection<'_>], checkpoint: Option<Checkpoint>) -> Option<Finding> {
         let script = self.with(injections);
         let unfinished = |what| Some(Broken { time: Duration::ZERO, line: 0, invariant: None, what });
-        let broken = match std::panic::catch_unwind(|| self.judge(&script)) {
+        let broken = match catch_unwind(|| self.judge(&script, checkpoint)) {
             Ok(Ok(broken)) => broken,
             Ok(Err(error)) => unfinished(error.to_string()),
             Err(_) => unfinished("the simulation panicked".to_owned()),
@@ -104,8 +133,11 @@ impl Base {
         Some(Finding { broken: broken?, script })
     }
 
-    fn judge(&self, script: &Script) -> Result<Option<Broken>, BuildError> {
+    fn judge(&self, script: &Script, checkpoint: Option<Checkpoint>) -> Result<Option<Broken>, BuildError> {
         let (mut simulation, _) = script.begin(self.seed)?;
+        if let Some(checkpoint) = checkpoint {
+            simulation = checkpoint.continue_as(simulation);
+        }
         let broken = judge(script, &mut simulation);
         let refusals = simulation.refusals().map(|refusal| format!("{}: {refusal}", script.scenario.title));
         self.refusals.lock().unwrap_or_else(PoisonError::into_inner).extend(refusals);
@@ -128,4 +160,31 @@ fn judge(script: &Script, simulation: &mut Simulation) -> Option<Broken> {
         }
     }
     play(script, simulation, end_of(script, &[]), true)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::search::{bases, faults};
+
+    /// A finding is replayed from its start.
+    #[test]
+    fn a_run_from_a_checkpoint_equals_one_from_the_start() {
+        for seed in testkit::seeds(5..8) {
+            let script = bases::script(seed);
+            let (base, faults) = (Base::new(&script, seed, bases::BEGIN).unwrap(), faults::all(&script).unwrap());
+            let (mut injections, mut time) = (Vec::new(), bases::BEGIN);
+            // The first fault has the same time as an event of the base, and the second is at the last point.
+            for step in [7, 13] {
+                let checkpoint = base.checkpoint(&injections).before(time).unwrap();
+                injections.push(Injection { time, fault: &faults[seed as usize * step % faults.len()] });
+                let script = base.with(&injections);
+                let begin = || script.begin(seed).unwrap().0;
+                let [whole, continued] = [begin(), checkpoint.continue_as(begin())]
+                    .map(|mut run| (judge(&script, &mut run), run.steps, run.timeline().to_vec()));
+                assert_eq!(whole, continued, "{}", script.scenario.title);
+                time = base.points(&injections).last().unwrap().time;
+            }
+        }
+    }
 }

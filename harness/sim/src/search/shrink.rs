@@ -66,6 +66,10 @@ impl Script {
     pub fn minimize(&self, seed: u64, runs: usize) -> Script {
         let outcome = self.run(seed, &RunOptions::default());
         let Ok(outcome @ Outcome { broken: Some(broken), .. }) = &outcome else { return self.clone() };
+        // An empty scenario would miss a coverage mark too.
+        if self.coverage.iter().any(|mark| mark.line == broken.line) {
+            return self.clone();
+        }
         // A cluster that is left broken does not settle either, so such a failure counts only after the same repairs.
         let damage = outcome.simulation.violations().is_empty().then(|| damage(self, outcome));
         let mut shrinker = Shrinker { best: self.clone(), seed, runs, broken: broken.clone(), damage };
