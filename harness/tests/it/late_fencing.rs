@@ -75,8 +75,9 @@ fn hosts_of_app(simulation: &Simulation) -> Vec<String> {
     running.map(|instance| instance.node.to_string()).collect()
 }
 
+/// A sample. The step `late-fencing` of `.ci/run` continues it.
 fn seeds() -> std::ops::Range<u64> {
-    testkit::seeds(0..60)
+    testkit::seeds(0..6)
 }
 
 fn run(seed: u64, builder: Builder, until: u64) -> Simulation {
@@ -149,18 +150,22 @@ fn random_faults(seed: u64) -> Builder {
 #[test]
 fn the_service_runs_once_whoever_sees_the_result() {
     // Each new coordinator adds an order to the device's queue, and each order takes up to 50 s.
-    seeds().for_each(|seed| assert_recovers(seed, 600));
+    for seed in seeds() {
+        assert_recovers(seed, 600);
+    }
 }
 
 /// With this seed, an operation times out while it waits for the device.
 #[test]
 fn a_failed_operation_does_not_delay_the_recovery() {
-    assert_recovers(1740, 400);
+    let simulation = assert_recovers(1740, 400);
+    assert!(count(&simulation, "n3 was not terminated (reboot) by <anyone>") > 0, "no operation has timed out");
 }
 
-fn assert_recovers(seed: u64, until: u64) {
+fn assert_recovers(seed: u64, until: u64) -> Simulation {
     let simulation = run(seed, random_faults(seed), until);
     assert_eq!(hosts_of_app(&simulation).len(), 1, "seed {seed}: {}", simulation.status_text());
+    simulation
 }
 
 /// n1 fences on its own, while the majority uses n3. As the oldest node, it coordinates after the merge.

@@ -44,6 +44,8 @@ mod partial_connectivity;
 #[cfg(feature = "shell")]
 mod playground;
 #[cfg(feature = "shell")]
+mod regressions;
+#[cfg(feature = "shell")]
 mod rehearse;
 #[cfg(feature = "sim")]
 mod scenarios;

@@ -73,26 +73,6 @@ fn gray_failures_do_not_affect_healthy_members() {
     }
 }
 
-/// Regression tests: shrunk scenarios of bugs that sweeps have found.
-#[test]
-fn regression_scenarios_hold() {
-    let folder = PathBuf::from(env!("CARGO_MANIFEST_DIR")).join("tests/regressions");
-    let mut count = 0;
-    for entry in std::fs::read_dir(folder).expect("the folder of regression scenarios") {
-        let path = entry.expect("an entry").path();
-        let text = std::fs::read_to_string(&path).unwrap_or_else(|e| panic!("{}: {e}", path.display()));
-        let mut trace = Script::read(&text).unwrap_or_else(|e| panic!("{}:{e}", path.display()));
-        // The others are about plans, whose faults the ownership record must not hide.
-        trace.refusals_fail = !path.file_name().unwrap().to_string_lossy().starts_with("ownership-");
-        let outcome = trace
-            .run(trace.scenario.seed.expect("a regression scenario has a seed"), &RunOptions::default())
-            .expect("a valid scenario");
-        assert!(outcome.is_ok(), "{}: {:?}", path.display(), outcome.broken);
-        count += 1;
-    }
-    assert!(count >= 3);
-}
-
 /// All bugs but those that test the ownership record.
 fn bugs_for_checkers() -> impl Iterator<Item = Bug> {
     let all = Bug::names().into_iter().filter_map(Bug::of_name);

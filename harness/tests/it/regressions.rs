@@ -1,0 +1,115 @@
+//! The scenarios of fixed bugs hold, and those of known defects fail for their stated reason (`docs/testing.md`).
+
+use harness::sim::scenario::Script;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::sync::Mutex;
+use std::thread::available_parallelism;
+
+struct Case {
+    name: String,
+    text: String,
+}
+
+fn directory(name: &str) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests").join(name)
+}
+
+impl Case {
+    fn read(path: &Path) -> Case {
+        let text = std::fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
+        Case { name: path.file_name().unwrap().to_string_lossy().into_owned(), text }
+    }
+
+    fn all(name: &str) -> Vec<Case> {
+        let mut paths = Vec::from_iter(std::fs::read_dir(directory(name)).unwrap().map(|entry| entry.unwrap().path()));
+        paths.sort();
+        paths.iter().filter(|path| !path.ends_with("README.md")).map(|path| Case::read(path)).collect()
+    }
+
+    /// The rest of the first line that begins with `prefix`.
+    fn line(&self, prefix: &str) -> Option<&str> {
+        self.text.lines().find_map(|line| line.strip_prefix(prefix)).map(str::trim).filter(|rest| !rest.is_empty())
+    }
+
+    fn seed(&self) -> u64 {
+        let script = Script::read(&self.text).unwrap_or_else(|error| panic!("{}:{error}", self.name));
+        script.scenario.seed.unwrap_or_else(|| panic!("{} needs a statement `seed`", self.name))
+    }
+
+    fn expected_failure(&self) -> &str {
+        self.line("# Fails:").unwrap_or_else(|| panic!("{} needs a comment `# Fails: MESSAGE`", self.name))
+    }
+
+    /// The message with which a run fails. `Script::run` would skip commands such as `crm_resource`.
+    fn failure(&self, seed: u64) -> Option<String> {
+        let directory = tempfile::tempdir().unwrap();
+        std::fs::write(directory.path().join(&self.name), &self.text).unwrap();
+        let arguments = ["simulate", "-q", &self.name, "--seed", &seed.to_string()];
+        let output =
+            Command::new(env!("CARGO_BIN_EXE_metronome")).args(arguments).current_dir(&directory).output().unwrap();
+        match output.status.code() {
+            Some(0) => None,
+            Some(1) => Some(String::from_utf8_lossy(&output.stdout).trim().lines().next().unwrap().to_owned()),
+            _ => panic!("{}, seed {seed}: {output:?}", self.name),
+        }
+    }
+
+    /// How a known defect differs from its description.
+    fn unexpected_result(&self) -> Option<String> {
+        let (name, expected) = (&self.name, self.expected_failure());
+        match self.failure(self.seed()) {
+            Some(what) if what.contains(expected) => None,
+            Some(what) => Some(format!("{name} fails for another reason than \"{expected}\": {what}")),
+            None => Some(format!("{name} passes: see harness/tests/known-defects/README.md")),
+        }
+    }
+}
+
+/// Each runs with its own seed, or with those of `METRONOME_SEEDS`.
+#[test]
+fn regression_scenarios_hold() {
+    let (cases, failures) = (Case::all("regressions"), Mutex::new(Vec::new()));
+    assert!(!cases.is_empty());
+    harness::sim::in_order(cases.into_iter(), available_parallelism().map_or(1, usize::from), |mut case| {
+        // The others are about plans, whose faults the ownership record must not hide.
+        if !case.name.starts_with("ownership-") {
+            case.text += "\nrefusals fail\n";
+        }
+        let defect = case.line("# Known defect:").map(|name| Case::read(&directory("known-defects").join(name)));
+        let own = case.seed();
+        for seed in testkit::seeds(own..own + 1) {
+            let Some(what) = case.failure(seed) else { continue };
+            match defect.as_ref().filter(|defect| seed != own && what.contains(defect.expected_failure())) {
+                Some(defect) => println!("{}, seed {seed}: the known defect {}", case.name, defect.name),
+                None => failures.lock().unwrap().push(format!("{}, seed {seed}: {what}", case.name)),
+            }
+        }
+        true
+    });
+    let failures = failures.into_inner().unwrap();
+    assert!(failures.is_empty(), "{}", failures.join("\n"));
+}
+
+#[test]
+fn each_regression_scenario_says_what_it_must_reach() {
+    let unmarked = Case::all("regressions").into_iter().filter(|case| case.line("reaches ").is_none());
+    let names = Vec::from_iter(unmarked.map(|case| case.name));
+    assert!(names.is_empty(), "these need a statement `reaches` (docs/testing.md): {names:?}");
+}
+
+#[test]
+fn known_defect_scenarios_fail_as_stated() {
+    let unexpected = Vec::from_iter(Case::all("known-defects").iter().filter_map(Case::unexpected_result));
+    assert!(unexpected.is_empty(), "{}", unexpected.join("\n"));
+}
+
+#[test]
+fn a_defect_that_passes_or_fails_otherwise_is_reported() {
+    let result = |rule: &str| {
+        Case { name: "it".into(), text: format!("# Fails: a fenced\nseed 1\nnodes a b\n{rule}") }.unexpected_result()
+    };
+    assert_eq!(result("by 5s a fenced"), None);
+    assert!(result("by 5s b fenced").unwrap().starts_with("it fails for another reason"));
+    assert!(result("never a fenced").unwrap().starts_with("it passes"));
+}
