@@ -29,23 +29,11 @@ from functools import partial
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parent.parent
-EXAMPLE = ROOT / "harness/fleet/examples/line_member.rs"
 SECRET = "a secret of the checks, 32 bytes"
 TIMEOUT = 40
 # Less than the interval of the periodic MTU search, which must not be what repairs a path.
 RECOVERY = 20
 UNREADABLE = re.compile(r"cannot (be )?(read|used?|decode)|unreadable|malformed|not underst|damaged|diverge|panicked")
-MANIFEST = """[workspace]
-[package]
-name = "line_member"
-edition = "2024"
-[dependencies]
-harness-fleet = {{ path = "{source}/harness/fleet" }}
-tokio = {{ version = "1", features = ["macros", "rt", "time"] }}
-[profile.dev]
-debug = false
-incremental = false
-"""
 
 
 class Failed(Exception):
@@ -68,19 +56,11 @@ def build_released() -> Path | None:
     """Compiles the example against the earlier release. Returns None if the clone lacks the history."""
     script = ROOT / ".ci/released"
     release = os.environ.get("RELEASE") or subprocess.check_output([script, "list"], text=True).split()[-1]
-    found = subprocess.run([script, "source", release], stdout=subprocess.PIPE, text=True, check=False)
+    found = subprocess.run([script, "member", release], stdout=subprocess.PIPE, text=True, check=False)
     if found.returncode == 3:
         return None
     found.check_returncode()
-    source = Path(found.stdout.strip())
-    crate = source.parent / "line_member"
-    (crate / "src").mkdir(parents=True, exist_ok=True)
-    (crate / "Cargo.toml").write_text(MANIFEST.format(source=source))
-    shutil.copy(source / "Cargo.lock", crate)
-    shutil.copy(EXAMPLE, crate / "src/main.rs")
-    cargo = [os.environ.get("CARGO", "cargo"), "build", "--quiet"]
-    subprocess.run([*cargo, f"--manifest-path={crate}/Cargo.toml", f"--target-dir={crate}/target"], check=True)
-    return crate / "target/debug/line_member"
+    return Path(found.stdout.strip())
 
 
 class Member:

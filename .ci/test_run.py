@@ -52,6 +52,43 @@ class Run(unittest.TestCase):
         self.output(0, CI="true", METRONOME_CORPUS="none")
         self.output(1, "program", CI="true", METRONOME_CORPUS="none")
 
+    def commit(self):
+        (self.root / ".gitignore").write_text("target\n")
+        git = ["git", "-C", self.root, "-c", "user.name=test", "-c", "user.email=test@example.com"]
+        for words in "init", "add .", "commit --allow-empty -m test":
+            subprocess.run(git + words.split(), env=self.environment, capture_output=True, check=True)
+
+    def started(self, status, *words, **variables):
+        lines = self.output(status, *words, **variables).splitlines()
+        return {line.split()[1] for line in lines if " starts at " in line}
+
+    def test_all_resumes_with_the_steps_that_have_not_passed(self):
+        self.commit()
+        self.output(0, "good")
+        for _ in range(2):
+            self.assertEqual(self.started(1, "all"), {"bad", "corpus", "program"})
+        self.assertIn("Passed earlier on this commit: good\n", self.output(1, "all"))
+        self.assertIn("good", self.started(0))
+
+    def test_a_pass_counts_only_for_its_commit_and_settings(self):
+        for _ in range(2):
+            self.commit()
+            self.assertIn("good", self.started(1, "all"))
+        (self.root / "new.rs").touch()
+        self.assertIn("good", self.started(1, "all"))
+        (self.root / "new.rs").unlink()
+        self.assertIn("good", self.started(1, "all"))
+        self.assertIn("good", self.started(1, "all", METRONOME_SEEDS="1"))
+
+    def test_a_later_failure_or_an_edit_during_the_step_cancels_a_pass(self):
+        (self.root / ".ci/steps").write_text("step it quick cpu varies\nstep_it() { ${COMMAND:-true}; }")
+        self.commit()
+        for status, command in (1, "false"), (0, "touch edited"):
+            self.output(0, "it")
+            self.output(status, "it", COMMAND=command)
+            (self.root / "edited").unlink(missing_ok=True)
+            self.assertEqual(self.started(0, "all"), {"it"})
+
     def test_a_signal_ends_the_steps(self):
         step = "step slow quick timed waits\nstep_slow() { timeout 60 flock lock sh -c 'touch up; sleep 60'; }"
         (self.root / ".ci/steps").write_text(step)

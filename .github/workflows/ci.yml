@@ -25,6 +25,7 @@ jobs:
       options: --privileged --init --volume /tmp
     env:
       METRONOME_CORPUS: none
+      METRONOME_CACHE: /var/cache/metronome
     steps:
       - uses: actions/checkout@v5
         with:
@@ -32,4 +33,12 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: rustup component add clippy rustfmt
       - run: git config --global --add safe.directory '*'
+      - uses: Swatinem/rust-cache@v2 # the registry, and compiled dependencies
+        with:
+          key: ${{ matrix.steps }}
+          cache-on-failure: true
+      - uses: actions/cache@v4 # tools, and the program and API of the newest release
+        with:
+          path: ${{ env.METRONOME_CACHE }}
+          key: ${{ matrix.steps }}-${{ hashFiles('.ci/released', '.ci/promises', '.ci/tool', '.github/workflows/*') }}
       - run: .ci/run ${{ matrix.steps }}
