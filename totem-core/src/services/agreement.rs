@@ -78,7 +78,7 @@ impl Agreement {
             }
         }
         // The longest wait of all members, since the timing of a forgotten holder is unknown.
-        let wait = hellos.values().map(|hello| hello.timing.wait()).max().unwrap_or_default();
+        let wait = hellos.values().map(|hello| hello.timing.wait()).fold(screening.longest_wait, Ord::max);
         // A restarted member may have been the only witness of a holder's latest ring. [SV-12.6] rule 3
         let continuous = bootstrap_voters.is_none() && majority(voters, &who(&|hello| hello.continuous));
         let arrival = |(&node, hello): (&NodeId, &Hello)| Arrival { node, run: hello.run, timing: hello.timing };

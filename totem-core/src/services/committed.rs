@@ -81,6 +81,8 @@ pub(super) struct Committed {
     pub(super) is_known: bool,
     /// How often the replica was replaced. Positions can be compared only within one generation.
     pub(super) generation: u64,
+    /// The last change that has ended the session of an absent member.
+    pub(super) last_session_end: Position,
     pub(super) undo: Undo,
     /// The effects of later changes.
     effects: VecDeque<(Position, Effect)>,
@@ -173,6 +175,7 @@ impl Services {
             return;
         }
         self.committed.is_known = true;
+        self.confirm_presence(limit);
         if let Some(Replaced { at, map, undo }) = self.committed.replaced.take() {
             self.emit(Event::Replaced { from: at, to: self.committed.at });
             self.emit_differences(&map, &undo);

@@ -18,7 +18,7 @@ use std::time::Duration;
 const ENCODE_CHUNK: usize = 1024 * 1024;
 /// A snapshot is encoded at least this many times as fast as changes arrive.
 const AHEAD: usize = 4;
-/// The first reminder comes after this part of a lease, and each further one twice as late, up to a whole lease.
+/// The first reminder comes after this part of the failure timeout, and each further one twice as late, up to all of it.
 const REMINDER_DIVISOR: u32 = 32;
 /// How long after its last write a disk counts as idle.
 const IDLE_AFTER: Duration = Duration::from_secs(1);
@@ -364,7 +364,7 @@ impl Services {
         let place = (!self.is_committed(self.delivered())).then_some(self.committed.at);
         let Some(Direct { reminder, .. }) = &mut self.disk.direct else { return };
         if reminder.as_ref().map(|reminder| reminder.place) != place {
-            let after = self.config.timing.length / REMINDER_DIVISOR;
+            let after = self.failure_timeout / REMINDER_DIVISOR;
             *reminder = place.map(|place| Reminder { place, due: self.now.saturating_add(after), after });
         }
     }
@@ -378,7 +378,7 @@ impl Services {
     pub(super) fn remind(&mut self) {
         let reminder = self.disk.direct.as_mut().and_then(|direct| direct.reminder.as_mut());
         if let (Some(term), Some(reminder)) = (self.term, reminder.filter(|reminder| reminder.due <= self.now)) {
-            reminder.after = reminder.after.saturating_mul(2).min(self.config.timing.length).max(MIN_REMINDER_INTERVAL);
+            reminder.after = reminder.after.saturating_mul(2).min(self.failure_timeout).max(MIN_REMINDER_INTERVAL);
             reminder.due = self.now.saturating_add(reminder.after);
             self.sends.push_back(OutgoingMessage::signal(Signal::Remind(term)));
         }

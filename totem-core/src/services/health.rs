@@ -1,7 +1,6 @@
 //! What is wrong with this member, and how it keeps that from holding up the others. [SV-20]
 
 use super::extension::Extension;
-use super::replica::link;
 use super::{ClusterId, Defect, Primary, Refusal, Services};
 use crate::wire::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -124,14 +123,14 @@ impl Services {
 
     /// Users may rely on the lease until its end, so the locks are kept until then.
     pub(super) fn resigns_at(&self) -> Option<Duration> {
-        self.faults.resigning.then(|| self.lease.until.unwrap_or(self.now))
+        self.faults.resigning.then(|| self.lease().unwrap_or(self.now))
     }
 
     /// Goes on under a new session. The others end the old one, as that of a member that has died.
     pub(super) fn resign(&mut self) {
         self.faults.resigning = false;
         self.withdraw_all();
-        self.restart_session(link(0, &self.run.to_le_bytes()) as u64);
+        self.abandon_session();
     }
 
     /// For a driver that queues the member's outputs: the oldest one has been waiting since `since`. Token visits alone
@@ -143,9 +142,9 @@ impl Services {
 
     /// A member that falls further and further behind could never use its lease, so the senders wait for it.
     pub(super) fn note_delay(&mut self, arrival: Duration) {
-        let (delay, lease) = (self.now.saturating_sub(arrival), self.config.timing.length);
-        if delay > lease / BEHIND && self.replica.copies.has_live() {
-            self.faults.slow |= delay > lease;
+        let delay = self.now.saturating_sub(arrival);
+        if delay > self.failure_timeout / BEHIND && self.replica.copies.has_live() {
+            self.faults.slow |= delay > self.failure_timeout;
             if self.is_open() && self.faults.behind.insert(self.me) {
                 self.send_extension(&Extension::Behind { behind: true });
             }

@@ -1,10 +1,8 @@
-//! This member's lease, and the waits for the leases of others to expire. [SV-12]
+//! The waits for the leases of other members to expire. [SV-12.6]
 
 use super::ledger::{Change, LeaseWait};
-use super::message::{Message, OutgoingMessage};
+use super::message::Message;
 use super::{Services, Session};
-use crate::link::Lapse;
-use crate::member::Signal;
 use crate::ring::{Guarantee, Visit};
 use crate::wire::{NodeId, RingId};
 use std::time::Duration;
@@ -17,16 +15,7 @@ const RINGS: usize = 64;
 /// All times are on this member's clock.
 #[derive(Default)]
 pub(super) struct Lease {
-    /// End of the local lease.
-    pub(super) until: Option<Duration>,
-    /// From when it counts.
-    proven: Option<Duration>,
-    /// How long it is.
-    length: Duration,
-    /// Earlier token visits do not count, because the clock may have stopped.
-    valid_from: Duration,
-    /// Number of the last visit of the token.
-    seen: u64,
+    pub(super) last_visit: Option<Visit>,
     /// When the last token of each ring had certainly been taken from the network.
     tokens: BTreeMap<RingId, Duration>,
     /// The last token, until a later reading of the clock: a driver may have read it long before it read its sockets.
@@ -46,7 +35,6 @@ pub(super) struct Lease {
 
 impl Lease {
     pub(super) fn enter(&mut self, now: Duration) {
-        debug_assert!(self.until.is_none() || self.proven.is_some(), "a lease that no token has proven");
         debug_assert!(self.fenced.len() <= self.gone.len(), "the lease of a present member counts as ended");
         // Waits for other members' leases must not start early. A clock reading may predate the event that it came
         // with, if the process was paused in between. The next, later reading cannot. [SV-12.11]
@@ -66,23 +54,12 @@ impl Lease {
 
     /// A visit that was not seen before.
     pub(super) fn visit(&mut self, visit: Visit) -> Option<Visit> {
-        if visit.number <= self.seen {
+        if self.last_visit.is_some_and(|last| visit.number <= last.number) {
             return None;
         }
-        self.seen = visit.number;
+        self.last_visit = Some(visit);
         self.unstamped = Some((visit.ring, visit.at));
         Some(visit)
-    }
-
-    /// The lease counts from the **previous** visit: the current one proves only that all other members accepted the
-    /// token after that time. [SV-12.3]
-    pub(super) fn renew(&mut self, visit: Visit, length: Duration) {
-        // Counting from `visit.at` would be unsafe: the token may have waited in the socket while this process was
-        // paused, and the others may have moved on. [SV-12.5]
-        if let Some(before) = visit.before.filter(|before| *before >= self.valid_from) {
-            self.until = self.until.max(Some(before.saturating_add(length)));
-            (self.proven, self.length) = (self.proven.max(Some(before)), length);
-        }
     }
 
     pub(super) fn enter_ring(&mut self, now: Duration) {
@@ -118,60 +95,6 @@ impl Lease {
 }
 
 impl Services {
-    /// When this member's lease expires, on its own clock. Work under its locks must take effect before then. Each
-    /// token visit extends it, so read it after each call.
-    pub fn lease(&self) -> Option<Duration> {
-        self.lease.until
-    }
-
-    /// The latest time on this member's clock after which every other member is known to have been in a ring with it.
-    pub fn proven(&self) -> Option<Duration> {
-        self.lease.proven
-    }
-
-    /// Requests the token, even on an idle ring. [`proven`](Self::proven) then advances if this node is still a member.
-    pub fn call_token(&mut self, now: Duration) {
-        self.enter(now);
-        if self.term.is_some() {
-            return self.sends.push_back(OutgoingMessage::signal(Signal::Call));
-        }
-        // No transfer has this serial, so the message is a no-op. It only ends the token hold.
-        self.send(&Message::Ready { serial: 0 }, Guarantee::Agreed);
-    }
-
-    /// Reports a suspected VM pause, such as a step of the wall clock. The lease is cut to a quarter of its length and
-    /// the token is requested, so it expires early only if the others do not renew it.
-    #[doc(alias = "vm_pause")]
-    pub fn handle_doubt(&mut self, now: Duration) {
-        self.call_token(now);
-        let soon = self.now + self.lease.length / 4;
-        // Visits from before the suspected pause must not extend the lease again.
-        (self.lease.until, self.lease.valid_from) = (self.lease.until.map(|until| until.min(soon)), self.now);
-    }
-
-    /// Reports that the machine was suspended or paused, so that its clock may have stopped. Ends the lease until the
-    /// token renews it. [SV-12.10]
-    pub fn handle_suspended(&mut self, now: Duration) {
-        self.enter(now);
-        (self.lease.until, self.lease.valid_from) = (None, self.now);
-    }
-
-    /// Reports a VM pause or snapshot rollback, from [`Member::take_lapse`](crate::member::Member::take_lapse).
-    ///
-    /// A pause is inferred from one peer's clock, which may be wrong, so it is treated as in
-    /// [`handle_doubt`](Self::handle_doubt). After a rollback the member gets the state again and a new session, and
-    /// loses its locks.
-    #[doc(alias = "vm_pause", alias = "snapshot_rollback")]
-    pub fn handle_lapse(&mut self, now: Duration, lapse: Lapse) {
-        match lapse {
-            Lapse::Standstill(_) => self.handle_doubt(now),
-            Lapse::SetBack(run) => {
-                self.handle_suspended(now);
-                self.restart_session(run);
-            }
-        }
-    }
-
     /// Fencing confirms that a machine was switched off, as requested at `requested` on this member's clock. If the
     /// node had gone before that, nobody waits for its lease any more. Returns whether that was so.
     pub fn handle_fenced(&mut self, now: Duration, node: NodeId, requested: Duration) -> bool {

@@ -11,6 +11,7 @@ use super::health::Faults;
 use super::jobs::Jobs;
 use super::lease::Lease;
 use super::ledger::{Answer, Change, Effect, EncodedChange, Verdict};
+use super::local_lease::{LocalLease, Presence};
 use super::message::{Hello, Message, Messages, OutgoingMessage, Route};
 use super::mirror::Mirror;
 use super::provenance::{DurableReports, Provenance};
@@ -48,6 +49,8 @@ const FAILURES: u32 = 2;
 /// 3. [`poll_output`](Self::poll_output) until `None`.
 pub struct Services {
     pub(super) config: Config,
+    /// The token timeout, or the lease if that is shorter. Delays are judged by it.
+    pub(super) failure_timeout: Duration,
     pub(super) me: NodeId,
     pub(super) run: u64,
     pub(super) now: Duration,
@@ -98,7 +101,7 @@ pub struct Services {
     /// This run has taken part in a primary view.
     pub(super) continuous: bool,
     pub(super) committed: Committed,
-    /// Effects on locks, events and deadlines, of changes that are not known to every member of a primary view.
+    /// The effects that need no disk, of changes that are not known to every member of a primary view.
     pub(super) tentative: Vec<(Position, Effect)>,
     pub(super) jobs: Jobs,
     pub(super) inbound: Option<Inbound>,
@@ -109,6 +112,8 @@ pub struct Services {
     pub(super) session: Option<Session>,
     pub(super) requests: Requests,
     pub(super) lease: Lease,
+    pub(super) local_lease: LocalLease,
+    pub(super) presence: Presence,
     pub(super) expiries: Expiries,
     pub(super) watches: Watches,
     pub(super) mirror: Mirror,
@@ -136,6 +141,7 @@ impl Services {
     pub fn new(config: Config, identity: Identity, now: Duration) -> Result<Self, ConfigError> {
         config.validate()?;
         let mut services = Self {
+            failure_timeout: config.timing.length,
             config,
             me: identity.node,
             run: identity.run,
@@ -178,6 +184,8 @@ impl Services {
             session: None,
             requests: Requests::default(),
             lease: Lease::default(),
+            local_lease: LocalLease::default(),
+            presence: Presence::default(),
             expiries: Expiries::default(),
             watches: Watches::default(),
             mirror: Mirror::default(),
@@ -249,6 +257,7 @@ impl Services {
     /// # Errors
     /// As [`Member::join`].
     pub fn join(&mut self, member: &mut Member) -> Result<(), CsError> {
+        self.failure_timeout = self.config.timing.length.min(member.config().ring.timers.token);
         member.carry_leases(self.config.timing.length);
         let group = self.config.group.clone();
         // Members write a change when they apply it, and the answer waits for that.
@@ -487,7 +496,7 @@ impl Services {
     }
 
     /// Applies a change to the replica. Its effects are withheld until all members are known to have it, and those on
-    /// stored data until it is committed.
+    /// stored data and locks until it is committed.
     pub(super) fn advance(&mut self, next: &EncodedChange) {
         let mut effects = Vec::new();
         let is_committed = self.commits_at_once();
@@ -501,9 +510,16 @@ impl Services {
         if is_committed {
             self.committed.at = at;
         }
+        if matches!(next.change, Change::Over { .. }) {
+            self.committed.last_session_end = at;
+        }
         for effect in effects {
             match effect {
                 Effect::Entry { .. } | Effect::Length { .. } | Effect::Taken { .. } if !is_committed => {
+                    self.committed.defer(at, effect)
+                }
+                // A grant that a restart can undo would be granted twice. [SV-12.16] rule 1
+                Effect::Lock(claim) | Effect::Wanted(claim) if !is_committed && claim.session.node == self.me => {
                     self.committed.defer(at, effect)
                 }
                 _ => self.tentative.push((at, effect)),
@@ -548,6 +564,7 @@ impl Services {
     /// This member has the state of a primary view.
     pub(super) fn take_part(&mut self) {
         self.continuous = true;
+        self.check_presence();
         self.check_now();
         self.resume();
     }
@@ -557,7 +574,7 @@ impl Services {
         self.tentative.clear();
         self.committed.at = self.delivered();
         self.apply_committed();
-        self.initialised = true;
+        self.initialised = !self.awaits_bootstrap();
         self.rewrite_file();
         self.reset_expiries();
     }
@@ -620,16 +637,7 @@ impl Services {
         self.note_delay(fresh.at);
         self.send_pending();
         self.report_stored();
-        // A token alone proves nothing: a minority has one, too. Only a token of the primary view's own ring shows that
-        // the members that could end this session still count it as present.
-        if !self.is_open() || fresh.ring != self.ring || !self.faults.stopped.is_empty() {
-            return;
-        }
-        let session_state = self.session.and_then(|session| self.replica.ledger.sessions.get(&session));
-        if let Some(session_state) = session_state.filter(|session_state| session_state.present) {
-            // The length recorded in the session, not the configured one: the others compute their wait from it.
-            self.lease.renew(fresh, session_state.timing.length);
-        }
+        self.renew_lease();
     }
 }
 

@@ -3,6 +3,7 @@
 use super::bounds;
 use super::ledger::{Answer, Change, Claim, Command, Effect, Hold, UNSEEN, Verdict};
 use super::message::Message;
+use super::replica::link;
 use super::request::{Operation, What};
 use super::{Event, Holder, Outcome, Output, Position, Refusal, Request, RequestId, Services, Standing, Taken, Token};
 use crate::ring::Guarantee;
@@ -33,7 +34,7 @@ struct Pending {
 struct Interest {
     request: Request,
     number: Option<u64>,
-    /// The grant, once it is certain.
+    /// The grant, once it is committed.
     token: Option<Token>,
     poisoned: Option<Token>,
     released: bool,
@@ -51,6 +52,8 @@ pub(super) struct Requests {
     interests: BTreeMap<RequestId, Interest>,
     by_number: BTreeMap<u64, RequestId>,
     next_timeout: Option<Duration>,
+    /// The [generation](super::committed::Committed::generation) of the replica that these were last compared with.
+    generation: u64,
 }
 
 impl Requests {
@@ -93,7 +96,11 @@ impl Services {
                 self.requests.interests.insert(id, interest);
             }
             What::Operation(Operation::Leave) => {
-                self.requests.interests.values_mut().for_each(|interest| interest.released = true);
+                for (id, interest) in &mut self.requests.interests {
+                    if !std::mem::replace(&mut interest.released, true) && interest.token.is_some() {
+                        self.outputs.push_back(Output::Event(Event::Standing(*id)));
+                    }
+                }
             }
             What::Operation(_) => {}
         }
@@ -268,13 +275,15 @@ impl Services {
             self.session = session;
             self.begin_session();
         }
+        let generation = self.committed.generation;
+        if std::mem::replace(&mut self.requests.generation, generation) != generation && !self.compare_with_snapshot() {
+            self.abandon_session();
+        }
         for (claim, queue, message) in self.session.iter().flat_map(|s| self.replica.ledger.queues.taken_by(*s)) {
             self.committed.defer(self.replica.history.at, Effect::Taken { claim, queue: queue.clone(), message });
         }
         self.exchange_ages();
         self.answer();
-        let ids: Vec<_> = self.requests.interests.keys().copied().collect();
-        ids.into_iter().for_each(|id| self.refresh_lock(id));
         let done = self
             .session
             .and_then(|s| self.replica.ledger.sessions.get(&s))
@@ -285,6 +294,30 @@ impl Services {
             }
         }
         self.send_pending();
+    }
+
+    /// A snapshot has replaced the replica, perhaps with another history. Finds the grants that came with it, and returns
+    /// whether it agrees with all that this member's users were told. [SV-12.16] rule 3
+    fn compare_with_snapshot(&mut self) -> bool {
+        let (ledger, requests) = (&self.replica.ledger, &self.requests);
+        let Some(session) = self.session else { return true };
+        for interest in requests.interests.values().filter(|interest| !interest.released) {
+            let Some(claim) = interest.number.map(|number| Claim { session, number }) else { continue };
+            match (interest.token, ledger.locks.hold(claim).and_then(|hold| hold.token)) {
+                (None, Some(_)) => self.committed.defer(self.replica.history.at, Effect::Lock(claim)),
+                (shown, granted) if shown != granted => return false,
+                _ => {}
+            }
+        }
+        let answered = requests.last_number - requests.in_flight as u64;
+        ledger.sessions.get(&session).is_some_and(|state| (answered..=requests.last_number).contains(&state.last))
+    }
+
+    /// Asks for a new session. The others end the old one, as that of a member that has died.
+    pub(super) fn abandon_session(&mut self) {
+        (self.run, self.session) = (link(0, &self.run.to_le_bytes()) as u64, None);
+        self.begin_session();
+        self.send(&Message::ViewChange, Guarantee::Safe);
     }
 
     /// The old session has expired. Its locks are lost, its waits are requested again, and its other requests have an
@@ -419,10 +452,16 @@ impl Services {
         };
         let Some(token) = interest.token else { return Standing::Waiting };
         // Compare with the caller's clock: after a pause the replica may still show a grant that has moved on.
-        match self.lease.until.filter(|until| now < *until) {
+        match self.lease().filter(|until| now < *until) {
             Some(until) => Standing::Held { token, until, poisoned: interest.poisoned },
             None => Standing::Doubtful { token },
         }
+    }
+
+    /// For a granted lock request: the token of an earlier holder that died with the lock. Unlike
+    /// [`standing`](Self::standing), this is known while the lease is expired.
+    pub fn poisoned(&self, request: RequestId) -> Option<Token> {
+        self.requests.interests.get(&request)?.poisoned
     }
 
     /// Who holds a lock, by the last state that this member knows: for display only. The holder itself asks
@@ -438,8 +477,8 @@ impl Services {
         if Some(claim.session) != self.session { None } else { self.requests.by_number.get(&claim.number).copied() }
     }
 
-    /// Compares what is known of a lock request with the state.
-    fn refresh_lock(&mut self, id: RequestId) {
+    /// Shows a committed grant.
+    fn show_grant(&mut self, id: RequestId) {
         let (Some(session), Some(interest)) = (self.session, self.requests.interests.get_mut(&id)) else { return };
         let Some(number) = interest.number else { return };
         let Some(hold) = self.replica.ledger.locks.hold(Claim { session, number }) else { return };
@@ -468,7 +507,7 @@ impl Services {
         match effect {
             Effect::Lock(claim) => {
                 if let Some(id) = self.mine(claim) {
-                    self.refresh_lock(id);
+                    self.show_grant(id);
                 }
             }
             Effect::Wanted(claim) => {

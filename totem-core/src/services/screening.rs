@@ -1,7 +1,7 @@
 //! Which members' storage counts in a view. It precedes the [agreement](super::agreement), if all members have sent
 //! their details, and all conclude the same. [SV-19]
 
-use super::codec::{Malformed, Wire};
+use super::codec::{Malformed, Wire, wire};
 use super::ledger::majority;
 use super::message::Hello;
 use super::provenance::Provenance;
@@ -10,6 +10,7 @@ use super::{ClusterId, Primary};
 use crate::wire::NodeId;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 /// What a member says beside its `Hello`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -34,7 +35,20 @@ pub(super) struct Details {
     pub(super) restored: bool,
     /// It runs release 0.4.0, which sends neither of these.
     pub(super) is_older: bool,
+    /// `None` from releases up to 0.5.0.
+    pub(super) leases: Option<KnownLeases>,
 }
+
+/// What a member's replica says about leases that others may have forgotten. [SV-12.16]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct KnownLeases {
+    /// The sequence number of its last ring, which a provisional history omits.
+    pub(super) ring: u64,
+    /// The longest wait for one of its sessions.
+    pub(super) wait: Duration,
+}
+
+wire!(struct KnownLeases { ring, wait });
 
 impl Details {
     fn is_bootstrapping(&self) -> bool {
@@ -54,7 +68,7 @@ impl Wire for Details {
     fn put(&self, out: &mut Vec<u8>) {
         ((self.cluster, self.nonce), (self.unverified, self.damaged)).put(out);
         ((self.diverged, self.slow), (self.existing, self.state_version)).put(out);
-        (self.provenance, self.restored).put(out);
+        ((self.provenance, self.restored), self.leases).put(out);
     }
 
     fn take(from: &mut Bytes) -> Result<Self, Malformed> {
@@ -63,6 +77,7 @@ impl Wire for Details {
         // The message of release 0.4.0 ends here.
         let is_older = from.is_empty();
         let (provenance, restored) = if is_older { (None, false) } else { Wire::take(from)? };
+        let leases = if from.is_empty() { None } else { Wire::take(from)? };
         Ok(Self {
             cluster,
             nonce,
@@ -75,6 +90,7 @@ impl Wire for Details {
             provenance,
             restored,
             is_older,
+            leases,
         })
     }
 }
@@ -95,6 +111,8 @@ pub(super) struct Screening {
     pub(super) blocked: Option<Primary>,
     /// Tokens may have been granted that the state does not know, so all locks are granted again.
     pub(super) regrant: bool,
+    /// The longest wait for a session that some member remembers.
+    pub(super) longest_wait: Duration,
 }
 
 fn has_history(hello: &Hello) -> bool {
@@ -123,11 +141,26 @@ impl Screening {
         if screening.blocked.is_some() {
             return screening;
         }
+        screening.consider_leases(hellos);
         if !screening.prefer_running(hellos) {
             screening.separate_unidentified(hellos);
         }
         screening.decide(hellos, has_provenance);
         screening
+    }
+
+    /// A provisional history loses against that of a later ring, however long it is.
+    fn consider_leases(&mut self, hellos: &mut Hellos) {
+        let all: Option<BTreeMap<_, _>> = self.details.iter().map(|(node, it)| Some((*node, it.leases?))).collect();
+        let Some(all) = all else { return };
+        self.longest_wait = all.values().map(|leases| leases.wait).max().unwrap_or_default();
+        let provisional = nodes(hellos, |hello| hello.history.is_some_and(History::is_provisional));
+        let latest = provisional.iter().map(|node| all[node].ring).max();
+        for (node, hello) in hellos {
+            if provisional.contains(node) && Some(all[node].ring) < latest {
+                hello.history = Some(History::UNKNOWN);
+            }
+        }
     }
 
     /// A member whose restore is incomplete belongs to the cluster that others have begun with the same backup.
@@ -330,6 +363,16 @@ mod tests {
         let details = Details { nonce: 7, damaged: true, existing: true, state_version: 3, ..Details::default() };
         assert_eq!(Details::decoded(old.to_vec().into()), Ok(Details { is_older: true, ..details }));
         let details = Details { provenance: Some(Provenance::default()), restored: true, ..details };
+        assert!(details.encoded().starts_with(&old));
+        assert_eq!(Details::decoded(details.encoded().into()), Ok(details));
+    }
+
+    #[test]
+    fn details_extend_those_of_release_0_5() {
+        let old = [0; 20];
+        assert_eq!(Details::decoded(old.to_vec().into()), Ok(Details::default()));
+        let leases = Some(KnownLeases { ring: 8, wait: Duration::from_secs(2) });
+        let details = Details { leases, ..Details::default() };
         assert!(details.encoded().starts_with(&old));
         assert_eq!(Details::decoded(details.encoded().into()), Ok(details));
     }

@@ -49,7 +49,9 @@ impl Sharding {
     /// Whether all guards before the one with this token have the same count. Once true, that stays so.
     pub fn admits(&self, services: &Services, guard: Token) -> bool {
         let earlier = |lock: &str| services.holders(lock).iter().filter(|holder| holder.token < guard).count();
-        is_certain(services) && earlier(&self.name) == earlier(&self.lock_name("guard"))
+        // The end of a session can be undone until it is committed, and its member then has its guard again.
+        let is_final = is_certain(services) && services.is_committed(services.committed.last_session_end);
+        is_final && earlier(&self.name) == earlier(&self.lock_name("guard"))
     }
 
     /// The shards that this member should hold; `None` outside of a primary view. Linear in the count.

@@ -154,7 +154,11 @@ impl Services {
 
     fn install(&mut self, inbound: Inbound) {
         let Inbound { source, copy, queue, following, .. } = inbound;
-        self.adopt_cluster(following.is_none());
+        // A provisional state counts for nothing once it is replaced.
+        self.initialised &= !self.provisional || following.is_some();
+        if !self.awaits_bootstrap() {
+            self.adopt_cluster(following.is_none());
+        }
         self.provisional = self.is_provisional_view();
         if let Some(place) = following {
             if place != self.replica.history {

@@ -7,7 +7,7 @@ use super::ledger::Change;
 use super::message::{Hello, Message};
 use super::provenance::{DurableReports, Provenance};
 use super::replica::History;
-use super::screening::{Details, Screening};
+use super::screening::{Details, KnownLeases, Screening};
 use super::{Defect, Event, Participant, Primary, Services, View};
 use crate::ring::{ConfigurationChange, ConfigurationKind, Guarantee};
 use crate::wire::{NodeId, RingId};
@@ -28,6 +28,9 @@ impl Services {
 
     /// The view is over: nothing changes until the members of the next one have agreed.
     pub(super) fn end_view(&mut self) {
+        if self.up_to_date && self.awaits_bootstrap() && self.replica.history != History::default() {
+            self.forget();
+        }
         (self.agreement, self.term, self.unsettled) = (None, None, false);
         self.hellos.clear();
         self.hello_details.clear();
@@ -40,6 +43,13 @@ impl Services {
         self.expiries.end_view();
         self.compaction = Compaction::default();
         self.faults.behind.clear();
+    }
+
+    /// Whether this member came without a state into a view that has yet to bootstrap. What it receives until then
+    /// may lack grants, so it must not count towards a majority that continues without a wait. [SV-12.16] rule 4
+    pub(super) fn awaits_bootstrap(&self) -> bool {
+        let is_pending = self.agreement.as_ref().is_some_and(|it| it.bootstrap.is_some() && !it.is_active());
+        is_pending && !self.initialised && self.defect.is_none()
     }
 
     /// Starts a view change by sending this member's `Hello`.
@@ -97,6 +107,7 @@ impl Services {
             provenance,
             restored,
             is_older: false,
+            leases: Some(KnownLeases { ring: self.replica.history.at.ring, wait: self.replica.ledger.longest_wait() }),
         }
     }
 

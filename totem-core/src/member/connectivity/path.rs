@@ -130,7 +130,7 @@ impl Path {
             self.count_failures(now, has_failed.into(), timing);
             self.works_since = Some(now).filter(|_| self.failures > 1);
         } else if has_failed {
-            let is_stall = timing.lease.is_some_and(|lease| silence >= lease / 2);
+            let is_stall = timing.lease.is_some_and(|lease| silence >= lease.min(timing.token) / 2);
             let count = if is_stall { STALL } else { outage.map_or(0, |_| OUTAGE) };
             self.faults = self.faults << count | ((1 << count) - 1);
         }

@@ -292,10 +292,13 @@ impl Lists {
 
     /// The token timeout that most members were given; the longest of those that are equally frequent.
     pub fn token(&self) -> Option<Duration> {
+        self.tokens().max_by_key(|token| (self.tokens().filter(|other| other == token).count(), *token))
+    }
+
+    /// The token timeouts that this member and those that it reaches were given.
+    pub fn tokens(&self) -> impl Iterator<Item = Duration> {
         let here = self.others.values().filter(|other| other.here).filter_map(|other| other.advert.as_ref());
-        let all: Vec<_> =
-            here.map(|advert| advert.configured).chain(self.own.as_ref().map(|own| own.list.token)).collect();
-        all.iter().copied().max_by_key(|token| (all.iter().filter(|other| *other == token).count(), *token))
+        here.map(|advert| advert.configured).chain(self.own.as_ref().map(|own| own.list.token))
     }
 
     /// A ring has been formed, in which these members are new.

@@ -130,6 +130,11 @@ impl Ledger {
         self.unknown_holders = Some(LeaseWait { renewed: ring, wait });
     }
 
+    /// The longest wait for the lease of any session.
+    pub(in crate::services) fn longest_wait(&self) -> Duration {
+        self.sessions.values().map(|session_state| session_state.timing.wait()).max().unwrap_or_default()
+    }
+
     /// Gives each member a session, and marks the other sessions as expiring. [SV-12.6] rules 1, 3 and 4
     pub(super) fn activate(&mut self, at: Position, ring: RingId, members: &[Arrival], continuous: bool) {
         (self.ring, self.era) = (ring, self.era + 1);

@@ -7,6 +7,7 @@ mod directories;
 mod disk;
 mod fast_path;
 mod fast_path_chaos;
+mod grants;
 mod reads;
 mod states;
 mod storage;
