@@ -129,7 +129,7 @@
 //! | `fleet_turn_held{turn}` | gauge | 1 while this member is the [leader](Fleet::exactly_one) |
 //! | `fleet_handovers_total{turn}` | counter | times this member became the leader |
 //! | `fleet_request_seconds{outcome}` | histogram | request latency, by `done`, `refused` or `unknown` |
-//! | `fleet_late_rounds_total` | counter | token rotations over half of `suspect_after`: leases are at risk |
+//! | `fleet_late_rounds_total` | counter | token rotations over half of `suspect_after` |
 //! | `fleet_can_act`, `fleet_members`, `fleet_members_missing` | gauges | quorum and membership, from the [`View`] |
 //! | `fleet_member_excluded{peer}` | gauge | whether that member is kept out because of its network paths |
 //! | `fleet_troubles` | gauge | health issues and configuration mismatches in the [`View`] |
@@ -395,12 +395,17 @@ fn open(config: &Config, home: InitialAddresses) -> Result<Handle, JoinError> {
     // Without a state directory there is nothing to persist, so all sequence numbers count as reserved.
     member.keep_stock(found.ring, if store.is_some() { found.ring + STOCK } else { u64::MAX });
     let (core, shared) = Core::new(services, roster, clock::Clock::System);
+    let holders = shared.clone();
+    let on_visit = Box::new(move |visit| holders.renew_lease(visit));
     let log_ring_line = Box::new(move |line: &_| {
         let roster = shared.roster.borrow().clone();
         roster.log_ring_line(line);
     });
-    let engine =
-        Engine { core, ring: ring::Parts { member, transport, log: config.warnings(), log_ring_line }, listener };
+    let engine = Engine {
+        core,
+        ring: ring::Parts { member, transport, on_visit, log: config.warnings(), log_ring_line },
+        listener,
+    };
     Ok(engine.start(|done| store.map(|store| store.serve(done)).transpose())?)
 }
 
@@ -438,7 +443,7 @@ fn listen(
 
 fn services_config(config: &Config) -> services::Config {
     let mut settings = services::Config::new(config.voters());
-    settings.timing = Timing::new(config.suspect_after);
+    settings.timing = Timing::new(config.lease());
     // Validated to be at most 0.25. Round up, because underestimating drift could let leases overlap.
     settings.timing.drift_ppm = (config.drift * 1e6).ceil() as u32;
     (settings.patience, settings.check_interval) = (config.request_timeout, Some(CHECK_INTERVAL));
@@ -455,7 +460,6 @@ fn recover(
     now: Duration,
 ) -> Result<(Services, Roster), JoinError> {
     let mut settings = services_config(config);
-    settings.timing.length = Timing::brief(&member::Config::of(&plan.engine, None).ring.timers).length;
     (settings.durable, settings.short_way) = (durable, true);
     settings.recovery = if durable { Recovery::Remember } else { Recovery::Present };
     let mut services = Services::new(settings, identity, now).map_err(|error| {

@@ -59,9 +59,11 @@ impl Guard {
             if self.is_released() {
                 return WaitResult::Lost;
             }
-            match self.status.borrow_and_update().clone() {
+            let claim = self.status.borrow_and_update().clone();
+            match claim {
                 Claim::Lost => return WaitResult::Lost,
                 Claim::Refused(refusal) => return WaitResult::Refused(refusal),
+                _ if self.status.has_changed().is_err() => return WaitResult::Left,
                 // A grant alone is not enough: a partitioned member does not learn that it was revoked.
                 Claim::Granted { token, poisoned } if shared.clock.now() < shared.lease() => {
                     return WaitResult::Held(token, poisoned);
@@ -106,9 +108,8 @@ impl Guard {
                     biased;
                     () = shared.clock.sleep_until(shared.next_check(until)) => {}
                     () = shortened => {}
-                    changed = status.changed() => if changed.is_err() {
-                        return;
-                    }
+                    // A member that was removed has ended without releasing the lock, and its lease runs out.
+                    Ok(()) = status.changed() => {}
                 }
             }
         }))
@@ -196,7 +197,8 @@ impl Turn<'_> {
 
     /// The time left on the lease by the local clock, or zero if this member must stop working.
     ///
-    /// The lease is renewed several times a second while the other members are reachable.
+    /// The lease is renewed several times a second while the other members are reachable. No other member gets the
+    /// lock within this time, unless this one releases it or leaves.
     pub fn remaining(&self) -> Duration {
         self.guard().remaining()
     }
@@ -227,7 +229,7 @@ impl Turn<'_> {
     ///   that moment, the next case applies.
     /// - **VM paused for longer, including live migration:** at most half of `suspect_after`. A ping with another
     ///   member's clock arrives within a quarter of it, and the others then have another quarter to confirm this
-    ///   member. Without a network, up to `suspect_after`.
+    ///   member. Without a network, up to the [length of the lease](crate::Config::lease_duration).
     /// - **The same, reported through VMClock:** no overlap. The lease checks VMClock, and [`run`](Turn::run) cancels
     ///   the work within 20 ms.
     /// - **VM rolled back to a snapshot with memory:** as after a pause. The member then rejoins as a new incarnation

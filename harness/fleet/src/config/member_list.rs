@@ -79,7 +79,7 @@ pub(crate) struct Roster {
     pub(crate) addresses: BTreeMap<String, Vec<SocketAddr>>,
     /// Members that are only in the lists of other members.
     adopted: BTreeMap<String, Vec<SocketAddr>>,
-    /// The majority's `suspect_after`, if it differs from the local one.
+    /// The shortest `suspect_after` of the members, if it differs from the local one.
     suspect_after: Option<Duration>,
 }
 
@@ -152,7 +152,7 @@ impl Roster {
         self.adopted.clone().into_iter().filter(free).chain(self.addresses.clone()).collect()
     }
 
-    /// Adopts members from the lists of others, unless they were removed, and the majority's `suspect_after`. Returns
+    /// Adopts members from the lists of others, unless they were removed, and the shortest `suspect_after`. Returns
     /// whether anything changed.
     fn adopt(&mut self, lists: &Lists, removed: impl Fn(&str) -> bool) -> bool {
         let own = self.own().len();
@@ -160,7 +160,8 @@ impl Roster {
             Config::number(&listed.name) == *node && listed.addresses.len() == own && !removed(&listed.name)
         });
         let adopted = lacking.map(|(_, listed)| (listed.name, listed.addresses.into_values().collect())).collect();
-        let suspect_after = lists.token().filter(|suspect_after| *suspect_after != self.config.suspect_after);
+        // A longer timeout than a member's own would let its lease expire while the ring waits for another member.
+        let suspect_after = lists.tokens().min().filter(|suspect_after| *suspect_after != self.config.suspect_after);
         let before =
             (std::mem::replace(&mut self.adopted, adopted), std::mem::replace(&mut self.suspect_after, suspect_after));
         before != (self.adopted.clone(), suspect_after)
@@ -222,7 +223,7 @@ impl Core {
                 (self.log)(
                     "this member was removed from the fleet, and leaves; add_member on another member readmits it",
                 );
-                self.leave(None);
+                self.leave_removed();
             }
             // This member's own sockets are never rebound.
             return;
@@ -438,7 +439,8 @@ impl Fleet {
 
     /// Removes a member permanently, so that it no longer counts towards the majority.
     ///
-    /// If its process is running, it leaves the fleet. When this returns, it holds no lock and cannot become leader.
+    /// If its process is running, it leaves the fleet. It keeps its locks until its lease expires, and this waits for
+    /// that. Afterwards it holds no lock and cannot become leader.
     ///
     /// # Errors
     /// There is no such member, or too few of the others are reachable.
@@ -459,7 +461,8 @@ impl Fleet {
                 tokio::time::sleep(REMOVAL_POLL_INTERVAL).await;
             }
         };
-        tokio::time::timeout(REMOVAL_TIMEOUT, stops).await.map_err(|_| ChangeError::AtWork(name.to_owned()))?;
+        let timeout = REMOVAL_TIMEOUT + roster.config.lease() * 2;
+        tokio::time::timeout(timeout, stops).await.map_err(|_| ChangeError::AtWork(name.to_owned()))?;
         // It may have added itself as a voter again before it saw the entry.
         if is_voter().await == Some(true) {
             self.remove_voter(node).await?;

@@ -25,6 +25,11 @@ const MAX_MEMBERS: usize = 64;
 const MIN_SECRET_LEN: usize = 16;
 /// Limits of [`Config::suspect_after`].
 const SUSPECT_AFTER: std::ops::RangeInclusive<Duration> = Duration::from_millis(200)..=Duration::from_secs(60);
+/// The default lease, in multiples of [`Config::suspect_after`]. It covers two rotations of an idle token (0.4), the
+/// detection of a failure (1) and the consensus timeout (1.2). [SV-12.9]
+const LEASE_FACTOR: u32 = 3;
+/// The longest [`Config::lease_duration`].
+const MAX_LEASE: Duration = Duration::from_secs(600);
 /// Limits of [`Config::clock_drift`].
 const DRIFT: std::ops::RangeInclusive<f64> = 0.0..=0.25;
 
@@ -186,6 +191,9 @@ pub enum ConfigError {
          .members(...)"
     )]
     Votes(String),
+    /// [`Config::lease_duration`] is out of range.
+    #[error("lease_duration is {0:?}: it must be between suspect_after and {max:?}", max = MAX_LEASE)]
+    Lease(Duration),
 }
 
 /// The configuration of one process. All processes use the same settings, except for their name and state directory.
@@ -212,6 +220,7 @@ pub struct Config {
     pub(super) state_dir: Option<PathBuf>,
     pub(super) port: u16,
     pub(super) suspect_after: Duration,
+    lease_duration: Option<Duration>,
     pub(super) drift: f64,
     pub(super) log: Log,
     pub(super) request_timeout: Duration,
@@ -235,6 +244,7 @@ impl std::fmt::Debug for Config {
             .field("state_dir", &self.state_dir)
             .field("port", &self.port)
             .field("suspect_after", &self.suspect_after)
+            .field("lease_duration", &self.lease())
             .field("clock_drift", &self.drift)
             .field("patience", &self.request_timeout)
             .field("read_only", &self.read_only)
@@ -256,6 +266,7 @@ impl Config {
             state_dir: None,
             port: PORT,
             suspect_after: Duration::from_millis(500),
+            lease_duration: None,
             drift: 1.0 / 12.0,
             log: Arc::new(|_| {}),
             request_timeout: Duration::from_secs(30),
@@ -409,20 +420,36 @@ impl Config {
         self
     }
 
-    /// Sets the failure detection timeout. The default is 500 ms; all members must use the same value.
+    /// Sets the failure detection timeout. The default is 500 ms. While members differ, the shortest applies.
     ///
     /// A silent member is excluded after a little more than this time; with fewer than three members, after twice
-    /// that. Raise it if machines are often overloaded or paused: each false positive interrupts all members.
+    /// that. Raise it if machines are often overloaded or paused: each false positive delays all writes.
     #[must_use]
     pub fn suspect_after(mut self, suspect_after: Duration) -> Self {
         self.suspect_after = suspect_after;
         self
     }
 
+    /// Sets how long a lease lasts without renewal. While members differ, the shortest applies.
+    ///
+    /// The default is three times [`suspect_after`](Self::suspect_after), so that a holder keeps working while another
+    /// member fails. A shorter lease gives that up for a faster takeover: the next holder waits for a little more than
+    /// this time. It cannot be shorter than `suspect_after`.
+    #[doc(alias("ttl", "lease_length"))]
+    #[must_use]
+    pub fn lease_duration(mut self, duration: Duration) -> Self {
+        self.lease_duration = Some(duration);
+        self
+    }
+
+    pub(super) fn lease(&self) -> Duration {
+        self.lease_duration.unwrap_or(self.suspect_after.saturating_mul(LEASE_FACTOR))
+    }
+
     /// Sets the maximum clock drift, as a fraction of the true rate. Leases are exclusive up to this drift.
     ///
-    /// The default is 1/12, chrony's maximum slew rate, which adds no delay with the other defaults. All members must
-    /// use the same value.
+    /// The default is 1/12, chrony's maximum slew rate, which makes a takeover wait 18 % longer than the lease. All
+    /// members must use the same value.
     #[must_use]
     pub fn clock_drift(mut self, fraction: f64) -> Self {
         self.drift = fraction;
@@ -516,6 +543,9 @@ impl Config {
         if !SUSPECT_AFTER.contains(&self.suspect_after) {
             return Err(ConfigError::Silence(self.suspect_after));
         }
+        if !(self.suspect_after..=MAX_LEASE).contains(&self.lease()) {
+            return Err(ConfigError::Lease(self.lease()));
+        }
         if !DRIFT.contains(&self.drift) {
             return Err(ConfigError::Drift(self.drift));
         }
@@ -553,6 +583,7 @@ mod tests {
         assert_error(&three().members([("n 1", "127.0.0.1")]), "letters");
         assert_error(&three().secret("guess me"), "the minimum is 16");
         assert_error(&three().suspect_after(Duration::from_millis(1)), "200ms");
+        assert_error(&three().lease_duration(Duration::from_millis(499)), "between suspect_after and 600s");
         assert_error(&three().clock_drift(f64::NAN), "thousandth");
         let uneven = [("n1", vec!["10.0.0.1", "10.1.0.1"]), ("n2", vec!["10.0.0.2"])];
         assert_error(&three().secret([7; 32]).members(uneven), "n2 has 1 addresses and the others 2");

@@ -20,8 +20,9 @@ use std::thread::{self, ThreadId};
 use std::time::Duration;
 use tokio::sync::{Notify, mpsc as to_runtime, oneshot};
 use totem_core::member::{Difference, Lists};
+use totem_core::ring::Visit;
 use totem_core::services::{Event, Outcome, Output, Position, Primary, Request, RequestId, Services};
-use totem_core::services::{Standing, Taken, Token, View};
+use totem_core::services::{LocalLease, Standing, Taken, Token, View};
 
 /// How long a leaving member waits for its releases to be committed.
 const LEAVE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -55,6 +56,8 @@ pub(crate) struct Shared {
     pub(crate) clock: Clock,
     /// Detects VM pauses, during which the clock stops.
     pub(crate) vm_clock: VmClock,
+    /// Updated by the services, and renewed by whichever thread drives the ring.
+    local_lease: Mutex<LocalLease>,
     /// End of this member's lease in nanoseconds of the clock; 0 if it has none.
     lease: AtomicU64,
     /// The latest time after which all other members are known to have seen this one, in the same unit.
@@ -109,20 +112,36 @@ impl Shared {
 
     /// Publishes the current lease to the handles.
     pub(crate) fn publish_lease(&self, services: &Services) {
-        let nanos = |time: Option<Duration>| u64::try_from(time.unwrap_or_default().as_nanos()).unwrap_or(u64::MAX);
-        let (nanos, proven) = (nanos(services.lease()), nanos(services.proven()));
-        // Store before notifying, so that a woken handle reads the new expiry.
-        let before = self.lease.swap(nanos, Ordering::AcqRel);
-        if nanos < before {
-            self.shortened.notify_waiters();
-        }
+        self.change_lease(|lease| services.update_lease(lease));
+        let proven = nanos(services.proven());
         if self.proven.swap(proven, Ordering::AcqRel) != proven {
             self.confirmed.notify_waiters();
         }
-        if before != nanos && Duration::from_nanos(before) <= self.clock.now() {
+    }
+
+    /// Renews the lease without the services, which may be busy with a large change.
+    pub(crate) fn renew_lease(&self, visit: Visit) {
+        self.change_lease(|lease| lease.handle_visit(visit));
+    }
+
+    fn change_lease(&self, change: impl FnOnce(&mut LocalLease)) {
+        let mut lease = self.local_lease.lock().unwrap_or_else(PoisonError::into_inner);
+        change(&mut lease);
+        let until = nanos(lease.until());
+        // Store before notifying, so that a woken handle reads the new expiry.
+        let before = self.lease.swap(until, Ordering::AcqRel);
+        drop(lease);
+        if until < before {
+            self.shortened.notify_waiters();
+        }
+        if before != until && Duration::from_nanos(before) <= self.clock.now() {
             self.renewed.notify_waiters();
         }
     }
+}
+
+fn nanos(time: Option<Duration>) -> u64 {
+    u64::try_from(time.unwrap_or_default().as_nanos()).unwrap_or(u64::MAX)
 }
 
 /// The reply channel of a request.
@@ -277,6 +296,7 @@ impl Core {
         let shared = Arc::new(Shared {
             vm_clock: if matches!(clock, Clock::System) { VmClock::open() } else { VmClock::default() },
             clock: clock.clone(),
+            local_lease: Mutex::default(),
             lease: AtomicU64::new(0),
             proven: AtomicU64::new(0),
             renewed: Notify::new(),
@@ -428,9 +448,21 @@ impl Core {
         self.request(Request::leave(), answer);
     }
 
-    /// Whether this member holds a lock, or may regain one by renewing its lease.
-    pub(crate) fn has_grants(&self) -> bool {
-        self.claims.values().any(|claim| matches!(*claim.borrow(), Claim::Granted { .. }))
+    /// Leaves because another member has removed this one. Holders rely on the rest of the lease, so their locks are not
+    /// released: they expire, as after a crash.
+    pub(crate) fn leave_removed(&mut self) {
+        if !self.claims.values().any(|claim| matches!(*claim.borrow(), Claim::Granted { .. })) {
+            return self.leave(None);
+        }
+        self.leave_deadline = Some(self.clock.now() + LEAVE_TIMEOUT);
+        for claim in self.claims.keys().copied().collect::<Vec<_>>() {
+            self.note_end(claim, Level::Info, "stops renewing");
+        }
+    }
+
+    /// Whether a holder on this member was told of this grant.
+    pub(crate) fn is_granted(&self, wanted: Token) -> bool {
+        self.claims.values().any(|claim| matches!(*claim.borrow(), Claim::Granted { token, .. } if token == wanted))
     }
 
     /// Whether leaving has completed or timed out.
@@ -601,14 +633,8 @@ impl Core {
         let Some(status) = self.claims.get(&request) else { return };
         match standing {
             Standing::Waiting => {}
-            Standing::Held { token, poisoned, .. } => {
-                self.reads.granted_at = self.services.delivered();
-                status.send_replace(Claim::Granted { token, poisoned });
-                self.note_grant(request, token);
-            }
-            Standing::Doubtful { token } => {
-                self.reads.granted_at = self.services.delivered();
-                status.send_replace(Claim::Granted { token, poisoned: None });
+            Standing::Held { token, .. } | Standing::Doubtful { token } => {
+                status.send_replace(Claim::Granted { token, poisoned: self.services.poisoned(request) });
                 self.note_grant(request, token);
             }
             _ => {

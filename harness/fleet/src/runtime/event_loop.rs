@@ -94,6 +94,7 @@ impl Loop {
     /// Runs one iteration. Returns `None` when the member has left.
     fn run_once(&mut self) -> Option<()> {
         let asked = self.core.answers.len();
+        // Before anything is sent: a view that has ended must no longer renew the lease.
         self.drain_outputs();
         if asked == 1 && self.core.answers.is_empty() && self.inbox.spin() {
             self.timed(Self::take_inputs);

@@ -1,8 +1,8 @@
 //! When a read is answered. It shows only committed data, and waits while the member has none.
 //!
 //! Another member may acknowledge a write a moment before this one learns of its commit. So a read also waits for the
-//! delivered changes that concern it, while they are likely to be committed. The holder of a lock waits for those
-//! before its grant however long that takes, so it sees what the last holder wrote.
+//! delivered changes that concern it, while they are likely to be committed. A lock is granted only after all earlier
+//! changes are committed, so its holder sees what the last holder wrote.
 
 use super::engine::{Command, Core};
 use crate::{Fleet, Position, Primary, STARTUP_TIMEOUT, Services};
@@ -27,8 +27,6 @@ pub(crate) struct Reads {
     waiting: Mutex<Vec<Read>>,
     /// The committed position, and since when reads have waited for it to advance.
     progress: Option<(Position, Duration)>,
-    /// The last change that had been delivered when this member was last granted a lock.
-    pub(crate) granted_at: Position,
 }
 
 impl Reads {
@@ -64,8 +62,7 @@ impl Core {
         if self.services.has_state() {
             let is_stalled = self.reads.stalled_for(&self.services, now) >= self.config.suspect_after;
             let position = self.services.position();
-            let runs_all =
-                (is_stalled || !self.shared.can_act()) && (self.reads.granted_at <= position || !self.has_grants());
+            let runs_all = is_stalled || !self.shared.can_act();
             waiting.extract_if(.., |read| runs_all || read.after <= position).for_each(|read| (read.run)(self));
         } else {
             let is_coming = self.expects_state(now);

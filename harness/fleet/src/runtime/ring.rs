@@ -2,7 +2,7 @@
 //!
 //! The [event loop](super::event_loop) drives the ring between its own steps, so a command crosses threads only at its
 //! sender. Those steps run user code, and a member that delays the token is evicted. During a long step, a standby
-//! thread therefore drives the ring and queues its events.
+//! thread therefore drives the ring, renews the lease and queues the events.
 
 use super::clock;
 use super::engine::Log;
@@ -128,6 +128,8 @@ impl Inner {
 pub(crate) struct Parts {
     pub(crate) member: Member,
     pub(crate) transport: Transport,
+    /// Called for each token visit, before the services get it.
+    pub(crate) on_visit: Box<dyn Fn(Visit) + Send + Sync>,
     pub(crate) log: Log,
     pub(crate) log_ring_line: Box<dyn Fn(&LogLine) + Send + Sync>,
 }
@@ -149,7 +151,7 @@ impl Ring {
     /// Starts the ring. `wakeups` interrupts the event loop's waits. `disk` persists ring sequence numbers, and
     /// acknowledges them through the `stored` channel.
     pub(crate) fn start(
-        Parts { mut member, transport, log, log_ring_line }: Parts,
+        Parts { mut member, transport, on_visit, log, log_ring_line }: Parts,
         connection: Option<ConnectionId>,
         wakeups: Ordered<()>,
         disk: Option<mpsc::Sender<Job>>,
@@ -169,6 +171,7 @@ impl Ring {
             wakeups,
             stored: stored.1,
             shared: shared.clone(),
+            on_visit,
             log,
             log_ring_line,
             disk,
@@ -329,6 +332,7 @@ struct Loop {
     /// Durable ring sequence numbers. Also readable when the event loop wants the ring back.
     stored: Ordered<u64>,
     shared: Arc<Shared>,
+    on_visit: Box<dyn Fn(Visit) + Send + Sync>,
     log: Log,
     log_ring_line: Box<dyn Fn(&LogLine) + Send + Sync>,
     disk: Option<mpsc::Sender<Job>>,
@@ -507,6 +511,7 @@ impl Loop {
     /// latest.
     fn note_visit(&mut self) {
         let Some(visit) = self.member.visit().filter(|visit| self.visit != Some(visit.number)) else { return };
+        (self.on_visit)(visit);
         if self.pending_visit.is_some_and(|pending_visit| pending_visit.ring != visit.ring) {
             self.flush_visit();
         }

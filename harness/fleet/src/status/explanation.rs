@@ -51,6 +51,12 @@ pub enum Why {
     },
     /// A refusal that needs no further explanation.
     Refused(Refusal),
+    /// This member gets the lock, or has it back, as soon as a majority of the members has stored that.
+    #[non_exhaustive]
+    Uncommitted {
+        /// The name of the lock or election.
+        name: String,
+    },
 }
 
 impl fmt::Display for Why {
@@ -73,6 +79,7 @@ impl fmt::Display for Why {
                 )
             }
             Why::Free { name, .. } => write!(f, "nobody holds '{name}'"),
+            Why::Uncommitted { name } => write!(f, "the lease of '{name}' waits for a majority of the disks"),
             Why::Refused(refusal) => refusal.fmt(f),
         }?;
         match self {
@@ -88,7 +95,8 @@ impl std::error::Error for Why {}
 
 impl Why {
     pub(crate) fn is_about(&self, lock: &str) -> bool {
-        matches!(self, Why::Held { name, .. } | Why::Lapsing { name, .. } | Why::Free { name, .. } if name == lock)
+        matches!(self, Why::Held { name, .. } | Why::Lapsing { name, .. } | Why::Free { name, .. }
+            | Why::Uncommitted { name } if name == lock)
     }
 }
 
@@ -110,12 +118,16 @@ impl Core {
         if let Some(end) = services.lease_ends(holder.map(|holder| holder.session)) {
             return Why::Lapsing { name, by, left: end.saturating_sub(self.clock.now()) };
         }
+        if let Some(own) = holder.filter(|holder| Some(holder.session) == services.session())
+            && services.position() < services.delivered()
+            && (!self.is_granted(own.token) || self.shared.lease() <= self.clock.now())
+        {
+            return Why::Uncommitted { name };
+        }
         let ahead = services.waiters(&name).take_while(|waiter| Some(*waiter) != services.session());
         let ahead = ahead.take(AHEAD).map(|waiter| roster.name(waiter.node)).collect();
         match holder.zip(by) {
-            Some((holder, by)) => {
-                Why::Held { name, by, token: holder.token, lease: roster.config.suspect_after, ahead }
-            }
+            Some((holder, by)) => Why::Held { name, by, token: holder.token, lease: roster.config.lease(), ahead },
             None => Why::Free { name, ahead },
         }
     }

@@ -126,7 +126,7 @@ impl Core {
     }
 
     fn log_lease(&mut self, now: Duration) {
-        let expired = self.services.lease().is_none_or(|until| until <= now);
+        let expired = self.shared.lease() <= now;
         if std::mem::replace(&mut self.monitor.expired, expired) == expired {
             return;
         }
@@ -239,7 +239,7 @@ impl Core {
         self.warn_rate_limited(kind, |core| format!("a request is refused: {}", core.explain(refusal.clone())));
     }
 
-    /// Warns of a slow token rotation: two rotations must fit into a lease.
+    /// Warns of a slow token rotation.
     pub(crate) fn note_visit(&mut self, visit: Visit) {
         let (round, suspect_after) =
             (visit.at.saturating_sub(visit.before.unwrap_or(visit.at)), self.config.suspect_after);
@@ -258,7 +258,7 @@ impl Core {
     pub(crate) fn note_busy(&mut self, time: Duration) {
         if time > self.config.suspect_after / 2 {
             self.warn_rate_limited("busy", |_| format!(
-                "this member was held up for {time:.0?}, and its leases with it. If a state's apply or read takes that \
+                "this member was held up for {time:.0?}, and its requests with it. If a state's apply or read takes that \
                  long, use replicated_slow"
             ));
         }
