@@ -146,6 +146,13 @@ impl<K: Ord + Clone, V: Clone> CowMap<K, V> {
         }
     }
 
+    /// Changes the values that match, in one pass.
+    pub(super) fn update_where(&mut self, matches: impl Fn(&V) -> bool, mut update: impl FnMut(&mut V)) {
+        for chunk in self.chunks.iter_mut().filter(|chunk| chunk.iter().any(|(_, value)| matches(value))) {
+            Arc::make_mut(chunk).iter_mut().filter(|(_, value)| matches(value)).for_each(|(_, value)| update(value));
+        }
+    }
+
     pub(super) fn range<Q: Ord + ?Sized, R: RangeBounds<Q>>(
         &self,
         range: R,

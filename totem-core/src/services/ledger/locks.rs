@@ -4,6 +4,7 @@ use super::{Claim, Effect, SessionState, bounds};
 use crate::services::codec::{Wire, wire};
 use crate::services::cow_map::CowMap;
 use crate::services::{Limits, Position, Refusal, Session, Token};
+use smallvec::SmallVec;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 /// A request for locks: waiting without, held with a token.
@@ -45,6 +46,12 @@ impl Lock {
         } else if !hold.shared {
             self.poisoned = hold.token.filter(|_| died);
         }
+    }
+
+    /// The requests of a session that hold it or wait for it.
+    fn claims_of(&self, session: Session) -> impl Iterator<Item = Claim> {
+        let held = self.holders.range(Claim::all_of(session)).map(|(claim, ())| claim);
+        held.chain(self.queue.iter().filter(move |claim| claim.session == session)).copied()
     }
 
     fn is_unused(&self) -> bool {
@@ -193,27 +200,35 @@ impl Locks {
     /// Removes a held or waiting request, and returns the locks that may be free now.
     pub(super) fn release(&mut self, claim: Claim) -> Vec<String> {
         let Some(hold) = self.holds.remove(&claim) else { return Vec::new() };
-        release_all(&mut self.locks, claim, &hold, false);
+        for name in &hold.names {
+            let Some(lock) = self.locks.get_mut(name) else { continue };
+            lock.release(claim, &hold, false);
+            if lock.is_unused() {
+                self.locks.remove(name);
+            }
+        }
         hold.names
     }
 
+    /// Removes all requests of a session. It may have a million, so this scans the locks instead of looking each up.
     pub(super) fn end(&mut self, session: Session, died: bool) {
-        let removed = |claim, hold| release_all(&mut self.locks, claim, &hold, died);
-        self.holds.remove_where(|claim, _| claim.session == session, removed);
+        let mut ended = BTreeMap::new();
+        self.holds
+            .remove_where(|claim, _| claim.session == session, |claim, hold| _ = ended.insert(claim.number, hold));
+        if ended.is_empty() {
+            return;
+        }
+        let release = |lock: &mut Lock| {
+            for claim in lock.claims_of(session).collect::<SmallVec<[_; 1]>>() {
+                ended.get(&claim.number).into_iter().for_each(|hold| lock.release(claim, hold, died));
+            }
+        };
+        self.locks.update_where(|lock| lock.claims_of(session).next().is_some(), release);
+        self.locks.remove_where(|_, lock| lock.is_unused(), |_, _| {});
     }
 
     pub(super) fn parts(&self) -> impl Iterator<Item = Vec<u8>> + use<> {
         let Self { grants, locks, holds } = self.clone();
         std::iter::once(grants.encoded()).chain(locks.into_parts()).chain(holds.into_parts())
-    }
-}
-
-fn release_all(locks: &mut CowMap<String, Lock>, claim: Claim, hold: &Hold, died: bool) {
-    for name in &hold.names {
-        let Some(lock) = locks.get_mut(name) else { continue };
-        lock.release(claim, hold, died);
-        if lock.is_unused() {
-            locks.remove(name);
-        }
     }
 }
