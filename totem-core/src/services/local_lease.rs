@@ -82,8 +82,8 @@ impl Services {
     /// A token alone proves nothing: a minority has one, too. Only a token of the primary view's own ring shows that
     /// the members that could end this session still count it as present.
     fn renewal(&self) -> Option<(RingId, Duration)> {
-        let is_confirmed = self.presence == Presence::Confirmed(self.ring.seq);
-        let session = self.session.filter(|_| is_confirmed && self.is_open() && self.faults.stopped.is_empty())?;
+        let may_renew = self.is_presence_confirmed() && self.is_open() && self.faults.stopped.is_empty();
+        let session = self.session.filter(|_| may_renew)?;
         let session = self.replica.ledger.sessions.get(&session).filter(|session| session.present)?;
         // The others compute their wait from the length in the session, or from their own if they have lost the state.
         let lengths = self.agreement.as_ref()?.members.iter().map(|member| member.timing.length);
@@ -107,6 +107,10 @@ impl Services {
             true => Presence::Confirmed(self.ring.seq),
             false => Presence::Committing(self.delivered()),
         };
+    }
+
+    pub(super) fn is_presence_confirmed(&self) -> bool {
+        self.presence == Presence::Confirmed(self.ring.seq)
     }
 
     /// The changes up to this position are committed.

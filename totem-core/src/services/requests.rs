@@ -213,6 +213,10 @@ impl Services {
             if !self.faults.behind.is_empty() && self.requests.pending[place].request.state_name().is_some() {
                 return;
             }
+            // It would block members that can use the lock, such as those without a disk.
+            if !self.is_presence_confirmed() && !self.requests.pending[place].request.lock_names().is_empty() {
+                return;
+            }
             if let What::Release(of) = self.requests.pending[place].request.what
                 && self.requests.interests.get(&of).is_none_or(|interest| interest.number.is_none())
             {

@@ -118,10 +118,11 @@ impl Core {
         if let Some(end) = services.lease_ends(holder.map(|holder| holder.session)) {
             return Why::Lapsing { name, by, left: end.saturating_sub(self.clock.now()) };
         }
-        if let Some(own) = holder.filter(|holder| Some(holder.session) == services.session())
-            && services.position() < services.delivered()
-            && (!self.is_granted(own.token) || self.shared.lease() <= self.clock.now())
-        {
+        let is_unconfirmed = self.shared.lease() <= self.clock.now();
+        let is_withheld = holder.map_or(is_unconfirmed, |holder| {
+            Some(holder.session) == services.session() && (is_unconfirmed || !self.is_granted(holder.token))
+        });
+        if is_withheld && services.position() < services.delivered() {
             return Why::Uncommitted { name };
         }
         let ahead = services.waiters(&name).take_while(|waiter| Some(*waiter) != services.session());

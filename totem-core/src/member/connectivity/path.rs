@@ -7,7 +7,7 @@ use std::time::Duration;
 /// twice the baseline.
 const LOSSY: u32 = 12;
 const CLEAN: u32 = 2;
-/// How many faults a silence counts as that interrupts leases, and an outage that only delays the ring.
+/// How many faults a silence counts as that stalls a fleet, and an outage that only delays the ring.
 const STALL: u32 = LOSSY / 2;
 const OUTAGE: u32 = LOSSY / 3;
 

@@ -6,7 +6,7 @@ use super::{held, put, sweep_with, until_held};
 use rand::RngExt;
 use std::time::Duration;
 use testnet::{Driver, ms};
-use totem_core::services::{Primary, Recovery, Request, RequestId, Standing, Timing};
+use totem_core::services::{LocalLease, Primary, Recovery, Request, RequestId, Standing, Timing};
 
 /// Long enough to outlast several membership changes.
 const LEASE: Duration = Duration::from_secs(15);
@@ -87,6 +87,44 @@ fn stalled_disks_and_a_restart_cost_the_holder_nothing() {
     restart(&mut world, 2);
     world.run(LEASE * 2);
     assert!(held(&world, 0, first));
+}
+
+#[test]
+fn the_first_member_with_a_disk_does_not_block_the_others() {
+    let mut world = running(9, false);
+    (world.config.durable, world.config.recovery) = (true, Recovery::Remember);
+    restart(&mut world, 0);
+    lock(&mut world, 0);
+    world.run(LEASE);
+    acquire(&mut world, 1);
+}
+
+#[test]
+fn a_copy_of_the_lease_is_renewed_until_the_view_ends_or_the_lease_is_cut() {
+    let (mut world, mut copy) = (running(10, true), LocalLease::default());
+    let renews = |world: &mut World, copy: &mut LocalLease| {
+        world.run(ms(8000));
+        let before = copy.until();
+        copy.handle_visit(world.machines[0].process.as_ref().unwrap().member().visit().unwrap());
+        copy.until() > before
+    };
+    assert!(!renews(&mut world, &mut copy));
+    world.services(0).unwrap().update_lease(&mut copy);
+    assert!(renews(&mut world, &mut copy));
+    assert_eq!(copy.until(), world.services(0).unwrap().lease());
+
+    let now = world.clock(0);
+    world.with(0, |services| {
+        services.handle_suspended(now);
+        services.update_lease(&mut copy);
+    });
+    assert_eq!(copy.until(), None);
+    assert!(renews(&mut world, &mut copy));
+
+    isolate(&mut world, 0);
+    assert!(!renews(&mut world, &mut copy));
+    world.services(0).unwrap().update_lease(&mut copy);
+    assert!(!renews(&mut world, &mut copy));
 }
 
 /// Only member 2 stores the end of the holder's session. That history loses one view, and wins the next.
