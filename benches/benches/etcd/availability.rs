@@ -20,7 +20,7 @@ const WRITE_INTERVAL: Duration = Duration::from_millis(50);
 /// A longer gap between acknowledgements counts as time without writes.
 const LONGEST_GAP: Duration = Duration::from_millis(250);
 /// The first lease is granted some time after the first write.
-const WARM_UP: Duration = Duration::from_secs(2);
+const WARM_UP: Duration = Duration::from_secs(3);
 const FLAP: Duration = Duration::from_secs(2);
 
 #[derive(Clone, Copy)]

@@ -81,7 +81,7 @@ fn main() -> ExitCode {
         an_unlisted_process_is_rejected_and_both_sides_report_it,
         one_leader_at_a_time_hands_over_when_it_resigns,
         production::a_minority_reports_missing_members_and_wrong_secrets,
-        a_slow_state_costs_no_membership,
+        a_slow_state_costs_no_membership_and_no_lease,
         a_member_that_is_dropped_hands_over_at_once,
         production::a_slow_state_delays_nothing_else,
         a_map_is_the_same_everywhere,
@@ -501,10 +501,11 @@ impl State for Slow {
     }
 }
 
-fn a_slow_state_costs_no_membership() {
+fn a_slow_state_costs_no_membership_and_no_lease() {
     unless_starved(async || {
         let silence = Duration::from_secs(2);
-        let fleets = joined(&members(port()), |config| config.suspect_after(silence)).await;
+        let fleets = joined(&members(port()), |config| config.suspect_after(silence).lease_duration(silence)).await;
+        let kept = keep_leading(&fleets[2]).await;
         let mut states = Vec::new();
         for fleet in &fleets {
             states.push(fleet.replicated("slow", Slow(silence * 2)).await.unwrap());
@@ -516,6 +517,7 @@ fn a_slow_state_costs_no_membership() {
         assert!(matches!(&done, Outcome::Done { reply, .. } if reply == "x"), "{done:?}");
         let news = timeout(Duration::from_millis(100), views.next()).await;
         deadline(news.is_err(), &format!("a member has timed out: {news:?}"));
+        deadline(!kept.is_finished(), "the lease was lost");
     });
 }
 
