@@ -370,20 +370,21 @@ fn open(config: &Config, home: InitialAddresses) -> Result<Handle, JoinError> {
     // Start at the wall clock, so that fencing tokens increase even if all state was lost: no fleet forms a thousand
     // rings per second. [SV-13.1]
     let least = u64::try_from(start.as_millis()).unwrap_or_default();
-    let (store, found) = match &config.state_dir {
-        None => (None, Found { ring: least, ..Found::default() }),
+    let (store, found, reserved) = match &config.state_dir {
+        None => (None, Found { ring: least, ..Found::default() }, u64::MAX),
         Some(path) => {
             let (store, mut found) = Store::open(path, &config.cluster)?;
             found.ring = found.ring.max(least);
             // Reserve sequence numbers on disk before using any, so that none is reused after a crash.
-            store.write_ring(found.ring + STOCK)?;
-            (Some(store), found)
+            let reserved = store.reserve_rings(found.ring + STOCK)?;
+            (Some(store), found, reserved)
         }
     };
     let now = clock::now();
     let mut identity = services::Identity::new(node, run).with_stored(found.state.into()).with_commit(found.commit);
     identity.nonce = RandomState::new().hash_one(run);
     let (mut services, roster) = recover(config, &mut plan, identity, store.is_some(), now)?;
+    store.iter().filter_map(Store::capacity).for_each(|bytes| services.handle_capacity(now, bytes));
 
     let (transport, links, listener) = listen(config, &plan, roster.own(), home.listener)?;
     let identity = member::Identity {
@@ -393,7 +394,7 @@ fn open(config: &Config, home: InitialAddresses) -> Result<Handle, JoinError> {
     };
     let mut member = create_member(plan, links, transport.receive_room(), identity, &mut services, now)?;
     // Without a state directory there is nothing to persist, so all sequence numbers count as reserved.
-    member.keep_stock(found.ring, if store.is_some() { found.ring + STOCK } else { u64::MAX });
+    member.keep_stock(found.ring, reserved);
     let (core, shared) = Core::new(services, roster, clock::Clock::System);
     let holders = shared.clone();
     let on_visit = Box::new(move |visit| holders.renew_lease(visit));

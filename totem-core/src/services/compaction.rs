@@ -41,6 +41,8 @@ impl Services {
     pub(super) fn ask_for_snapshot(&mut self, state: &str, from: NodeId) {
         let copies = &self.replica.copies;
         let is_needed = copies.lacks_snapshot(state) || copies.overgrown(self.config.log / 8).any(|s| s == state);
+        // Any command may have shrunk the state.
+        let is_needed = is_needed || (self.is_space_low() && copies.waiting(state) > 0);
         if self.compaction.receiving.is_none() && is_needed {
             self.compaction.receiving = Some((from, state.to_owned(), Vec::new()));
             self.send_extension(&Extension::NeedSnapshot { state: state.to_owned(), from });

@@ -37,7 +37,7 @@ pub struct Config {
     pub backlog: usize,
     /// Bytes of recent changes that each member retains, so that briefly absent members need no snapshot.
     pub recall: usize,
-    /// Bytes of changes after which a new snapshot replaces what is on disk.
+    /// Bytes of changes after which a new snapshot replaces what is on disk at the latest, if it fits.
     pub log: usize,
     /// These services join no ring and refuse all requests: a member [feeds](super::Services::feed) their copy.
     pub read_only: bool,

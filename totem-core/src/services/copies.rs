@@ -8,6 +8,9 @@ use bytes::{Bytes, BytesMut};
 use std::any::Any;
 use std::collections::{BTreeMap, VecDeque};
 
+/// Bytes that the record of a [`BufferedCommand`] adds to the command.
+const STORED_OVERHEAD: usize = 61;
+
 /// A command that waits for its state.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct BufferedCommand {
@@ -270,6 +273,18 @@ impl States {
             }
         };
         self.copies.iter().filter_map(|(name, copy)| Some((name.clone(), size(copy)?))).collect()
+    }
+
+    /// A lower bound of the bytes that the kept snapshots and commands take on disk.
+    pub(super) fn kept_bytes(&self) -> u64 {
+        const EXCESS: usize = size_of::<BufferedCommand>().saturating_sub(STORED_OVERHEAD);
+        let size = |copy: &Copy| match copy {
+            Copy::Live { .. } => 0,
+            Copy::Buffered(kept) | Copy::External(External { kept, .. }) => {
+                kept.base.as_ref().map_or(0, Bytes::len) + kept.bytes - kept.commands.len() * EXCESS
+            }
+        };
+        self.copies.values().map(size).sum::<usize>() as u64
     }
 
     pub(super) fn get(&self, name: &str) -> Option<&dyn Any> {

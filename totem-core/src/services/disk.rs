@@ -1,23 +1,22 @@
 //! Persistence of the replica, and the durable position of each voter. [SV-10.6]
 //!
-//! One file holds a snapshot and a log of later changes. When the log is long, a new snapshot replaces the file. It is
-//! encoded incrementally, so that a large state does not delay the token.
+//! One file holds a snapshot and a log of later changes. When the log is long, it is [rewritten](super::rewrite).
 
 use super::ledger::EncodedChange;
 use super::message::{Message, OutgoingMessage};
-use super::replica::{FRAME, Record, Records};
+use super::replica::{CHANGE_OVERHEAD, Record};
+use super::rewrite::Rewrite;
+use super::space::Space;
+use super::storage::{End, Recovered};
 use super::{Commit, Output, Position, Services, Write};
 use crate::member::Signal;
 use crate::ring::Guarantee;
 use crate::wire::NodeId;
+use bytes::Bytes;
 use smallvec::SmallVec;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-/// Bytes of a snapshot that are encoded in one call.
-const ENCODE_CHUNK: usize = 1024 * 1024;
-/// A snapshot is encoded at least this many times as fast as changes arrive.
-const AHEAD: usize = 4;
 /// The first reminder comes after this part of the failure timeout, and each further one twice as late, up to all of it.
 const REMINDER_DIVISOR: u32 = 32;
 /// How long after its last write a disk counts as idle.
@@ -33,18 +32,27 @@ pub(super) struct Disk {
     pending: VecDeque<Pending>,
     /// The memory that the changes among them take.
     pending_bytes: usize,
-    /// The tickets of the first snapshot of this copy, and of the last one.
+    /// The tickets of the first snapshot of this copy, and of the last one. Resuming a file counts as one.
     first_snapshot: Option<u64>,
     last_snapshot: u64,
     /// Nothing is written until this time, and until the disk is free. Then it gets a snapshot.
-    paused: Option<Duration>,
+    pub(super) paused: Option<Duration>,
     /// Writes that have failed one after the other.
-    failures: u32,
-    /// Bytes of log after the snapshot; 0 if the file does not belong to this replica's history.
-    log: usize,
-    /// Bytes of commands in the file that a snapshot of their state has replaced.
-    obsolete: usize,
-    saving: Option<Saving>,
+    pub(super) failures: u32,
+    pub(super) has_snapshot_failed: bool,
+    /// Bytes of log after the snapshot; 0 if the file lacks a change, or belongs to another history.
+    pub(super) log: usize,
+    /// The size of the file after the pending writes, and before them.
+    pub(super) len: u64,
+    stored_len: u64,
+    /// How far the file is durable, if it belongs to this replica's history.
+    end: Option<End>,
+    /// The replica has changed in this run. Until then the file stays as it is.
+    pub(super) is_used: bool,
+    /// After a crash now, the file would be trusted.
+    pub(super) is_intact: bool,
+    pub(super) rewrite: Rewrite,
+    pub(super) space: Space,
     stored: Position,
     /// The commit record on disk says that the bootstrap is incomplete.
     bootstrapping: bool,
@@ -63,11 +71,45 @@ pub(super) struct Disk {
 struct Pending {
     /// What is on disk after it.
     commit: Commit,
+    len: u64,
+    /// Neither the replica nor the file has been given up since.
+    is_current: bool,
+    is_snapshot: bool,
     since: Duration,
     bytes: usize,
 }
 
 impl Disk {
+    /// With a file of this size from an earlier run.
+    pub(super) fn recovered(found: &Recovered, len: u64) -> Self {
+        let is_intact = found.initialised && found.defect.is_none();
+        Self { len, stored_len: len, end: found.end, is_intact, ..Self::default() }
+    }
+
+    pub(super) fn is_appending(&self) -> bool {
+        self.log > 0
+    }
+
+    /// Whether a snapshot can be written now.
+    pub(super) fn is_available(&self) -> bool {
+        self.is_used && self.paused.is_none() && self.last_snapshot <= self.done()
+    }
+
+    /// Whether a pending write will make the file intact.
+    pub(super) fn is_restoring_file(&self) -> bool {
+        !self.is_intact && self.last_snapshot > self.done()
+    }
+
+    fn forget_end(&mut self) {
+        self.end = None;
+        self.pending.iter_mut().for_each(|write| write.is_current = false);
+    }
+
+    /// Whether a member has stored this view.
+    pub(super) fn has_heard_from(&self, node: &NodeId) -> bool {
+        self.voters.contains_key(node)
+    }
+
     /// The last ticket that is not under way.
     fn done(&self) -> u64 {
         self.ticket - self.pending.len() as u64
@@ -90,71 +132,83 @@ struct Reminder {
     after: Duration,
 }
 
-/// A snapshot that is being encoded.
-struct Saving {
-    records: Records,
-    file: Vec<u8>,
-    /// Changes since it was begun.
-    since: Vec<u8>,
-}
-
 impl Services {
     /// A change that was just applied.
     pub(super) fn persist(&mut self, EncodedChange { bytes: layout, .. }: &EncodedChange) {
         if !self.waits_for_disks() {
             return;
         }
+        let len = CHANGE_OVERHEAD + layout.len();
+        self.disk.is_used = true;
+        self.disk.space.deduct(len as u64);
         if self.disk.paused.is_none() && self.disk.pending_bytes > self.config.backlog / 4 {
             self.pause_writing(self.now);
         }
         if self.disk.paused.is_some() {
             return;
         }
-        // with the record's kind and length
-        let mut bytes = Vec::with_capacity(FRAME + 5 + layout.len());
+        let mut bytes = Vec::with_capacity(len);
         Record::Change { bytes: layout.clone() }.framed(&mut bytes);
-        // A snapshot in progress does not include this change, and will replace the file that it is appended to.
-        if let Some(saving) = &mut self.disk.saving {
-            saving.since.extend_from_slice(&bytes);
+        let bytes = Bytes::from(bytes);
+        // The append would fail, and the next snapshot includes the change.
+        if len as u64 > self.free_bytes() && self.can_compact() {
+            self.disk.log = 0;
         }
         // Never append to the file of another history, or after a skipped change: replay would build a state that never
         // existed.
-        if self.disk.log > 0 {
-            self.disk.log += bytes.len();
-            self.write(Write::Append(bytes.into()));
+        if self.disk.is_appending() {
+            self.disk.log += len;
+            self.write(Write::Append(bytes.clone()));
         }
-        self.save_if_due();
-        if self.disk.saving.as_ref().is_some_and(|saving| saving.since.len() * AHEAD > saving.file.len()) {
-            self.save_more();
-        }
+        self.note_change(&bytes);
     }
 
     /// Rewrites the file after the replica was replaced.
     pub(super) fn rewrite_file(&mut self) {
         self.abandon_file();
+        self.disk.is_used = true;
         self.save_if_due();
     }
 
     /// No change is appended before the next snapshot.
     pub(super) fn abandon_file(&mut self) {
-        (self.disk.log, self.disk.saving, self.disk.first_snapshot) = (0, None, None);
+        self.stop_appending();
+        self.disk.forget_end();
+    }
+
+    fn stop_appending(&mut self) {
+        (self.disk.log, self.disk.rewrite.saving, self.disk.first_snapshot) = (0, None, None);
     }
 
     fn pause_writing(&mut self, until: Duration) {
-        self.abandon_file();
+        self.stop_appending();
         self.disk.paused = Some(until);
     }
 
-    /// So many bytes of the file are no longer needed.
-    pub(super) fn note_obsolete(&mut self, bytes: usize) {
-        self.disk.obsolete += bytes;
-        self.save_if_due();
+    /// The size of the file with the changes that it lacks, if it can be [resumed](Self::resume_file).
+    pub(super) fn resumed_len(&self) -> Option<u64> {
+        let end = self.disk.end.filter(|_| self.disk.space.capacity.is_some() && self.defect.is_none())?;
+        Some(end.len + self.replica.log_since(end.history)?)
+    }
+
+    /// Continues the file from its last acknowledged write, which takes no space for a second copy.
+    pub(super) fn resume_file(&mut self) {
+        debug_assert!(self.disk.pending.is_empty(), "a write that may still be acknowledged is cut off");
+        let Some(End { history, len }) = self.disk.end else { return };
+        let (mut place, mut bytes) = (history, Vec::new());
+        while let Some((change, next)) = self.replica.change_after(place) {
+            Record::Change { bytes: change }.framed(&mut bytes);
+            place = next;
+        }
+        self.disk.log = bytes.len().max(1);
+        let commit = Box::new(Commit { history, ..self.next_commit(None) });
+        self.write(Write::Resume { len, commit, bytes: bytes.into() });
     }
 
     /// Has the commit record written again.
     pub(super) fn renew_commit(&mut self) {
         if self.disk.log > 0 {
-            self.write(Write::Append(bytes::Bytes::new()));
+            self.write(Write::Append(Bytes::new()));
         }
     }
 
@@ -172,79 +226,41 @@ impl Services {
         }
     }
 
-    fn save_if_due(&mut self) {
-        let disk = &self.disk;
-        let is_due = disk.log == 0 || disk.log.max(disk.obsolete) > self.config.log;
-        if (is_due || self.replica.copies.has_first_snapshot) && self.may_save() {
-            (self.disk.obsolete, self.replica.copies.has_first_snapshot) = (0, false);
-            self.save();
-        }
+    fn next_commit(&self, readable: Option<Position>) -> Commit {
+        let (history, provenance) = (self.replica.history, self.provenance.unwrap_or_default());
+        Commit { history, cluster: self.cluster, diverged: self.faults.diverged, provenance, readable }
     }
 
-    fn may_save(&self) -> bool {
-        let disk = &self.disk;
-        // One snapshot at a time is in memory.
-        let is_free = disk.saving.is_none() && disk.paused.is_none() && disk.last_snapshot <= disk.done();
-        is_free && self.waits_for_disks() && self.initialised
-    }
-
-    /// When to [continue](Self::continue_saving).
-    pub(super) fn next_save(&self) -> Option<Duration> {
-        let is_due = self.disk.saving.is_some() || (self.replica.copies.has_first_snapshot && self.may_save());
-        is_due.then_some(self.now).or(self.disk.paused.filter(|_| self.disk.pending.is_empty()))
-    }
-
-    pub(super) fn continue_saving(&mut self) {
-        if self.next_save().is_some_and(|due| due <= self.now) {
-            self.disk.paused = None;
-            self.save_more();
-            self.save_if_due();
-        }
-    }
-
-    fn save(&mut self) {
-        self.disk.saving = Some(Saving { records: self.replica.records(), file: Vec::new(), since: Vec::new() });
-        self.save_more();
-    }
-
-    /// Encodes more of the snapshot, and writes it when it is complete.
-    fn save_more(&mut self) {
-        let Some(saving) = &mut self.disk.saving else { return };
-        let enough = saving.file.len() + ENCODE_CHUNK;
-        while saving.file.len() < enough {
-            let Some(record) = saving.records.next() else {
-                let (mut file, since) = (std::mem::take(&mut saving.file), std::mem::take(&mut saving.since));
-                file.extend_from_slice(&since);
-                self.disk.saving = None;
-                self.disk.log = since.len().max(1);
-                debug_assert!(self.disk.last_snapshot <= self.disk.done(), "two snapshots are being written");
-                return self.write(Write::Replace(file.into()));
-            };
-            record.framed(&mut saving.file);
-        }
-    }
-
-    fn write(&mut self, write: Write) {
+    pub(super) fn write(&mut self, write: Write) {
         debug_assert!(self.disk.paused.is_none(), "a write while writing is paused");
         debug_assert!(
-            matches!(write, Write::Replace(_)) || self.disk.first_snapshot.is_some(),
+            !matches!(write, Write::Append(_)) || self.disk.first_snapshot.is_some(),
             "a change is appended to the file of another history"
         );
-        self.disk.ticket += 1;
-        let bytes = match &write {
-            Write::Append(bytes) => 2 * size_of::<Pending>() + bytes.len(),
-            Write::Replace(_) => {
-                self.disk.last_snapshot = self.disk.ticket;
-                self.disk.first_snapshot.get_or_insert(self.disk.ticket);
-                0
-            }
+        let bytes = if let Write::Append(bytes) = &write {
+            2 * size_of::<Pending>() + bytes.len()
+        } else {
+            debug_assert!(self.disk.last_snapshot <= self.disk.done(), "two snapshots are being written");
+            self.disk.last_snapshot = self.disk.ticket + 1;
+            self.disk.first_snapshot.get_or_insert(self.disk.last_snapshot);
+            0
         };
-        let (history, provenance) = (self.replica.history, self.provenance.unwrap_or_default());
+        self.disk.ticket += 1;
+        self.disk.len = match &write {
+            Write::Append(bytes) => self.disk.len + bytes.len() as u64,
+            Write::Resume { len, bytes, .. } => len + bytes.len() as u64,
+            Write::Replace(bytes) | Write::Overwrite(bytes) => bytes.len() as u64,
+        };
+        if matches!(write, Write::Overwrite(_)) {
+            self.disk.is_intact = false;
+            self.disk.forget_end();
+        }
         // The effects of a change that is being appended are not known yet.
         let readable = self.readable().filter(|_| matches!(&write, Write::Append(bytes) if bytes.is_empty()));
         self.disk.unreadable_since = readable.is_none().then_some(self.now);
-        let commit = Commit { history, cluster: self.cluster, diverged: self.faults.diverged, provenance, readable };
-        self.disk.pending.push_back(Pending { commit, since: self.now, bytes });
+        let (commit, len) = (self.next_commit(readable), self.disk.len);
+        let is_snapshot = matches!(write, Write::Replace(_) | Write::Overwrite(_));
+        self.disk.pending.push_back(Pending { commit, len, is_current: true, is_snapshot, since: self.now, bytes });
         self.disk.pending_bytes += bytes;
         self.outputs.push_back(Output::Persist { ticket: self.disk.ticket, write });
     }
@@ -260,8 +276,12 @@ impl Services {
             (self.disk.stored, self.disk.failures) = (write.commit.history.at, 0);
             self.disk.bootstrapping = write.commit.provenance.bootstrapping;
             self.disk.unreadable_since = self.disk.unreadable_since.and(Some(self.now));
-            self.save_if_due();
+            (self.disk.stored_len, self.disk.has_snapshot_failed) = (write.len, false);
+            self.disk.rewrite.is_owed &= !write.is_snapshot;
+            self.disk.end = write.is_current.then_some(End { history: write.commit.history, len: write.len });
+            self.disk.is_intact |= self.disk.last_snapshot <= self.disk.done();
         }
+        self.save_if_due();
         debug_assert!(
             !self.disk.pending.is_empty() || self.disk.pending_bytes == 0,
             "finished writes count as backlog"
@@ -280,12 +300,14 @@ impl Services {
     }
 
     /// A write or a sync has failed, so the end of the file is unknown. The driver drops every [`Write::Append`] until
-    /// the next [`Write::Replace`], which comes after a second, or up to eight after further failures.
+    /// the next write of another kind, which comes after a second, or up to eight after further failures.
     pub fn handle_store_failed(&mut self, now: Duration) {
         self.enter(now);
         // After a failed sync, a later successful one says nothing about the earlier data. So no pending write may be
-        // acknowledged, and the file is rewritten from memory.
+        // acknowledged, and all of them are written again from memory.
         self.pause_writing(self.now.saturating_add(Duration::from_secs(1 << self.disk.failures.min(3))));
+        self.disk.has_snapshot_failed |= self.disk.pending.iter().any(|write| write.is_snapshot);
+        self.disk.len = self.disk.stored_len;
         self.disk.pending.clear();
         (self.disk.pending_bytes, self.disk.failures) = (0, self.disk.failures.saturating_add(1));
     }
@@ -309,6 +331,7 @@ impl Services {
 
     /// Reports the durable position to all: in an open term directly, otherwise in the total order. [SV-18.6]
     pub(super) fn report_stored(&mut self) {
+        self.report_space();
         let stored = self.stored();
         if stored.is_some() {
             self.report_durable();

@@ -7,6 +7,7 @@ use super::codec::{Wire, wire};
 use super::message::Message;
 use super::replica::Record;
 use super::screening::Details;
+use super::space::SpaceReport;
 use super::{Check, Position, Report, Services};
 use crate::ring::Guarantee;
 use crate::wire::NodeId;
@@ -56,6 +57,10 @@ pub(super) enum Extension {
     Ages {
         ages: Vec<(Position, Duration)>,
     },
+    /// The state of the sender's volume.
+    Space {
+        report: Box<SpaceReport>,
+    },
 }
 
 wire!(enum Extension, "extension" {
@@ -68,6 +73,7 @@ wire!(enum Extension, "extension" {
     6 = Formats { typed },
     7 = Durable,
     8 = Ages { ages },
+    12 = Space { report },
 });
 
 impl Services {
@@ -81,6 +87,7 @@ impl Services {
         let Ok(extension) = Extension::take(&mut part) else { return };
         match extension {
             Extension::Details { serial, details } => drop(self.details.insert(from, (serial, details))),
+            Extension::Space { report } => self.on_space(from, *report),
             _ if self.agreement.is_none() => {}
             Extension::Check { number } => self.on_check(number),
             Extension::Report { state, check, report } => self.on_report(from, state, check, *report),

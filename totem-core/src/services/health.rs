@@ -39,6 +39,8 @@ pub struct Health {
     pub defect: Option<Defect>,
     /// Since when the oldest write has been waiting for the disk.
     pub writing_since: Option<Duration>,
+    /// Its [capacity](Services::handle_capacity) is less than three times the data and 5 MiB.
+    pub low_space: bool,
     /// States that have stopped here. Such a member holds no lock and takes no message.
     pub stopped: Vec<(String, StateFault)>,
     /// States with the members whose copies differed from this one's at the last check.
@@ -68,6 +70,7 @@ impl Services {
             foreign: self.screening.foreign.clone(),
             defect: self.defect,
             writing_since: self.writing_since(),
+            low_space: self.is_space_low(),
             stopped: self.faults.stopped.clone().into_iter().collect(),
             differing: differing.collect(),
         }

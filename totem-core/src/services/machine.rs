@@ -203,6 +203,7 @@ impl Services {
         if found.defect.is_some() && !identity.commits {
             return Err(Malformed::Digest { what: "a stored record" });
         }
+        self.disk = Disk::recovered(&found, identity.stored.len() as u64);
         (self.initialised, self.defect) = (found.initialised, found.defect);
         let readable = found.commit.filter(|it| it.history == self.replica.history).and_then(|it| it.readable);
         (self.committed.at, self.committed.is_known) = (readable.unwrap_or(self.delivered()), readable.is_some());

@@ -1,6 +1,6 @@
 //! The outputs of the services, for the driver and for users.
 
-use super::{Malformed, Outcome, Position, RequestId, Session, Token};
+use super::{Commit, Malformed, Outcome, Position, RequestId, Session, Token};
 use crate::wire::{NodeId, RingId};
 use bytes::Bytes;
 use std::time::Duration;
@@ -37,6 +37,20 @@ pub enum Write {
     Append(Bytes),
     /// Replace the file atomically: write these bytes to a new file, and rename it.
     Replace(Bytes),
+    /// Continue the file after a restart or a failure. Store `commit`, truncate the file to `len`, then append `bytes`.
+    /// Fail unless `commit` [describes](Commit::describes) what remains. Only after
+    /// [`handle_capacity`](super::Services::handle_capacity).
+    Resume {
+        /// The size of the file at its last acknowledged write.
+        len: u64,
+        /// The commit record for that size.
+        commit: Box<Commit>,
+        /// The changes since.
+        bytes: Bytes,
+    },
+    /// Like `Replace`, but delete the file first, and keep its commit record. After a crash in between, the member gets
+    /// the state from the others. Only after [`handle_capacity`](super::Services::handle_capacity).
+    Overwrite(Bytes),
 }
 
 /// What happened.

@@ -47,10 +47,14 @@ impl Recent {
         Some(self.changes.get(index)?.0)
     }
 
+    /// The bytes of a change and all later ones.
+    pub(super) fn bytes_from(&self, index: usize) -> u64 {
+        self.changes.get(index).map_or(0, |(_, begin)| self.end - begin)
+    }
+
     /// The layout of a change; empty behind the last.
     pub(super) fn change(&self, index: usize) -> Bytes {
-        let begin = |index| self.changes.get(index).map_or(0, |(_, begin)| (self.end - begin) as usize);
-        let [from, to] = [index, index + 1].map(|index| self.bytes.len() - begin(index));
+        let [from, to] = [index, index + 1].map(|index| self.bytes.len() - self.bytes_from(index) as usize);
         let (front, back) = self.bytes.as_slices();
         let split = front.len();
         [&front[from.min(split)..to.min(split)], &back[from.max(split) - split..to.max(split) - split]].concat().into()

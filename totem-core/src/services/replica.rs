@@ -13,6 +13,8 @@ use twox_hash::XxHash3_128;
 const PART: usize = 32 * 1024;
 /// Bytes before a stored record.
 pub(super) const FRAME: usize = 12;
+/// Bytes before a stored change: also the kind of its record, and its length.
+pub(super) const CHANGE_OVERHEAD: usize = FRAME + 5;
 
 /// Identifies the changes that a replica has applied; equal histories mean equal replicas. The greater one wins a
 /// merge: any two primary views share a member, which carries every acknowledged change into the later one. [SV-10.3]
@@ -160,6 +162,12 @@ impl Replica {
     pub(super) fn change_after(&self, place: History) -> Option<(Bytes, History)> {
         let index = self.recent.find(place)?;
         Some((self.recent.change(index), self.recent.before(index + 1).unwrap_or(self.history)))
+    }
+
+    /// The bytes that the changes after this place take on disk, if they are remembered.
+    pub(super) fn log_since(&self, place: History) -> Option<u64> {
+        let index = if place == self.history { self.recent.len() } else { self.recent.find(place)? };
+        Some(self.recent.bytes_from(index) + ((self.recent.len() - index) * CHANGE_OVERHEAD) as u64)
     }
 
     /// Returns to the initial state. A user's state that refuses its initial snapshot stays as it is until the next

@@ -203,6 +203,7 @@ impl Services {
     /// Sends queued requests as far as the window allows.
     pub(super) fn send_pending(&mut self) {
         self.send_chunks();
+        self.disk.space.waiting = false;
         if !self.is_open() || self.session.is_none() {
             return;
         }
@@ -228,6 +229,17 @@ impl Services {
                     self.conclude(pending.id, Outcome::Done { at: self.replica.history.at, reply: Bytes::new() });
                 }
                 continue;
+            }
+            let Pending { request, since, .. } = &self.requests.pending[place];
+            match self.has_space(request, *since, (place, self.requests.bytes_in_flight)) {
+                Ok(true) => {}
+                Ok(false) => return self.await_space(),
+                Err(refusal) => {
+                    if let Some(pending) = self.requests.pending.remove(place).filter(|pending| !pending.abandoned) {
+                        self.conclude(pending.id, Outcome::Refused(refusal));
+                    }
+                    continue;
+                }
             }
             self.requests.last_number += 1;
             let number = self.requests.last_number;

@@ -100,6 +100,13 @@ pub enum Defect {
     Unverified,
 }
 
+/// A state file up to a record.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct End {
+    pub(super) history: History,
+    pub(super) len: u64,
+}
+
 /// What a member knows of its files.
 #[derive(Default, Debug)]
 pub(super) struct Recovered {
@@ -107,14 +114,16 @@ pub(super) struct Recovered {
     pub(super) initialised: bool,
     pub(super) commit: Option<Commit>,
     pub(super) defect: Option<Defect>,
+    /// Where the file can be resumed: all before was synced, and nothing behind was acknowledged.
+    pub(super) end: Option<End>,
 }
 
 /// How far the state file could be read.
 #[derive(Default)]
 struct Replay {
     snapshot: Option<History>,
-    /// The state has passed through the committed one.
-    reached_commit: bool,
+    /// Where the state has passed through the committed one.
+    committed: Option<End>,
     /// From the first record that was not taken.
     rest: Bytes,
     /// The checksum of that record is right, and its content is not understood.
@@ -144,24 +153,28 @@ pub(super) fn recover(
         (Some(_), None) => Some(Defect::Commit),
         // Anything broken after the committed position was never acknowledged. But copied files may be an old backup,
         // and their owner may have acknowledged more since.
-        (Some((_, here)), Some((_, there))) if replay.reached_commit => (here != there).then_some(Defect::Unverified),
+        (Some((_, here)), Some((_, there))) if replay.committed.is_some() => {
+            (here != there).then_some(Defect::Unverified)
+        }
         // An older release has replaced the file, and not its commit record.
         (Some(_), Some((commit, _))) if is_newer(commit) => Some(Defect::Unverified),
         (Some(_), Some(_)) => Some(damage),
     };
-    Ok(Recovered { initialised: replay.snapshot.is_some(), commit: decoded.map(|(commit, _)| commit), defect })
+    // The two files of a copy may be from different moments.
+    let end = replay.committed.filter(|end| defect.is_none() || end.history == replica.history);
+    Ok(Recovered { initialised: replay.snapshot.is_some(), commit: decoded.map(|(commit, _)| commit), defect, end })
 }
 
 impl Replay {
     fn run(&mut self, replica: &mut Replica, committed: Option<History>, recall: usize) -> Result<(), Malformed> {
         let mut arriving = SnapshotBuilder::default();
-        let mut rest = self.rest.clone();
+        let (mut rest, len) = (self.rest.clone(), self.rest.len());
         while let Some(record) = Record::unframed(&mut rest)? {
             if self.snapshot.is_some() {
                 let Record::Change { bytes } = record else { break };
                 let change = Change::decoded(bytes.clone())?;
                 // After a power loss, the end of a file may show blocks of an earlier one.
-                if self.reached_commit && !replica.ledger.may_follow(&change) {
+                if self.committed.is_some() && !replica.ledger.may_follow(&change) {
                     break;
                 }
                 replica.apply(&EncodedChange { change, bytes }, &mut Vec::new(), recall);
@@ -170,7 +183,9 @@ impl Replay {
                 self.snapshot = Some(replica.history);
             }
             // Compare the digest too: a file of another history may pass through the same position.
-            self.reached_commit |= self.snapshot.is_some() && committed == Some(replica.history);
+            if self.snapshot.is_some() && committed == Some(replica.history) {
+                self.committed = Some(End { history: replica.history, len: (len - rest.len()) as u64 });
+            }
             self.rest = rest.clone();
         }
         Ok(())

@@ -85,6 +85,7 @@ impl Services {
             force_bootstrap: self.force_bootstrap,
             failures: self.failures,
         };
+        self.introduce_space();
         self.send_extension(&Extension::Details { serial: self.serial, details: self.own_details(history) });
         self.send(&Message::Hello { hello: Box::new(hello) }, Guarantee::Safe);
     }

@@ -63,6 +63,10 @@ impl Engine {
                 }
                 Stored::State(ticket) => Ok(Some(ticket)),
                 Stored::Failed(reason) => Err(reason),
+                Stored::Capacity(bytes) => {
+                    from_disk.submit(move |core| core.services.handle_capacity(core.clock.now(), bytes));
+                    return;
+                }
             };
             // The result is not needed if the loop has ended.
             from_disk.send(Input::Stored(done));

@@ -130,6 +130,8 @@ pub(crate) enum Work {
     /// The command at this position is committed: send its reply to the caller.
     Answer(Position, oneshot::Sender<Outcome>),
     Read(Read),
+    /// Take a snapshot if there were commands since the last one: the state may have shrunk.
+    Snapshot,
 }
 
 /// A snapshot is due when the commands since the last one add up to its size, so the amortized cost per command is
@@ -207,7 +209,8 @@ impl<S: TaskState> StateTask<S> {
                         self.snapshot(steps, &mut schedule);
                     }
                 }
-                Work::Step(_) => {}
+                Work::Snapshot if schedule.applied > 0 => self.snapshot(steps, &mut schedule),
+                Work::Step(_) | Work::Snapshot => {}
                 Work::Answer(at, caller) => _ = caller.send(outcome(&mut replies, at)),
                 Work::Read(read) => read(&self.state),
             }
@@ -259,6 +262,14 @@ impl Core {
             }
         }
         any
+    }
+
+    /// Lets the disk free the space of data that commands have deleted.
+    pub(crate) fn request_snapshots(&mut self, now: std::time::Duration) {
+        if self.services.snapshot_interval().is_some_and(|after| now >= self.monitor.snapshots_requested + after) {
+            self.monitor.snapshots_requested = now;
+            self.state_tasks.values().for_each(|task| _ = task.send(Work::Snapshot));
+        }
     }
 
     /// Queues work for a state task. A stopped task drops it, which the caller sees as a closed channel.

@@ -57,6 +57,7 @@ impl Fleet {
 fn is_of_services(trouble: &Trouble) -> bool {
     use Trouble::{Damaged, Differs, DiskHangs, Foreign, Stopped};
     matches!(trouble, DiskHangs { .. } | Damaged { .. } | Foreign { .. } | Stopped { .. } | Differs { .. })
+        || matches!(trouble, Trouble::LowSpace { .. })
 }
 
 impl Core {
@@ -71,6 +72,7 @@ impl Core {
 
         let mut troubles =
             Vec::from_iter(hangs.then(|| Trouble::DiskHangs { file: self.config.state_file(store::STATE) }));
+        troubles.extend(health.low_space.then(|| Trouble::LowSpace { file: self.config.state_file(store::STATE) }));
         if let Some(defect) = health.defect {
             let file = self.config.state_file(if defect == Defect::Commit { store::COMMIT } else { store::STATE });
             troubles.push(Trouble::Damaged { file, reason: defect.to_string() });

@@ -91,6 +91,13 @@ pub enum Trouble {
         /// What is wrong with the value.
         reason: String,
     },
+    /// This member's volume has less space than three times the data and 5 MiB. The member stays ready, but writes are
+    /// refused when the volumes of a majority are nearly full.
+    #[non_exhaustive]
+    LowSpace {
+        /// The state file.
+        file: PathBuf,
+    },
 }
 
 impl fmt::Display for Trouble {
@@ -107,6 +114,11 @@ impl fmt::Display for Trouble {
             Self::DiskHangs { file } => {
                 write!(f, "{}: the disk does not answer, so changes need a majority of other disks", file.display())
             }
+            Self::LowSpace { file } => write!(
+                f,
+                "{}: the volume is low on space, so writes may be refused. Enlarge it, or delete data or other files",
+                file.display()
+            ),
             Self::Damaged { file, reason } => {
                 write!(f, "{} {reason}. Start the other members: this one gets the state from them", file.display())
             }

@@ -63,6 +63,8 @@ impl Sources {
 pub(crate) struct Monitor {
     /// When the next check is due.
     pub(crate) due: Duration,
+    /// When the state tasks were last asked for snapshots.
+    pub(crate) snapshots_requested: Duration,
     waiting: BTreeMap<RequestId, Waiting>,
     /// The elections that this member has won.
     elections: BTreeMap<RequestId, String>,
@@ -78,6 +80,7 @@ impl Core {
     pub(crate) fn monitor(&mut self, now: Duration) {
         self.monitor.due = now + CHECK_INTERVAL;
         let ready = self.check_health(now);
+        self.request_snapshots(now);
         self.log_view();
         self.log_waits(now);
         self.log_lease(now);

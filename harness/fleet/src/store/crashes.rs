@@ -140,7 +140,7 @@ impl Recording {
     fn contents(&self, inode: u64) -> Vec<Vec<u8>> {
         let synced = self.synced.get(&inode).cloned().unwrap_or_default();
         let latest = fs::read(self.volume.link(inode)).unwrap();
-        // Only the commit record is overwritten, and it fits into a sector.
+        // A file was truncated, or it was overwritten and fits into a sector.
         let Some(tail) = latest.strip_prefix(&synced[..]) else { return vec![synced, latest] };
         [&[], &tail[..tail.len() / 2], &vec![0; tail.len()], tail].map(|tail| [&synced, tail].concat()).into()
     }

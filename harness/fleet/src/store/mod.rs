@@ -8,6 +8,7 @@
 //! cluster            the name of its fleet, as text
 //! state-1.discarded  a state that was damaged or outvoted; later ones end in .2, .3 and so on. Never read or deleted
 //! state-1.previous   the last other state that was replaced by a snapshot from the fleet. Never read
+//! reserve            zeros that give way to writes when the volume is full
 //! NAME.new           the next content of a file
 //! ```
 //!
@@ -17,19 +18,21 @@
 mod crashes;
 #[cfg(test)]
 mod tests;
+mod volume;
 
 use bytes::Bytes;
 use harness_drive::locked::Locked;
 use harness_drive::threads;
 use harness_file::{Replacement, rename, staged_path, sync, sync_data, sync_parent};
 use std::fs::{self, File, Metadata, OpenOptions, TryLockError};
-use std::io::{self, Write as _};
+use std::io::{self, Read, Seek, Write as _};
 use std::os::unix::fs::{DirBuilderExt, FileExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 use thiserror::Error;
 use totem_core::services::{Commit, Write};
+use volume::Volume;
 
 const LOCK: &str = "lock";
 const RING: &str = "ring";
@@ -38,8 +41,11 @@ pub(super) const COMMIT: &str = "commit";
 const CLUSTER: &str = "cluster";
 pub(super) const DISCARDED: &str = "state-1.discarded";
 const PREVIOUS: &str = "state-1.previous";
-/// The delay before a failed write of the ring sequence number is retried.
-const RETRY_INTERVAL: Duration = Duration::from_secs(1);
+const RESERVE: &str = "reserve";
+/// How often an idle member measures its volume, and retries a failed write of the ring sequence number.
+const IDLE_INTERVAL: Duration = Duration::from_millis(500);
+/// How often a busy one measures it.
+const MEASURE_INTERVAL: Duration = Duration::from_millis(5);
 /// How long a leaving member waits for a hung disk.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -111,14 +117,17 @@ pub(super) enum Stored {
     State(u64),
     /// A write has failed.
     Failed(StoreError),
+    /// The state files may take this many bytes.
+    Capacity(u64),
 }
 
 /// The directory, locked for this process.
 pub(super) struct Store {
     path: PathBuf,
+    volume: Volume,
     /// The cluster name, until it has been written.
     cluster: Option<String>,
-    /// `None` until the first snapshot, and after a failure: Linux marks pages as clean that it could not write, so a
+    /// `None` until the first write, and after a failure: Linux marks pages as clean that it could not write, so a
     /// second sync would succeed without them (`Documentation/filesystems/vfs.rst`, "Handling errors during
     /// writeback").
     state: Option<File>,
@@ -143,9 +152,31 @@ fn read(path: &Path) -> Result<Option<Vec<u8>>, StoreError> {
 }
 
 /// Replaces a file atomically and durably.
-fn replace(path: &Path, mut content: impl io::Read) -> Result<(), StoreError> {
+fn replace(path: &Path, mut content: impl Read) -> Result<(), StoreError> {
     let write = |new: Replacement| io::copy(&mut content, &mut new.file()).and_then(|_| new.commit());
     Replacement::staged(path, 0o600).and_then(write).map(drop).map_err(StoreError::at(path))
+}
+
+fn is_full(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+}
+
+/// Replaces a file of less than a sector, whose content may depend on its location. On a full volume it is overwritten
+/// instead, which is atomic if its size stays.
+fn replace_small(path: &Path, content: impl Fn(u64) -> Vec<u8>) -> io::Result<(File, u64)> {
+    let write = |file: &File| {
+        let here = location(&file.metadata()?);
+        file.write_all_at(&content(here), 0).map(|()| here)
+    };
+    match Replacement::staged(path, 0o600).and_then(|new| write(new.file()).and_then(|at| Ok((new.commit()?, at)))) {
+        Err(error) if is_full(&error) && path.metadata().is_ok_and(|old| old.len() == content(0).len() as u64) => {
+            let file = OpenOptions::new().write(true).open(path)?;
+            let here = write(&file)?;
+            sync_data(&file)?;
+            sync_parent(path).map(|()| (file, here))
+        }
+        replaced => replaced,
+    }
 }
 
 /// Writes a commit record to a new file, and returns that with its location.
@@ -214,18 +245,41 @@ impl Store {
             StoreError::at(&path.join(RING))(io::Error::new(io::ErrorKind::InvalidData, text))
         })?;
         finish_replacement(path)?;
+        // Free the space of an unfinished snapshot. Its name stays, as the sign that it was not renamed.
+        let staged = staged_path(&path.join(STATE));
+        if staged.is_file() {
+            let _ = File::create(staged);
+        }
         // The name is written after the first commit record, so a name without a record means that the record was lost.
         let commit = read(&path.join(COMMIT))?.or(named.as_ref().map(|_| Vec::new()));
         let commit = commit.map(|bytes| (bytes.into(), path.join(COMMIT).metadata().map_or(0, |file| location(&file))));
         let found = Found { ring, state: read(&path.join(STATE))?.unwrap_or_default(), commit };
         let cluster = named.is_none().then(|| cluster.to_owned());
-        let path = path.to_owned();
-        Ok((Store { path, cluster, state: None, commit: None, discards: false, supersedes: false, _lock: lock }, found))
+        let (path, volume, _lock) = (path.to_owned(), Volume::of(path), lock);
+        let store =
+            Store { path, volume, cluster, state: None, commit: None, discards: false, supersedes: false, _lock };
+        Ok((store, found))
+    }
+
+    /// The bytes that the state files may take, if the file system tells.
+    pub(super) fn capacity(&self) -> Option<u64> {
+        self.volume.capacity()
+    }
+
+    /// Persists the first ring sequence number of a run, and returns it; 0 if a new directory has no space for it. The
+    /// member then starts, and stays silent until the storage thread has succeeded.
+    pub(super) fn reserve_rings(&self, number: u64) -> Result<u64, StoreError> {
+        match self.write_ring(number) {
+            Err(StoreError::Io { error, .. }) if is_full(&error) => Ok(0),
+            written => written.map(|()| number),
+        }
     }
 
     /// Persists a ring sequence number.
     pub(super) fn write_ring(&self, number: u64) -> Result<(), StoreError> {
-        replace(&self.path.join(RING), format!("{number}\n").as_bytes())
+        let path = self.path.join(RING);
+        self.volume.make_space(0);
+        replace_small(&path, |_| format!("{number}\n").into_bytes()).map(drop).map_err(StoreError::at(&path))
     }
 
     /// Performs the writes with one sync, then stores the last commit record. Returns `false` if they were dropped
@@ -235,17 +289,25 @@ impl Store {
         // The file is put back only on success, so nothing is ever appended after a partial write.
         let (path, mut file, mut appended) = (self.path.join(STATE), self.state.take(), Vec::new());
         // A snapshot includes all writes before it.
-        let first = writes.iter().rposition(|(write, _)| matches!(write, Write::Replace(_))).unwrap_or(0);
+        let first = writes.iter().rposition(|(write, _)| !matches!(write, Write::Append(_))).unwrap_or(0);
         for (write, commit) in &writes[first..] {
-            if let Write::Replace(bytes) = write {
-                file = Some(self.replace_state(bytes, *commit)?);
-            } else if let Write::Append(bytes) = write {
-                appended.extend_from_slice(bytes);
+            match write {
+                Write::Append(bytes) => appended.extend_from_slice(bytes),
+                Write::Replace(bytes) | Write::Overwrite(bytes) => {
+                    // An open file keeps its space.
+                    drop(file);
+                    file = Some(self.replace_state(bytes, *commit, matches!(write, Write::Overwrite(_)))?);
+                }
+                Write::Resume { len, commit, bytes } => {
+                    file = Some(self.resume_state(*len, **commit)?);
+                    appended.extend_from_slice(bytes);
+                }
+                _ => return Err(StoreError::at(&path)(io::ErrorKind::Unsupported.into())),
             }
         }
-        let Some(mut file) = file else { return Ok(false) };
+        let Some(file) = file else { return Ok(false) };
         if !appended.is_empty() {
-            file.write_all(&appended).and_then(|()| sync_data(&file)).map_err(StoreError::at(&path))?;
+            self.append(&file, &appended).map_err(StoreError::at(&path))?;
         }
         // Writes to an unlinked file succeed but are gone after a restart, so they must not be acknowledged.
         if file.metadata().map_err(StoreError::at(&path))?.nlink() == 0 {
@@ -258,14 +320,59 @@ impl Store {
         Ok(true)
     }
 
-    /// Replaces the state file and its commit record together. Neither is trusted without the other, so both are
-    /// durable before the first rename, and [`finish_replacement`] can make up for the second.
-    fn replace_state(&mut self, bytes: &[u8], commit: Commit) -> Result<File, StoreError> {
+    fn append(&self, mut file: &File, bytes: &[u8]) -> io::Result<()> {
+        let len = file.seek(io::SeekFrom::End(0))?;
+        let write = || file.write_all_at(bytes, len);
+        let retry = |error| {
+            if !is_full(&error) {
+                return Err(error);
+            }
+            file.set_len(len)?;
+            self.volume.make_space(bytes.len());
+            write()
+        };
+        // A partial write would take the space that the next snapshot needs.
+        write().or_else(retry).and_then(|()| sync_data(file)).inspect_err(|_| _ = file.set_len(len))
+    }
+
+    /// Opens the state file, and cuts off what was never acknowledged. That discards the pages of any failed sync.
+    fn resume_state(&mut self, len: u64, commit: Commit) -> Result<File, StoreError> {
         self.commit = None;
         finish_replacement(&self.path)?;
+        let path = self.path.join(STATE);
+        let resume = || {
+            let (file, mut kept) = (OpenOptions::new().read(true).write(true).open(&path)?, Vec::new());
+            (&file).take(len).read_to_end(&mut kept)?;
+            // A replacement may have taken effect although it failed.
+            if kept.len() as u64 != len || !Commit::describes(&commit.encode(0), &kept.into()) {
+                return Err(io::Error::other("it has changed, and there is no space to write it again"));
+            }
+            // First the record, which a failed write may have advanced: it must never be ahead of the file.
+            self.volume.make_space(0);
+            let (record, here) = replace_small(&self.path.join(COMMIT), |here| commit.encode(here))?;
+            file.set_len(len)?;
+            sync(&file).map(|()| (file, record, here))
+        };
+        let (file, record, here) = resume().map_err(StoreError::at(&path))?;
+        self.commit = Some((record, here, commit));
+        Ok(file)
+    }
+
+    /// Replaces the state file and its commit record together. Neither is trusted without the other, so both are
+    /// durable before the first rename, and [`finish_replacement`] can make up for the second.
+    fn replace_state(&mut self, bytes: &[u8], commit: Commit, deletes: bool) -> Result<File, StoreError> {
+        self.commit = None;
+        finish_replacement(&self.path)?;
+        self.volume.limit_previous(bytes.len());
+        self.supersedes &= !deletes;
         self.set_aside()?;
         let path = self.path.join(STATE);
         let write = || {
+            if deletes && path.try_exists()? {
+                fs::remove_file(&path)?;
+                sync_parent(&path)?;
+            }
+            self.volume.make_space(bytes.len());
             let state = Replacement::staged(&path, 0o600)?;
             state.file().write_all(bytes)?;
             sync(state.file())?;
@@ -354,13 +461,27 @@ impl Store {
         }
     }
 
+    /// Refills the reserve, and reports the capacity unless it is about the same as `last`.
+    fn measure(&self, last: &mut Option<u64>, done: &impl Fn(Stored)) {
+        self.volume.fill_reserve();
+        let Some(capacity) = self.capacity() else { return };
+        if last.is_none_or(|last| last.abs_diff(capacity) > capacity / 1024) {
+            *last = Some(capacity);
+            done(Stored::Capacity(capacity));
+        }
+    }
+
     /// Starts the storage thread, which reports each result to `done`.
     pub(super) fn serve(mut self, done: impl Fn(Stored) + Send + 'static) -> io::Result<Writer> {
         let ((jobs, waiting), (end, ended)) = (mpsc::channel::<Job>(), mpsc::channel::<()>());
         let work = move || {
-            let mut ring = None;
+            let (mut ring, mut capacity, mut due) = (None, None, Instant::now());
             loop {
-                let first = match waiting.recv_timeout(if ring.is_some() { RETRY_INTERVAL } else { Duration::MAX }) {
+                if Instant::now() >= due {
+                    self.measure(&mut capacity, &done);
+                    due = Instant::now() + MEASURE_INTERVAL;
+                }
+                let first = match waiting.recv_timeout(IDLE_INTERVAL) {
                     Err(mpsc::RecvTimeoutError::Disconnected) => break,
                     first => first.ok(),
                 };

@@ -4,6 +4,7 @@ use super::crashes::{Image, Recording, Volume};
 use super::*;
 use crate::api::backup::{restore, save};
 use crate::{BackupError, Config};
+use harness_file::faults::{Call, observe};
 use std::rc::Rc;
 use totem_core::member::{self, Member};
 use totem_core::services::{self, Backup, Batch, Ensemble, Identity, Output, Recovery, Request, Services, Told};
@@ -135,6 +136,47 @@ fn a_second_crash_during_recovery_needs_no_repair() {
         volume.load(first);
         replace(last).keys().for_each(|second| assert!(restart(&volume, second).0.is_some()));
     }
+}
+
+#[test]
+fn no_crash_of_a_resumed_file_loses_a_write_or_needs_a_repair() {
+    let (volume, (writes, _)) = (Volume::new(), workload());
+    let last = writes.iter().rposition(|(write, _)| matches!(write, Write::Append(bytes) if bytes.len() > 1)).unwrap();
+    let (Write::Append(bytes), next) = writes[last].clone() else { unreachable!() };
+    // In the second, a write has reached both files although it failed.
+    let images = [last, last + 1].map(|count| written(&volume, &writes[..count]));
+    let after = images.each_ref().map(|image| restart(&volume, image).0);
+    let len = images[0][std::ffi::OsStr::new(STATE)].1.len() as u64;
+    let resume = |len| [(Write::Resume { len, commit: writes[last - 1].1.into(), bytes: bytes.clone() }, next)];
+    for mut image in images {
+        image.get_mut(std::ffi::OsStr::new(STATE)).unwrap().1.extend(b"torn");
+        let check = |image: &Image, step: usize| assert!(restart(&volume, image).0 >= after[step]);
+        each_crash(&volume, &image, |acknowledge| run(&volume, &resume(len), 1, false, acknowledge), check);
+        let (mut store, _) = Store::open(&volume.directory(), NAME).unwrap();
+        assert!(store.write_state(&resume(len - 1)).is_err());
+        // No file can be created.
+        let full =
+            |call: Call<'_>| if let Call::Create = call { Err(io::ErrorKind::StorageFull.into()) } else { Ok(()) };
+        store.write_ring(8).unwrap();
+        assert!(observe(full, || store.write_ring(9).and_then(|()| store.write_state(&resume(len)))).unwrap());
+        drop(store);
+        assert_eq!(restart(&volume, &volume.image()), (after[1], 9));
+    }
+}
+
+#[test]
+fn an_interrupted_overwrite_is_never_trusted_and_leaves_its_space_free() {
+    let (volume, (writes, _)) = (Volume::new(), workload());
+    let last = writes.iter().rposition(|(write, _)| matches!(write, Write::Replace(_))).unwrap();
+    let (Write::Replace(bytes), commit) = writes[last].clone() else { unreachable!() };
+    let (image, overwrite) = (written(&volume, &writes[..last]), [(Write::Overwrite(bytes), commit)]);
+    let before = restart(&volume, &image).0;
+    let check = |image: &Image, step| {
+        let (services, _) = start(&volume, image);
+        assert!(if services.health().defect.is_some() { step == 0 } else { Some(services.delivered()) >= before });
+        assert!(volume.image().iter().all(|(name, (_, content))| name == STATE || content.len() <= 128));
+    };
+    each_crash(&volume, &image, |acknowledge| run(&volume, &overwrite, 1, false, acknowledge), check);
 }
 
 #[test]

@@ -5,6 +5,7 @@
 mod record;
 mod steps;
 
+pub(super) use record::is_progress;
 pub use steps::{AttemptEnd, JobClaim, Retry, StoredJob};
 
 use super::codec::Wire;

@@ -36,6 +36,12 @@ pub(super) fn parse_key(key: &Bytes) -> Option<(String, Id)> {
     Some((queue, *rest.first_chunk()?))
 }
 
+/// Whether a key belongs to a job, and is not that of its payload.
+pub(in crate::services) fn is_progress(key: &Bytes) -> bool {
+    let table = key.strip_prefix(PREFIX).and_then(|rest| <(String, u8)>::take(&mut key.slice_ref(rest)).ok());
+    table.is_some_and(|(_, table)| table != Table::Payload as u8)
+}
+
 #[derive(Clone, Debug, Default)]
 pub(super) struct Record {
     /// How many have begun.

@@ -78,6 +78,10 @@ impl Queues {
         self.queues.get(name).map_or(0, |queue| queue.letters.len())
     }
 
+    pub(in crate::services) fn bytes(&self) -> u64 {
+        self.bytes
+    }
+
     /// Messages in all queues, and their bytes.
     pub(in crate::services) fn usage(&self) -> (u64, u64) {
         (self.queues.iter().map(|(_, queue)| queue.letters.len() as u64).sum(), self.bytes)

@@ -191,7 +191,7 @@ pub(crate) fn disturb(world: &mut World) -> &'static str {
             world.start(i);
             "quick restart"
         }
-        6 => {
+        6 if !world.unreliable.is_empty() => {
             let i = world.unreliable[i % world.unreliable.len()];
             world.crash(i, true);
             let away = world.net.rng.random_range(0..3000);

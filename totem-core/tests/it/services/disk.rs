@@ -78,6 +78,11 @@ pub(crate) struct Disk {
     pub(crate) writes: VecDeque<Pending>,
     pub(crate) fails_until: Duration,
     pub(crate) hangs_until: Duration,
+    /// The space for state files, if it is limited.
+    pub(crate) capacity: Option<usize>,
+    /// The bytes of all writes, and how many of these were overwrites.
+    pub(crate) written: usize,
+    pub(crate) overwrites: usize,
     /// The state files that the driver was told to keep for good, and the last one that was superseded.
     pub(crate) discarded: Vec<Vec<u8>>,
     pub(crate) superseded: Vec<u8>,
@@ -105,27 +110,62 @@ impl Disk {
             return None;
         }
         let write = self.writes.pop_front()?;
-        self.store(&write, true);
+        if !self.store(&write, true) {
+            self.writes.clear();
+            return None;
+        }
         Some(write.ticket)
     }
 
-    fn store(&mut self, pending: &Pending, committed: bool) {
-        match &pending.write {
-            Write::Append(bytes) => self.files.state.extend_from_slice(bytes),
-            Write::Replace(bytes) => self.freed = std::mem::replace(&mut self.files.state, bytes.to_vec()),
+    pub(crate) fn is_overwriting(&self) -> bool {
+        self.writes.iter().any(|pending| matches!(pending.write, Write::Overwrite(_)))
+    }
+
+    /// Does the first half of a write, and returns the bytes of the second; `None` if it fails.
+    fn begin(&mut self, write: &Write) -> Option<Bytes> {
+        let bytes = match write {
+            Write::Append(bytes) | Write::Replace(bytes) => bytes,
+            Write::Overwrite(bytes) => {
+                self.files.state.clear();
+                self.overwrites += 1;
+                bytes
+            }
+            Write::Resume { len, commit, bytes } => {
+                let (kept, record) = (self.files.state.get(..*len as usize)?, commit.encode(self.files.location));
+                Commit::describes(&record, &Bytes::copy_from_slice(kept)).then_some(())?;
+                self.files.commit = Some(record);
+                self.files.state.truncate(*len as usize);
+                bytes
+            }
             _ => unreachable!("no other write exists"),
+        };
+        self.capacity.is_none_or(|capacity| self.files.state.len() + bytes.len() <= capacity).then(|| bytes.clone())
+    }
+
+    fn store(&mut self, pending: &Pending, committed: bool) -> bool {
+        let Some(bytes) = self.begin(&pending.write) else { return false };
+        let is_snapshot = matches!(pending.write, Write::Replace(_) | Write::Overwrite(_));
+        if is_snapshot {
+            self.freed = std::mem::take(&mut self.files.state);
         }
+        self.files.state.extend_from_slice(&bytes);
+        self.written += bytes.len();
         // A snapshot and its commit record replace the files together.
-        if committed || matches!(pending.write, Write::Replace(_)) {
+        if committed || is_snapshot {
             self.files.commit = Some(pending.commit.encode(self.files.location));
         }
+        true
     }
 
     /// Some of the writes under way were synced, perhaps without their commit record. Anything may be left of the rest.
     pub(crate) fn interrupt(&mut self, rng: &mut ChaCha8Rng) {
         let (mut writes, committed) = (std::mem::take(&mut self.writes).into_iter(), rng.random());
-        writes.by_ref().take(rng.random_range(0..4)).for_each(|write| self.store(&write, committed));
-        let appended = writes.map_while(|next| if let Write::Append(bytes) = next.write { Some(bytes) } else { None });
+        if !writes.by_ref().take(rng.random_range(0..4)).all(|write| self.store(&write, committed)) {
+            return;
+        }
+        let appended = writes.map_while(|next| {
+            self.begin(&next.write).filter(|_| matches!(next.write, Write::Append(_) | Write::Resume { .. }))
+        });
         let mut tail: Vec<u8> = appended.flatten().collect();
         match rng.random_range(0..6) {
             0 => tail.clear(),

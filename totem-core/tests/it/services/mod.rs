@@ -11,6 +11,7 @@ mod grants;
 mod reads;
 mod states;
 mod storage;
+mod volumes;
 mod world;
 
 use chaos::Report;

@@ -153,6 +153,9 @@ impl World {
         config.short_way &= !machine.old;
         let mut ensemble = Ensemble::new(member, config, identity, now).unwrap();
         ensemble.with_services(now, Checker::equip);
+        if let Some(capacity) = machine.disk.capacity {
+            ensemble.with_services(now, |services| services.handle_capacity(now, capacity as u64));
+        }
         if let Some(reads) = &mut self.checker.reads {
             ensemble.with_services(now, |services| reads.start(i, services));
         }
@@ -217,6 +220,13 @@ impl World {
         let result = self.machines[i].process.as_mut().expect("it runs").with_services(now, f);
         self.drain_and_read(i);
         result
+    }
+
+    /// Changes the space that a node's state files have.
+    pub(crate) fn resize(&mut self, i: usize, capacity: usize) {
+        let now = self.clock(i);
+        self.machines[i].disk.capacity = Some(capacity);
+        self.with(i, |services| services.handle_capacity(now, capacity as u64));
     }
 
     /// Lets the checker look at what a node has.

@@ -1,0 +1,301 @@
+//! The members' disk space: what they report, which requests fit, and who may overwrite its file. [SV-17.8]
+//!
+//! A request is held back or refused before it is sent, so members of all releases apply the same changes.
+
+use super::codec::wire;
+use super::extension::Extension;
+use super::ledger::majority;
+use super::replica::History;
+use super::request::{Operation, What};
+use super::rewrite::{ENTRY_OVERHEAD, MIN_GARBAGE};
+use super::{Batch, Refusal, Request, Services, jobs};
+use crate::wire::NodeId;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// About the bytes that the log adds to a request.
+const REQUEST_OVERHEAD: usize = 96;
+/// How long a request that is never refused waits for a compaction.
+const MAX_DELAY: Duration = Duration::from_secs(2);
+
+/// What a member says about its volume: before each `Hello`, and whenever the others' estimate is off.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub(super) struct SpaceReport {
+    run: u64,
+    number: u64,
+    /// The last change that `free` accounts for.
+    history: History,
+    capacity: u64,
+    free: u64,
+    /// What is free after a compaction; 0 if it cannot compact.
+    compacted: u64,
+    /// Its file would count towards a majority after a crash.
+    intact: bool,
+    /// It wants to overwrite its file, or is doing so.
+    queued: bool,
+    /// One of its requests waits for space.
+    waiting: bool,
+}
+
+wire!(struct SpaceReport { run, number, history, capacity, free, compacted, intact, queued, waiting });
+
+#[derive(Default)]
+pub(super) struct Space {
+    pub(super) capacity: Option<u64>,
+    /// The last report of each member. Later changes are deducted from its free space.
+    reports: BTreeMap<NodeId, SpaceReport>,
+    /// The members that want to overwrite their files, in the total order of their reports.
+    queue: Vec<NodeId>,
+    sent: SpaceReport,
+    pub(super) waiting: bool,
+}
+
+impl Space {
+    pub(super) fn deduct(&mut self, bytes: u64) {
+        self.reports.values_mut().for_each(|report| report.free = report.free.saturating_sub(bytes));
+    }
+}
+
+/// When a request fits on a volume.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Fit {
+    Now,
+    AfterCompaction,
+    Never,
+}
+
+/// What a request does to the size of the data.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Growth {
+    /// It is needed to free space or to elect a leader, and is never refused.
+    Essential,
+    /// It takes space only in the log.
+    None,
+    Bytes(u64),
+    /// It is a command of this size, which may add or delete data.
+    Unknown(u64),
+}
+
+impl Services {
+    /// How many bytes the state files may take: the free space, and the present size of the file. Call this at the
+    /// start, and when it changes. The services then compact the file in time, and refuse growth before the volumes of
+    /// a majority are full. [SV-17.8]
+    ///
+    /// The driver must carry out [`Write::Resume`](super::Write::Resume) and
+    /// [`Write::Overwrite`](super::Write::Overwrite). The call is ignored unless it stores [commit](Self::commit)
+    /// records.
+    pub fn handle_capacity(&mut self, now: Duration, bytes: u64) {
+        self.enter(now);
+        self.disk.space.capacity = self.provenance.map(|_| bytes);
+        self.save_if_due();
+    }
+
+    /// How soon after a command an external state should give a [snapshot](Self::handle_snapshot), so that the space of
+    /// deleted data is freed. `None` if too little is at stake.
+    pub fn snapshot_interval(&self) -> Option<Duration> {
+        let (data, is_low) = (self.disk.space.capacity.map(|_| self.data_bytes())?, self.is_space_low());
+        let seconds = (1 + data / (8 << 20)) * if is_low { 1 } else { 30 };
+        (is_low || data > MIN_GARBAGE / 4).then_some(Duration::from_secs(seconds))
+    }
+
+    pub(super) fn capacity(&self) -> u64 {
+        self.disk.space.capacity.unwrap_or(u64::MAX)
+    }
+
+    /// The free space after the pending writes.
+    pub(super) fn free_bytes(&self) -> u64 {
+        self.capacity().saturating_sub(self.disk.len)
+    }
+
+    /// Whether the volume is too small for the longest file, a snapshot beside it, and one more large change.
+    pub(super) fn is_space_low(&self) -> bool {
+        self.capacity() < 3 * self.data_bytes() + MIN_GARBAGE + (1 << 20)
+    }
+
+    // ---- reports -----------------------------------------------------------------------------------------------
+
+    fn own_space(&self) -> Option<SpaceReport> {
+        let (disk, capacity) = (&self.disk, self.disk.space.capacity?);
+        let is_stuck = disk.is_used && !disk.is_appending() && !self.snapshot_fits();
+        Some(SpaceReport {
+            run: self.run,
+            number: disk.space.sent.number + 1,
+            history: self.replica.history,
+            capacity,
+            free: if is_stuck { 0 } else { self.free_bytes() },
+            compacted: if self.can_compact() { capacity.saturating_sub(self.data_bytes()) } else { 0 },
+            intact: disk.is_intact,
+            queued: self.needs_overwrite() || disk.rewrite.prepares_overwrite() || disk.is_restoring_file(),
+            waiting: disk.space.waiting,
+        })
+    }
+
+    fn send_space(&mut self, report: SpaceReport) {
+        self.disk.space.sent = report;
+        self.send_extension(&Extension::Space { report: Box::new(report) });
+    }
+
+    /// Precedes the `Hello`, so each view begins with all reports and an empty queue.
+    pub(super) fn introduce_space(&mut self) {
+        self.disk.space.reports.retain(|node, _| self.participants.contains(node));
+        self.disk.space.queue.retain(|node| self.participants.contains(node));
+        if let Some(own) = self.own_space() {
+            // Whether it can compact depends on the view. Until it knows, requests wait instead of being refused.
+            let compacted = own.capacity.saturating_sub(self.data_bytes());
+            self.send_space(SpaceReport { queued: false, compacted, ..own });
+        }
+    }
+
+    /// Corrects what the others know, with one report in flight at most.
+    pub(super) fn report_space(&mut self) {
+        let Some(own) = self.own_space().filter(|_| self.is_open()) else { return };
+        let known = self.disk.space.reports.get(&self.me).copied().unwrap_or_default();
+        let sizes = [(own.capacity, known.capacity), (own.free, known.free), (own.compacted, known.compacted)];
+        let differs = sizes.iter().any(|(own_size, size)| own_size.abs_diff(*size) > own.capacity / 128)
+            || (own.intact, own.queued, own.waiting) != (known.intact, known.queued, known.waiting);
+        if differs && known.number == self.disk.space.sent.number {
+            self.send_space(own);
+        }
+    }
+
+    pub(super) fn on_space(&mut self, from: NodeId, mut report: SpaceReport) {
+        report.free = report.free.saturating_sub(self.replica.log_since(report.history).unwrap_or(0));
+        let space = &mut self.disk.space;
+        space.reports.insert(from, report);
+        if !report.queued {
+            space.queue.retain(|node| *node != from);
+        } else if !space.queue.contains(&from) {
+            space.queue.push(from);
+        }
+        if space.waiting {
+            self.send_pending();
+        }
+        self.save_if_due();
+    }
+
+    /// The report of a member of this view. Older releases send none.
+    fn space_of(&self, node: &NodeId) -> Option<&SpaceReport> {
+        let run = self.hellos.get(node)?.run;
+        self.disk.space.reports.get(node).filter(|report| report.run == run)
+    }
+
+    pub(super) fn is_space_awaited(&self) -> bool {
+        self.hellos.keys().filter_map(|node| self.space_of(node)).any(|report| report.waiting)
+    }
+
+    // ---- overwriting -------------------------------------------------------------------------------------------
+
+    /// Whether a majority of the voters passes the test without this member. One that sends no reports never overwrites
+    /// its file, and passes once it has stored this view.
+    fn other_majority(&self, test: fn(&SpaceReport) -> bool) -> bool {
+        let passes = |node: &&NodeId| self.space_of(node).map_or_else(|| self.disk.has_heard_from(node), test);
+        majority(&self.replica.ledger.voters, self.hellos.keys().filter(|node| **node != self.me).filter(passes))
+    }
+
+    /// Whether this member can expect to get its turn.
+    pub(super) fn can_overwrite(&self) -> bool {
+        self.data_bytes() <= self.capacity() && self.other_majority(|report| report.intact || report.queued)
+    }
+
+    /// Whether this member may delete its file now. The intact majority shares a member with the majority that has
+    /// stored any acknowledged change, and none of it deletes its own file before this member has left the queue.
+    pub(super) fn may_overwrite(&self) -> bool {
+        let space = &self.disk.space;
+        let is_first = space.queue.iter().find(|node| self.space_of(node).is_some()) == Some(&self.me);
+        let has_turn = (is_first && space.sent.queued) || !self.disk.is_intact;
+        has_turn && self.is_open() && self.other_majority(|report| report.intact)
+    }
+
+    // ---- requests ----------------------------------------------------------------------------------------------
+
+    /// Whether a request that was made at `since` can be sent now, behind so many others with so many bytes.
+    ///
+    /// # Errors
+    /// It will not fit on the volumes of a majority.
+    pub(super) fn has_space(&self, request: &Request, since: Duration, ahead: (usize, usize)) -> Result<bool, Refusal> {
+        let Some(least) = self.disk.space.reports.values().map(|report| report.free).min() else { return Ok(true) };
+        let (bytes, data) = ((request.size() + ahead.1 + (ahead.0 + 1) * REQUEST_OVERHEAD) as u64, self.data_bytes());
+        let is_half_empty = |report: &SpaceReport| report.free > report.capacity / 2;
+        if least / 8 > data + bytes * self.hellos.len() as u64 && self.disk.space.reports.values().all(is_half_empty) {
+            return Ok(true);
+        }
+        let growth = self.growth(request, ahead.1 as u64);
+        let fit = |node| self.space_of(node).map_or(Fit::Now, |report| self.fit(report, bytes, growth));
+        let fits = |when| majority(&self.replica.ledger.voters, self.hellos.keys().filter(|node| fit(node) <= when));
+        match growth {
+            _ if fits(Fit::Now) || !self.waits_for_disks() => Ok(true),
+            Growth::Essential => Ok(!fits(Fit::AfterCompaction) || self.now >= since.saturating_add(MAX_DELAY)),
+            _ if fits(Fit::AfterCompaction) || ahead.0 > 0 => Ok(false),
+            _ => Err(Refusal::Limit {
+                what: format!(
+                    "too few members have the disk space to write {} bytes beside {data} bytes of data: delete data, \
+                     or enlarge their volumes",
+                    request.size()
+                ),
+            }),
+        }
+    }
+
+    /// Asks the members to compact their files.
+    pub(super) fn await_space(&mut self) {
+        self.disk.space.waiting = true;
+        self.report_space();
+    }
+
+    fn fit(&self, report: &SpaceReport, bytes: u64, growth: Growth) -> Fit {
+        let eighth = report.capacity / 8;
+        // The shorter a command, the later it is refused: one that deletes is usually shorter than those that add.
+        let allowance = if let Growth::Unknown(size) = growth { eighth / (64 + size) * 48 } else { 0 };
+        if let Growth::Bytes(more) | Growth::Unknown(more) = growth
+            && self.data_bytes() + more > 6 * eighth + allowance
+        {
+            return Fit::Never;
+        }
+        let margin = match growth {
+            Growth::Essential => eighth / 2,
+            // They can never overwrite their files, so a second copy must fit once half of the data is deleted.
+            _ if self.replica.ledger.voters.len() < 3 => 3 * eighth - allowance / 2,
+            _ => eighth - allowance / 2,
+        };
+        // Every member may send as much at the same time.
+        let needed = (bytes + margin).max(bytes * self.hellos.len() as u64);
+        if report.free >= needed {
+            Fit::Now
+        } else if report.compacted >= needed.max(report.free.saturating_add(eighth / 3)) {
+            // Even with the tolerance of reports, that much garbage makes a compaction due.
+            Fit::AfterCompaction
+        } else {
+            Fit::Never
+        }
+    }
+
+    /// `ahead` bytes are in flight, and may be new data too.
+    fn growth(&self, request: &Request, ahead: u64) -> Growth {
+        let What::Operation(operation) = &request.what else { return Growth::Essential };
+        let size = request.size() as u64 + ahead;
+        match operation {
+            Operation::Write { batch } => self.growth_by(batch, ahead),
+            Operation::Apply { .. } => Growth::Unknown(size),
+            Operation::Send { .. } | Operation::Timer { timer: Some(_), .. } => Growth::Bytes(size),
+            Operation::Publish { .. } => Growth::None,
+            _ => Growth::Essential,
+        }
+    }
+
+    fn growth_by(&self, batch: &Batch, ahead: u64) -> Growth {
+        if batch.changes.iter().all(|(key, content)| content.is_none() || is_bookkeeping(key)) {
+            return Growth::Essential;
+        }
+        let size = |key: &[u8], value: &[u8]| (key.len() + value.len()) as u64 + ENTRY_OVERHEAD;
+        let last: BTreeMap<_, _> = batch.changes.iter().map(|(key, content)| (key, content)).collect();
+        let entries = self.replica.ledger.map.entries();
+        let before: u64 = last.keys().filter_map(|key| Some(size(key, &entries.get(*key)?.value))).sum();
+        let after: u64 = last.iter().filter_map(|(key, content)| Some(size(key, &content.as_ref()?.value))).sum();
+        if after > before { Growth::Bytes(after - before + ahead) } else { Growth::None }
+    }
+}
+
+/// Whether an entry records the progress of a job, a member or a state version.
+fn is_bookkeeping(key: &bytes::Bytes) -> bool {
+    jobs::is_progress(key) || key.starts_with(b"\0member\0") || key.starts_with(b"\0version\0")
+}

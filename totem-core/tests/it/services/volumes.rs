@@ -1,0 +1,248 @@
+//! Small and full volumes. [SV-17.8]
+
+use super::chaos::{Report, disturb, recover, work};
+use super::storage::bootstrapped;
+use super::world::{Tally, World};
+use super::{has, sweep_with, until_held};
+use bytes::Bytes;
+use rand::RngExt;
+use testnet::{Driver, ms};
+use totem_core::services::{AttemptEnd, Batch, Context, Request, Retry, Snapshot, State};
+
+const VOLUME: usize = 200_000;
+/// A hundredth of it.
+const VALUE: usize = 2000;
+
+fn with_volumes(sizes: &[usize]) -> World {
+    bootstrapped(1, sizes.len(), |world| {
+        (world.config.log, world.config.recall) = (64 << 20, 1 << 20);
+        world.machines.iter_mut().zip(sizes).for_each(|(machine, size)| machine.disk.capacity = Some(*size));
+    })
+}
+
+/// Whether a request is done or refused. Its outcome must be known.
+fn is_done(world: &mut World, request: Request) -> bool {
+    let before = world.checker.answered;
+    world.request(0, request);
+    world.wait_for("an answer", ms(2), ms(2900), |world| world.checker.answered != before);
+    assert_eq!(world.checker.answered[2], before[2]);
+    world.checker.answered[0] > before[0]
+}
+
+fn put(world: &mut World, key: usize, size: usize) -> bool {
+    is_done(world, Request::write(Batch::new().put(key.to_string(), vec![1; size])))
+}
+
+fn delete(world: &mut World, key: usize) -> bool {
+    is_done(world, Request::write(Batch::new().delete(key.to_string())))
+}
+
+fn restart_all(world: &mut World) {
+    (0..world.machines.len()).for_each(|i| world.crash(i, false));
+    (0..world.machines.len()).for_each(|i| world.start(i));
+    world.settle(ms(30_000));
+}
+
+fn file_len(world: &World, i: usize) -> usize {
+    world.machines[i].disk.files.state.len()
+}
+
+fn all_are_ready(world: &mut World) {
+    let is_ready = |world: &World| (0..world.machines.len()).all(|i| world.services(i).unwrap().health().caught_up);
+    world.wait_for("all disks to have the state", ms(100), ms(30_000), is_ready);
+}
+
+#[test]
+fn overwrites_never_fill_a_volume() {
+    for (nodes, keys, size) in [(1, 1, VALUE), (2, 40, VALUE), (3, 1, VOLUME / 5), (3, 47, VALUE), (5, 70, VALUE)] {
+        let mut world = with_volumes(&vec![VOLUME; nodes]);
+        let count = 3 * VOLUME / size;
+        assert!((0..count).all(|n| put(&mut world, n % keys, size)), "{nodes} members, {keys} keys");
+        assert!(world.machines.iter().all(|machine| machine.disk.written < 14 * count * size));
+    }
+}
+
+#[test]
+fn the_file_follows_the_size_of_the_data_and_health_warns_while_a_copy_fits() {
+    let (mut world, size) = (with_volumes(&[40 << 20]), 500_000);
+    let is_low = |world: &World| world.services(0).unwrap().health().low_space;
+    for n in 0..70 {
+        assert!(put(&mut world, n % 20, size) && !is_low(&world) && file_len(&world, 0) < 42 * size);
+    }
+    assert!(world.machines[0].disk.written < 2 * 70 * size);
+    assert!((20..30).all(|key| put(&mut world, key, size)) && is_low(&world));
+    assert!((0..30).all(|key| delete(&mut world, key)));
+    world.run(ms(100));
+    assert!(file_len(&world, 0) < 4 << 20 && !is_low(&world));
+}
+
+#[test]
+fn growth_is_refused_until_data_is_deleted_even_after_a_restart() {
+    for nodes in 1..=4 {
+        let mut world = with_volumes(&vec![VOLUME; nodes]);
+        let count = (0..).take_while(|key| put(&mut world, *key, VALUE)).count();
+        assert!((55..75).contains(&count), "{count}");
+        restart_all(&mut world);
+        all_are_ready(&mut world);
+        let lock = world.request(0, Request::lock("leader")).unwrap();
+        until_held(&mut world, 0, lock);
+        world.run(ms(100));
+        assert!(!put(&mut world, count, 2 * VALUE));
+        assert!((0..if nodes < 3 { count / 2 } else { 2 }).all(|key| delete(&mut world, key)));
+        assert!((0..100).all(|_| put(&mut world, count, VALUE)), "{nodes} members");
+    }
+}
+
+/// As release 0.5.0 or another program leaves them.
+#[test]
+fn members_recover_on_volumes_without_a_free_byte() {
+    for restarts in [false, true] {
+        let mut world = with_volumes(&[100 * VOLUME; 3]);
+        assert!((0..50).all(|key| put(&mut world, key, VALUE)));
+        world.run(ms(100));
+        (0..3).for_each(|i| world.resize(i, file_len(&world, i)));
+        if restarts {
+            restart_all(&mut world);
+        }
+        assert!((0..20).all(|key| delete(&mut world, key)) && (0..50).all(|_| put(&mut world, 0, VALUE)));
+        all_are_ready(&mut world);
+    }
+}
+
+#[test]
+fn one_small_volume_does_not_stop_the_others() {
+    let mut world = with_volumes(&[VOLUME / 5, VOLUME * 9, VOLUME * 9]);
+    assert!((0..100).all(|key| put(&mut world, key, VALUE)) && !world.services(0).unwrap().health().caught_up);
+    assert!((0..90).all(|key| delete(&mut world, key)));
+    all_are_ready(&mut world);
+}
+
+#[test]
+fn no_file_is_overwritten_while_the_majority_needs_it() {
+    let mut world = with_volumes(&[VOLUME; 3]);
+    assert!((0..60).all(|key| put(&mut world, key, VALUE)));
+    world.crash(2, false);
+    world.run(ms(5000));
+    assert!(!(0..100).all(|_| put(&mut world, 0, VALUE)) && delete(&mut world, 1));
+    assert!(world.machines.iter().all(|machine| machine.disk.overwrites == 0));
+    world.start(2);
+    all_are_ready(&mut world);
+    assert!((0..100).all(|_| put(&mut world, 0, VALUE)));
+}
+
+#[test]
+fn workers_empty_a_job_queue_that_has_filled_the_volumes() {
+    let mut world = with_volumes(&[VOLUME / 4; 3]);
+    let send = |world: &mut World| {
+        let job = world.with(0, |services| services.new_job("jobs", None, Bytes::new())).unwrap();
+        is_done(world, job)
+    };
+    while send(&mut world) {}
+    while let Some(claim) = world.with(0, |services| services.poll_job("jobs", Retry::new(1, ms(1)))) {
+        assert!(is_done(&mut world, claim.begin()) && is_done(&mut world, claim.end(&AttemptEnd::Done)));
+    }
+    assert!(send(&mut world));
+}
+
+/// Appends each command. One with only zeros clears it.
+struct Text(Vec<u8>);
+
+impl State for Text {
+    fn apply(&mut self, command: Bytes, _: &Context) -> Result<Bytes, Bytes> {
+        self.0 = if command.iter().all(|byte| *byte == 0) { Vec::new() } else { [&self.0, &command[..]].concat() };
+        Ok(Bytes::new())
+    }
+
+    fn snapshot(&self) -> Snapshot {
+        Bytes::from(self.0.clone()).into()
+    }
+
+    fn restore(&mut self, snapshot: Bytes) -> Result<(), String> {
+        self.0 = snapshot.into();
+        Ok(())
+    }
+}
+
+#[test]
+fn a_short_command_empties_a_state_that_has_filled_the_volumes() {
+    for (nodes, registered) in [(1, 1), (3, 3), (3, 1)] {
+        let mut world = with_volumes(&vec![VOLUME; nodes]);
+        (0..registered).for_each(|i| world.with(i, |services| services.register("text", Text(Vec::new()))).unwrap());
+        let append = |world: &mut World, size| is_done(world, Request::command("text", vec![1; size]));
+        while append(&mut world, VALUE) {}
+        world.run(ms(5000));
+        assert!(append(&mut world, 0), "{nodes} {registered}");
+        world.run(ms(5000));
+        assert!((0..40).all(|_| append(&mut world, VALUE)), "{nodes} {registered}");
+    }
+}
+
+#[test]
+#[should_panic = "is refused"]
+fn known_defect_a_long_command_cannot_empty_a_full_state() {
+    let mut world = with_volumes(&[VOLUME]);
+    world.with(0, |services| services.register("text", Text(Vec::new()))).unwrap();
+    while is_done(&mut world, Request::command("text", vec![1; VALUE])) {}
+    assert!(is_done(&mut world, Request::command("text", vec![0; VALUE])), "the command is refused");
+}
+
+#[test]
+#[should_panic = "an answer"]
+fn known_defect_current_reads_fill_the_volume_of_a_single_voter_whose_data_takes_half() {
+    let mut world = with_volumes(&[VOLUME / 10]);
+    assert!((0..55).all(|key| put(&mut world, key, VALUE / 10) || key > 40));
+    assert!((0..300).all(|_| is_done(&mut world, Request::current())));
+}
+
+/// No second copy fits. Members crash and disks fail, preferably while a file is overwritten.
+fn run(seed: u64) -> Report {
+    let (nodes, mut faults) = ([3, 3, 3, 4, 5][(seed % 5) as usize], Tally::new());
+    let mut world = bootstrapped(seed, nodes, |world| {
+        world.machines.iter_mut().for_each(|machine| machine.disk.capacity = Some(VOLUME));
+    });
+    // No directory is emptied, so only overwrites can take files away.
+    world.unreliable.clear();
+    assert!((0..11).all(|key| put(&mut world, key, 5 * VALUE)));
+    for _ in 0..6 {
+        work(&mut world);
+        let overwriting = |world: &World| world.machines.iter().position(|machine| machine.disk.is_overwriting());
+        for step in 0..100 {
+            if overwriting(&world).is_some() {
+                break;
+            }
+            if step % 7 == 0 {
+                world.request(step % nodes, Request::write(Batch::new().put("0", vec![2; 5 * VALUE])));
+            }
+            world.run(ms(1));
+        }
+        let (victim, until) = (overwriting(&world).unwrap_or(0), world.net.now + ms(3000));
+        *faults.entry("during an overwrite").or_default() += u64::from(overwriting(&world).is_some());
+        match world.net.rng.random_range(0..6) {
+            0 => world.machines[victim].disk.fails_until = until,
+            1 => world.machines.iter_mut().for_each(|machine| machine.disk.fails_until = until),
+            2 | 3 => {
+                (0..nodes).for_each(|i| world.crash(i, false));
+                (0..nodes).for_each(|i| world.start(i));
+            }
+            _ => {
+                world.machines[victim].disk.hangs_until = until;
+                *faults.entry(disturb(&mut world)).or_default() += 1;
+            }
+        }
+        for _ in 0..world.net.rng.random_range(0..1000) {
+            let disks = world.machines.iter().map(|machine| &machine.disk);
+            let at_risk = disks.filter(|disk| disk.is_overwriting() || disk.files.state.is_empty()).count();
+            assert!(at_risk * 2 < nodes, "seed {seed}: a crash would leave no majority of the files");
+            world.run(ms(5));
+        }
+    }
+    let is_primary = |i: &usize| world.services(*i).is_some_and(|services| services.is_primary());
+    assert!((0..nodes).filter(is_primary).all(|i| has(&world, i, "10")));
+    recover(world, faults)
+}
+
+#[test]
+fn faults_on_nearly_full_volumes_lose_nothing() {
+    let total = sweep_with(run, 20);
+    assert!(total.faults["during an overwrite"] > 0);
+}
