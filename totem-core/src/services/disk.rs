@@ -42,7 +42,7 @@ pub(super) struct Disk {
     pub(super) has_snapshot_failed: bool,
     /// Bytes of log after the snapshot; 0 if the file lacks a change, or belongs to another history.
     pub(super) log: usize,
-    /// The size of the file after the pending writes, and before them.
+    /// The size of the file after the pending writes, and before them. After a failure it may be smaller.
     pub(super) len: u64,
     stored_len: u64,
     /// How far the file is durable, if it belongs to this replica's history.
@@ -134,13 +134,13 @@ struct Reminder {
 
 impl Services {
     /// A change that was just applied.
-    pub(super) fn persist(&mut self, EncodedChange { bytes: layout, .. }: &EncodedChange) {
+    pub(super) fn persist(&mut self, EncodedChange { change, bytes: layout }: &EncodedChange) {
         if !self.waits_for_disks() {
             return;
         }
         let len = CHANGE_OVERHEAD + layout.len();
         self.disk.is_used = true;
-        self.disk.space.deduct(len as u64);
+        self.disk.space.deduct(change, self.replica.history.at, len as u64);
         if self.disk.paused.is_none() && self.disk.pending_bytes > self.config.backlog / 4 {
             self.pause_writing(self.now);
         }
@@ -307,6 +307,9 @@ impl Services {
         // acknowledged, and all of them are written again from memory.
         self.pause_writing(self.now.saturating_add(Duration::from_secs(1 << self.disk.failures.min(3))));
         self.disk.has_snapshot_failed |= self.disk.pending.iter().any(|write| write.is_snapshot);
+        // Any of them that fits may have taken effect.
+        let possible = self.disk.pending.iter().map(|write| write.len).filter(|len| *len <= self.capacity());
+        self.disk.stored_len = possible.fold(self.disk.stored_len, u64::max);
         self.disk.len = self.disk.stored_len;
         self.disk.pending.clear();
         (self.disk.pending_bytes, self.disk.failures) = (0, self.disk.failures.saturating_add(1));

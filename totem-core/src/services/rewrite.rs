@@ -124,8 +124,9 @@ impl Services {
 
     /// How to get a file that changes can be appended to.
     fn first_write(&self) -> Option<Action> {
-        // A snapshot that has failed may not fit after all, or may have replaced the file. So both ways take turns.
-        let is_turn = |parity| self.disk.has_snapshot_failed && self.disk.failures % 2 == parity;
+        // After a failure neither the free space nor the file is certain, so both ways are tried in turn.
+        let is_uncertain = self.disk.has_snapshot_failed || !self.log_fits();
+        let is_turn = |parity| is_uncertain && self.disk.failures % 2 == parity;
         if self.snapshot_fits() && !(is_turn(0) && self.log_fits()) {
             Some(Action::Save(Purpose::Replace))
         } else if self.writing_since().is_some() || self.agreement.is_none() {

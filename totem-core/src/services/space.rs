@@ -4,11 +4,11 @@
 
 use super::codec::wire;
 use super::extension::Extension;
-use super::ledger::majority;
+use super::ledger::{Change, majority};
 use super::replica::History;
 use super::request::{Operation, What};
 use super::rewrite::{ENTRY_OVERHEAD, MIN_GARBAGE};
-use super::{Batch, Refusal, Request, Services, jobs};
+use super::{Batch, Position, Refusal, Request, Services, jobs};
 use crate::wire::NodeId;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -47,12 +47,18 @@ pub(super) struct Space {
     /// The members that want to overwrite their files, in the total order of their reports.
     queue: Vec<NodeId>,
     sent: SpaceReport,
+    /// A member has caught up, and its estimates may differ from everyone else's.
+    is_report_due: bool,
     pub(super) waiting: bool,
 }
 
 impl Space {
-    pub(super) fn deduct(&mut self, bytes: u64) {
-        self.reports.values_mut().for_each(|report| report.free = report.free.saturating_sub(bytes));
+    /// Accounts for a change that takes so many bytes on disk.
+    pub(super) fn deduct(&mut self, change: &Change, at: Position, bytes: u64) {
+        self.is_report_due |= matches!(change, Change::Activate { .. } | Change::Ready { .. });
+        for report in self.reports.values_mut().filter(|report| report.history.at < at) {
+            report.free = report.free.saturating_sub(bytes);
+        }
     }
 }
 
@@ -131,7 +137,7 @@ impl Services {
     }
 
     fn send_space(&mut self, report: SpaceReport) {
-        self.disk.space.sent = report;
+        (self.disk.space.sent, self.disk.space.is_report_due) = (report, false);
         self.send_extension(&Extension::Space { report: Box::new(report) });
     }
 
@@ -153,7 +159,7 @@ impl Services {
         let sizes = [(own.capacity, known.capacity), (own.free, known.free), (own.compacted, known.compacted)];
         let differs = sizes.iter().any(|(own_size, size)| own_size.abs_diff(*size) > own.capacity / 128)
             || (own.intact, own.queued, own.waiting) != (known.intact, known.queued, known.waiting);
-        if differs && known.number == self.disk.space.sent.number {
+        if (differs || self.disk.space.is_report_due) && known.number == self.disk.space.sent.number {
             self.send_space(own);
         }
     }

@@ -243,6 +243,6 @@ fn run(seed: u64) -> Report {
 
 #[test]
 fn faults_on_nearly_full_volumes_lose_nothing() {
-    let total = sweep_with(run, 20);
+    let total = sweep_with(run, 120);
     assert!(total.faults["during an overwrite"] > 0);
 }
