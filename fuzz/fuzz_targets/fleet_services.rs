@@ -6,6 +6,7 @@ use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
 use std::time::Duration;
 use totem_core::member::{self, Member};
+use totem_core::services::RetainedKeys;
 use totem_core::services::{AttemptEnd, Batch, Config, Ensemble, IdempotencyTable, Identity, Request, Retry};
 use totem_core::wire::NodeId;
 
@@ -16,6 +17,13 @@ fuzz_target!(|data: &[u8]| {
     let (mut table, rest) = IdempotencyTable::restore(data.clone()).unwrap_or((Default::default(), data.clone()));
     let _ = table.apply(rest.clone(), Ok::<_, ()>);
     assert_eq!(IdempotencyTable::restore(table.snapshot(&rest)), Ok((table, rest)));
+
+    // As the evicted keys of a snapshot [SV-22.2], behind which the table is full. That is slow, so it is rare.
+    if data.starts_with(b"keys") {
+        let sized = |bytes: &[u8]| [&(bytes.len() as u32).to_le_bytes(), bytes].concat();
+        let entries = [&b"\xffevicted"[..], &data[4..], b"", &vec![0; IdempotencyTable::BYTES]].map(sized).concat();
+        let _ = RetainedKeys::default().restore(Duration::ZERO, [&[1, 2, 0, 0, 0], &entries[..]].concat().into());
+    }
 
     let mut now = Duration::ZERO;
     let member = Member::new(member::Config::for_nodes(&[NODE]), member::Identity::new(NODE, 1), now).unwrap();

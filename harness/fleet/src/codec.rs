@@ -38,6 +38,7 @@ mod writer;
 pub(super) use digest::{Schema, mix};
 
 use super::{Bytes, NotDone, Outcome, Position, Refusal};
+use ciborium::de::from_reader_with_buffer;
 use serde::Serialize;
 use serde::de::value::Error;
 use serde::de::{DeserializeOwned, Error as _};
@@ -53,11 +54,18 @@ const STACK_PER_LEVEL: usize = 32 << 10;
 /// Missing scalars are examined until both limits are reached. Each takes a decoding of the whole value.
 const PROBES: usize = 256;
 const PROBED_BYTES: usize = 256 << 20;
+/// The size of the buffer that `ciborium` has by default.
+const SCRATCH: usize = 4096;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Format {
     One,
-    Two { marks_some: bool },
+    /// Format 1 where `deserialize_str`, `deserialize_bytes` or an identifier may get more than [`SCRATCH`] bytes.
+    /// Release 0.5.0 cannot read those.
+    Long,
+    Two {
+        marks_some: bool,
+    },
 }
 
 /// In order of preference.
@@ -119,7 +127,7 @@ pub(super) fn result(outcome: Outcome) -> Result<(Position, Bytes), RequestError
 impl Format {
     fn split(bytes: &[u8]) -> Result<(Self, &[u8]), Error> {
         match bytes {
-            [1, item @ ..] => Ok((Self::One, item)),
+            [1, item @ ..] => Ok((Self::Long, item)),
             [2, item @ ..] => Ok((Self::Two { marks_some: true }, item)),
             _ => Err(Error::custom("it is not a typed value")),
         }
@@ -127,15 +135,17 @@ impl Format {
 
     fn write<T: Serialize>(self, value: &T, out: &mut Vec<u8>) -> Result<(), Error> {
         match self {
-            Self::One => ciborium::into_writer(value, out).map_err(Error::custom),
+            Self::One | Self::Long => ciborium::into_writer(value, out).map_err(Error::custom),
             Self::Two { marks_some } => value.serialize(Writer { out, marks_some }),
         }
     }
 
     fn read<T: DeserializeOwned>(self, item: &[u8]) -> Result<T, Error> {
         let mut rest = Tokens(item);
+        let is_long = self == Self::Long && item.len() > SCRATCH;
+        let scratch = if is_long { &mut vec![0; item.len()][..] } else { &mut [0; SCRATCH][..] };
         let value = match self {
-            Self::One => ciborium::from_reader(&mut rest.0).map_err(|error| match error {
+            Self::One | Self::Long => from_reader_with_buffer(&mut rest.0, scratch).map_err(|error| match error {
                 ciborium::de::Error::Semantic(_, reason) => Error::custom(reason),
                 ciborium::de::Error::RecursionLimitExceeded => Error::custom("it is nested more than 256 levels deep"),
                 other => Error::custom(other),
@@ -162,12 +172,13 @@ fn append<T: Serialize + DeserializeOwned>(value: &T, formats: &[Format], out: &
     let (mut schema, start, mut error) = (Schema::default(), out.len(), None);
     let exact = schema.digest(value)?.exact;
     for &format in formats {
-        out.push(if format == Format::One { 1 } else { 2 });
+        let is_two = matches!(format, Format::Two { .. });
+        out.push(if is_two { 2 } else { 1 });
         let round_trip = || format.write(value, out).and_then(|()| format.reads_as::<T>(&out[start + 1..], exact));
         match with_stack(schema.depth, round_trip) {
             Ok(true) => return Ok(format),
             // A value that is written differently each time, as with a fresh nonce, cannot be compared.
-            Ok(false) if schema.digest(value)?.exact != exact && (format != Format::One || !schema.has_some_null) => {
+            Ok(false) if schema.digest(value)?.exact != exact && (is_two || !schema.has_some_null) => {
                 return Ok(format);
             }
             failed => error = failed.err(),
@@ -180,10 +191,20 @@ fn append<T: Serialize + DeserializeOwned>(value: &T, formats: &[Format], out: &
     })
 }
 
-/// Encodes a command, map value or job.
+/// Encodes a map value or job.
 pub(super) fn encode<T: Serialize + DeserializeOwned>(value: &T) -> Result<Bytes, CodecError> {
     let mut bytes = Vec::new();
-    append(value, &[Format::One], &mut bytes).map_err(unencodable::<T>)?;
+    append(value, &[Format::Long], &mut bytes).map_err(unencodable::<T>)?;
+    Ok(bytes.into())
+}
+
+/// Encodes a command. One with a long string may need format 2, or it would stop the states of release 0.5.0.
+pub(super) fn encode_command<T: Serialize + DeserializeOwned>(value: &T) -> Result<Bytes, CodecError> {
+    let mut bytes = Vec::new();
+    if append(value, &[Format::One, Format::Long], &mut bytes).map_err(unencodable::<T>)? == Format::Long {
+        bytes.clear();
+        append(value, &FORMATS[1..], &mut bytes).map_err(unencodable::<T>)?;
+    }
     Ok(bytes.into())
 }
 
@@ -206,7 +227,7 @@ pub(super) fn encode_any_format<T: Serialize + DeserializeOwned>(
 /// Decodes a map value or job.
 pub(super) fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {
     let item = bytes.strip_prefix(&[1]).ok_or_else(|| undecodable::<T>("it is not a typed value"))?;
-    Format::One.read(item).map_err(undecodable::<T>)
+    Format::Long.read(item).map_err(undecodable::<T>)
 }
 
 pub(super) fn decode_reply<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, CodecError> {

@@ -188,6 +188,28 @@ impl States {
         }
     }
 
+    /// Queues a check of one state at its position.
+    pub(super) fn insert_check(&mut self, name: &str, check: Check) {
+        if let Some(Copy::Live { checks, .. } | Copy::External(External { checks, .. })) = self.copies.get_mut(name) {
+            checks.insert(checks.partition_point(|queued| *queued < check), check);
+        }
+    }
+
+    /// The position of the next command for a registered state.
+    pub(super) fn next_unapplied(&self, name: &str) -> Option<Position> {
+        match self.copies.get(name)? {
+            Copy::Live { waiting, .. } => Some(waiting.front()?.at),
+            Copy::External(external) => external.next_command(),
+            Copy::Buffered(_) => None,
+        }
+    }
+
+    /// The snapshot of an unregistered state.
+    pub(super) fn replay_base(&self, name: &str) -> Option<Bytes> {
+        let Copy::Buffered(kept) = self.copies.get(name)? else { return None };
+        kept.base.clone()
+    }
+
     /// Runs the waiting commands and checks of those states, up to a position. External states run their own.
     pub(super) fn apply_up_to(&mut self, limit: Position) -> Applied {
         let mut applied = Applied::default();

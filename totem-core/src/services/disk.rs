@@ -321,6 +321,12 @@ impl Services {
         (is_written && !self.disk.bootstrapping) || !self.config.durable || self.provisional
     }
 
+    /// Whether a [checkpoint](Self::store_checkpoint) or another snapshot is on its way to a working disk.
+    pub fn is_storing_snapshot(&self) -> bool {
+        let is_due = self.next_save().is_some_and(|due| due <= self.now);
+        self.disk.paused.is_none() && (is_due || self.disk.last_snapshot > self.disk.done())
+    }
+
     pub(super) fn writing_since(&self) -> Option<Duration> {
         Some(self.disk.pending.front()?.since)
     }

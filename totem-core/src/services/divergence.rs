@@ -24,6 +24,15 @@ pub struct Check {
 wire!(struct Check { at, number });
 
 impl Check {
+    /// One that this member makes by itself. It includes states of any size.
+    pub(super) fn local(at: Position) -> Self {
+        Self { at, number: 0 }
+    }
+
+    pub(super) fn is_local(self) -> bool {
+        self.number == 0
+    }
+
     /// Whether this check compares the content of an external state of `size` bytes. Large ones skip some checks.
     pub fn includes(self, size: usize) -> bool {
         // With powers of two, members that disagree about the size still have checks in common.
@@ -41,17 +50,21 @@ pub(super) struct Checks {
     reports: BTreeMap<(Check, String), Reports>,
     /// By state and member: the run of that member whose content has once been equal to this member's.
     matched: BTreeMap<(String, NodeId), u64>,
+    /// By state: the members whose last snapshot of bytes was like that of this member, in any state version.
+    alike: BTreeMap<String, BTreeSet<NodeId>>,
     /// By state: the members that have ever reported on it.
     reporters: BTreeMap<String, BTreeSet<NodeId>>,
     /// By state: who differed from this member at the last check.
     pub(super) differing: BTreeMap<String, Vec<NodeId>>,
     pub(super) formats: super::formats::Formats,
+    /// The longest request timeout that a member has announced.
+    pub(super) longest_patience: Duration,
 }
 
 impl Checks {
     pub(super) fn end_view(&mut self) {
-        let Self { matched, reporters, .. } = std::mem::take(self);
-        *self = Self { matched, reporters, ..Self::default() };
+        let Self { matched, alike, reporters, longest_patience, .. } = std::mem::take(self);
+        *self = Self { matched, alike, reporters, longest_patience, ..Self::default() };
     }
 }
 
@@ -71,6 +84,10 @@ impl Services {
         if self.checks.due.is_none() {
             self.checks.due = self.config.check_interval.map(|interval| self.now.saturating_add(interval));
         }
+    }
+
+    pub(super) fn check_soon(&mut self) {
+        self.checks.due = self.config.check_interval.and(Some(self.now));
     }
 
     pub(super) fn check_now(&mut self) {
@@ -109,9 +126,10 @@ impl Services {
 
     /// The answer of an external state to [`Step::Check`](super::Step::Check).
     pub fn handle_report(&mut self, state: &str, check: Check, report: Report) {
-        if self.is_open() && self.replica.copies.is_registered(state) {
-            let mut report = Box::new(report);
-            report.state_version = self.config.state_version;
+        let mut report = Box::new(report);
+        report.state_version = self.config.state_version;
+        self.note_own_report(state, check, &report);
+        if !check.is_local() && self.is_open() && self.replica.copies.is_registered(state) {
             if report.deferred {
                 self.check_later();
             }
@@ -127,6 +145,7 @@ impl Services {
         let key = (check, state);
         let mut reports = self.checks.reports.remove(&key).unwrap_or_default();
         reports.insert(from, report);
+        self.record_if_agreed(&key.1, &reports, from);
         if reports.len() == self.hellos.len() {
             return self.compare(&key.1, &reports, 0);
         }
@@ -134,6 +153,17 @@ impl Services {
             self.check_later();
         }
         self.checks.reports.insert(key, reports);
+    }
+
+    /// The member whose report completes a majority of those that run a state records it.
+    fn record_if_agreed(&mut self, state: &str, reports: &Reports, from: NodeId) {
+        let (Some(&own), true) = (reports.get(&from), from == self.me) else { return };
+        let running = self.checks.reporters.get(state).into_iter().flatten().filter(|it| self.hellos.contains_key(it));
+        let agreeing = reports.iter().filter(|(_, report)| report.outline.is_some() && !own.contradicts(report, false));
+        if agreeing.count() == running.count() / 2 + 1 {
+            let alike = self.checks.alike.get(state).into_iter().flatten().copied().chain([self.me]);
+            self.record_report(state, own, alike.collect());
+        }
     }
 
     /// `awaited` more reports may still come.
@@ -162,11 +192,14 @@ impl Services {
             lead(&by_replies, Report::replies).max(lead(&by_content, Report::content).filter(|_| counts_content));
         let mut differing = Vec::new();
         for (node, report) in reports {
+            let alike = self.checks.alike.entry(state.to_owned()).or_default();
+            _ = if report.content == own.content { alike.insert(*node) } else { alike.remove(node) };
             let has_differed = self.checks.differing.get(state).is_some_and(|nodes| nodes.contains(node));
             let has_same_content = matches(Report::content, report);
             if has_same_content == Some(false)
                 || matches(Report::replies, report) == Some(false)
-                || (has_differed && (own.deferred || report.deferred))
+                || own.contradicts(report, false)
+                || (has_differed && (own.deferred || report.deferred || own.state_version != report.state_version))
             {
                 differing.push(*node);
             } else if let Some(run) = has_same_content.and(run(node)) {

@@ -57,6 +57,10 @@ pub(super) enum Extension {
     Ages {
         ages: Vec<(Position, Duration)>,
     },
+    /// The sender's request timeout.
+    Timeout {
+        patience: Duration,
+    },
     /// The state of the sender's volume.
     Space {
         report: Box<SpaceReport>,
@@ -73,6 +77,7 @@ wire!(enum Extension, "extension" {
     6 = Formats { typed },
     7 = Durable,
     8 = Ages { ages },
+    10 = Timeout { patience },
     12 = Space { report },
 });
 
@@ -98,6 +103,9 @@ impl Services {
             Extension::Behind { behind } => self.on_behind(from, behind),
             Extension::Durable => self.on_durable(from),
             Extension::Formats { typed } => self.on_formats(from, typed),
+            Extension::Timeout { patience } => {
+                self.checks.longest_patience = patience.max(self.checks.longest_patience)
+            }
             Extension::Ages { ages } => self.on_ages(from, ages),
         }
     }

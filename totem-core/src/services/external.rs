@@ -44,6 +44,10 @@ impl External {
         self.held = None;
     }
 
+    pub(super) fn next_command(&self) -> Option<Position> {
+        Some(self.kept.commands.get(self.handed.unwrap_or(0))?.at)
+    }
+
     fn next(&mut self, limit: Position) -> Option<Step> {
         let step = match self.handed {
             None => Step::Restore(self.kept.base.clone()),
@@ -76,7 +80,11 @@ impl Services {
     /// the name is registered already, or has stopped.
     #[doc(alias = "external")]
     pub fn register_apart(&mut self, name: &str) -> bool {
+        let base = self.replica.copies.replay_base(name);
         let registered = self.registration_error(name).is_none() && self.replica.copies.register_apart(name);
+        if registered {
+            self.begin_replay(name, base);
+        }
         self.check_now();
         registered
     }

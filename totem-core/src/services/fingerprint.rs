@@ -7,7 +7,7 @@ use bytes::Bytes;
 use std::collections::BTreeSet;
 
 /// Larger snapshots of a state that is not external are not compared: making them would hold up the member.
-const LARGEST_SNAPSHOT: usize = 4 << 20;
+pub(super) const LARGEST_SNAPSHOT: usize = 4 << 20;
 const BUCKETS: usize = 32;
 
 /// What tells a divergence of typed values from a difference in order or in their types.
@@ -71,33 +71,49 @@ impl Digest {
     }
 }
 
+/// What makes a report comparable with one that covers other commands, or is from another program.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(super) struct Outline {
+    pub(super) first: Position,
+    pub(super) last: Position,
+    last_reply: u64,
+    /// The content is the state's own checksum.
+    is_checksum: bool,
+}
+
+wire!(struct Outline { first, last, last_reply, is_checksum });
+
 /// What a member tells the others about one state, from [`Fingerprint::report`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Report {
     /// The first command since the last check, and how many there were.
     pub(super) commands: (Position, u64),
     replies: u64,
-    content: Option<u64>,
+    pub(super) content: Option<u64>,
     pub(super) state_version: u32,
     /// The content is left to a later check.
     pub(super) deferred: bool,
     /// For a typed state: the structure of its replies, and its content.
     typed: Option<(Structure, Option<Digest>)>,
+    /// `None` without commands.
+    pub(super) outline: Option<Outline>,
 }
 
-/// A report ends its message. Release 0.4.0 neither sends nor reads the last two fields.
+/// A report ends its message. Release 0.4.0 neither sends nor reads the last three fields, nor 0.5.0 the last.
 impl Wire for Report {
     fn put(&self, out: &mut Vec<u8>) {
         ((self.commands, self.replies), (self.content, self.state_version)).put(out);
-        if self.deferred || self.typed.is_some() {
+        if self.deferred || self.typed.is_some() || self.outline.is_some() {
             (self.deferred, self.typed).put(out);
         }
+        self.outline.iter().for_each(|outline| outline.put(out));
     }
 
     fn take(from: &mut Bytes) -> Result<Self, Malformed> {
         let ((commands, replies), (content, state_version)) = Wire::take(from)?;
         let (deferred, typed) = if from.is_empty() { (false, None) } else { Wire::take(from)? };
-        Ok(Self { commands, replies, content, state_version, deferred, typed })
+        let outline = (!from.is_empty()).then(|| Outline::take(from)).transpose()?;
+        Ok(Self { commands, replies, content, state_version, deferred, typed, outline })
     }
 }
 
@@ -126,6 +142,26 @@ impl Report {
         (self.state_version == own.state_version).then_some(content)
     }
 
+    /// Whether two programs have come to different results after the same command, and a change of types cannot be the
+    /// cause. Snapshots of bytes count only if they are known to have the `same_encoding`.
+    pub(super) fn contradicts(&self, other: &Self, same_encoding: bool) -> bool {
+        let Some((ours, theirs)) = self.outline.zip(other.outline).filter(|(a, b)| a.last == b.last) else {
+            return false;
+        };
+        let differ = |a: Option<Digest>, b: Option<Digest>| {
+            a.zip(b).is_some_and(|(a, b)| a.evidence(&b).is_some_and(|value| value != b.value))
+        };
+        let reply = |report: &Self, value| Some(Digest { value, structure: report.typed.unwrap_or_default().0 });
+        let compares_content = match (ours.is_checksum, theirs.is_checksum) {
+            (true, true) => self.state_version == other.state_version,
+            (false, false) => self.typed.is_some() || same_encoding,
+            _ => false,
+        };
+        differ(self.replies(other), other.replies(self))
+            || differ(reply(self, ours.last_reply), reply(other, theirs.last_reply))
+            || (compares_content && differ(self.content(self), other.content(other)))
+    }
+
     /// A number that is equal for reports that agree.
     pub(super) fn summary(&self) -> u64 {
         self.replies ^ self.content(self).map_or(0, |content| content.value)
@@ -136,6 +172,8 @@ impl Report {
 #[derive(Clone, Debug, Default)]
 pub struct Fingerprint {
     next: Box<Report>,
+    /// The last command since the last report, and the digest of its reply.
+    last: Option<(Position, u64)>,
     too_large: bool,
 }
 
@@ -148,6 +186,7 @@ impl Fingerprint {
         }
         let (Ok(bytes) | Err(bytes)) = reply;
         (*count, *replies) = (*count + 1, link((*replies ^ u64::from(reply.is_ok())).into(), bytes) as u64);
+        self.last = Some((context.at, link(reply.is_ok().into(), bytes) as u64));
     }
 
     /// Sums up the commands since the last call, and the state: by its [checksum](super::State::checksum), or else by
@@ -158,7 +197,7 @@ impl Fingerprint {
             content = digest(snapshot(), LARGEST_SNAPSHOT);
             self.too_large = content.is_none();
         }
-        self.finish(content)
+        self.finish(content, checksum.is_some())
     }
 
     /// Reports on an external state of about `size` bytes, without a limit. `digest` is called if the state has no
@@ -171,8 +210,8 @@ impl Fingerprint {
         digest: impl FnOnce() -> Option<u64>,
     ) -> Report {
         match checksum.or(self.next.content) {
-            None if !check.includes(size) => Report { deferred: true, ..self.finish(None) },
-            known => self.finish(known.or_else(digest)),
+            None if !check.includes(size) => Report { deferred: true, ..self.finish(None, false) },
+            known => self.finish(known.or_else(digest), checksum.is_some()),
         }
     }
 
@@ -181,8 +220,10 @@ impl Fingerprint {
         digest(snapshot, usize::MAX)
     }
 
-    fn finish(&mut self, content: Option<u64>) -> Report {
-        Report { content, ..std::mem::replace(&mut *self.next, Report { content, ..Report::default() }) }
+    fn finish(&mut self, content: Option<u64>, is_checksum: bool) -> Report {
+        let first = self.next.commands.0;
+        let outline = self.last.take().map(|(last, last_reply)| Outline { first, last, last_reply, is_checksum });
+        Report { content, outline, ..std::mem::replace(&mut *self.next, Report { content, ..Report::default() }) }
     }
 }
 

@@ -45,6 +45,8 @@ pub struct Health {
     pub stopped: Vec<(String, StateFault)>,
     /// States with the members whose copies differed from this one's at the last check.
     pub differing: Vec<(String, Vec<NodeId>)>,
+    /// States whose stored commands this program has replayed to another result than the recorded one.
+    pub replayed_differently: Vec<String>,
 }
 
 #[derive(Default)]
@@ -73,6 +75,7 @@ impl Services {
             low_space: self.is_space_low(),
             stopped: self.faults.stopped.clone().into_iter().collect(),
             differing: differing.collect(),
+            replayed_differently: self.replays.changed().cloned().collect(),
         }
     }
 

@@ -1,6 +1,7 @@
 //! The state machine of the services: its inputs, and how it applies changes.
 
 use super::agreement::Agreement;
+use super::checkpoints::Checkpoints;
 use super::codec::Malformed;
 use super::committed::Committed;
 use super::compaction::Compaction;
@@ -15,6 +16,7 @@ use super::local_lease::{LocalLease, Presence};
 use super::message::{Hello, Message, Messages, OutgoingMessage, Route};
 use super::mirror::Mirror;
 use super::provenance::{DurableReports, Provenance};
+use super::replays::Replays;
 use super::replica::Replica;
 use super::request::Operation;
 use super::requests::Requests;
@@ -120,6 +122,8 @@ pub struct Services {
     pub(super) faults: Faults,
     pub(super) checks: Checks,
     pub(super) compaction: Compaction,
+    pub(super) checkpoints: Checkpoints,
+    pub(super) replays: Replays,
 }
 
 impl fmt::Debug for Services {
@@ -192,6 +196,8 @@ impl Services {
             faults: Faults::default(),
             checks: Checks::default(),
             compaction: Compaction::default(),
+            checkpoints: Checkpoints::default(),
+            replays: Replays::default(),
         };
         services.read(identity)?;
         Ok(services)
@@ -225,7 +231,9 @@ impl Services {
         if let Some(reason) = self.registration_error(name) {
             return Err(Malformed::State { state: name.to_owned(), reason });
         }
+        let base = self.replica.copies.replay_base(name);
         self.replica.copies.register(name, Box::new(state))?;
+        self.begin_replay(name, base);
         self.apply_committed();
         self.check_now();
         Ok(())
@@ -532,9 +540,11 @@ impl Services {
         self.replica.apply(next, effects, self.config.recall);
         let Change::Command(command) = &next.change else { return };
         match command.operation {
-            Operation::Apply { .. } => self.check_later(),
+            Operation::Apply { .. } => self.note_command(),
+            Operation::Leave if !self.config.durable => self.hasten_checkpoint(),
             Operation::Write { .. } if !self.replica.copies.is_empty() => {
                 self.stop_states(self.outdated(&self.replica.ledger.map));
+                self.verify_reports();
             }
             _ => {}
         }
@@ -566,6 +576,8 @@ impl Services {
     pub(super) fn take_part(&mut self) {
         self.continuous = true;
         self.check_presence();
+        self.announce_timeout();
+        self.verify_replays(false);
         self.check_now();
         self.resume();
     }
@@ -574,6 +586,7 @@ impl Services {
     pub(super) fn replaced(&mut self) {
         self.tentative.clear();
         self.committed.at = self.delivered();
+        self.verify_replays(true);
         self.apply_committed();
         self.initialised = !self.awaits_bootstrap();
         self.rewrite_file();

@@ -77,6 +77,7 @@ impl Services {
         let id = RequestId(self.requests.last_id);
         if matches!(request.what, What::Operation(Operation::Leave)) {
             self.disk.is_leaving = true;
+            self.hasten_checkpoint();
             self.record_readable();
         }
         if let Err(refusal) = self.admit(&request).and_then(|()| self.admit_version(request.version)) {

@@ -72,6 +72,7 @@ impl Fleet {
     /// A snapshot may end with uncommitted changes. They are committed once a later request of the same ring is.
     async fn committed_snapshot(&self) -> Result<Backup, Refusal> {
         self.current().await?;
+        self.refresh_snapshots().await;
         for _ in 0..SNAPSHOT_ATTEMPTS {
             let backup = self.look(|services| services.backup()).await.ok_or(Refusal::Withdrawn)?;
             self.current().await?;

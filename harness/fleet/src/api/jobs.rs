@@ -158,7 +158,8 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
         trace::write("send", self.add(None, job))
     }
 
-    /// Adds a job unless this queue has the idempotency key already. A key is kept for ten minutes at least.
+    /// Adds a job unless this queue has the idempotency key already. A key is kept for ten minutes at least, and for
+    /// twice [`Config::patience`](crate::Config::patience).
     #[track_caller]
     pub fn send_once(&self, key: &str, job: &T) -> impl Future<Output = Result<(), RequestError>> {
         trace::write("send_once", async move {

@@ -105,6 +105,8 @@ fn assert_round_trip<T: Serialize + DeserializeOwned + PartialEq + Debug>(value:
     ciborium::into_writer(&value, &mut released).unwrap();
     let survives = ciborium::from_reader::<T, _>(&released[1..]).is_ok_and(|back| back == value);
     assert_eq!(bytes == released, survives);
+    let back = from_reader_with_buffer::<T, _>(&released[1..], &mut vec![0; released.len().max(SCRATCH)]);
+    let survives = back.is_ok_and(|back| back == value);
     assert_eq!(encode(&value).ok(), survives.then(|| released.into()));
 }
 
@@ -324,4 +326,59 @@ fn format_2_and_the_digests_are_stable() {
     let bytes = b"\x02\xbfgbalance\x9f\xd8\x7a\xf6\xf7g1.2.3.4\x9f\xa1bOk\x20\xa1cErrcEUR\xff\xff\xff";
     assert_eq!(saved(&value).unwrap(), bytes);
     assert_eq!(digest(&value), (18_321_637_195_922_895_581, 15_781_739_739_056_005_266));
+}
+
+/// Read with `deserialize_str`, `deserialize_bytes` or `deserialize_identifier`.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
+struct Parsed<const METHOD: u8>(String);
+
+impl<const METHOD: u8> Serialize for Parsed<METHOD> {
+    fn serialize<S: serde::Serializer>(&self, to: S) -> Result<S::Ok, S::Error> {
+        if METHOD == 1 { to.serialize_bytes(self.0.as_bytes()) } else { to.serialize_str(&self.0) }
+    }
+}
+
+impl<const METHOD: u8> serde::de::Visitor<'_> for Parsed<METHOD> {
+    type Value = Self;
+
+    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("a text")
+    }
+
+    fn visit_str<E>(self, text: &str) -> Result<Self, E> {
+        Ok(Self(text.into()))
+    }
+
+    fn visit_bytes<E>(self, bytes: &[u8]) -> Result<Self, E> {
+        Ok(Self(String::from_utf8_lossy(bytes).into()))
+    }
+}
+
+impl<'de, const METHOD: u8> Deserialize<'de> for Parsed<METHOD> {
+    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
+        let methods = [D::deserialize_str, D::deserialize_bytes, D::deserialize_identifier];
+        methods[usize::from(METHOD)](from, Self(String::new()))
+    }
+}
+
+#[test]
+fn long_strings_are_read_by_every_method_and_release_0_5_0_can_apply_them() {
+    fn check<T: Serialize + DeserializeOwned + PartialEq>(value: T, format: u8) {
+        assert!(decode::<T>(&encode(&value).unwrap()).unwrap() == value);
+        let mut state = Vec::new();
+        encode_any_format(&value, &mut state).unwrap();
+        for bytes in [state.into(), encode_command(&value).unwrap()] {
+            assert_eq!(bytes[0], format);
+            assert!(decode_lossless::<T>(&bytes).unwrap() == value && decode_reply::<T>(&bytes).unwrap() == value);
+        }
+    }
+    for (len, format) in [(4096, 1), (4097, 2), (70_000, 2)] {
+        let text = || "a".repeat(len);
+        check(text(), 1);
+        check(Parsed::<0>(text()), format);
+        check(Parsed::<1>(text()), format);
+        check(Parsed::<2>(text()), format);
+        check(BTreeMap::from([(Parsed::<0>(text()), 1)]), format);
+        check(Flattened { id: 1, rest: [(text(), Value::Plain)].into() }, format);
+    }
 }

@@ -5,9 +5,11 @@ use super::feed;
 use super::ordered_watch as watch;
 use super::reads::Reads;
 use super::ring::{RingCommand, Waker};
+use super::timers::Timers;
 use super::vm_pauses::VmClock;
 use crate::config::member_list::{Reconfiguration, Roster};
-use crate::state::task::Work;
+use crate::state::checkpoint::Checkpoint;
+use crate::state::queues::WorkQueue;
 use crate::status::monitor::Monitor;
 use crate::status::telemetry::Level;
 use crate::status::view::ViewDetails;
@@ -257,7 +259,9 @@ pub(crate) struct Core {
     pub(crate) monitor: Monitor,
     pub(crate) started: Duration,
     pub(crate) reads: Reads,
-    pub(crate) state_tasks: BTreeMap<String, to_runtime::UnboundedSender<Work>>,
+    pub(crate) state_tasks: BTreeMap<String, WorkQueue>,
+    pub(crate) checkpoint: Checkpoint,
+    pub(crate) timers: Timers,
     /// Where a read-only member sends its read barriers.
     pub(crate) upstream: Option<to_runtime::UnboundedSender<Caller>>,
     pub(crate) troubles: watch::Sender<Vec<Trouble>>,
@@ -338,6 +342,8 @@ impl Core {
             shared: shared.clone(),
             monitor: Monitor::default(),
             state_tasks: BTreeMap::new(),
+            checkpoint: Checkpoint::default(),
+            timers: Timers::default(),
             upstream: None,
             troubles,
             position,
@@ -446,6 +452,7 @@ impl Core {
         // This is ordered after all earlier requests, so it completes last.
         let (answer, _) = oneshot::channel();
         self.request(Request::leave(), answer);
+        self.begin_last_checkpoint(self.clock.now() + LEAVE_TIMEOUT);
     }
 
     /// Leaves because another member has removed this one. Holders rely on the rest of the lease, so their locks are not
@@ -468,6 +475,7 @@ impl Core {
     /// Whether leaving has completed or timed out.
     pub(crate) fn has_left(&self) -> bool {
         self.leave_deadline.is_some_and(|until| self.answers.is_empty() || self.clock.now() >= until)
+            && !self.awaits_checkpoint()
     }
 
     /// Notifies the callers of `leave`.
@@ -489,7 +497,7 @@ impl Core {
         if now >= self.monitor.due {
             self.monitor(now);
         }
-        self.serve_reads(now) | (!self.state_tasks.is_empty() && self.feed_state_tasks())
+        self.serve_reads(now) | self.serve_state_tasks(now) | self.serve_checkpoint(now) | self.timers.fire(now)
     }
 
     /// Handles the result of a disk write.
@@ -539,7 +547,7 @@ impl Core {
         if let Some((_, Pending { caller, since, task })) = index.and_then(|index| self.answers.remove(index)) {
             self.note_outcome(&outcome, since);
             match (outcome, task) {
-                (Outcome::Done { at, .. }, Some(task)) => self.send_to_task(&task, Work::Answer(at, caller)),
+                (Outcome::Done { at, .. }, Some(task)) => self.answer_from_task(&task, at, caller, since),
                 // The caller may have been cancelled.
                 (outcome, _) => _ = caller.send(outcome),
             }

@@ -106,7 +106,7 @@ impl Loop {
         }
         let core = &mut self.core;
         let gone = core.has_left();
-        let due = [core.services.poll_timeout(), core.leave_deadline, core.reconfiguration.retry_at];
+        let due = [core.services.poll_timeout(), core.leave_deadline, core.reconfiguration.retry_at, core.next_timer()];
         let due = due.into_iter().flatten().fold(core.monitor.due, Duration::min);
         let due = || if !gone && self.events.is_empty() && self.inbox.may_wait() { due } else { Duration::ZERO };
         let woken = self.ring.wait(&mut core.services, &mut core.ring_commands, due).filter(|_| !gone)?;

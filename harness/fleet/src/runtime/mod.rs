@@ -11,4 +11,5 @@ pub(crate) mod reads;
 pub(crate) mod ring;
 #[cfg(feature = "sim")]
 pub(crate) mod stepped;
+pub(crate) mod timers;
 pub(crate) mod vm_pauses;

@@ -249,13 +249,15 @@ impl Running {
             }
         }
         let Running { member, core, due, .. } = self;
+        progressed |= core.publish(now);
         *due = earliest(&[
             member.poll_timeout(),
             core.services.poll_timeout(),
             core.leave_deadline,
             core.reconfiguration.retry_at,
+            core.next_timer(),
         ]);
-        core.publish(now) || progressed
+        progressed
     }
 
     fn take_inputs(&mut self) -> bool {

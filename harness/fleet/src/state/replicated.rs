@@ -1,5 +1,6 @@
 //! User-defined replicated state machines on raw bytes.
 
+use super::queues::WorkQueue;
 use super::task::{Blocking, StateTask, TaskState, Work};
 use crate::runtime::background::Task;
 use crate::runtime::clock::Clock;
@@ -32,6 +33,14 @@ struct Inner {
 impl<S> Replicated<S> {
     fn new(fleet: &Fleet, name: String) -> Self {
         Replicated { inner: Arc::new(Inner { fleet: fleet.clone(), name }), state: PhantomData }
+    }
+
+    pub(super) fn fleet(&self) -> &Fleet {
+        &self.inner.fleet
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.inner.name
     }
 }
 
@@ -92,22 +101,23 @@ impl<S: Any> Replicated<S> {
     /// A linearizable read: it sees every change committed before the call.
     ///
     /// # Errors
-    /// No majority is reachable.
+    /// No majority is reachable, or the state does not catch up within [`Config::patience`].
     #[track_caller]
     pub fn read_current<T: Send + 'static>(
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
     ) -> impl Future<Output = Result<T, Refusal>> {
         trace::query("read_current", async move {
-            self.inner.fleet.current().await?;
-            match self.read(read).await {
+            let (fleet, deadline) = (self.fleet(), self.fleet().deadline());
+            fleet.current().await?;
+            match fleet.within(deadline, self.read(read)).await.ok_or(Refusal::TimedOut)? {
                 Some(value) => Ok(value),
                 None => Err(self.stopped().await.unwrap_or(Refusal::Withdrawn)),
             }
         })
     }
 
-    async fn stopped(&self) -> Option<Refusal> {
+    pub(super) async fn stopped(&self) -> Option<Refusal> {
         let name = self.inner.name.clone();
         self.inner.fleet.look(move |services| services.ensure_running(&name).err()).await?
     }
@@ -122,8 +132,9 @@ fn look<S: Any, T: Send + 'static>(
     let (sender, answer) = oneshot::channel();
     let read = move |state: Option<&S>| _ = sender.send(state.map(read));
     if core.state_tasks.contains_key(name) && core.services.ensure_running(name).is_ok() {
-        let read =
-            |state: &dyn Any| read(state.downcast_ref().or_else(|| state.downcast_ref().map(|Blocking(state)| state)));
+        let read = |state: &mut dyn Any| {
+            read(state.downcast_ref().or_else(|| state.downcast_ref().map(|Blocking(state)| state)))
+        };
         core.send_to_task(name, Work::Read(Box::new(read)));
     } else {
         read(core.services.state(name));
@@ -165,7 +176,7 @@ impl Fleet {
     ///
     /// It runs on its own thread, and delays only its own commands and reads on this member. Its last snapshot and
     /// unapplied commands are kept in memory. It [stops](crate::Trouble::Stopped) if those commands exceed the
-    /// snapshot's size by 256 MiB.
+    /// snapshot's size by 256 MiB. While it [lags](crate::Trouble::Lagging), the member is not ready.
     ///
     /// # Errors
     /// As `replicated`, or the name is in use at this member.
@@ -209,9 +220,10 @@ impl Fleet {
         let replicated = Replicated::new(self, name.clone());
         let ((sender, work), me, mailbox) =
             (mpsc::unbounded_channel(), Config::number(self.name()), Mailbox::clone(&self.handle));
-        start(Box::pin(StateTask { name: name.clone(), me, state, work, mailbox, failure: None }.run()))?;
+        let (queue, finished) = WorkQueue::new(sender);
+        start(Box::pin(StateTask { name: name.clone(), me, state, work, finished, mailbox, failure: None }.run()))?;
         let registered = self.call(move |core| {
-            let is_new = core.services.register_apart(&name) && core.state_tasks.insert(name.clone(), sender).is_none();
+            let is_new = core.services.register_apart(&name) && core.state_tasks.insert(name.clone(), queue).is_none();
             is_new.then(|| look(core, &name, |_: &S| ()))
         });
         let reason = match registered.await {

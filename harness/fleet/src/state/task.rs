@@ -1,11 +1,15 @@
 //! Runs a slow or async state in its own task or thread, which applies commands in their total order. [SV-17.5]
 
-use crate::runtime::engine::{Core, Mailbox};
+use super::queues::SharedCaller;
+use crate::runtime::engine::{Command, Input, Mailbox};
 use crate::{Bytes, CodecError, Context, Outcome, Position, Refusal, Snapshot, State, Trouble};
 use std::any::Any;
 use std::collections::VecDeque;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 use thiserror::Error;
-use tokio::sync::{mpsc, oneshot};
+use tokio::sync::mpsc;
 use totem_core::services::{Check, Fingerprint, Report, Step};
 use totem_core::wire::NodeId;
 
@@ -97,6 +101,9 @@ pub(crate) trait TaskState: Send + 'static {
 
     fn load(&mut self, snapshot: Bytes) -> Result<(), Failure>;
 
+    /// Sets how long idempotency keys are kept.
+    fn set_retention(&mut self, _: Duration) {}
+
     /// Answers a check. `size` is about that of a snapshot.
     fn report(&mut self, check: Check, size: usize, fingerprint: &mut Fingerprint) -> Report;
 }
@@ -122,16 +129,17 @@ impl<S: AsyncState> TaskState for S {
 }
 
 /// A closure that reads a state.
-type Read = Box<dyn FnOnce(&dyn Any) + Send>;
+type Read = Box<dyn FnOnce(&mut dyn Any) + Send>;
 
 /// An item in the queue of a [`StateTask`].
 pub(crate) enum Work {
     Step(Step),
     /// The command at this position is committed: send its reply to the caller.
-    Answer(Position, oneshot::Sender<Outcome>),
+    Answer(Position, SharedCaller),
     Read(Read),
-    /// Take a snapshot if there were commands since the last one: the state may have shrunk.
-    Snapshot,
+    /// Take a snapshot if the state has changed, then run this on the event loop.
+    Snapshot(Command),
+    Retention(Duration),
 }
 
 /// A snapshot is due when the commands since the last one add up to its size, so the amortized cost per command is
@@ -152,6 +160,8 @@ pub(crate) struct StateTask<S> {
     pub(crate) me: NodeId,
     pub(crate) state: S,
     pub(crate) work: mpsc::UnboundedReceiver<Work>,
+    /// How many items of work it has finished.
+    pub(crate) finished: Arc<AtomicU64>,
     pub(crate) mailbox: Mailbox,
     /// Why the task ended. `None` after a panic or a runtime shutdown.
     pub(crate) failure: Option<String>,
@@ -209,11 +219,18 @@ impl<S: TaskState> StateTask<S> {
                         self.snapshot(steps, &mut schedule);
                     }
                 }
-                Work::Snapshot if schedule.applied > 0 => self.snapshot(steps, &mut schedule),
-                Work::Step(_) | Work::Snapshot => {}
-                Work::Answer(at, caller) => _ = caller.send(outcome(&mut replies, at)),
-                Work::Read(read) => read(&self.state),
+                Work::Step(_) => {}
+                Work::Answer(at, caller) => caller.send(outcome(&mut replies, at)),
+                Work::Read(read) => read(&mut self.state),
+                Work::Snapshot(then) => {
+                    if schedule.applied > 0 {
+                        self.snapshot(steps, &mut schedule);
+                    }
+                    self.mailbox.send(Input::Command(then));
+                }
+                Work::Retention(retention) => self.state.set_retention(retention),
             }
+            self.finished.fetch_add(1, Ordering::Relaxed);
         }
         Ok(())
     }
@@ -249,35 +266,5 @@ fn outcome(replies: &mut VecDeque<(Position, Reply)>, at: Position) -> Outcome {
         Some((_, Err(answer))) => Outcome::Refused(Refusal::State { answer }),
         // The command arrived as part of another member's snapshot, so its reply is unknown.
         None => Outcome::Unknown,
-    }
-}
-
-impl Core {
-    /// Sends newly ordered commands to the state tasks. Returns whether there were any.
-    pub(crate) fn feed_state_tasks(&mut self) -> bool {
-        let mut any = false;
-        for (name, task) in &self.state_tasks {
-            while let Some(step) = self.services.poll_step(name) {
-                any |= task.send(Work::Step(step)).is_ok();
-            }
-        }
-        any
-    }
-
-    /// Lets the disk free the space of data that commands have deleted.
-    pub(crate) fn request_snapshots(&mut self, now: std::time::Duration) {
-        if self.services.snapshot_interval().is_some_and(|after| now >= self.monitor.snapshots_requested + after) {
-            self.monitor.snapshots_requested = now;
-            self.state_tasks.values().for_each(|task| _ = task.send(Work::Snapshot));
-        }
-    }
-
-    /// Queues work for a state task. A stopped task drops it, which the caller sees as a closed channel.
-    pub(crate) fn send_to_task(&mut self, name: &str, work: Work) {
-        // Commands first, so that a read or a reply sees everything that was ordered before it.
-        self.feed_state_tasks();
-        if let Some(task) = self.state_tasks.get(name) {
-            let _ = task.send(work);
-        }
     }
 }

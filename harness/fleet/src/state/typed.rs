@@ -1,14 +1,22 @@
 //! Replicated state with typed commands, replies and snapshots, and idempotency keys.
 
-use super::task::{Failure, Reply, Saved, TaskState};
+use super::task::{Failure, Reply, Saved, TaskState, Work};
 use crate::codec::{
-    Format, Schema, decode_lossless, decode_reply, encode, encode_any_format, encode_unchecked, mix, result,
+    Format, Schema, decode_lossless, decode_reply, encode_any_format, encode_command, encode_unchecked, mix, result,
     undecodable,
 };
-use crate::{Bytes, CodecError, Context, Fleet, JoinError, Refusal, Replicated, RequestError, trace};
+use crate::runtime::clock::Clock;
+use crate::{Bytes, CodecError, Context, Fleet, JoinError, Outcome, Refusal, Replicated, RequestError, trace};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use totem_core::services::{Check, Fingerprint, IdempotencyTable, Report, Structure};
+use std::any::Any;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
+use totem_core::services::{Check, Fingerprint, IdempotencyTable, KeyStatus, Report, RetainedKeys, Structure};
+
+/// How many commands with keys a member has in flight for one state. The rate limit sees only applied ones.
+const KEYS_IN_FLIGHT: usize = 256;
 
 /// A replicated state machine, for [`Fleet::state`]. Snapshots use serde, so all of its state must be serialized.
 ///
@@ -42,7 +50,8 @@ pub trait StateMachine: Serialize + DeserializeOwned + Send + 'static {
 #[derive(Debug)]
 struct Machine<S> {
     state: S,
-    keys: IdempotencyTable,
+    keys: RetainedKeys,
+    clock: Clock,
     /// The ordered digest and the schema of the replies since the last check.
     replies: (u64, Schema),
     /// The structure of the state when it was last hashed.
@@ -50,8 +59,8 @@ struct Machine<S> {
 }
 
 impl<S> Machine<S> {
-    fn new(state: S, keys: IdempotencyTable) -> Self {
-        Machine { state, keys, replies: Default::default(), content: Structure::default() }
+    fn new(state: S, keys: RetainedKeys, clock: Clock) -> Self {
+        Machine { state, keys, clock, replies: Default::default(), content: Structure::default() }
     }
 }
 
@@ -64,7 +73,7 @@ impl<S: StateMachine> TaskState for Machine<S> {
     ) -> Result<Reply, Failure> {
         // The reply to a duplicate is not hashed again: another program may have recorded it.
         let ((ordered, schema), mut digest) = (&mut self.replies, Default::default());
-        let applied = self.keys.apply(command, |command| {
+        let applied = self.keys.apply(self.clock.now(), command, |command| {
             let (reply, mut bytes) = (self.state.apply(decode_lossless(&command)?, context), Vec::new());
             // The command has been applied, so the state continues. The sender gets `RequestError::Reply`.
             _ = encode_any_format(&reply, &mut bytes);
@@ -81,21 +90,25 @@ impl<S: StateMachine> TaskState for Machine<S> {
     }
 
     fn save(&self) -> Result<Saved, CodecError> {
-        let mut bytes = Vec::from(self.keys.snapshot(&[]));
+        let mut bytes = self.keys.snapshot();
         let needs_upgrade = encode_any_format(&self.state, &mut bytes)? != Format::One;
         Ok(Saved { bytes: bytes.into_boxed_slice().into(), needs_upgrade })
     }
 
     /// Release 0.4.0 has applied stored commands to whatever the initial value reads back as.
     fn save_initial(&self) -> Result<Bytes, CodecError> {
-        let unchecked = |_| Ok(self.keys.snapshot(&encode_unchecked(&self.state)?));
+        let unchecked = |_| Ok([self.keys.snapshot(), encode_unchecked(&self.state)?].concat().into());
         self.save().map(|saved| saved.bytes).or_else(unchecked)
     }
 
     fn load(&mut self, snapshot: Bytes) -> Result<(), Failure> {
-        let (keys, state) = IdempotencyTable::restore(snapshot).map_err(undecodable::<S>)?;
-        *self = Machine::new(decode_lossless(&state)?, keys);
+        let state = self.keys.restore(self.clock.now(), snapshot).map_err(undecodable::<S>)?;
+        *self = Machine::new(decode_lossless(&state)?, std::mem::take(&mut self.keys), self.clock.clone());
         Ok(())
+    }
+
+    fn set_retention(&mut self, retention: Duration) {
+        self.keys.set_retention(retention);
     }
 
     fn report(&mut self, check: Check, size: usize, fingerprint: &mut Fingerprint) -> Report {
@@ -112,13 +125,22 @@ impl<S: StateMachine> TaskState for Machine<S> {
     }
 }
 
+/// What becomes of a command with a key.
+enum Admission<'a> {
+    Known(Option<Bytes>),
+    Send(SemaphorePermit<'a>),
+}
+
 /// A handle to the local replica of a [`StateMachine`].
 #[derive(Debug)]
-pub struct TypedState<S>(Replicated<Machine<S>>);
+pub struct TypedState<S> {
+    raw: Replicated<Machine<S>>,
+    in_flight: Arc<Semaphore>,
+}
 
 impl<S> Clone for TypedState<S> {
     fn clone(&self) -> Self {
-        TypedState(self.0.clone())
+        TypedState { raw: self.raw.clone(), in_flight: self.in_flight.clone() }
     }
 }
 
@@ -133,8 +155,11 @@ impl<S: StateMachine> TypedState<S> {
     ///
     /// It is safe to retry from any member, even after restarts. Only keys are compared, not commands.
     ///
-    /// A state keeps its latest 100,000 keys, or as many as fit into 16 MiB with their replies. An older key counts as
-    /// new. A retry that is refused says nothing about the calls before it.
+    /// A key is kept for twice [`Config::patience`](crate::Config::patience), and for as long as it is among the latest
+    /// 100,000 keys and 16 MiB of keys and replies. After that it counts as new. A state accepts that much per
+    /// `patience`; further new keys wait, and get [`Refusal::Limit`] after three quarters of `patience`.
+    ///
+    /// A retry that is refused says nothing about the calls before it.
     #[doc(alias = "idempotent")]
     #[track_caller]
     pub fn command_once(
@@ -146,9 +171,75 @@ impl<S: StateMachine> TypedState<S> {
     }
 
     async fn send(&self, key: Option<&[u8]>, command: &S::Command) -> Result<S::Reply, RequestError> {
-        let bytes = IdempotencyTable::command(key, &encode(command)?);
-        let (_, reply) = result(self.0.command_since(S::since_version(command), bytes).await)?;
+        let bytes = IdempotencyTable::command(key, &encode_command(command)?);
+        let request = self.raw.command_since(S::since_version(command), bytes);
+        let reply = match key {
+            Some(key) => Box::pin(self.send_once(key, request)).await?,
+            None => result(request.await)?.1,
+        };
         decode_reply(&reply).map_err(RequestError::Reply)
+    }
+
+    /// Sends the request unless this member knows its key.
+    async fn send_once(&self, key: &[u8], request: impl Future<Output = Outcome>) -> Result<Bytes, RequestError> {
+        let (fleet, deadline) = (self.raw.fleet(), self.raw.fleet().deadline());
+        self.catch_up().await?;
+        match fleet.within(deadline, self.admit(key, deadline)).await.ok_or(Refusal::TimedOut)?? {
+            Admission::Known(reply) => {
+                reply.ok_or_else(|| RequestError::Reply(undecodable::<S::Reply>("it is no longer kept")))
+            }
+            Admission::Send(_permit) => {
+                Ok(result(fleet.within(deadline, request).await.ok_or(RequestError::Unknown)?)?.1)
+            }
+        }
+    }
+
+    /// New keys wait in line. A key is looked up again after each wait, because another call may have used it.
+    async fn admit(&self, key: &[u8], deadline: Duration) -> Result<Admission<'_>, Refusal> {
+        let fleet = self.raw.fleet();
+        // The rest of the time is left for the command, whose outcome would otherwise be unknown.
+        let latest = deadline.saturating_sub(fleet.patience() / 4);
+        let overloaded = || Refusal::Limit { what: format!("too many new idempotency keys for '{}'", self.raw.name()) };
+        let mut permit = self.in_flight.try_acquire().ok();
+        loop {
+            permit = match (self.look_up(key).await?, permit) {
+                (KeyStatus::Applied(reply), _) => return Ok(Admission::Known(reply)),
+                (_, None) => fleet.within(latest, self.in_flight.acquire()).await.ok_or_else(overloaded)?.ok(),
+                (KeyStatus::Throttled(until), permit) => {
+                    fleet.sleep_until(until.min(latest)).await;
+                    (until <= latest).then_some(permit).ok_or_else(overloaded)?
+                }
+                (_, Some(permit)) => return Ok(Admission::Send(permit)),
+            };
+            self.catch_up().await?;
+        }
+    }
+
+    /// A member with a lease is nearly current, and saves the read barrier: the keys that it lacks are too recent to be
+    /// evicted. Any other may have missed a key's whole time in the table.
+    async fn catch_up(&self) -> Result<(), Refusal> {
+        let has_lease = self.raw.fleet().call(|core| {
+            core.services.is_primary() && core.services.has_state() && core.clock.now() < core.shared.lease()
+        });
+        if has_lease.await == Some(true) { Ok(()) } else { self.raw.fleet().current().await }
+    }
+
+    async fn look_up(&self, key: &[u8]) -> Result<KeyStatus, Refusal> {
+        let (name, key, (sender, status)) = (self.raw.name().to_owned(), key.to_vec(), oneshot::channel());
+        let read = move |state: &mut dyn Any| {
+            if let Some(Machine::<S> { keys, clock, .. }) = state.downcast_mut() {
+                _ = sender.send(keys.status(clock.now(), &key));
+            }
+        };
+        self.raw.fleet().handle.submit(move |core| {
+            if core.services.has_state() && core.services.ensure_running(&name).is_ok() {
+                core.send_to_task(&name, Work::Read(Box::new(read)));
+            }
+        });
+        match status.await {
+            Ok(status) => Ok(status),
+            Err(_) => Err(self.raw.stopped().await.unwrap_or(Refusal::Withdrawn)),
+        }
     }
 
     /// Reads the local replica, which may be stale, like [`Replicated::read`].
@@ -157,19 +248,19 @@ impl<S: StateMachine> TypedState<S> {
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
     ) -> impl Future<Output = Option<T>> {
-        trace::read("read", async move { self.0.read(|machine| read(&machine.state)).await })
+        trace::read("read", async move { self.raw.read(|machine| read(&machine.state)).await })
     }
 
     /// A linearizable read: it sees every change committed before the call.
     ///
     /// # Errors
-    /// There is no majority, or the state has stopped at this member.
+    /// There is no majority, or the state has stopped or [lags](crate::Trouble::Lagging) at this member.
     #[track_caller]
     pub fn read_current<T: Send + 'static>(
         &self,
         read: impl FnOnce(&S) -> T + Send + 'static,
     ) -> impl Future<Output = Result<T, Refusal>> {
-        trace::query("read_current", async move { self.0.read_current(|machine| read(&machine.state)).await })
+        trace::query("read_current", async move { self.raw.read_current(|machine| read(&machine.state)).await })
     }
 }
 
@@ -190,8 +281,9 @@ impl Fleet {
         initial: S,
     ) -> impl Future<Output = Result<TypedState<S>, JoinError>> {
         trace::plain("state", async move {
-            let machine = Machine::new(initial, IdempotencyTable::default());
-            self.register_blocking(format!("typed/{name}"), machine).await.map(TypedState)
+            let machine = Machine::new(initial, RetainedKeys::default(), self.handle.shared.clock.clone());
+            let raw = self.register_blocking(format!("typed/{name}"), machine).await?;
+            Ok(TypedState { raw, in_flight: Arc::new(Semaphore::new(KEYS_IN_FLIGHT)) })
         })
     }
 }

@@ -57,6 +57,7 @@ impl Fleet {
 fn is_of_services(trouble: &Trouble) -> bool {
     use Trouble::{Damaged, Differs, DiskHangs, Foreign, Stopped};
     matches!(trouble, DiskHangs { .. } | Damaged { .. } | Foreign { .. } | Stopped { .. } | Differs { .. })
+        || matches!(trouble, Trouble::Lagging { .. } | Trouble::ReplayDiffers { .. })
         || matches!(trouble, Trouble::LowSpace { .. })
 }
 
@@ -88,6 +89,10 @@ impl Core {
             troubles
                 .push(Trouble::Differs { state, members: nodes.into_iter().map(|node| roster.name(node)).collect() });
         }
+        troubles.extend(health.replayed_differently.into_iter().map(|state| Trouble::ReplayDiffers { state }));
+        let lagging = self.lagging_states(now);
+        let ready = ready && lagging.is_empty();
+        troubles.extend(lagging);
         self.set_issues(is_of_services, troubles);
         ready
     }

@@ -91,6 +91,20 @@ pub enum Trouble {
         /// What is wrong with the value.
         reason: String,
     },
+    /// A typed, slow or async state is so far behind that its commands may time out. The member is not ready.
+    #[non_exhaustive]
+    Lagging {
+        /// The state's name.
+        state: String,
+        /// It is restoring its snapshot, or replaying the commands since.
+        replaying: bool,
+    },
+    /// This program has replayed stored commands to another result than the one that was acknowledged.
+    #[non_exhaustive]
+    ReplayDiffers {
+        /// The state's name.
+        state: String,
+    },
     /// This member's volume has less space than three times the data and 5 MiB. The member stays ready, but writes are
     /// refused when the volumes of a majority are nearly full.
     #[non_exhaustive]
@@ -134,6 +148,15 @@ impl fmt::Display for Trouble {
             Self::NoSnapshot { state, reason } => write!(
                 f,
                 "the state '{state}' cannot be saved, so its log grows: {reason}. Remove the value or correct its type"
+            ),
+            Self::Lagging { state, replaying: true } => write!(f, "the state '{state}' is still replaying its log"),
+            Self::Lagging { state, replaying: false } => {
+                write!(f, "the state '{state}' lags at this member: `apply`, a read or a snapshot is slow or hangs")
+            }
+            Self::ReplayDiffers { state } => write!(
+                f,
+                "the state '{state}' has replayed its stored commands to another result: `apply` has changed, or is \
+                 not deterministic. Roll the deploy back"
             ),
             Self::Differs { state, members } => write!(
                 f,

@@ -49,7 +49,8 @@ pub(super) fn open(config: &Config) -> Result<Handle, JoinError> {
 /// Its event loop.
 fn serve(core: &mut Core, inputs: &mpsc::Receiver<Input>) {
     while !core.has_left() {
-        match inputs.recv_timeout(core.monitor.due.saturating_sub(clock::now())) {
+        let due = core.next_timer().into_iter().fold(core.monitor.due, Ord::min);
+        match inputs.recv_timeout(due.saturating_sub(clock::now())) {
             Ok(Input::Command(command)) => command(core),
             Ok(Input::Request(request, caller)) => core.request(request, caller),
             Ok(_) | Err(RecvTimeoutError::Disconnected) => core.leave(None),

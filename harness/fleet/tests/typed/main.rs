@@ -72,6 +72,13 @@ macro_rules! machine {
     };
 }
 
+#[cfg(feature = "sim")]
+mod deploys;
+#[cfg(feature = "sim")]
+mod stepped;
+#[cfg(feature = "sim")]
+mod timeouts;
+
 #[tokio::test]
 async fn typed_data_of_release_0_4_0_opens_whole() {
     let folder = tempfile::tempdir().unwrap();
@@ -113,8 +120,9 @@ async fn values_that_apply_makes_survive_a_backup() {
         let folder = tempfile::tempdir().unwrap();
         let fleet = start(&folder.path().join("old"), 1).await.remove(0);
         let odd = fleet.state("odd", Odd::default()).await.unwrap();
+        assert_eq!(odd.command_once("key", &n).await, Ok(Some(None)));
         for _ in 0..300 {
-            assert_eq!(odd.command_once("key", &n).await, Ok(Some(None)));
+            odd.command(&n).await.unwrap();
         }
         let backup = folder.path().join("backup");
         fleet.backup(&backup).await.unwrap();
@@ -133,6 +141,22 @@ async fn values_that_apply_makes_survive_a_backup() {
 }
 
 machine!(Counter { count: u8 }, |self, n| -> () { self.count += n });
+
+#[tokio::test]
+async fn another_apply_changes_no_backup() {
+    machine!(Double { count: u8 }, |self, n| -> () { self.count += 2 * n });
+    let folder = tempfile::tempdir().unwrap();
+    let (fleet, backup) = (start(&folder.path().join("old"), 1).await.remove(0), folder.path().join("backup"));
+    let counter = fleet.state("it", Counter::default()).await.unwrap();
+    for _ in 0..3 {
+        counter.command(&1).await.unwrap();
+    }
+    fleet.backup(&backup).await.unwrap();
+    let configs = configure(folder.path(), 1);
+    Fleet::restore(&configs[0], &backup).await.unwrap();
+    let double = join(&configs).await[0].state("it", Double::default()).await.unwrap();
+    assert_eq!(double.read_current(|it| it.count).await, Ok(3));
+}
 
 #[tokio::test]
 async fn another_initial_value_changes_no_stored_state() {

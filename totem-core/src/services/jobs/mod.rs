@@ -16,7 +16,7 @@ use record::{Id, Record, Table, parse_key};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-/// How long the idempotency key of a job is kept.
+/// How long the idempotency key of a job is kept at least.
 const KEY_LIFETIME: Duration = Duration::from_secs(600);
 
 /// What this member keeps beside the map.
@@ -29,17 +29,21 @@ pub(super) struct Jobs {
 
 impl Services {
     /// The request that sends a job. It gets [`Refusal::Changed`] if the queue has had this idempotency key within the
-    /// last ten minutes.
+    /// last ten minutes, or the [retention time](Self::key_retention) if that is longer.
     ///
     /// # Errors
     /// The map is nine tenths full. Workers need the rest to empty it.
     pub fn new_job(&mut self, queue: &str, key: Option<&[u8]>, payload: Bytes) -> Result<Request, Refusal> {
         let (map, limits, what) = (&self.replica.ledger.map, self.limits(), "maps and new jobs together");
-        bounds::count(map.entries().len() as u64 + 2, limits.entries - limits.entries / 10, "entries", what)?;
-        bounds::bytes(map.bytes() + payload.len() as u64, limits.bytes - limits.bytes / 10, what)?;
+        let key = key.map(|key| Table::IdempotencyKey.key(queue, key));
+        // A duplicate takes no space.
+        if key.as_ref().is_none_or(|key| map.entries().get(key).is_none()) {
+            bounds::count(map.entries().len() as u64 + 2, limits.entries - limits.entries / 10, "entries", what)?;
+            bounds::bytes(map.bytes() + payload.len() as u64, limits.bytes - limits.bytes / 10, what)?;
+        }
         let (id, mut batch) = (self.next_job_id(), Batch::new());
-        if let Some(key) = key.map(|key| Table::IdempotencyKey.key(queue, key)) {
-            batch = batch.if_absent(key.clone()).put(key, "").for_time(KEY_LIFETIME);
+        if let Some(key) = key {
+            batch = batch.if_absent(key.clone()).put(key, "").for_time(KEY_LIFETIME.max(self.key_retention()));
         }
         let batch = batch.put(Table::Payload.key(queue, &id), payload);
         Ok(Request::write(batch.put(Table::Live.key(queue, &id), Record::default().write())))

@@ -126,3 +126,15 @@ fn a_new_command_waits_for_all_members_and_stops_one_that_was_rolled_back() {
     assert!(world.with(2, |services| services.register("other", Sum::default())).is_err());
     assert_eq!((send(&mut world), value(&world, 2)), (Some(3), None));
 }
+
+#[test]
+fn keys_outlive_the_longest_timeout_of_any_member() {
+    let mut world = bootstrapped(10, 3, |_| {});
+    world.config.patience = ms(900_000);
+    restart(&mut world, 2);
+    let request = world.with(0, |services| services.new_job("q", Some(b"key"), Bytes::new())).unwrap();
+    world.request(0, request);
+    world.run(ms(500));
+    let lifetime = world.services(0).unwrap().entries(b"\0jobs").find_map(|(_, entry)| entry.lifetime);
+    assert_eq!(lifetime, Some(ms(1_800_000)));
+}

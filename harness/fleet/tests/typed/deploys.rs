@@ -1,0 +1,183 @@
+//! A program whose `apply` has changed keeps the acknowledged state, or reports that it has not. [SV-20.4]
+
+use crate::stepped::World;
+use harness_fleet::{Bytes, Context, Replicated, Snapshot, State, StateMachine, Trouble, TypedState};
+use serde::{Deserialize, Serialize};
+
+/// Its replies show nothing.
+#[derive(Default, Serialize, Deserialize)]
+struct Balance<const FEE: u8> {
+    sum: u64,
+}
+
+impl<const FEE: u8> StateMachine for Balance<FEE> {
+    type Command = u8;
+    type Reply = ();
+
+    fn apply(&mut self, deposit: u8, _: &Context) {
+        self.sum += u64::from(deposit - FEE);
+    }
+}
+
+machine!(
+    WithCount {
+        sum: u64,
+        #[serde(default)]
+        count: u32
+    },
+    |self, deposit| -> () {
+        (self.sum, self.count) = (self.sum + u64::from(deposit), self.count + 1);
+    }
+);
+
+#[derive(Clone, Copy, Default)]
+struct Raw {
+    sum: u64,
+    fee: u64,
+    suffix: &'static [u8],
+}
+
+impl State for Raw {
+    fn apply(&mut self, _: Bytes, _: &Context) -> Result<Bytes, Bytes> {
+        self.sum += 10 - self.fee;
+        Ok(Bytes::new())
+    }
+
+    fn snapshot(&self) -> Snapshot {
+        [&self.sum.to_le_bytes(), self.suffix].concat().into()
+    }
+
+    fn restore(&mut self, snapshot: Bytes) -> Result<(), String> {
+        self.sum = u64::from_le_bytes(*snapshot.first_chunk().ok_or("too short")?);
+        Ok(())
+    }
+}
+
+/// One state of each kind.
+struct Program<S>(TypedState<S>, [Replicated<Raw>; 2]);
+
+impl<S: StateMachine<Command = u8> + Default> Program<S> {
+    async fn register(world: &mut World, i: usize, raw: Raw) -> Self {
+        let fleet = world.fleet(i);
+        let raw = [world.run(fleet.replicated("a", raw)).await, world.run(fleet.replicated_slow("b", raw)).await];
+        Program(world.run(fleet.state("c", S::default())).await.unwrap(), raw.map(Result::unwrap))
+    }
+
+    async fn deposit(&self, world: &mut World, times: usize, pause: u64) {
+        for _ in 0..times {
+            world.pause(pause).await;
+            world.run(self.0.command(&10)).await.unwrap();
+            for raw in &self.1 {
+                world.run(raw.command("")).await.done().unwrap();
+            }
+        }
+    }
+}
+
+async fn program<const FEE: u8>(world: &mut World, i: usize) -> Program<Balance<FEE>> {
+    Program::register(world, i, Raw { fee: FEE.into(), ..Raw::default() }).await
+}
+
+/// A fleet that has just acknowledged 200.
+async fn used(count: usize, is_durable: bool, pause: u64) -> (World, Program<Balance<0>>) {
+    let mut world = World::new(count, is_durable).await;
+    let first = program(&mut world, 0).await;
+    for i in 1..count {
+        program::<0>(&mut world, i).await;
+    }
+    first.deposit(&mut world, 20, pause).await;
+    (world, first)
+}
+
+async fn assert_kept<const FEE: u8>(world: &mut World, i: usize) {
+    let Program(typed, raw) = program::<FEE>(world, i).await;
+    world.pause(5000).await;
+    assert_eq!(world.run(typed.read_current(|it| it.sum)).await, Ok(200));
+    for raw in raw {
+        assert_eq!(world.run(raw.read_current(|it| it.sum)).await, Ok(200));
+    }
+    assert_eq!(world.troubles(i).await, []);
+}
+
+#[tokio::test]
+async fn a_rolling_deploy_keeps_the_state() {
+    for (count, is_durable, version) in [(1, true, 0), (3, true, 0), (3, true, 2), (3, false, 2)] {
+        let (mut world, _) = used(count, is_durable, 0).await;
+        for i in 0..count {
+            world.run(world.fleet(i).leave()).await;
+            world.start(i, version);
+            assert_kept::<3>(&mut world, i).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn so_do_members_that_all_leave_or_are_killed_while_idle() {
+    for is_killed in [false, true] {
+        let (mut world, _) = used(3, true, 0).await;
+        for i in 0..3 {
+            if is_killed { world.pause(600).await } else { world.run(world.fleet(i).leave()).await }
+        }
+        (0..3).for_each(|i| world.start(i, 2));
+        for i in 0..3 {
+            assert_kept::<3>(&mut world, i).await;
+        }
+    }
+}
+
+async fn assert_reported(world: &mut World, count: usize, version: u32) {
+    (0..count).for_each(|i| world.start(i, version));
+    world.pause(5000).await;
+    program::<3>(world, 0).await;
+    world.pause(5000).await;
+    assert_all_reported(&world.troubles(0).await);
+}
+
+fn assert_all_reported(troubles: &[Trouble]) {
+    let reported = troubles.iter().filter(|it| matches!(it, Trouble::ReplayDiffers { .. }));
+    assert_eq!(reported.count(), 3, "not reported: {troubles:?}");
+}
+
+#[tokio::test]
+async fn a_changed_replay_is_reported_and_a_rollback_undoes_it() {
+    for (count, version, pause) in [(1, 0, 200), (1, 2, 200), (3, 2, 200), (3, 0, 200), (1, 2, 0), (3, 2, 0)] {
+        let (mut world, _) = used(count, true, pause).await;
+        assert_reported(&mut world, count, version).await;
+        (0..count).for_each(|i| world.start(i, 0));
+        assert_kept::<0>(&mut world, 0).await;
+    }
+}
+
+#[tokio::test]
+#[should_panic(expected = "not reported")]
+async fn known_defect_all_members_are_killed_before_the_next_check() {
+    let (mut world, old) = used(1, true, 0).await;
+    old.deposit(&mut world, 1, 5000).await;
+    assert_reported(&mut world, 1, 2).await;
+}
+
+#[tokio::test]
+async fn a_member_that_catches_up_with_another_result_is_reported() {
+    for absence in [0, 5000] {
+        let (mut world, old) = used(3, true, 0).await;
+        world.run(world.fleet(2).leave()).await;
+        old.deposit(&mut world, 1, 3000).await;
+        world.pause(absence).await;
+        world.start(2, 2);
+        program::<3>(&mut world, 2).await;
+        world.pause(8000).await;
+        assert_all_reported(&world.troubles(2).await);
+    }
+}
+
+#[tokio::test]
+async fn a_new_field_or_encoding_is_no_changed_replay() {
+    for version in [0, 2] {
+        let (mut world, _) = used(1, true, 200).await;
+        world.start(0, version);
+        let new = Program::<WithCount>::register(&mut world, 0, Raw { suffix: b"new", ..Raw::default() }).await;
+        world.pause(5000).await;
+        assert_eq!(world.run(new.0.read_current(|it| (it.sum, it.count > 0))).await, Ok((200, true)));
+        assert_eq!(world.troubles(0).await, []);
+    }
+}
