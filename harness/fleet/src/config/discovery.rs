@@ -5,7 +5,7 @@
 
 use super::member_list::Roster;
 use super::ring_config::{Endpoint, ResolveError};
-use crate::runtime::engine::Mailbox;
+use crate::runtime::engine::{Core, Mailbox};
 use crate::status::telemetry::Level;
 use crate::watcher::channel;
 use crate::{Config, ConfigError, Trouble, View};
@@ -14,7 +14,8 @@ use std::net::{SocketAddr, TcpListener, UdpSocket};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
-const RETRY_INTERVAL: Duration = Duration::from_millis(500);
+/// The time between two rounds of lookups.
+pub(crate) const RETRY_INTERVAL: Duration = Duration::from_millis(500);
 /// How long to wait for this member's own name. Caches may still hold its previous address.
 const OWN_NAME_TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -79,50 +80,97 @@ async fn own(config: &Config, endpoints: &[Endpoint]) -> Result<(Vec<SocketAddr>
     }
 }
 
-/// Resolves missing members forever.
-pub(crate) async fn follow(mailbox: Mailbox) {
-    for round in 0.. {
-        let (roster, view) = (mailbox.roster(), mailbox.shared.view());
-        let wanted = roster.configured.iter().filter(|(name, endpoints)| {
-            let here = view.members.contains(name) && roster.addresses.contains_key(*name);
-            **name != roster.config.name && !here && endpoints.iter().any(|endpoint| endpoint.address().is_none())
+/// A resolver's answer for one endpoint.
+pub(crate) type Answer = Result<Vec<SocketAddr>, ResolveError>;
+
+/// The progress of name resolution.
+#[derive(Default)]
+pub(crate) struct Discovery {
+    round: usize,
+    /// Why the last lookup of a member failed.
+    unresolved: BTreeMap<String, Trouble>,
+}
+
+impl Core {
+    /// The members to resolve now, with one endpoint per link. Call this every [`RETRY_INTERVAL`].
+    pub(crate) fn poll_lookups(&mut self) -> BTreeMap<String, Vec<Endpoint>> {
+        let (roster, present) = (self.roster.borrow().clone(), self.shared.view().members);
+        let mut wanted = roster.configured.clone();
+        wanted.retain(|name, endpoints| {
+            let here = present.contains(name) && roster.addresses.contains_key(name);
+            *name != roster.config.name && !here && endpoints.iter().any(|endpoint| endpoint.address().is_none())
         });
-        // Concurrently, so that one slow lookup does not delay the others.
-        let searches: Vec<_> =
-            wanted.map(|(name, _)| tokio::spawn(search(name.clone(), round, mailbox.clone()))).collect();
-        let mut troubles = Vec::from_iter(has_moved(&roster, &view).await);
-        for search in searches {
-            troubles.extend(search.await.ok().and_then(Result::err));
+        let discovery = &mut self.reconfiguration.discovery;
+        discovery.round += 1;
+        discovery.unresolved.retain(|name, _| wanted.contains_key(name));
+        self.report_unresolved();
+        wanted
+    }
+
+    /// Handles the answers for a member of [`poll_lookups`](Core::poll_lookups), in the order of its endpoints.
+    pub(crate) fn handle_lookup(&mut self, member: String, answers: Vec<Answer>) {
+        let (roster, round) = (self.roster.borrow().clone(), self.reconfiguration.discovery.round);
+        let links = roster.configured.get(&member).into_iter().flatten().zip(roster.own()).zip(answers);
+        let addresses = links.map(|((endpoint, own), answer)| {
+            // Try each address for ten rounds.
+            usable(answer, own).map(|found| found[round / 10 % found.len()]).map_err(|error| Trouble::Unresolved {
+                member: member.clone(),
+                host: endpoint.host.clone(),
+                reason: error.to_string(),
+            })
+        });
+        match addresses.collect() {
+            Ok(addresses) => {
+                self.reconfiguration.discovery.unresolved.remove(&member);
+                self.member_found(member, addresses);
+            }
+            Err(trouble) => _ = self.reconfiguration.discovery.unresolved.insert(member, trouble),
         }
-        mailbox.submit(|core| {
-            core.set_issues(|trouble| matches!(trouble, Trouble::Unresolved { .. } | Trouble::Moved { .. }), troubles)
-        });
+        self.report_unresolved();
+    }
+
+    fn report_unresolved(&mut self) {
+        let troubles = Vec::from_iter(self.reconfiguration.discovery.unresolved.values().cloned());
+        self.set_issues(|trouble| matches!(trouble, Trouble::Unresolved { .. }), troubles);
+    }
+}
+
+/// The addresses that can be reached from `own`. There is at least one.
+fn usable(answer: Answer, own: &SocketAddr) -> Answer {
+    let mut found = answer?;
+    found.retain(|address| address.is_ipv4() == own.is_ipv4() && address != own);
+    if found.is_empty() {
+        return Err(ResolveError::OnlyLocal { family: if own.is_ipv4() { "IPv4" } else { "IPv6" } });
+    }
+    Ok(found)
+}
+
+/// Runs the lookups of a member until it leaves.
+pub(crate) async fn follow(mailbox: Mailbox) {
+    while let Some(wanted) = mailbox.call(Core::poll_lookups).await {
+        // Concurrently, so that one slow lookup does not delay the others.
+        let spawn = |(member, endpoints)| tokio::spawn(search(member, endpoints, mailbox.clone()));
+        let searches: Vec<_> = wanted.into_iter().map(spawn).collect();
+        let moved = has_moved(&mailbox.roster(), &mailbox.shared.view()).await;
+        mailbox.submit(|core| core.set_issues(|trouble| matches!(trouble, Trouble::Moved { .. }), moved));
+        for search in searches {
+            // An error means that the resolver has panicked.
+            let _ = search.await;
+        }
         sleep(RETRY_INTERVAL).await;
     }
 }
 
-/// Resolves one member, and passes its addresses to the ring.
-async fn search(member: String, round: usize, mailbox: Mailbox) -> Result<(), Trouble> {
+async fn search(member: String, endpoints: Vec<Endpoint>, mailbox: Mailbox) {
     let roster = mailbox.roster();
-    let mut addresses = Vec::new();
-    for (endpoint, own) in roster.configured.get(&member).into_iter().flatten().zip(roster.own()) {
-        let unresolved = |error: ResolveError| Trouble::Unresolved {
-            member: member.clone(),
-            host: endpoint.host.clone(),
-            reason: error.to_string(),
-        };
-        let mut found = endpoint.look_up(&roster.config).await.map_err(unresolved)?;
-        found.retain(|address| address.is_ipv4() == own.is_ipv4() && address != own);
-        let address = match found.len() {
-            0 => Err(ResolveError::OnlyLocal { family: if own.is_ipv4() { "IPv4" } else { "IPv6" } }),
-            _ if roster.config.shared_host => identify(&member, &found, &roster.config).await,
-            // Try each address for ten rounds.
-            count => Ok(found[round / 10 % count]),
-        };
-        addresses.push(address.map_err(unresolved)?);
+    let mut answers = Vec::new();
+    for (endpoint, own) in endpoints.iter().zip(roster.own()) {
+        answers.push(match usable(endpoint.look_up(&roster.config).await, own) {
+            Ok(all) if roster.config.shared_host => identify(&member, &all, &roster.config).await.map(|at| vec![at]),
+            answer => answer,
+        });
     }
-    mailbox.submit(move |core| core.member_found(member, addresses));
-    Ok(())
+    mailbox.submit(move |core| core.handle_lookup(member, answers));
 }
 
 /// The address at which a member answers with its name.

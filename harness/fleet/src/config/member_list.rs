@@ -3,6 +3,7 @@
 //! Each process starts with the list in its [`Config`]. Changes are entries in the replicated state, so a change made
 //! on one member reaches all, including those that are temporarily down. Each member then reconfigures its ring.
 
+use super::discovery::Discovery;
 use super::ring_config::{Endpoint, Plan};
 use crate::runtime::engine::Core;
 use crate::runtime::ring::RingCommand;
@@ -196,6 +197,7 @@ fn name_in(key: &[u8]) -> String {
 /// Reconfiguration in progress.
 #[derive(Default)]
 pub(crate) struct Reconfiguration {
+    pub(super) discovery: Discovery,
     /// This member's pending voter change.
     votes: Option<RequestId>,
     /// The voters are to be checked as soon as this member has stored the state.

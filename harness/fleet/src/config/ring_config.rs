@@ -29,7 +29,7 @@ pub(crate) enum ResolveError {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Endpoint {
     pub(crate) host: String,
-    port: u16,
+    pub(crate) port: u16,
 }
 
 impl fmt::Display for Endpoint {
