@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use libfuzzer_sys::fuzz_target;
 use totem_core::config::{Config, Host, Mode};
-use totem_core::link::{Guard, Knet, Packet, Secret, Settings};
+use totem_core::link::{Guard, Introduction, Knet, Packet, Secret, Settings};
 
 const CONF: &str = "totem {\nversion: 2\n}\nnodelist {\n\
     node {\nring0_addr: 10.0.0.1\nname: a\n\
@@ -31,6 +31,7 @@ fuzz_target!(|data: &[u8]| {
         let settings = Settings { config: CONFIG.clone(), protection, interface_mtu: BTreeMap::new(), seed: [0; 32] };
         let mut links = Knet::new(settings, Duration::ZERO);
         let mut now = Duration::ZERO;
+        links.set_introduction(now, Introduction::default());
         for chunk in data.split(|b| *b == 0xfe) {
             now += Duration::from_millis(50);
             links.handle_datagram(now, from, &Bytes::copy_from_slice(chunk));

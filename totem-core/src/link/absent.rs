@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use super::anomaly::Unusable;
-use super::{Anomaly, Lapse, Output};
+use super::{Anomaly, Contacts, Lapse, Output};
 use crate::config::Config;
 use crate::wire::NodeId;
 
@@ -26,6 +26,14 @@ impl Knet {
     }
 
     pub(crate) fn unusable(&self) -> Vec<Unusable> {
+        match *self {}
+    }
+
+    pub(crate) fn poll_contacts(&mut self) -> Option<Contacts> {
+        match *self {}
+    }
+
+    pub(crate) fn query_hint(&mut self, _now: Duration, _id: NodeId, _link: u8, _at: SocketAddr) {
         match *self {}
     }
 

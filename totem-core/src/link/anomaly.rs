@@ -45,7 +45,9 @@ mod examine {
             datagram: &Bytes,
         ) -> Option<Anomaly> {
             let before = self.refusals();
-            self.handle_datagram_at(now, socket, from, datagram);
+            if !self.receive(now, Some(socket), from, datagram) {
+                return None;
+            }
             let after = self.refusals();
             let unreadable = after.unauthenticated > before.unauthenticated
                 || after.other_key > before.other_key

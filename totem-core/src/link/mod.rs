@@ -12,6 +12,7 @@ mod anomaly;
 mod crypto;
 #[cfg(feature = "links")]
 mod heartbeat;
+mod introduction;
 #[cfg(feature = "links")]
 mod knet;
 #[cfg(feature = "links")]
@@ -37,6 +38,7 @@ pub use absent::Knet;
 pub(crate) use anomaly::Anomaly;
 #[cfg(feature = "links")]
 pub use crypto::{Guard, KEY_LENGTH, KeyTooShort, Protection, Refused};
+pub use introduction::{Contacts, Introduction};
 #[cfg(feature = "links")]
 pub use knet::{Knet, LinkStatus, Refusals, Settings};
 pub use output::{Lapse, Output};

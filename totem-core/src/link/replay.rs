@@ -229,6 +229,11 @@ impl ReplayFilter {
         self.sent.clear();
     }
 
+    /// Whether a later boot of the host has been verified.
+    pub(super) fn was_replaced(&self, from: NodeId, boot: u64) -> bool {
+        self.peers.get(&from).is_some_and(|peer| peer.retired.contains(&boot))
+    }
+
     /// Whether a boot was replaced by one that is active.
     pub(super) fn is_retired(&self, now: Duration, from: NodeId, boot: u64) -> bool {
         self.peers.get(&from).is_some_and(|peer| peer.retired.contains(&boot) && peer.is_active(now))

@@ -18,6 +18,7 @@ use super::provenance::{DurableReports, Provenance};
 use super::replica::Replica;
 use super::request::Operation;
 use super::requests::Requests;
+use super::scaling::Scaling;
 use super::screening::{Details, Screening};
 use super::transfer::{Inbound, Outbound};
 use super::watch::Watches;
@@ -82,6 +83,7 @@ pub struct Services {
     /// Members of the last view that was told.
     pub(super) last_members: Vec<Participant>,
     pub(super) force_bootstrap: bool,
+    pub(super) scaling: Scaling,
 
     // the state
     pub(super) replica: Replica,
@@ -164,6 +166,7 @@ impl Services {
             agreement: None,
             last_members: Vec::new(),
             force_bootstrap: false,
+            scaling: Scaling::default(),
             replica: Replica::default(),
             initialised: false,
             defect: None,
@@ -529,6 +532,7 @@ impl Services {
 
     pub(super) fn apply(&mut self, next: &EncodedChange, effects: &mut Vec<Effect>) {
         self.replica.apply(next, effects, self.config.recall);
+        self.note_departures(&next.change);
         let Change::Command(command) = &next.change else { return };
         match command.operation {
             Operation::Apply { .. } => self.check_later(),

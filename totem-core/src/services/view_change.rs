@@ -66,7 +66,7 @@ impl Services {
         let ledger = &self.replica.ledger;
         let (voters, limits) = match self.initialised {
             true => (ledger.voters.clone(), ledger.limits),
-            false => (self.config.voters.iter().copied().collect(), self.config.limits),
+            false => (self.initial_voters(), self.config.limits),
         };
         let history = self.replica.history;
         let history = if self.provisional { history.provisional() } else { history };
@@ -102,7 +102,7 @@ impl Services {
             damaged: self.is_damaged(),
             diverged: self.faults.diverged,
             slow: self.faults.slow,
-            existing: self.config.existing,
+            existing: self.joins_existing(),
             state_version: self.config.state_version,
             provenance,
             restored,

@@ -1,7 +1,7 @@
 //! Resolves the host names of members: this member's at startup, and the others' while it runs.
 //!
-//! Only missing members are resolved. A healthy fleet therefore sends no queries, and neither a DNS outage nor a stale
-//! cache entry can disconnect a member.
+//! Only missing members are resolved. A healthy fleet therefore sends no queries. What a member proves about its own
+//! address outranks any resolver, so neither a DNS outage nor a stale cache entry can disconnect it. [SV-17.7]
 
 use super::member_list::Roster;
 use super::ring_config::{Endpoint, ResolveError};
@@ -127,6 +127,56 @@ impl Core {
             Err(trouble) => _ = self.reconfiguration.discovery.unresolved.insert(member, trouble),
         }
         self.report_unresolved();
+    }
+
+    /// Takes a resolver's answer, unless the member or the owner of that address is known to be where it is listed.
+    fn member_found(&mut self, name: String, at: Vec<SocketAddr>) {
+        let (all, present) = (self.roster.borrow().all_addresses(), self.shared.view().members);
+        let is_certain = |other: &String| {
+            let node = Config::number(other);
+            let answers = self.lists.contacts().is_some_and(|contacts| contacts.answering.contains(&node));
+            present.contains(other) || answers || self.is_verified(node)
+        };
+        if !all.iter().any(|(other, is)| (*other == name) != (*is == at) && is_certain(other)) {
+            self.move_member(&name, &at);
+        }
+    }
+
+    /// Moves members to the addresses at which they have introduced themselves.
+    pub(super) fn follow_introductions(&mut self) {
+        let verified = self.introductions().filter(|(node, _)| self.is_verified(*node));
+        for (name, at) in Vec::from_iter(verified.map(|(_, theirs)| (theirs.name.clone(), theirs.addresses.clone()))) {
+            self.move_member(&name, &at);
+        }
+    }
+
+    /// Records who is at these addresses. An IP address in the configuration is never overridden.
+    fn move_member(&mut self, name: &str, at: &[SocketAddr]) {
+        let roster = self.roster.borrow().clone();
+        if roster.addresses.get(name).is_some_and(|known| known == at) {
+            return;
+        }
+        let endpoints = |name: &str| roster.configured.get(name).into_iter().flatten().map(Endpoint::address);
+        let is_taken = |by: &[SocketAddr]| by.iter().any(|address| at.contains(address));
+        let mut addresses = roster.addresses.clone();
+        // Addresses get reused: the previous owner of this one must be resolved again.
+        addresses.retain(|other, was| {
+            !is_taken(was) || *other == self.config.name || endpoints(other).all(|fixed| fixed.is_some())
+        });
+        let moves = roster.configured.contains_key(name)
+            && endpoints(name).zip(at).all(|(fixed, at)| fixed.is_none_or(|fixed| fixed == *at));
+        addresses.extend(moves.then(|| (name.to_owned(), at.to_vec())));
+        if addresses == roster.addresses {
+            return;
+        }
+        let mut roster = (*roster).clone();
+        roster.addresses = addresses;
+        if roster.plan().is_ok() {
+            let text = format!("{name} is at {}", at.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "));
+            self.config.emit(Level::Info, &text);
+            self.roster.send_replace(roster.into());
+            self.configure();
+        }
     }
 
     fn report_unresolved(&mut self) {

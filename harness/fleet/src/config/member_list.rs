@@ -3,8 +3,10 @@
 //! Each process starts with the list in its [`Config`]. Changes are entries in the replicated state, so a change made
 //! on one member reaches all, including those that are temporarily down. Each member then reconfigures its ring.
 
+use super::admission::Admission;
 use super::discovery::Discovery;
 use super::ring_config::{Endpoint, Plan};
+use super::voters::Votes;
 use crate::runtime::engine::Core;
 use crate::runtime::ring::RingCommand;
 use crate::status::telemetry::Level;
@@ -17,18 +19,16 @@ use std::time::Duration;
 use thiserror::Error;
 use tokio::sync::oneshot;
 use totem_core::member::{Lists, NodeList};
-use totem_core::services::{Batch, RequestId, Services};
+use totem_core::services::{Batch, Services};
 use totem_core::wire::NodeId;
 
 /// The delay before a failed voter change is retried.
-const RETRY_INTERVAL: Duration = Duration::from_secs(1);
-/// How long a running member that has lost its vote waits for the entry that removes it.
-const REJOIN_DELAY: Duration = Duration::from_secs(5);
+pub(super) const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 /// How often, and for how long, to check that a removed member has stopped. Without quorum this cannot be determined.
 const REMOVAL_POLL_INTERVAL: Duration = Duration::from_millis(20);
 const REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The key prefix of member entries. No map has an empty name.
-const PREFIX: &[u8] = b"\0member\0";
+pub(super) const PREFIX: &[u8] = b"\0member\0";
 
 /// An error from changing the members or the secret.
 #[derive(Clone, PartialEq, Error)]
@@ -70,6 +70,9 @@ fn done(outcome: Outcome) -> Result<(), ChangeError> {
     }
 }
 
+/// The addresses of members, by name and link.
+pub(super) type AddressBook = BTreeMap<String, Vec<SocketAddr>>;
+
 /// This process's member list.
 #[derive(Clone, Debug)]
 pub(crate) struct Roster {
@@ -78,8 +81,10 @@ pub(crate) struct Roster {
     pub(crate) configured: BTreeMap<String, Vec<Endpoint>>,
     /// Their resolved addresses, where known.
     pub(crate) addresses: BTreeMap<String, Vec<SocketAddr>>,
-    /// Members that are only in the lists of other members.
-    adopted: BTreeMap<String, Vec<SocketAddr>>,
+    /// New members that this one lists on their request, until it restarts.
+    pub(super) admitted: AddressBook,
+    /// Members that this one talks to, but does not list.
+    adopted: AddressBook,
     /// The shortest `suspect_after` of the members, if it differs from the local one.
     suspect_after: Option<Duration>,
 }
@@ -91,9 +96,15 @@ impl Roster {
         addresses: BTreeMap<String, Vec<SocketAddr>>,
         services: &Services,
     ) -> Result<Roster, ConfigError> {
-        let (adopted, suspect_after) = (BTreeMap::new(), None);
-        let mut roster =
-            Roster { config: config.clone(), configured: config.endpoints()?, addresses, adopted, suspect_after };
+        let (admitted, adopted, suspect_after) = Default::default();
+        let mut roster = Roster {
+            config: config.clone(),
+            configured: config.endpoints()?,
+            addresses,
+            admitted,
+            adopted,
+            suspect_after,
+        };
         for (key, entry) in services.entries(PREFIX) {
             let name = name_in(key);
             if !roster.configured.contains_key(&name) {
@@ -142,30 +153,19 @@ impl Roster {
         Plan::at(&config, self.all_addresses())
     }
 
-    /// The configured members with replicated changes, which the others compare with their own lists.
+    /// The configured and admitted members, which the others compare with their own lists.
     fn node_list(&self) -> Result<NodeList, ConfigError> {
-        Plan::at(&self.config, self.addresses.clone()).map(|plan| NodeList::of(&plan.engine, &plan.ports))
+        let plan = Plan::at(&self.config, merged(self.addresses.clone(), &self.admitted))?;
+        Ok(NodeList::of(&plan.engine, &plan.ports))
     }
 
-    fn all_addresses(&self) -> BTreeMap<String, Vec<SocketAddr>> {
-        // Another member's list may be older than the latest DNS answer.
-        let free = |(_, at): &(String, Vec<SocketAddr>)| !self.addresses.values().any(|taken| taken == at);
-        self.adopted.clone().into_iter().filter(free).chain(self.addresses.clone()).collect()
+    pub(super) fn all_addresses(&self) -> AddressBook {
+        merged(merged(self.addresses.clone(), &self.admitted), &self.adopted)
     }
 
-    /// Adopts members from the lists of others, unless they were removed, and the shortest `suspect_after`. Returns
-    /// whether anything changed.
-    fn adopt(&mut self, lists: &Lists, removed: impl Fn(&str) -> bool) -> bool {
-        let own = self.own().len();
-        let lacking = lists.lacking().into_iter().filter(|(node, listed)| {
-            Config::number(&listed.name) == *node && listed.addresses.len() == own && !removed(&listed.name)
-        });
-        let adopted = lacking.map(|(_, listed)| (listed.name, listed.addresses.into_values().collect())).collect();
-        // A longer timeout than a member's own would let its lease expire while the ring waits for another member.
-        let suspect_after = lists.tokens().min().filter(|suspect_after| *suspect_after != self.config.suspect_after);
-        let before =
-            (std::mem::replace(&mut self.adopted, adopted), std::mem::replace(&mut self.suspect_after, suspect_after));
-        before != (self.adopted.clone(), suspect_after)
+    /// The node IDs of the configured members.
+    pub(super) fn nodes(&self) -> BTreeSet<NodeId> {
+        self.configured.keys().map(|name| Config::number(name)).collect()
     }
 
     /// A member's name, or its node ID if the name is unknown.
@@ -175,7 +175,8 @@ impl Roster {
     }
 
     fn all(&self) -> impl Iterator<Item = &String> {
-        self.configured.keys().chain(self.adopted.keys().filter(|name| !self.configured.contains_key(*name)))
+        let others = self.admitted.keys().chain(self.adopted.keys().filter(|name| !self.admitted.contains_key(*name)));
+        self.configured.keys().chain(others.filter(|name| !self.configured.contains_key(*name)))
     }
 
     fn names(&self) -> String {
@@ -190,6 +191,16 @@ impl Roster {
     }
 }
 
+/// Adds the members of `more` whose names and addresses are free.
+fn merged(mut all: AddressBook, more: &AddressBook) -> AddressBook {
+    for (name, at) in more {
+        if !all.contains_key(name) && !all.values().any(|taken| taken == at) {
+            all.insert(name.clone(), at.clone());
+        }
+    }
+    all
+}
+
 fn name_in(key: &[u8]) -> String {
     String::from_utf8_lossy(key.get(PREFIX.len()..).unwrap_or_default()).into_owned()
 }
@@ -198,13 +209,8 @@ fn name_in(key: &[u8]) -> String {
 #[derive(Default)]
 pub(crate) struct Reconfiguration {
     pub(super) discovery: Discovery,
-    /// This member's pending voter change.
-    votes: Option<RequestId>,
-    /// The voters are to be checked as soon as this member has stored the state.
-    postponed: bool,
-    /// Whether this member was a voter at the last check, and when it may ask for a vote that it has lost.
-    is_voter: bool,
-    may_vote_at: Duration,
+    pub(super) admission: Admission,
+    pub(super) votes: Votes,
     /// A member was removed, and the ring does not know yet.
     removed: bool,
     /// When to retry the voter change and reconfigure the ring.
@@ -241,30 +247,8 @@ impl Core {
         }
     }
 
-    /// Records the resolved addresses of a member.
-    pub(crate) fn member_found(&mut self, name: String, at: Vec<SocketAddr>) {
-        let (mut roster, here) = ((**self.roster.borrow()).clone(), self.shared.view().members);
-        // Ignore a stale answer that contradicts the address of a connected member.
-        let contradicts =
-            roster.all_addresses().iter().any(|(other, is)| here.contains(other) && (*other == name) != (*is == at));
-        if contradicts || roster.addresses.get(&name) == Some(&at) || !roster.configured.contains_key(&name) {
-            return;
-        }
-        let Roster { addresses, configured, .. } = &mut roster;
-        let fixed = |other: &String| configured.get(other).into_iter().flatten().all(|one| one.address().is_some());
-        // Addresses get reused: the previous owner of this one must be resolved again.
-        addresses.retain(|other, was| *was != at || fixed(other));
-        let text = format!("{name} is at {}", at.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "));
-        addresses.insert(name, at);
-        if roster.plan().is_ok() {
-            self.config.emit(Level::Info, &text);
-            self.roster.send_replace(roster.into());
-            self.configure();
-        }
-    }
-
     /// Applies the member list to the ring.
-    fn configure(&mut self) {
+    pub(super) fn configure(&mut self) {
         self.reconfiguration.removed = false;
         let roster = self.roster.borrow().clone();
         // Invalid changes were already rejected by the member that received them.
@@ -277,23 +261,6 @@ impl Core {
     /// Reconciles the local member list with those of the others. An incomplete list then does not disrupt the fleet,
     /// and a new list can be rolled out one process at a time.
     pub(crate) fn reconcile_lists(&mut self, lists: Lists) {
-        let mut roster = (**self.roster.borrow()).clone();
-        let alone = roster.config.members.len() == 1 && self.leave_deadline.is_none();
-        let removed = |name: &str| {
-            let entry = self.services.get(&[PREFIX, name.as_bytes()].concat());
-            entry.is_some_and(|entry| entry.value.is_empty())
-        };
-        if roster.adopt(&lists, removed) {
-            self.roster.send_replace(roster.into());
-            self.configure();
-        }
-        if alone && let Some(from) = lists.callers().next() {
-            (self.log)(&format!(
-                "this process lists only itself, but {from} lists it in a fleet: it leaves before there are two \
-                 leaders. Start it with all members, or at another port"
-            ));
-            self.leave(None);
-        }
         self.shared.seen().unanswered = lists.unanswered().cloned().collect();
         let differences: Vec<_> = lists.differences().into_iter().collect();
         self.differences.send_if_modified(|before| {
@@ -303,7 +270,37 @@ impl Core {
             }
         });
         self.lists = lists;
+        self.review_members();
+    }
+
+    /// Brings the member list and the voters in line with what the others have said, and with the state.
+    pub(crate) fn review_members(&mut self) {
+        if self.config.read_only {
+            return;
+        }
+        self.follow_introductions();
+        let roster = self.roster.borrow().clone();
+        let (admitted, adopted) = (self.admitted(&roster), self.adopted(&roster));
+        // A longer timeout than a member's own would let its lease expire while the ring waits for another member.
+        let suspect_after = self.lists.tokens().min().filter(|shortest| *shortest != self.config.suspect_after);
+        if (&admitted, &adopted, suspect_after) != (&roster.admitted, &roster.adopted, roster.suspect_after) {
+            for name in admitted.keys().filter(|name| !roster.admitted.contains_key(*name)) {
+                self.config.emit(Level::Info, &format!("{name} is admitted as a new member"));
+            }
+            self.roster.send_replace(Roster { admitted, adopted, suspect_after, ..(*roster).clone() }.into());
+            if !self.reconfiguration.removed {
+                self.configure();
+            }
+        }
+        self.leave_if_second_fleet(&roster);
         self.update_voters();
+        self.introduce(&roster);
+        self.report_bare_majority();
+    }
+
+    /// Whether [`Fleet::remove_member`] has removed this name.
+    pub(super) fn is_removed(&self, name: &str) -> bool {
+        self.services.get(&[PREFIX, name.as_bytes()].concat()).is_some_and(|entry| entry.value.is_empty())
     }
 
     /// Runs deferred reconfiguration.
@@ -313,78 +310,6 @@ impl Core {
             self.configure();
         }
         self.update_voters();
-    }
-
-    /// Adds this member as a voter, or removes a voter that no member lists any more.
-    pub(crate) fn update_voters(&mut self) {
-        if self.reconfiguration.votes.is_some() || self.leave_deadline.is_some() {
-            return;
-        }
-        // After a crash, a new voter that has stored nothing would look like one that has lost its data.
-        self.reconfiguration.postponed = !(self.services.is_primary() && self.services.health().caught_up);
-        if self.reconfiguration.postponed {
-            return;
-        }
-        let (me, voters) = (Config::number(&self.roster.borrow().config.name), self.services.voters());
-        let now = self.clock.now();
-        if std::mem::replace(&mut self.reconfiguration.is_voter, voters.contains(&me)) && !voters.contains(&me) {
-            self.reconfiguration.may_vote_at = now + REJOIN_DELAY;
-        }
-        let request = match self.unlisted_voter(&voters) {
-            _ if !voters.contains(&me) && self.may_be_removed(now) => return self.reconfiguration.postponed = true,
-            _ if !voters.contains(&me) => Request::add_voter(me),
-            Some(gone) => Request::remove_voter(gone),
-            None => return,
-        };
-        self.reconfiguration.votes = Some(self.services.request(now, request));
-    }
-
-    /// Whether this member has been removed, or may be between the two steps of [`Fleet::remove_member`].
-    fn may_be_removed(&self, now: Duration) -> bool {
-        let own = self.services.get(&[PREFIX, self.config.name.as_bytes()].concat());
-        own.is_some_and(|entry| entry.value.is_empty())
-            || now < self.reconfiguration.may_vote_at
-            || self.services.has_uncommitted_writes(PREFIX)
-    }
-
-    /// Whether this member counts towards the majority, by a committed change.
-    pub(crate) fn has_vote(&self) -> bool {
-        let is_pending = self.reconfiguration.votes.is_some() && !self.reconfiguration.is_voter;
-        !is_pending && self.services.voters().contains(&Config::number(&self.config.name))
-    }
-
-    pub(crate) fn resume_voter_update(&mut self) {
-        if self.reconfiguration.postponed {
-            self.update_voters();
-        }
-    }
-
-    /// A voter that none of the remaining voters lists. Those are the ones that this member lists, the ones that they
-    /// list, and so on: members that are removed together do not keep each other.
-    fn unlisted_voter(&self, voters: &BTreeSet<NodeId>) -> Option<NodeId> {
-        // A member whose name does not resolve is missing from the ring's lists, but must remain a voter.
-        let configured = self.roster.borrow().configured.keys().map(|name| Config::number(name)).collect();
-        let mut remaining = voters & &configured;
-        loop {
-            let may_be_listed = |node: &&NodeId| self.lists.is_listed(**node, remaining.iter().copied()) != Some(false);
-            let Some(&listed) = voters.difference(&remaining).find(may_be_listed) else { break };
-            remaining.insert(listed);
-        }
-        // A minority with a wrong list must not remove the others.
-        voters.difference(&remaining).next().copied().filter(|_| remaining.len() * 2 > voters.len())
-    }
-
-    /// Returns whether `request` is the pending voter change. A failed one, as after a concurrent change, is retried.
-    pub(crate) fn handle_voter_outcome(&mut self, request: RequestId, outcome: &Outcome) -> bool {
-        if self.reconfiguration.votes.take_if(|asked| *asked == request).is_none() {
-            return false;
-        }
-        if matches!(outcome, Outcome::Done { .. }) {
-            self.update_voters();
-        } else {
-            self.reconfiguration.retry_at = Some(self.clock.now() + RETRY_INTERVAL);
-        }
-        true
     }
 
     fn change_secret(&mut self, secret: Vec<u8>, answer: oneshot::Sender<Result<(), ChangeError>>) {

@@ -1,8 +1,10 @@
 //! The configuration of a fleet, and its validation.
 
+mod admission;
 pub(crate) mod discovery;
 pub(crate) mod member_list;
 pub(crate) mod ring_config;
+mod voters;
 
 use crate::config::ring_config::Endpoint;
 use crate::runtime::engine::Log;
@@ -227,6 +229,8 @@ pub struct Config {
     pub(super) resolver: Resolver,
     /// All members share one host name.
     pub(super) shared_host: bool,
+    /// Members are added and removed only at the end of the list.
+    is_stateful_set: bool,
     pub(super) read_only: bool,
     /// `None`: no TCP port is opened.
     pub(super) watchers: Option<u16>,
@@ -272,6 +276,7 @@ impl Config {
             request_timeout: Duration::from_secs(30),
             resolver: Arc::new(|host| Ok((host, 0).to_socket_addrs()?.map(|address| address.ip()).collect())),
             shared_host: false,
+            is_stateful_set: false,
             read_only: false,
             watchers: None,
             state_version: 0,
@@ -289,7 +294,7 @@ impl Config {
     #[must_use]
     pub fn members<N: Into<String>, A: Into<Addresses>>(mut self, members: impl IntoIterator<Item = (N, A)>) -> Self {
         self.members = members.into_iter().map(|(name, at)| (name.into(), at.into())).collect();
-        self.shared_host = false;
+        (self.shared_host, self.is_stateful_set) = (false, false);
         self
     }
 
@@ -301,6 +306,9 @@ impl Config {
     ///
     /// The service needs `publishNotReadyAddresses: true`, and the set `podManagementPolicy: Parallel`: no member is
     /// ready before it has found others.
+    ///
+    /// A rollout may change `voters`. Pods without a state therefore start a new fleet only together with pod 0, two of
+    /// the first three, and so on: those might be running one already.
     #[must_use]
     pub fn stateful_set(mut self, service: &str, voters: u8) -> Self {
         let pod =
@@ -308,7 +316,8 @@ impl Config {
         let (set, number) = pod.unwrap_or_else(|| (self.name.clone(), 0));
         self.read_only = number >= voters.into();
         self.watchers.get_or_insert(DEFAULT_WATCHERS);
-        self.members((0..voters).map(|n| (format!("{set}-{n}"), format!("{set}-{n}.{service}"))))
+        let members = (0..voters).map(|n| (format!("{set}-{n}"), format!("{set}-{n}.{service}")));
+        Config { is_stateful_set: true, ..self.members(members) }
     }
 
     /// Discovers the members among the addresses of a single host name.

@@ -467,7 +467,8 @@ impl Core {
 
     /// Whether leaving has completed or timed out.
     pub(crate) fn has_left(&self) -> bool {
-        self.leave_deadline.is_some_and(|until| self.answers.is_empty() || self.clock.now() >= until)
+        self.leave_deadline
+            .is_some_and(|until| (self.answers.is_empty() && !self.is_shrinking()) || self.clock.now() >= until)
     }
 
     /// Notifies the callers of `leave`.

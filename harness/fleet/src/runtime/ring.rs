@@ -24,7 +24,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use totem_core::config::{Config, ControlOutput, CryptoPhase};
 use totem_core::groups::ConnectionId;
-use totem_core::link::Lapse;
+use totem_core::link::{Introduction, Lapse};
 use totem_core::member::{Busy, Lists, Member, NodeList, Output, Signs};
 use totem_core::quorum::{Level, LogLine};
 use totem_core::ring::{Guarantee, Visit};
@@ -49,6 +49,8 @@ pub(crate) enum RingCommand {
     Secret(Box<Config>),
     /// Announce this member list.
     Introduce(NodeList),
+    /// Answer queries with this introduction.
+    Describe(Introduction),
 }
 
 /// An event from the ring to the services.
@@ -462,6 +464,10 @@ impl Loop {
                     reconfigure(&mut self.member, clock::now(), &config, ports, &self.log);
                 }
                 RingCommand::Introduce(list) => self.member.introduce(list),
+                RingCommand::Describe(own) => {
+                    let now = clock::now();
+                    self.member.with_links(now, |links| links.set_introduction(now, own));
+                }
                 RingCommand::Secret(config) => self.rekeying = Some((config, Duration::ZERO)),
             }
         }

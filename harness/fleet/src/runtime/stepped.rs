@@ -234,6 +234,7 @@ impl Running {
                 any = true;
                 match core.ring_commands.remove(0) {
                     RingCommand::Introduce(list) => member.introduce(list),
+                    RingCommand::Describe(own) => _ = member.with_links(now, |links| links.set_introduction(now, own)),
                     RingCommand::Configure(mut config, ports) => {
                         config.totem.timers.seqno_unchanged_const = IDLE_ROUNDS;
                         reconfigure(member, now, &config, ports, &core.log);

@@ -28,6 +28,18 @@ pub enum Trouble {
         /// The address at which this member listens.
         at: SocketAddr,
     },
+    /// The pods that are here have no state, and absent ones with lower ordinals may be running a smaller fleet.
+    #[non_exhaustive]
+    NotBootstrapped {
+        /// Those pods.
+        awaited: Vec<String>,
+    },
+    /// Of more than three voters, so many are missing that one more restart would stop the fleet.
+    #[non_exhaustive]
+    BareMajority {
+        /// The missing voters.
+        missing: Vec<String>,
+    },
     /// This member's state directory cannot be written.
     #[non_exhaustive]
     Disk {
@@ -100,6 +112,18 @@ impl fmt::Display for Trouble {
             Self::Moved { host, at } => {
                 write!(f, "this member listens at {at}, and '{host}' resolves to another address: restart it")
             }
+            Self::NotBootstrapped { awaited } => write!(
+                f,
+                "no pod here has a state, and {} may be running the fleet already. Start the missing pods; if they are \
+                 lost for good, call go_on_without_majority",
+                awaited.join(", ")
+            ),
+            Self::BareMajority { missing } => write!(
+                f,
+                "one more restart would stop the fleet. First start {}, or call remove_member for each that is gone \
+                 for good",
+                missing.join(", ")
+            ),
             Self::Disk { reason } => {
                 write!(f, "the state_dir cannot be written, so changes need a majority of other disks: {reason}")
             }

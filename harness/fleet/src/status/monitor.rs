@@ -77,6 +77,7 @@ pub(crate) struct Monitor {
 impl Core {
     pub(crate) fn monitor(&mut self, now: Duration) {
         self.monitor.due = now + CHECK_INTERVAL;
+        self.review_members();
         let ready = self.check_health(now);
         self.log_view();
         self.log_waits(now);

@@ -64,7 +64,7 @@ impl fmt::Display for View {
             match self.standing {
                 Primary::Yes => f.write_str("they can act")?,
                 Primary::Transferring => f.write_str("they can act as soon as enough of them have the state")?,
-                Primary::NoMajority { present, needed } => {
+                Primary::NoMajority { present, needed } if present > 0 => {
                     write!(f, "they cannot act: {needed} members are needed, and {present} of them are here")?;
                 }
                 Primary::NoMemory { remember, needed } => write!(
@@ -99,7 +99,9 @@ fn setting(difference: &Difference) -> &'static str {
     match difference {
         Difference::Key { .. } => " (compare `secret` and `cluster`)",
         Difference::Token { .. } => " (compare `suspect_after`)",
-        Difference::Unanswered { .. } => " (compare `members`), or UDP to it is blocked",
+        Difference::Unanswered { .. } => {
+            " (compare `members`; add_member there admits this one), or UDP to it is blocked"
+        }
         Difference::Apart { .. } | Difference::Blocked(_) | Difference::Excluded(_) => "",
         _ => " (compare `members`)",
     }

@@ -39,9 +39,10 @@ impl Knet {
         hosts.find(|(_, host)| host.paths.values().any(|path| path.remote == from)).map(|(id, _)| *id)
     }
 
-    /// Occasionally pings an unlisted sender that has the key, so that it can diagnose why it is alone. Nothing else is
-    /// answered.
+    /// Occasionally pings an unlisted sender that has the key, so that it can diagnose why it is alone. Also asks who
+    /// it is.
     pub(super) fn ping_unlisted(&mut self, now: Duration, id: NodeId, link: u8, from: SocketAddr) {
+        self.query_unlisted(now, link, from);
         if !self.follows || now < self.unlisted_pinged + UNLISTED_PING_INTERVAL {
             return;
         }

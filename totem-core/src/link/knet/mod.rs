@@ -2,6 +2,7 @@
 
 mod black_hole;
 mod block;
+mod contacts;
 mod follow;
 mod hosts;
 mod listing;
@@ -296,6 +297,9 @@ pub struct Knet {
     follows: bool,
     /// When an unlisted sender was last pinged.
     unlisted_pinged: Duration,
+    /// `None` unless introductions are exchanged.
+    directory: Option<Box<contacts::Directory>>,
+    token_timeout: Duration,
     refusals: Refusals,
     /// Where this host accepts liveness connections, by link.
     offered: BTreeMap<u8, u16>,
@@ -352,6 +356,8 @@ impl Knet {
             follows: false,
             detects_black_holes: false,
             unlisted_pinged: Duration::ZERO,
+            directory: None,
+            token_timeout: config.totem.timers.token,
             refusals: Refusals::default(),
             offered: BTreeMap::new(),
             visits: None,
@@ -372,6 +378,7 @@ impl Knet {
     /// of this node itself change, the driver has to follow with its [`sockets`](Self::sockets).
     pub fn reconfigure(&mut self, now: Duration, config: &Config) {
         self.mode = config.totem.link_mode;
+        self.token_timeout = config.totem.timers.token;
         self.block_unlisted = config.totem.block_unlisted_ips;
         self.search_interval = Duration::from_secs(config.totem.knet.pmtud_interval.into());
         let resized = std::mem::replace(&mut self.manual_mtu, config.totem.knet.mtu) != self.manual_mtu;
@@ -380,6 +387,9 @@ impl Knet {
         }
         self.list_hosts(now, config);
         self.set_links(config);
+        for new in self.links().filter(|link| link.ups == 0).collect::<Vec<_>>() {
+            self.query_path(now, new.host, new.link);
+        }
     }
 
     fn log(&mut self, level: Level, text: impl Into<String>) {

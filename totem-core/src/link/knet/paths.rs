@@ -35,6 +35,7 @@ impl Knet {
             }
         }
         self.retire_paths(now);
+        self.review_contacts(now);
         self.choose_again();
         self.rekeying_timeout(now);
     }
@@ -59,7 +60,8 @@ impl Knet {
 
     /// When to call [`handle_timeout`](Knet::handle_timeout) at the latest.
     pub fn poll_timeout(&self) -> Option<Duration> {
-        earliest(&[self.hosts.deadline(), self.rekeying_deadline(), self.visits.as_ref().and_then(Visits::late)])
+        let query = self.directory.as_ref().and_then(|directory| directory.deadline());
+        earliest(&[self.hosts.deadline(), query, self.rekeying_deadline(), self.visits.as_ref().and_then(Visits::late)])
     }
 
     /// The next thing to do, in order.

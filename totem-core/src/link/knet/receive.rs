@@ -27,7 +27,14 @@ impl Knet {
         self.receive(now, Some(socket), from, datagram);
     }
 
-    fn receive(&mut self, now: Duration, socket: Option<u8>, from: SocketAddr, datagram: &Bytes) {
+    /// Returns false for queries and introductions, which say nothing about a link.
+    pub(in crate::link) fn receive(
+        &mut self,
+        now: Duration,
+        socket: Option<u8>,
+        from: SocketAddr,
+        datagram: &Bytes,
+    ) -> bool {
         let (envelope, clear, slot) = match self.slots.open(datagram) {
             Ok((Opened::Corosync(clear), slot)) => (None, clear, slot),
             Ok((Opened::Native(envelope, clear), slot)) => (Some(envelope), clear, slot),
@@ -36,13 +43,30 @@ impl Knet {
                     Refused::Altered => self.refusals.unauthenticated += 1,
                     Refused::OtherKey => self.refusals.other_key += 1,
                 }
-                return self.warn_unreadable(
+                self.warn_unreadable(
                     now,
                     from,
                     "cannot be decrypted: its key, crypto_cipher or crypto_hash is different",
                 );
+                return true;
             }
         };
+        if self.handle_contact(now, from, envelope.as_ref(), &clear) {
+            return false;
+        }
+        self.handle_packet(now, socket, from, envelope, clear, slot);
+        true
+    }
+
+    fn handle_packet(
+        &mut self,
+        now: Duration,
+        socket: Option<u8>,
+        from: SocketAddr,
+        envelope: Option<Envelope>,
+        clear: Bytes,
+        slot: usize,
+    ) {
         if let Some(envelope) = &envelope
             && !(self.follow(envelope.from, envelope.link, from) && self.admit(now, socket, from, envelope, &clear))
         {
@@ -233,6 +257,7 @@ impl Knet {
             path.search_at = now;
             path.detection = Detection::default();
             self.link_changed(id, link, true);
+            self.query_path(now, id, link);
         }
         if let Some(host) = self.hosts.get_mut(&id) {
             host.pings.answered(latency);

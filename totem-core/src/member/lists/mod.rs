@@ -10,6 +10,7 @@
 //!
 //! Members that advertise nothing, such as Corosync, are always admitted.
 
+mod contacts;
 mod difference;
 mod list;
 mod unreachable;
@@ -20,7 +21,7 @@ pub use unreachable::{Symptom, Unreachable};
 
 use super::{ANNOUNCEMENT, Exclusion, Member, Output, Transport};
 use crate::config::Value;
-use crate::link::Anomaly;
+use crate::link::{Anomaly, Contacts};
 use crate::quorum::{Level, LogLine};
 use crate::ring::State;
 use crate::wire::{Body, Datagram, Header, Join, Kind, MAX_NODES, MergeDetect, NodeId};
@@ -142,6 +143,8 @@ pub struct Lists {
     unheard: Duration,
     anomalies: BTreeMap<SocketAddr, AnomalousSender>,
     outages: Outages,
+    contacts: Option<Contacts>,
+    next_hints: Duration,
     /// The members that were excluded for their paths, and have not joined since.
     pub(super) exclusions: BTreeMap<NodeId, Exclusion>,
     /// A change counter, and its value at the last poll and at the last log entry.
@@ -359,6 +362,7 @@ impl Member {
 
     /// The lists of all members, if they have changed since the last call.
     pub fn poll_lists(&mut self) -> Option<Lists> {
+        self.note_contacts();
         let Lists { changes, polled, .. } = &mut self.lists;
         (std::mem::replace(polled, *changes) != *changes).then(|| self.lists.clone())
     }
@@ -524,6 +528,10 @@ impl Member {
         if against.is_empty() {
             return true;
         }
+        // In a fleet that can act, an eviction would end a lease and gain no member.
+        if lists.contacts.is_some() && !ring.contains(&from) && ring.len() * 2 > self.config.peers.len() {
+            return false;
+        }
         // Of two that do not reach each other, the one stays whose list is that of this member.
         let odd = against.iter().all(|node| !lists.agree(me, *node));
         let now = self.now;
@@ -638,6 +646,7 @@ impl Member {
         self.ask();
         self.ask_unheard();
         self.review_outages();
+        self.follow_hints();
         let (now, lists) = (self.now, &mut self.lists);
         let before = lists.anomalies.len();
         lists.anomalies.retain(|_, sender| now < sender.last + ANOMALY_DELAY);

@@ -1,0 +1,148 @@
+//! Admits new members that this one does not list, and keeps new members from starting a second fleet. [SV-17.8]
+
+use super::member_list::{AddressBook, Roster};
+use super::{MAX_MEMBERS, is_name};
+use crate::runtime::engine::Core;
+use crate::runtime::ring::RingCommand;
+use crate::{Config, Trouble};
+use std::collections::BTreeSet;
+use std::time::Duration;
+use totem_core::link::Introduction;
+use totem_core::services::BootstrapRule;
+use totem_core::wire::NodeId;
+
+/// A majority without a state waits `suspect_after` for the other members, but no longer than this.
+const MAX_BOOTSTRAP_DELAY: Duration = Duration::from_secs(2);
+
+/// This member's own admission.
+#[derive(Default)]
+pub(super) struct Admission {
+    announced: Introduction,
+    /// It has voted while most members listed it. If they no longer do, they mean to remove it.
+    is_complete: bool,
+}
+
+impl Core {
+    /// The introductions of processes that could be members.
+    pub(super) fn introductions(&self) -> impl Iterator<Item = (NodeId, &Introduction)> {
+        let roster = self.roster.borrow().clone();
+        let all = self.lists.contacts().into_iter().flat_map(|contacts| &contacts.introductions);
+        all.map(|(node, theirs)| (*node, theirs)).filter(move |(node, theirs)| {
+            let has_same_links =
+                theirs.addresses.iter().map(|at| at.is_ipv4()).eq(roster.own().iter().map(|at| at.is_ipv4()));
+            let is_other = |name: &String| Config::number(name) == *node && *name != theirs.name;
+            let is_named = is_name(&theirs.name) && Config::number(&theirs.name) == *node;
+            has_same_links && is_named && !roster.configured.keys().any(is_other)
+        })
+    }
+
+    pub(super) fn is_verified(&self, node: NodeId) -> bool {
+        self.lists.contacts().is_some_and(|contacts| contacts.verified.contains(&node))
+    }
+
+    /// The processes that list this member, and that it neither lists nor knows to be removed.
+    fn unlisted<'a>(&'a self, roster: &'a Roster) -> impl Iterator<Item = (NodeId, &'a Introduction)> {
+        self.introductions().filter(|(_, theirs)| {
+            theirs.members.contains(&Config::number(&self.config.name))
+                && !roster.configured.contains_key(&theirs.name)
+                && !self.is_removed(&theirs.name)
+        })
+    }
+
+    /// The new members whose lists extend this member's.
+    pub(super) fn admitted(&self, roster: &Roster) -> AddressBook {
+        let (own, voters) = (roster.nodes(), self.services.voters());
+        let admitted = self.unlisted(roster).filter(|(node, theirs)| {
+            let is_known = roster.admitted.contains_key(&theirs.name);
+            let asks = theirs.is_joining && own.is_subset(&theirs.members) && !self.is_rival(roster, theirs);
+            if voters.contains(node) { is_known } else { self.is_verified(*node) && (is_known || asks) }
+        });
+        let admitted = admitted.take(MAX_MEMBERS.saturating_sub(own.len()));
+        admitted.map(|(_, theirs)| (theirs.name.clone(), theirs.addresses.clone())).collect()
+    }
+
+    /// The members that this one does not list, but that vote or are in the lists of others.
+    pub(super) fn adopted(&self, roster: &Roster) -> AddressBook {
+        let (lacking, voters) = (self.lists.lacking(), self.services.voters());
+        let listed = lacking.iter().filter(|(node, listed)| {
+            Config::number(&listed.name) == **node && listed.addresses.len() == roster.own().len()
+        });
+        let mut adopted: AddressBook =
+            listed.map(|(_, listed)| (listed.name.clone(), listed.addresses.values().copied().collect())).collect();
+        for (node, theirs) in self.introductions().filter(|(_, it)| !roster.configured.contains_key(&it.name)) {
+            if lacking.contains_key(&node) || voters.contains(&node) {
+                adopted.retain(|_, at| *at != theirs.addresses);
+                adopted.insert(theirs.name.clone(), theirs.addresses.clone());
+            }
+        }
+        adopted.retain(|name, _| !self.is_removed(name));
+        adopted
+    }
+
+    /// Whether this member is a majority by itself because it lists no other.
+    fn is_alone(&self, roster: &Roster) -> bool {
+        roster.config.members.len() == 1 && self.services.voters().len() == 1
+    }
+
+    /// Whether this member is alone, and the other one belongs to a fleet that can act without it.
+    fn is_rival(&self, roster: &Roster, theirs: &Introduction) -> bool {
+        let others = theirs.voters.iter().filter(|node| **node != Config::number(&self.config.name)).count();
+        self.is_alone(roster) && (others * 2 > theirs.voters.len() || (others > 0 && !theirs.is_joining))
+    }
+
+    pub(super) fn leave_if_second_fleet(&mut self, roster: &Roster) {
+        let rival = self.unlisted(roster).find(|(node, theirs)| {
+            self.is_verified(*node) && !roster.admitted.contains_key(&theirs.name) && self.is_rival(roster, theirs)
+        });
+        let anonymous = self.lists.contacts().and_then(|contacts| contacts.anonymous).filter(|_| self.is_alone(roster));
+        let from = rival.and_then(|(_, theirs)| theirs.addresses.first().copied()).or(anonymous);
+        if let Some(from) = from.filter(|_| self.leave_deadline.is_none()) {
+            (self.log)(&format!(
+                "this process lists only itself, but {from} lists it in a fleet: it leaves before there are two \
+                 leaders. Start it with all members, or at another port"
+            ));
+            self.leave(None);
+        }
+    }
+
+    /// Decides whether this member joins or may bootstrap, and tells the others.
+    pub(super) fn introduce(&mut self, roster: &Roster) {
+        let (me, members) = (Config::number(&self.config.name), roster.nodes());
+        let omitting: Vec<_> =
+            self.introductions().filter(|(node, it)| members.contains(node) && !it.members.contains(&me)).collect();
+        let running = omitting.iter().find(|(_, theirs)| !theirs.voters.is_empty() && !theirs.is_provisional);
+        let rule = running.map_or_else(|| self.bootstrap_rule(), |(_, it)| BootstrapRule::Join(it.voters.clone()));
+        let omitting = omitting.len();
+        self.services.set_bootstrap_rule(self.clock.now(), rule);
+        let awaited = self.services.awaited_for_bootstrap().into_iter().map(|node| roster.name(node));
+        let awaited = Vec::from_iter(awaited.filter(|_| self.config.is_stateful_set).collect::<BTreeSet<_>>());
+        let trouble = (!awaited.is_empty() && !self.shared.can_act()).then_some(Trouble::NotBootstrapped { awaited });
+        self.set_issues(|trouble| matches!(trouble, Trouble::NotBootstrapped { .. }), trouble);
+
+        let has_vote = self.reconfiguration.votes.is_voter && self.has_vote();
+        let (admission, state) = (&mut self.reconfiguration.admission, self.services.is_provisional());
+        admission.is_complete |= has_vote && omitting * 2 < members.len();
+        let mut own = Introduction::default();
+        (own.name, own.addresses, own.members) = (self.config.name.clone(), roster.own().to_vec(), members);
+        own.voters = state.map(|_| self.services.voters()).unwrap_or_default();
+        (own.is_provisional, own.is_joining) = (state == Some(true), omitting > 0 && !admission.is_complete);
+        if admission.announced != own {
+            admission.announced.clone_from(&own);
+            self.ring_commands.push(RingCommand::Describe(own));
+        }
+    }
+
+    /// The rule while no fleet is known to run.
+    fn bootstrap_rule(&self) -> BootstrapRule {
+        let (config, until) = (&self.config, self.started + self.config.suspect_after.min(MAX_BOOTSTRAP_DELAY));
+        if config.is_stateful_set {
+            // Half of an even number is enough to meet each of its majorities.
+            let sizes = (1..config.members.len()).step_by(2);
+            BootstrapRule::Majorities(sizes.map(|size| config.voters().take(size).collect()).collect())
+        } else if self.lists.contacts().is_some() && self.clock.now() < until {
+            BootstrapRule::Majorities(config.voters().map(|node| [node].into()).collect())
+        } else {
+            BootstrapRule::Majority
+        }
+    }
+}

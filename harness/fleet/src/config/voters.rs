@@ -1,0 +1,154 @@
+//! Changes the voters as members come and go, one committed change at a time. [SV-17.8]
+
+use super::member_list::{PREFIX, RETRY_INTERVAL};
+use crate::runtime::engine::Core;
+use crate::{Config, Outcome, Request, Trouble};
+use std::collections::BTreeSet;
+use std::time::Duration;
+use totem_core::services::RequestId;
+use totem_core::wire::NodeId;
+
+/// How long a running member that has lost its vote waits for the entry that removes it.
+const REJOIN_DELAY: Duration = Duration::from_secs(5);
+/// Fewer voters tolerate no failure, so departures never shrink a fleet further.
+const MIN_VOTERS: usize = 3;
+
+#[derive(Default)]
+pub(super) struct Votes {
+    /// This member's pending voter change.
+    pending: Option<RequestId>,
+    /// The voters are to be checked as soon as this member has stored the state.
+    postponed: bool,
+    /// Whether this member was a voter at the last check, and when it may ask for a vote that it has lost.
+    pub(super) is_voter: bool,
+    may_vote_at: Duration,
+    /// Whether the last change has failed.
+    has_failed: bool,
+}
+
+/// How many of `present` voters may stop; `None` if they are no majority.
+fn spare(present: usize, voters: usize) -> Option<usize> {
+    present.checked_sub(voters / 2 + 1)
+}
+
+impl Core {
+    /// Adds this member as a voter, or removes a voter that has left or that no member lists any more.
+    pub(crate) fn update_voters(&mut self) {
+        if self.reconfiguration.votes.pending.is_some() {
+            return;
+        }
+        // After a crash, a new voter that has stored nothing would look like one that has lost its data.
+        self.reconfiguration.votes.postponed = !(self.services.is_primary() && self.services.health().caught_up);
+        if self.reconfiguration.votes.postponed {
+            return;
+        }
+        let (me, voters) = (Config::number(&self.roster.borrow().config.name), self.services.voters());
+        let now = self.clock.now();
+        if std::mem::replace(&mut self.reconfiguration.votes.is_voter, voters.contains(&me)) && !voters.contains(&me) {
+            self.reconfiguration.votes.may_vote_at = now + REJOIN_DELAY;
+        }
+        let is_leaving = self.leave_deadline.is_some();
+        let request = match self.unlisted_voter(&voters).filter(|_| !is_leaving).or_else(|| self.departed_voter()) {
+            _ if !voters.contains(&me) && is_leaving => return,
+            _ if !voters.contains(&me) && self.may_be_removed(now) => {
+                return self.reconfiguration.votes.postponed = true;
+            }
+            _ if !voters.contains(&me) => Request::add_voter(me),
+            Some(gone) => Request::remove_voter(gone),
+            None => return,
+        };
+        self.reconfiguration.votes.pending = Some(self.services.request(now, request));
+    }
+
+    /// Whether this member has been removed, or may be between the two steps of [`Fleet::remove_member`].
+    fn may_be_removed(&self, now: Duration) -> bool {
+        self.is_removed(&self.config.name)
+            || now < self.reconfiguration.votes.may_vote_at
+            || self.services.has_uncommitted_writes(PREFIX)
+    }
+
+    /// Whether this member counts towards the majority, by a committed change.
+    pub(crate) fn has_vote(&self) -> bool {
+        let is_pending = self.reconfiguration.votes.pending.is_some() && !self.reconfiguration.votes.is_voter;
+        !is_pending && self.services.voters().contains(&Config::number(&self.config.name))
+    }
+
+    pub(crate) fn resume_voter_update(&mut self) {
+        if self.reconfiguration.votes.postponed {
+            self.update_voters();
+        }
+    }
+
+    /// A voter that none of the remaining voters lists. Those are the ones that this member lists, the ones that they
+    /// list, and so on: members that are removed together do not keep each other.
+    fn unlisted_voter(&self, voters: &BTreeSet<NodeId>) -> Option<NodeId> {
+        // A member whose name does not resolve is missing from the ring's lists, but must remain a voter.
+        let mut remaining = voters & &self.roster.borrow().nodes();
+        loop {
+            let may_be_listed = |node: &&NodeId| {
+                self.lists.is_listed(**node, remaining.iter().copied()) != Some(false)
+                    || self.introductions().any(|(by, theirs)| remaining.contains(&by) && theirs.members.contains(node))
+            };
+            let Some(&listed) = voters.difference(&remaining).find(may_be_listed) else { break };
+            remaining.insert(listed);
+        }
+        // A minority with a wrong list must not remove the others.
+        voters.difference(&remaining).next().copied().filter(|_| remaining.len() * 2 > voters.len())
+    }
+
+    /// Returns whether `request` is the pending voter change. A failed one, as after a concurrent change, is retried.
+    pub(crate) fn handle_voter_outcome(&mut self, request: RequestId, outcome: &Outcome) -> bool {
+        if self.reconfiguration.votes.pending.take_if(|asked| *asked == request).is_none() {
+            if self.leave_deadline.is_some() {
+                self.update_voters();
+            }
+            return false;
+        }
+        // A change is refused while the one before is uncommitted, but not after that answer.
+        let has_failed = !matches!(outcome, Outcome::Done { .. });
+        if !(std::mem::replace(&mut self.reconfiguration.votes.has_failed, has_failed) && has_failed) {
+            self.update_voters();
+        } else {
+            self.reconfiguration.retry_at = Some(self.clock.now() + RETRY_INTERVAL);
+        }
+        true
+    }
+
+    /// The voters that are not in the view.
+    fn missing_voters(&self) -> BTreeSet<NodeId> {
+        let mut missing = self.services.voters();
+        self.shared.view.borrow().iter().flat_map(|view| &view.members).for_each(|it| _ = missing.remove(&it.node));
+        missing
+    }
+
+    /// The last voter of the list, if it has left, and the others can afford a restart only without such votes.
+    fn departed_voter(&self) -> Option<NodeId> {
+        // Otherwise the departed members and one more could restart empty, and be a majority of their list.
+        let is_safe = self.services.is_durable() || self.config.is_stateful_set;
+        let departed = self.services.departed();
+        if !is_safe || departed.is_empty() || !self.shared.can_act() || !self.missing_voters().is_subset(&departed) {
+            return None;
+        }
+        let mut voters = Vec::from_iter(self.services.voters());
+        voters.sort_by_cached_key(|node| self.config.voters().position(|it| it == *node).unwrap_or(usize::MAX));
+        let staying = voters.iter().filter(|node| !departed.contains(node)).count();
+        let removable = voters.iter().skip(MIN_VOTERS).rev().take_while(|node| departed.contains(node)).count();
+        let (before, after) = (spare(staying, voters.len()), spare(staying, voters.len() - removable));
+        voters.pop().filter(|_| before <= Some(0) && after > before && self.services.is_provisional() == Some(false))
+    }
+
+    /// Whether a leaving member should stay, because the votes of departed members are being removed.
+    pub(crate) fn is_shrinking(&self) -> bool {
+        self.reconfiguration.votes.pending.is_some() || self.departed_voter().is_some()
+    }
+
+    pub(super) fn report_bare_majority(&mut self) {
+        let (voters, missing) = (self.services.voters().len(), self.missing_voters());
+        let is_bare = voters > MIN_VOTERS && spare(voters - missing.len(), voters) == Some(0);
+        let trouble = (is_bare && self.shared.can_act() && !self.is_shrinking()).then(|| {
+            let names: BTreeSet<_> = missing.iter().map(|node| self.roster.borrow().name(*node)).collect();
+            Trouble::BareMajority { missing: names.into_iter().collect() }
+        });
+        self.set_issues(|trouble| matches!(trouble, Trouble::BareMajority { .. }), trouble);
+    }
+}
