@@ -182,6 +182,9 @@ pub use status::health::Health;
 pub use status::issues::Trouble;
 pub use status::view::{View, Views};
 pub use store::StoreError;
+#[cfg(feature = "sim")]
+#[doc(hidden)]
+pub use store::simulated::{Directory, Volume};
 pub use totem_core::member::{Difference, Exclusion, PathFault, Symptom, Unreachable};
 pub use totem_core::services::{
     Batch, ClusterId, Context, Entry, Limits, NotDone, Outcome, Position, Primary, Refusal, Request, Retry, Services,

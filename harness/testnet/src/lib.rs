@@ -8,6 +8,8 @@ mod channel;
 mod driver;
 mod network;
 mod queue;
+#[cfg(feature = "tasks")]
+pub mod tasks;
 
 pub use alarms::Alarms;
 pub use channel::{Channel, Group, Partition};

@@ -227,6 +227,8 @@ pub struct Config {
     pub(super) log: Log,
     pub(super) request_timeout: Duration,
     pub(super) resolver: Resolver,
+    /// Whether the resolver needs a thread. That of a simulation does not.
+    pub(super) resolver_blocks: bool,
     /// All members share one host name.
     pub(super) shared_host: bool,
     /// Members are added and removed only at the end of the list.
@@ -275,6 +277,7 @@ impl Config {
             log: Arc::new(|_| {}),
             request_timeout: Duration::from_secs(30),
             resolver: Arc::new(|host| Ok((host, 0).to_socket_addrs()?.map(|address| address.ip()).collect())),
+            resolver_blocks: true,
             shared_host: false,
             is_stateful_set: false,
             read_only: false,

@@ -79,11 +79,19 @@ impl Endpoint {
 
     /// Resolves to at least one address. IPv4 comes first, because all members most likely support it.
     pub(crate) async fn look_up(&self, config: &Config) -> Result<Vec<SocketAddr>, ResolveError> {
+        if self.address().is_some() || !config.resolver_blocks {
+            return self.look_up_blocking(config);
+        }
+        let (endpoint, config) = (self.clone(), config.clone());
+        harness_drive::threads::blocking("name look-up", move || endpoint.look_up_blocking(&config)).await?
+    }
+
+    /// As [`look_up`](Self::look_up), on the calling thread.
+    pub(crate) fn look_up_blocking(&self, config: &Config) -> Result<Vec<SocketAddr>, ResolveError> {
         if let Some(address) = self.address() {
             return Ok(vec![address]);
         }
-        let (resolver, host) = (config.resolver.clone(), self.host.clone());
-        let mut found = harness_drive::threads::blocking("name look-up", move || resolver(&host)).await??;
+        let mut found = (config.resolver)(&self.host)?;
         found.sort();
         found.dedup();
         if found.is_empty() {

@@ -159,11 +159,7 @@ impl Ring {
         disk: Option<mpsc::Sender<Job>>,
         stored: (Orders<u64>, Ordered<u64>),
     ) -> io::Result<Ring> {
-        // Detect an exited process immediately by its closed port. This is safe: however a failure is detected, the
-        // others wait for the lease to expire. [SV-12.3]
-        let mut signs = Signs::default();
-        signs.closed_ports = true;
-        member.heed(signs);
+        detect_exits(&mut member);
         let shared = Arc::new(Shared::default());
         shared.grace.set(Some(GRACE));
         let driver = Loop {
@@ -299,6 +295,14 @@ fn run_standby(inner: &Mutex<Inner>, shared: &Shared) {
             }
         }
     }
+}
+
+/// Detects an exited process immediately by its closed port. This is safe: however a failure is detected, the others
+/// wait for the lease to expire. [SV-12.3]
+pub(crate) fn detect_exits(member: &mut Member) {
+    let mut signs = Signs::default();
+    signs.closed_ports = true;
+    member.heed(signs);
 }
 
 /// Applies new members or addresses.

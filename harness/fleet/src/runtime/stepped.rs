@@ -3,11 +3,13 @@
 
 use super::clock::Clock;
 use super::engine::{Core, Handle, Input, Mailbox};
-use super::ring::{RingCommand, reconfigure};
+use super::ring::{RingCommand, detect_exits, reconfigure};
+use crate::config::discovery;
 use crate::config::ring_config::Plan;
 use crate::store::Job;
 use crate::{ChangeError, Config, Fleet, JoinError, create_member, recover};
 use bytes::Bytes;
+use harness_drive::keys;
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -30,7 +32,7 @@ const IDLE_ROUNDS: u32 = 2;
 pub struct Start {
     /// The member's name.
     pub name: String,
-    /// The addresses of all members.
+    /// Its own addresses, and those of the members that have no host name.
     pub addresses: BTreeMap<String, Vec<SocketAddr>>,
     /// The incarnation number.
     pub run: u64,
@@ -96,6 +98,8 @@ struct Running {
     core: Core,
     /// When the next timer is due.
     due: Option<Duration>,
+    /// When to resolve host names again.
+    lookups_at: Option<Duration>,
     /// Behind a lock, because simulations are `Sync`.
     inputs: Mutex<mpsc::Receiver<Input>>,
 }
@@ -106,11 +110,19 @@ impl Stepped {
     /// # Errors
     /// As [`Fleet::join`].
     pub fn with_version(start: Start, version: u32, now: Duration) -> Result<(Stepped, Fleet), JoinError> {
+        let config = Config::new(start.name.clone()).members(start.addresses.clone()).state_version(version);
+        Stepped::with_config(config, start, now)
+    }
+
+    /// Starts a voting member. Its resolver must not block, and its log goes to [`Effect::Log`].
+    ///
+    /// # Errors
+    /// As [`Fleet::join`].
+    pub fn with_config(config: Config, start: Start, now: Duration) -> Result<(Stepped, Fleet), JoinError> {
         let Start { name, addresses, run, ring_sequence, seed, stored, commit, links } = start;
-        let members = addresses.iter().map(|(name, at)| (name.clone(), at.clone()));
         let lines: Arc<Lines> = Arc::default();
         let log = lines.clone();
-        let config = Config::new(name.clone()).members(members).state_version(version).log(move |line| log.add(line));
+        let config = Config { resolver_blocks: false, ..config }.log(move |line| log.add(line));
         config.check()?;
         let mut plan = Plan::at(&config, addresses)?;
         let node = NodeId(plan.engine.local_node().id);
@@ -119,9 +131,13 @@ impl Stepped {
         let (mut services, roster) = recover(&config, &mut plan, identity, stored.is_some(), now)?;
         plan.engine.totem.timers.seqno_unchanged_const = IDLE_ROUNDS;
         let interface_mtu = plan.engine.links.iter().map(|link| (link.number, crate::ETHERNET_MTU)).collect();
-        let links = links.then(|| Settings { config: plan.engine.clone(), protection: None, interface_mtu, seed });
+        let protection = keys::protection(&plan.engine)?;
+        // Without a secret, all addresses are on loopback.
+        let lookups_at = protection.is_some().then_some(now);
+        let links = links.then(|| Settings { config: plan.engine.clone(), protection, interface_mtu, seed });
         let identity = member::Identity { ring_sequence, ..member::Identity::new(node, run) };
-        let member = create_member(plan, links, RECEIVE_BUFFER, identity, &mut services, now)?;
+        let mut member = create_member(plan, links, RECEIVE_BUFFER, identity, &mut services, now)?;
+        detect_exits(&mut member);
 
         let clock = Arc::new(AtomicU64::new(u64::try_from(now.as_nanos()).unwrap_or(u64::MAX)));
         let (core, shared) = Core::new(services, roster, Clock::Virtual(clock.clone()));
@@ -129,7 +145,7 @@ impl Stepped {
         // There is no thread to wait for, so the channel starts disconnected.
         let handle =
             Arc::new(Handle::new(Mailbox::new(sender, shared), mpsc::channel().1, std::thread::current().id()));
-        let running = Running { member, core, due: Some(now), inputs: Mutex::new(inputs) };
+        let running = Running { member, core, due: Some(now), lookups_at, inputs: Mutex::new(inputs) };
         let stepped = Stepped { clock, running: Some(Box::new(running)), outputs: VecDeque::new(), lines };
         Ok((stepped, Fleet { handle, name: name.into() }))
     }
@@ -148,6 +164,13 @@ impl Stepped {
     pub fn handle_datagram(&mut self, now: Duration, from: SocketAddr, datagram: Bytes) {
         if let Some(running) = &mut self.running {
             running.member.handle_datagram(now, LinkIx(0), from, datagram);
+        }
+    }
+
+    /// Reports that the machine of a member has closed its liveness connection.
+    pub fn handle_hang_up(&mut self, now: Duration, member: &str) {
+        if let Some(running) = &mut self.running {
+            running.member.handle_hang_up(now, Config::number(member));
         }
     }
 
@@ -209,6 +232,13 @@ impl Running {
         if self.core.reconfiguration.retry_at.is_some_and(|at| at <= now) {
             self.core.run_deferred();
         }
+        if self.lookups_at.is_some_and(|at| at <= now) {
+            self.lookups_at = Some(now + discovery::RETRY_INTERVAL);
+            for (member, endpoints) in self.core.poll_lookups() {
+                let answers = endpoints.iter().map(|endpoint| endpoint.look_up_blocking(&self.core.config)).collect();
+                self.core.handle_lookup(member, answers);
+            }
+        }
     }
 
     fn settle(&mut self, now: Duration, outputs: &mut VecDeque<Effect>) -> bool {
@@ -240,7 +270,7 @@ impl Running {
                         reconfigure(member, now, &config, ports, &core.log);
                     }
                     RingCommand::Secret(_) => {
-                        core.secret_changed(Err(ChangeError::Secret("a simulated fleet has none".to_owned())))
+                        core.secret_changed(Err(ChangeError::Secret("that is not simulated".to_owned())))
                     }
                 }
             }
@@ -249,11 +279,12 @@ impl Running {
                 break;
             }
         }
-        let Running { member, core, due, .. } = self;
+        let Running { member, core, due, lookups_at, .. } = self;
         *due = earliest(&[
             member.poll_timeout(),
             core.services.poll_timeout(),
             core.leave_deadline,
+            *lookups_at,
             core.reconfiguration.retry_at,
         ]);
         core.publish(now) || progressed

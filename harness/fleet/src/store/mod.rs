@@ -15,6 +15,8 @@
 
 #[cfg(test)]
 mod crashes;
+#[cfg(feature = "sim")]
+pub(crate) mod simulated;
 #[cfg(test)]
 mod tests;
 

@@ -3,10 +3,8 @@
 
 mod alone;
 mod deploys;
-mod directory;
 pub(crate) mod injection;
 mod process;
-mod tasks;
 pub(crate) mod tracer;
 
 pub(crate) use alone::concerns_programs;
@@ -15,24 +13,21 @@ use crate::application::Opaque;
 use crate::application::native_agents::Place;
 use crate::builder::EPOCH;
 use crate::world::host::Power;
-use crate::{BuildError, Builder, Kind, NodeIx, SimEvent, Simulation};
+use crate::{BuildError, Builder, Disk, Kind, NodeIx, SimEvent, Simulation};
 use bytes::Bytes;
-use directory::Directory;
-use harness_fleet::{Config, Effect, Fleet, Start, Stepped};
+use harness_fleet::{Config, Directory, Effect, Fleet, Start, Stepped, Volume};
 use process::Process;
+use rand::RngExt;
 use std::net::{IpAddr, SocketAddr};
 use std::panic::{RefUnwindSafe, UnwindSafe};
 use std::path::PathBuf;
-use std::pin::Pin;
 use std::time::Duration;
-use tasks::Tasks;
+use testnet::tasks::{Task, Tasks};
 use totem_core::services::Services;
 use tracer::{Probe, Tracer};
 
 /// How soon a process that could not start is started again.
 const RESTART: Duration = Duration::from_secs(1);
-
-type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// Begins a program.
 type Program = Opaque<dyn Fn(Fleet, &Place<'_>) -> Task + Send + Sync>;
@@ -172,6 +167,10 @@ fn address(node: NodeIx) -> SocketAddr {
     SocketAddr::from(([127, 0, 0, u8::try_from(node + 1).unwrap_or(u8::MAX)], 5505))
 }
 
+fn volume(disk: &Disk) -> Volume {
+    Volume { full: disk.full, slow: disk.slow, capacity: None }
+}
+
 fn place(address: SocketAddr) -> Option<NodeIx> {
     let IpAddr::V4(ip) = address.ip() else { return None };
     usize::from(ip.octets()[3]).checked_sub(1)
@@ -237,7 +236,7 @@ impl Simulation {
     pub(crate) fn programs_end(&mut self, at: NodeIx) {
         if let Some(node) = self.programs.nodes.get_mut(at) {
             node.wakes = None;
-            node.directory.interrupt(&self.hosts[at].disk, &mut self.rng);
+            node.directory.interrupt(&volume(&self.hosts[at].disk), |count| self.rng.random_range(0..count));
             self.programs.dead_processes.extend(node.process.take());
             node.restarts_after.take().into_iter().for_each(|delay| self.start_after(at, delay));
         }
@@ -319,7 +318,7 @@ impl Simulation {
     fn advance_programs(&mut self, at: NodeIx, had_input: bool) {
         let clock = self.hosts[at].clock;
         let now = clock.local(self.now);
-        let stored = self.programs.nodes[at].directory.poll(self.now, &self.hosts[at].disk);
+        let stored = self.programs.nodes[at].directory.poll(self.now, &volume(&self.hosts[at].disk));
         let stored = stored.map(|done| done.map_err(|_| self.programs.no_space().unwrap_or_default()));
         let Programs { nodes, tracer, described, .. } = &mut self.programs;
         let probe = tracer.as_mut().map(|tracer| Probe {
@@ -362,7 +361,7 @@ impl Simulation {
             Effect::Ring(sequence) => self.programs.nodes[at].ring_sequence = sequence,
             Effect::Write(ticket, write, commit) => self.programs.nodes[at].directory.write(
                 self.now,
-                &self.hosts[at].disk,
+                &volume(&self.hosts[at].disk),
                 ticket,
                 write,
                 commit.encode(0).into(),
@@ -384,13 +383,13 @@ impl Simulation {
 #[cfg(test)]
 mod tests {
     use super::process::TIMER;
-    use super::tasks::TICK;
     use super::*;
     use crate::scenario::DiskFault;
     use crate::scenario::Event;
     use crate::{Faults, TestError};
     use harness_fleet::{Outcome, Token};
     use std::sync::{Arc, Mutex};
+    use testnet::tasks::TICK;
 
     /// What all processes write to: who, under which token.
     #[derive(Default)]

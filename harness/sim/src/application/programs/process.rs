@@ -1,10 +1,10 @@
 //! A simulated process: a member of the fleet, and the tasks of the programs.
 
 use super::RESTART;
-use super::tasks::{TICK, Tasks};
 use super::tracer::Probe;
 use harness_fleet::Stepped;
 use std::time::Duration;
+use testnet::tasks::{TICK, Tasks};
 use totem_core::services::Services;
 
 /// The runtime's own timers have whole milliseconds.

@@ -4,11 +4,11 @@
 //! after the tasks run are its *steps*. They are numbered for each node, and equal runs have equal numbers.
 
 use super::injection::Injection;
-use super::tasks::{TICK, Tasks};
 use crate::{NodeIx, Simulation};
 use harness_fleet::{CallSite, Stepped, Trace};
 use std::fmt;
 use std::time::Duration;
+use testnet::tasks::{TICK, Tasks};
 use totem_core::services::{Position, Services};
 
 /// A write that takes more inputs of its member than this has waited for something else.

@@ -1,21 +1,28 @@
 //! The state directory of a simulated member. As on a machine, pending writes are batched, and are durable after a
 //! sync.
 
-use crate::Disk;
 use bytes::Bytes;
-use rand::{Rng, RngExt};
+use std::io::ErrorKind;
 use std::time::Duration;
 use totem_core::services::Write;
 
 /// How long a healthy disk takes to synchronise.
 const SYNC: Duration = Duration::from_micros(500);
 
-/// The disk is full.
-#[derive(Debug, PartialEq)]
-pub(super) struct Full;
+/// The disk beneath a [`Directory`].
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Volume {
+    /// Whether every write fails.
+    pub full: bool,
+    /// The extra time that a sync takes.
+    pub slow: Duration,
+    /// Its size in bytes, if that is limited.
+    pub capacity: Option<usize>,
+}
 
+/// A state directory in memory.
 #[derive(Default)]
-pub(super) struct Directory {
+pub struct Directory {
     /// The durable content.
     state: Vec<u8>,
     commit: Option<Bytes>,
@@ -29,42 +36,56 @@ pub(super) struct Directory {
 
 impl Directory {
     /// The content that a starting process reads.
-    pub(super) fn open(&mut self) -> Bytes {
+    pub fn open(&mut self) -> Bytes {
         if std::mem::take(&mut self.removed) {
             (self.state, self.commit) = (Vec::new(), None);
         }
         Bytes::copy_from_slice(&self.state)
     }
 
-    pub(super) fn commit(&self) -> Option<Bytes> {
+    /// The last durable commit record.
+    pub fn commit(&self) -> Option<Bytes> {
         self.commit.clone()
     }
 
-    pub(super) fn remove(&mut self) {
+    /// Deletes the directory.
+    pub fn remove(&mut self) {
         self.removed = true;
     }
 
-    pub(super) fn write(&mut self, now: Duration, disk: &Disk, ticket: u64, write: Write, commit: Bytes) {
+    /// Queues a write.
+    pub fn write(&mut self, now: Duration, disk: &Volume, ticket: u64, write: Write, commit: Bytes) {
         self.writes.push((ticket, write, commit));
         self.syncing.get_or_insert((now + SYNC + disk.slow, 1));
     }
 
-    pub(super) fn due(&self) -> Option<Duration> {
+    /// When the running sync ends.
+    pub fn due(&self) -> Option<Duration> {
         Some(self.syncing?.0)
     }
 
     /// The last ticket that is on disk by now, if it has changed.
-    pub(super) fn poll(&mut self, now: Duration, disk: &Disk) -> Option<Result<u64, Full>> {
+    pub fn poll(&mut self, now: Duration, disk: &Volume) -> Option<Result<u64, ErrorKind>> {
         let (_, count) = self.syncing.take_if(|(due, _)| *due <= now)?;
-        if disk.full {
+        if !self.fits(count, disk) {
             self.writes.clear();
-            return Some(Err(Full));
+            return Some(Err(ErrorKind::StorageFull));
         }
         let (ticket, _, commit) = self.writes[count - 1].clone();
         self.keep(count);
         self.commit = Some(commit);
         self.syncing = (!self.writes.is_empty()).then_some((now + SYNC + disk.slow, self.writes.len()));
         Some(Ok(ticket))
+    }
+
+    /// Whether there is space for the first writes. A snapshot is written beside the file that it replaces.
+    fn fits(&self, count: usize, disk: &Volume) -> bool {
+        let size = |(_, write, _): &(u64, Write, Bytes)| match write {
+            Write::Append(bytes) | Write::Replace(bytes) => bytes.len(),
+            _ => 0,
+        };
+        let needed = self.state.len() + self.writes[..count].iter().map(size).sum::<usize>();
+        !disk.full && disk.capacity.is_none_or(|capacity| needed <= capacity)
     }
 
     fn keep(&mut self, count: usize) {
@@ -78,13 +99,13 @@ impl Directory {
     }
 
     /// The process is gone, perhaps with the power. What was being synchronised is there up to some place, also within
-    /// a write; the rest is lost.
-    pub(super) fn interrupt(&mut self, disk: &Disk, rng: &mut impl Rng) {
-        if let Some((_, count)) = self.syncing.take().filter(|_| !disk.full) {
-            let whole = rng.random_range(0..=count);
+    /// a write; the rest is lost. `below` draws a number below its argument.
+    pub fn interrupt(&mut self, disk: &Volume, mut below: impl FnMut(usize) -> usize) {
+        if let Some((_, count)) = self.syncing.take().filter(|(_, count)| self.fits(*count, disk)) {
+            let whole = below(count + 1);
             self.keep(whole);
             if let Some((_, Write::Append(bytes), _)) = self.writes.first().filter(|_| whole < count) {
-                self.state.extend_from_slice(&bytes[..rng.random_range(0..bytes.len().max(1))]);
+                self.state.extend_from_slice(&bytes[..below(bytes.len().max(1))]);
             }
         }
         self.writes.clear();
@@ -94,18 +115,19 @@ impl Directory {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use rand::SeedableRng;
+    use rand::{RngExt, SeedableRng};
     use std::collections::BTreeSet;
 
     #[test]
     fn only_what_was_synchronised_is_sure_to_survive() {
         let left = |seed| {
-            let (mut directory, disk) = (Directory::default(), Disk::default());
+            let (mut directory, disk) = (Directory::default(), Volume::default());
             directory.write(Duration::ZERO, &disk, 1, Write::Replace("a".into()), "1".into());
             directory.write(Duration::ZERO, &disk, 2, Write::Append("bc".into()), "2".into());
             assert_eq!(directory.poll(SYNC, &disk), Some(Ok(1)));
             directory.write(SYNC, &disk, 3, Write::Append("d".into()), "3".into());
-            directory.interrupt(&disk, &mut rand::rngs::ChaCha8Rng::seed_from_u64(seed));
+            let mut rng = rand::rngs::ChaCha8Rng::seed_from_u64(seed);
+            directory.interrupt(&disk, |count| rng.random_range(0..count));
             assert_eq!(directory.commit(), Some("1".into()));
             directory.open()
         };

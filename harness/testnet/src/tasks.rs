@@ -3,7 +3,7 @@
 //! A runtime does not tell when its next timer is due, so it has to be polled. That is done as rarely as its timers
 //! allow.
 
-use super::Task;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::task::{Context, Poll, Wake, Waker};
@@ -12,12 +12,15 @@ use tokio::runtime::{self, Runtime, RuntimeMetrics};
 use tokio::task::JoinHandle;
 
 /// How late a timer can be.
-pub(super) const TICK: Duration = Duration::from_millis(10);
+pub const TICK: Duration = Duration::from_millis(10);
 /// Or by this part of its length.
 const PART: u32 = 100;
 /// How often the runtime looks for tasks that can continue. Each time it runs all that it finds, and those that they
 /// wake.
 const POLL_ROUNDS: usize = 4;
+
+/// A program.
+pub type Task = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// A waker that records that it was woken.
 struct FlagWaker(Arc<AtomicBool>, Waker);
@@ -34,7 +37,8 @@ fn next_try(now: Duration, last_run: Duration) -> Duration {
     now + TICK.max(now.saturating_sub(last_run) / PART)
 }
 
-pub(super) struct Tasks {
+/// The runtime, and the programs on it.
+pub struct Tasks {
     runtime: Runtime,
     metrics: RuntimeMetrics,
     programs: Vec<JoinHandle<()>>,
@@ -49,49 +53,52 @@ pub(super) struct Tasks {
     /// When a task last ran. No timer is younger.
     last_run: Duration,
     /// When to try the timers again.
-    pub(super) due: Duration,
+    pub due: Duration,
     /// What a program has panicked with.
-    pub(super) panic: Option<String>,
+    pub panic: Option<String>,
 }
 
 impl Tasks {
-    pub(super) fn new(programs: impl Iterator<Item = Task>, now: Duration) -> Tasks {
+    /// Starts a runtime whose clock shows `now`.
+    pub fn new(programs: impl Iterator<Item = Task>, now: Duration) -> Tasks {
         let runtime = runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
         let runtime = runtime.expect("a runtime without sockets needs nothing of the system");
-        let (woken, polls) = (Arc::new(AtomicBool::new(true)), Arc::<AtomicU64>::default());
-        let spawn = |mut program: Task| {
-            let (woken, polls) = (woken.clone(), polls.clone());
-            runtime.spawn(async move {
-                let task = std::future::poll_fn(|context| Poll::Ready(context.waker().clone())).await;
-                let waker = Arc::new(FlagWaker(woken, task)).into();
-                std::future::poll_fn(|_| {
-                    polls.fetch_add(1, Ordering::Relaxed);
-                    program.as_mut().poll(&mut Context::from_waker(&waker))
-                })
-                .await
-            })
-        };
-        let programs = {
-            // A program may begin tasks before its first await.
-            let _inside = runtime.enter();
-            programs.map(spawn).collect()
-        };
-        Tasks {
+        let handle = runtime.handle().clone();
+        let mut tasks = Tasks {
             metrics: runtime.metrics(),
             runtime,
-            programs,
-            woken,
-            polls,
+            programs: Vec::new(),
+            woken: Arc::new(AtomicBool::new(true)),
+            polls: Arc::default(),
             others: true,
             time: now,
             last_run: now,
             due: now,
             panic: None,
-        }
+        };
+        // A program may begin tasks before its first await.
+        let _inside = handle.enter();
+        programs.for_each(|program| tasks.spawn(program));
+        tasks
+    }
+
+    /// Adds a program, which begins in the next [`run`](Self::run).
+    pub fn spawn(&mut self, mut program: Task) {
+        let (woken, polls) = (self.woken.clone(), self.polls.clone());
+        woken.store(true, Ordering::Relaxed);
+        self.programs.push(self.runtime.spawn(async move {
+            let task = std::future::poll_fn(|context| Poll::Ready(context.waker().clone())).await;
+            let waker = Arc::new(FlagWaker(woken, task)).into();
+            std::future::poll_fn(|_| {
+                polls.fetch_add(1, Ordering::Relaxed);
+                program.as_mut().poll(&mut Context::from_waker(&waker))
+            })
+            .await
+        }));
     }
 
     /// Runs the ready tasks, and returns whether any may have run. `notified`: their fleet has sent them something.
-    pub(super) fn run(&mut self, now: Duration, notified: bool) -> bool {
+    pub fn run(&mut self, now: Duration, notified: bool) -> bool {
         if !(now >= self.due || notified && self.others || self.woken.load(Ordering::Relaxed)) {
             return false;
         }
@@ -117,23 +124,23 @@ impl Tasks {
     }
 
     /// How often the programs were polled, without the tasks that they have spawned.
-    pub(super) fn polls(&self) -> u64 {
+    pub fn polls(&self) -> u64 {
         self.polls.load(Ordering::Relaxed)
     }
 
     /// Whether one of the programs can continue.
-    pub(super) fn is_woken(&self) -> bool {
+    pub fn is_woken(&self) -> bool {
         self.woken.load(Ordering::Relaxed)
     }
 
     /// Whether all that can wake a task is noted, and nothing has.
-    pub(super) fn are_asleep(&self) -> bool {
+    pub fn are_asleep(&self) -> bool {
         !self.others && !self.is_woken()
     }
 
     /// Tries the timers of [sleeping](Self::are_asleep) tasks from `now` on, as often as that is due before `end`,
     /// until one wakes a task. Returns the time of the last try.
-    pub(super) fn poll_timers(&mut self, now: Duration, end: Duration) -> Duration {
+    pub fn poll_timers(&mut self, now: Duration, end: Duration) -> Duration {
         self.due = now;
         self.runtime.block_on(async {
             loop {

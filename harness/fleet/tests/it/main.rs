@@ -1,0 +1,3 @@
+//! Fleets in virtual time.
+
+mod life_cycles;
