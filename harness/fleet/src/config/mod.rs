@@ -232,7 +232,7 @@ pub struct Config {
     /// All members share one host name.
     pub(super) shared_host: bool,
     /// Members are added and removed only at the end of the list.
-    is_stateful_set: bool,
+    pub(super) is_stateful_set: bool,
     pub(super) read_only: bool,
     /// `None`: no TCP port is opened.
     pub(super) watchers: Option<u16>,

@@ -1,6 +1,7 @@
 //! The link layer between machines on a network that cuts, loses and repeats.
 
 mod black_hole;
+mod contacts;
 mod keys;
 mod liveness;
 mod network;

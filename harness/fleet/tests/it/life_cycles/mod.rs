@@ -5,6 +5,7 @@
 
 mod dns;
 mod generator;
+mod membership;
 mod operations;
 mod oracle;
 mod scripted;

@@ -37,7 +37,7 @@ impl World {
     }
 
     /// Makes a call that must succeed.
-    fn call<T, E, F>(&mut self, pod: usize, what: &str, call: impl FnOnce(Fleet) -> F) -> Result<T, Stuck>
+    pub(super) fn call<T, E, F>(&mut self, pod: usize, what: &str, call: impl FnOnce(Fleet) -> F) -> Result<T, Stuck>
     where
         T: Send,
         E: Send + Display,
@@ -54,7 +54,7 @@ impl World {
     }
 
     /// Waits until all members are ready. In a planned operation they are bystanders from then on.
-    fn await_ready(&mut self) -> Done {
+    pub(super) fn await_ready(&mut self) -> Done {
         let members = self.members();
         self.until("all members to be ready", |world| members.iter().all(|&pod| world.is_ready(pod)).then_some(()))?;
         self.is_bootstrapped = true;

@@ -1,0 +1,208 @@
+//! Members that move, join and depart. [SV-17.7] [SV-17.8]
+
+use super::oracle::Stuck;
+use super::setup::Naming::{Addresses, HostNames, StatefulSet};
+use super::setup::Setup;
+use super::world::{Exit, World};
+use std::time::Duration;
+use testnet::{Driver, ms, seconds};
+
+const FOR_GOOD: Duration = seconds(10_000);
+
+fn check(setup: Setup, script: impl Fn(&mut World) -> Result<(), Stuck>) {
+    super::sweep(0..1, |_| setup.clone(), |world| world.bootstrap().and_then(|()| script(world)));
+}
+
+fn view(world: &mut World, pod: usize) -> String {
+    world.process(pod).program.fleet.view().to_string()
+}
+
+/// Starts the new pods of a larger fleet, without `existing_fleet`.
+fn add_pods(world: &mut World, count: usize) -> Result<(), Stuck> {
+    let before = std::mem::replace(&mut world.setup.members, (0..count).collect()).len();
+    (before..count).try_for_each(|pod| world.start(pod))
+}
+
+fn grow(world: &mut World, count: usize) -> Result<(), Stuck> {
+    let old = Vec::from_iter(world.members().into_iter().rev());
+    add_pods(world, count)?;
+    world.await_ready()?;
+    world.roll_out(&old, ms(300))
+}
+
+#[test]
+fn pods_that_no_resolver_finds_meet_through_a_third() {
+    check(Setup::new(StatefulSet, 3), |world| {
+        let leader = world.holder(0)?;
+        (0..3).for_each(|pod| world.freeze_resolver(pod, FOR_GOOD));
+        world.planned("moves", |world| {
+            for exit in [Exit::Leaves, Exit::IsKilled, Exit::LosesPower] {
+                for pod in world.members_except(leader) {
+                    world.delete(&[pod], exit);
+                    world.start(pod)?;
+                    world.await_ready()?;
+                }
+            }
+            Ok(())
+        })
+    });
+}
+
+#[test]
+fn pods_swap_addresses_while_the_answers_flap() {
+    check(Setup::new(HostNames, 5), |world| {
+        let leader = world.holder(0)?;
+        let pair = world.members_except(leader)[..2].to_vec();
+        world.planned("swap", |world| {
+            world.stop(&pair, Exit::Leaves);
+            world.dns().records.swap(pair[0], pair[1]);
+            pair.iter().try_for_each(|&pod| world.start(pod))?;
+            for _ in 0..11 {
+                world.dns().records.swap(pair[0], pair[1]);
+                world.run(ms(300));
+            }
+            Ok(())
+        })
+    });
+}
+
+#[test]
+fn a_fleet_scales_up_down_and_up_with_its_old_volumes() {
+    for (naming, state_dir) in [(StatefulSet, true), (StatefulSet, false), (HostNames, true), (Addresses, true)] {
+        check(Setup { state_dir, ..Setup::new(naming, 1) }, |world| {
+            world.planned("scaling", |world| {
+                grow(world, 3)?;
+                grow(world, 5)?;
+                world.scale(3, seconds(1))?;
+                grow(world, 5)
+            })
+        });
+    }
+}
+
+#[test]
+fn new_members_that_are_a_majority_keep_the_data_without_state_dir() {
+    check(Setup { state_dir: false, ..Setup::new(Addresses, 1) }, |world| {
+        world.planned("scaling", |world| grow(world, 5))
+    });
+}
+
+#[test]
+fn new_pods_that_do_not_reach_the_first_elect_no_leader() {
+    for state_dir in [true, false] {
+        check(Setup { state_dir, ..Setup::new(StatefulSet, 1) }, |world| {
+            world.planned("scaling", |world| {
+                world.cut_off(&[0]);
+                add_pods(world, 3)?;
+                world.run(seconds(6));
+                assert!(view(world, 1).contains("pod-0 may be running the fleet"), "{}", view(world, 1));
+                world.net.heal();
+                Ok(())
+            })
+        });
+    }
+}
+
+#[test]
+fn old_pods_may_crash_before_they_get_the_new_list() {
+    for before in [1, 3] {
+        check(Setup::new(StatefulSet, before), |world| {
+            let old = world.members();
+            add_pods(world, before + 2)?;
+            world.await_ready()?;
+            world.stop(&old, Exit::IsKilled);
+            let new = std::mem::replace(&mut world.setup.members, (0..before).collect());
+            old.iter().try_for_each(|&pod| world.start(pod))?;
+            world.setup.members = new;
+            world.run(seconds(8));
+            Ok(())
+        });
+    }
+}
+
+#[test]
+fn the_first_restart_may_coincide_with_scaling_down() {
+    check(Setup::new(StatefulSet, 5), |world| {
+        world.planned("scaling", |world| {
+            world.setup.members = (0..3).collect();
+            world.delete(&[4, 3, 2], Exit::Leaves);
+            world.run(seconds(3));
+            world.start(2)
+        })
+    });
+}
+
+#[test]
+fn departed_members_form_no_second_majority() {
+    for (naming, state_dir) in [(StatefulSet, true), (StatefulSet, false), (Addresses, true), (Addresses, false)] {
+        for third in [0, 2] {
+            check(Setup { state_dir, ..Setup::new(naming, 5) }, |world| {
+                [4, 3, third].iter().for_each(|&pod| world.stop(&[pod], Exit::Leaves));
+                world.cut_off(&[4, 3, third]);
+                [4, 3, third].iter().try_for_each(|&pod| world.start(pod))?;
+                world.run(seconds(5));
+                Ok(())
+            });
+        }
+    }
+}
+
+#[test]
+fn any_majority_starts_after_a_shutdown_in_the_order_of_the_list() {
+    for first in [0, 2] {
+        check(Setup::new(Addresses, 5), |world| {
+            for pod in 0..5 {
+                world.stop(&[pod], Exit::Leaves);
+                world.run(seconds(1));
+            }
+            (first..first + 3).try_for_each(|pod| world.start(pod))?;
+            world.holder(0).map(drop)
+        });
+    }
+}
+
+#[test]
+fn killed_pods_keep_their_votes_until_remove_member() {
+    check(Setup::new(StatefulSet, 5), |world| {
+        world.delete(&[4, 3], Exit::IsKilled);
+        world.run(seconds(5));
+        assert!(view(world, 0).contains("start pod-3, pod-4, or call remove_member"), "{}", view(world, 0));
+        for name in ["pod-4", "pod-3"] {
+            world.call(0, "remove_member", |fleet| async move { fleet.remove_member(name).await })?;
+        }
+        world.setup.members = (0..3).collect();
+        world.planned("rollout", |world| world.roll_out(&[2, 1, 0], seconds(1)))?;
+        world.planned("scaling", |world| {
+            add_pods(world, 5)?;
+            world.run(seconds(6));
+            assert!(view(world, 3).contains("add_member"), "{}", view(world, 3));
+            for name in ["pod-3", "pod-4"] {
+                let at = format!("{name}.fleet");
+                world.call(0, "add_member", |fleet| async move { fleet.add_member(name, at).await })?;
+            }
+            Ok(())
+        })
+    });
+}
+
+#[test]
+fn a_fleet_shrinks_to_one_with_remove_member() {
+    check(Setup::new(StatefulSet, 3), |world| {
+        world.planned("remove_member", |world| [2, 1].into_iter().try_for_each(|pod| world.remove_member(0, pod)))?;
+        world.roll_out(&[0], ms(300))
+    });
+}
+
+#[test]
+fn a_process_that_lists_only_itself_gives_way_to_a_fleet() {
+    check(Setup { state_dir: false, ..Setup::new(Addresses, 3) }, |world| {
+        world.stop(&[0], Exit::Leaves);
+        let all = std::mem::replace(&mut world.setup.members, [0].into());
+        world.start(0)?;
+        world.setup.members = all;
+        world.run(seconds(5));
+        assert!(world.describe().contains("pod-0: it has left"));
+        world.stop(&[0], Exit::IsKilled);
+        Ok(())
+    });
+}
