@@ -226,8 +226,7 @@ impl Core {
         let mut roster = (**self.roster.borrow()).clone();
         if name == roster.config.name {
             // A member that catches up may have been added again since.
-            let is_removed = self.services.get(key).is_none_or(|entry| entry.value.is_empty());
-            if addresses.is_empty() && is_removed {
+            if addresses.is_empty() && self.is_removed(&name) {
                 (self.log)(
                     "this member was removed from the fleet, and leaves; add_member on another member readmits it",
                 );

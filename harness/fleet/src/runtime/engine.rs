@@ -595,7 +595,8 @@ impl Core {
                 }
             }
             Event::Changed { key, entry, .. } if Roster::is_member_key(&key) => {
-                self.member_changed(&key, entry.as_ref().map_or(&[], |entry| &entry.value));
+                // An entry vanishes only with a lost state. A removal leaves an empty one.
+                entry.into_iter().for_each(|entry| self.member_changed(&key, &entry.value));
             }
             Event::Changed { key, entry, at } => {
                 self.remove_closed_readers();

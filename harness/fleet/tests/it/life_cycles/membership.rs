@@ -206,3 +206,15 @@ fn a_process_that_lists_only_itself_gives_way_to_a_fleet() {
         Ok(())
     });
 }
+
+#[test]
+fn an_added_member_stays_when_the_state_is_lost() {
+    check(Setup { state_dir: false, ..Setup::new(Addresses, 3) }, |world| {
+        world.planned("add_member", |world| world.add_member(0, 3))?;
+        world.cut_off(&[3]);
+        world.stop(&[0, 1, 2], Exit::IsKilled);
+        (0..3).try_for_each(|pod| world.start(pod))?;
+        world.run(seconds(5));
+        Ok(())
+    });
+}
