@@ -97,7 +97,8 @@ impl Core {
         let (roster, present) = (self.roster.borrow().clone(), self.shared.view().members);
         let mut wanted = roster.configured.clone();
         wanted.retain(|name, endpoints| {
-            let here = present.contains(name) && roster.addresses.contains_key(name);
+            let here = (present.contains(name) || self.is_verified(Config::number(name)))
+                && roster.addresses.contains_key(name);
             *name != roster.config.name && !here && endpoints.iter().any(|endpoint| endpoint.address().is_none())
         });
         let discovery = &mut self.reconfiguration.discovery;
@@ -147,6 +148,9 @@ impl Core {
         let verified = self.introductions().filter(|(node, _)| self.is_verified(*node));
         for (name, at) in Vec::from_iter(verified.map(|(_, theirs)| (theirs.name.clone(), theirs.addresses.clone()))) {
             self.move_member(&name, &at);
+            if self.reconfiguration.discovery.unresolved.remove(&name).is_some() {
+                self.report_unresolved();
+            }
         }
     }
 

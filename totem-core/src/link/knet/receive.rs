@@ -103,7 +103,7 @@ impl Knet {
                 host.window.ping(link, beat.sequence, beat.timed);
                 if let Some(path) = host.paths.get_mut(&link) {
                     path.liveness_port = packet::liveness_port(&beat.time);
-                    if self.hands_over && path.beats.ups == 0 {
+                    if (self.hands_over || self.directory.is_some()) && path.beats.ups == 0 {
                         path.beats.started();
                     }
                 }
@@ -198,6 +198,10 @@ impl Knet {
                 Some(true) => {
                     if let Some(host) = self.hosts.get_mut(&id) {
                         host.window.reset(0);
+                        // The ping that caused the challenge is lost. A ring may form before the next one is due.
+                        if self.directory.is_some() {
+                            host.paths.values_mut().for_each(|path| path.beats.started());
+                        }
                     }
                     self.log(Level::Info, format!("host: {id} has verified boot id {:016x}", envelope.boot));
                 }

@@ -114,22 +114,24 @@ impl Path {
         let was_up = self.state == State::Up;
         if let Some((age, held)) = age.filter(|&(age, _)| age < timing.token) {
             self.faults |= u128::from(age.saturating_sub(held) > timing.token / 3);
-            self.note_answer(now, probe.sent, is_in_ring, timing);
+            self.note_answer(now, uptime, probe.sent, is_in_ring, timing);
         }
         (self.supports, self.flags) = (Some(true), probe.report.flags);
         self.last = Some((probe, now));
         has_news || was_up != (self.state == State::Up)
     }
 
-    fn note_answer(&mut self, now: Duration, its_uptime: Duration, is_in_ring: bool, timing: Timing) {
+    fn note_answer(&mut self, now: Duration, uptime: Duration, its_uptime: Duration, is_in_ring: bool, timing: Timing) {
         let outage = self.outage.take();
         let silence = now - outage.unwrap_or(self.silent_since);
         // A restart is no failure of the path.
         let has_failed = its_uptime > silence;
+        // Nor is the time that the link of a fleet's new process takes to come up.
+        let is_starting = timing.lease.is_some() && uptime.min(its_uptime) < silence + timing.token;
         if outage.is_some() && !is_in_ring {
             self.count_failures(now, has_failed.into(), timing);
             self.works_since = Some(now).filter(|_| self.failures > 1);
-        } else if has_failed {
+        } else if has_failed && !is_starting {
             let is_stall = timing.lease.is_some_and(|lease| silence >= lease.min(timing.token) / 2);
             let count = if is_stall { STALL } else { outage.map_or(0, |_| OUTAGE) };
             self.faults = self.faults << count | ((1 << count) - 1);
