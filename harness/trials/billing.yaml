@@ -18,7 +18,7 @@ metadata:
   name: billing
 spec:
   serviceName: billing-fleet
-  replicas: 3 # further pods are read-only
+  replicas: 3 # pods beyond FLEET_VOTERS are read-only
   podManagementPolicy: Parallel
   selector:
     matchLabels: { app: billing }
@@ -40,6 +40,7 @@ spec:
             - { name: POD_IP, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
             - { name: FLEET_SECRET, valueFrom: { secretKeyRef: { name: billing, key: secret } } }
             - { name: FLEET_SERVICE, value: billing-fleet }
+            - { name: FLEET_VOTERS, value: "3" } # to change it, see "Scaling" in docs/fleet-operations.md
             - { name: FLEET_STATE_DIR, value: /var/lib/billing }
           startupProbe: { httpGet: { path: /live, port: 8080 }, periodSeconds: 2, failureThreshold: 70 }
           livenessProbe: { httpGet: { path: /live, port: 8080 }, timeoutSeconds: 3 }

@@ -222,7 +222,7 @@ pub struct Config {
     pub(super) state_dir: Option<PathBuf>,
     pub(super) port: u16,
     pub(super) suspect_after: Duration,
-    lease_duration: Option<Duration>,
+    pub(super) lease_duration: Option<Duration>,
     pub(super) drift: f64,
     pub(super) log: Log,
     pub(super) request_timeout: Duration,

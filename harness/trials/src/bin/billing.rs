@@ -19,7 +19,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let metrics = PrometheusBuilder::new().install_recorder()?;
 
     let config = Config::new(setting("POD_NAME")?)
-        .stateful_set(&setting("FLEET_SERVICE")?, 3)
+        .stateful_set(&setting("FLEET_SERVICE")?, setting("FLEET_VOTERS")?.parse()?)
         .secret(setting("FLEET_SECRET")?)
         .state_dir(setting("FLEET_STATE_DIR")?);
     let fleet = tokio::select! {
