@@ -42,8 +42,9 @@ impl Knet {
     /// Occasionally pings an unlisted sender that has the key, so that it can diagnose why it is alone. Also asks who
     /// it is.
     pub(super) fn ping_unlisted(&mut self, now: Duration, id: NodeId, link: u8, from: SocketAddr) {
-        self.query_unlisted(now, link, from);
-        if !self.follows || now < self.unlisted_pinged + UNLISTED_PING_INTERVAL {
+        // It may be listed in a moment. Its challenge to an earlier ping would be lost, and delay the link.
+        let since = self.query_unlisted(now, link, from).unwrap_or_default();
+        if !self.follows || now < self.unlisted_pinged.max(since) + UNLISTED_PING_INTERVAL {
             return;
         }
         self.unlisted_pinged = now;

@@ -196,6 +196,7 @@ impl Knet {
             }
             (Kind::Answer, Some(value)) => match self.replay.answered(now, envelope, value) {
                 Some(true) => {
+                    self.clocks.forget(id);
                     if let Some(host) = self.hosts.get_mut(&id) {
                         host.window.reset(0);
                         // The ping that caused the challenge is lost. A ring may form before the next one is due.

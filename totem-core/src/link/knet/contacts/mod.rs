@@ -38,6 +38,8 @@ struct Exchange {
     next_answer: Duration,
     sent: u8,
     has_spoken: bool,
+    /// When the first packet came while the address was not listed.
+    unlisted_since: Option<Duration>,
 }
 
 #[derive(Clone, Default)]
@@ -116,13 +118,14 @@ impl Knet {
         }
     }
 
-    /// Asks once who has sent a packet from an unlisted address.
-    pub(super) fn query_unlisted(&mut self, now: Duration, link: u8, from: SocketAddr) {
-        let Some(directory) = &mut self.directory else { return };
+    /// Asks once who has sent a packet from an unlisted address. Returns since when such packets come.
+    pub(super) fn query_unlisted(&mut self, now: Duration, link: u8, from: SocketAddr) -> Option<Duration> {
+        let directory = self.directory.as_mut()?;
         if directory.exchanges.get(&from).is_some_and(|it| !it.has_spoken && it.sent >= MAX_IGNORED) {
             directory.has_changed |= directory.contacts.anonymous.replace(from).is_none();
         }
         directory.ask(now, link, from, 1, true);
+        Some(*directory.exchanges.get_mut(&from)?.unlisted_since.get_or_insert(now))
     }
 
     /// The addresses at which a host answers pings.
