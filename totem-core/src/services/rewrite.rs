@@ -1,4 +1,4 @@
-//! When and how a snapshot replaces the state file. [SV-17.8]
+//! When and how a snapshot replaces the state file. [SV-17.9]
 //!
 //! A snapshot is encoded incrementally, so that a large state does not delay the token.
 

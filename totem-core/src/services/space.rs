@@ -1,4 +1,4 @@
-//! The members' disk space: what they report, which requests fit, and who may overwrite its file. [SV-17.8]
+//! The members' disk space: what they report, which requests fit, and who may overwrite its file. [SV-17.9]
 //!
 //! A request is held back or refused before it is sent, so members of all releases apply the same changes.
 
@@ -85,7 +85,7 @@ enum Growth {
 impl Services {
     /// How many bytes the state files may take: the free space, and the present size of the file. Call this at the
     /// start, and when it changes. The services then compact the file in time, and refuse growth before the volumes of
-    /// a majority are full. [SV-17.8]
+    /// a majority are full. [SV-17.9]
     ///
     /// The driver must carry out [`Write::Resume`](super::Write::Resume) and
     /// [`Write::Overwrite`](super::Write::Overwrite). The call is ignored unless it stores [commit](Self::commit)

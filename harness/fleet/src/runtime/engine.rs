@@ -474,8 +474,8 @@ impl Core {
 
     /// Whether leaving has completed or timed out.
     pub(crate) fn has_left(&self) -> bool {
-        self.leave_deadline.is_some_and(|until| self.answers.is_empty() || self.clock.now() >= until)
-            && !self.awaits_checkpoint()
+        let is_over = |until| (self.answers.is_empty() && !self.is_shrinking()) || self.clock.now() >= until;
+        self.leave_deadline.is_some_and(is_over) && !self.awaits_checkpoint()
     }
 
     /// Notifies the callers of `leave`.
@@ -602,7 +602,8 @@ impl Core {
                 }
             }
             Event::Changed { key, entry, .. } if Roster::is_member_key(&key) => {
-                self.member_changed(&key, entry.as_ref().map_or(&[], |entry| &entry.value));
+                // An entry vanishes only with a lost state. A removal leaves an empty one.
+                entry.into_iter().for_each(|entry| self.member_changed(&key, &entry.value));
             }
             Event::Changed { key, entry, at } => {
                 self.remove_closed_readers();

@@ -24,7 +24,7 @@ use std::thread::{self, JoinHandle};
 use std::time::Duration;
 use totem_core::config::{Config, ControlOutput, CryptoPhase};
 use totem_core::groups::ConnectionId;
-use totem_core::link::Lapse;
+use totem_core::link::{Introduction, Lapse};
 use totem_core::member::{Busy, Lists, Member, NodeList, Output, Signs};
 use totem_core::quorum::{Level, LogLine};
 use totem_core::ring::{Guarantee, Visit};
@@ -49,6 +49,8 @@ pub(crate) enum RingCommand {
     Secret(Box<Config>),
     /// Announce this member list.
     Introduce(NodeList),
+    /// Answer queries with this introduction.
+    Describe(Introduction),
 }
 
 /// An event from the ring to the services.
@@ -157,11 +159,7 @@ impl Ring {
         disk: Option<mpsc::Sender<Job>>,
         stored: (Orders<u64>, Ordered<u64>),
     ) -> io::Result<Ring> {
-        // Detect an exited process immediately by its closed port. This is safe: however a failure is detected, the
-        // others wait for the lease to expire. [SV-12.3]
-        let mut signs = Signs::default();
-        signs.closed_ports = true;
-        member.heed(signs);
+        detect_exits(&mut member);
         let shared = Arc::new(Shared::default());
         shared.grace.set(Some(GRACE));
         let driver = Loop {
@@ -297,6 +295,14 @@ fn run_standby(inner: &Mutex<Inner>, shared: &Shared) {
             }
         }
     }
+}
+
+/// Detects an exited process immediately by its closed port. This is safe: however a failure is detected, the others
+/// wait for the lease to expire. [SV-12.3]
+pub(crate) fn detect_exits(member: &mut Member) {
+    let mut signs = Signs::default();
+    signs.closed_ports = true;
+    member.heed(signs);
 }
 
 /// Applies new members or addresses.
@@ -462,6 +468,10 @@ impl Loop {
                     reconfigure(&mut self.member, clock::now(), &config, ports, &self.log);
                 }
                 RingCommand::Introduce(list) => self.member.introduce(list),
+                RingCommand::Describe(own) => {
+                    let now = clock::now();
+                    self.member.with_links(now, |links| links.set_introduction(now, own));
+                }
                 RingCommand::Secret(config) => self.rekeying = Some((config, Duration::ZERO)),
             }
         }

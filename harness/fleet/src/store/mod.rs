@@ -16,6 +16,8 @@
 
 #[cfg(test)]
 mod crashes;
+#[cfg(feature = "sim")]
+pub(crate) mod simulated;
 #[cfg(test)]
 mod tests;
 mod volume;

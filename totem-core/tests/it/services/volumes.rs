@@ -1,4 +1,4 @@
-//! Small and full volumes. [SV-17.8]
+//! Small and full volumes. [SV-17.9]
 
 use super::chaos::{Report, disturb, recover, work};
 use super::storage::bootstrapped;
