@@ -118,11 +118,12 @@ impl Stepped {
     ///
     /// # Errors
     /// As [`Fleet::join`].
-    pub fn with_config(config: Config, start: Start, now: Duration) -> Result<(Stepped, Fleet), JoinError> {
+    pub fn with_config(mut config: Config, start: Start, now: Duration) -> Result<(Stepped, Fleet), JoinError> {
         let Start { name, addresses, run, ring_sequence, seed, stored, commit, links } = start;
         let lines: Arc<Lines> = Arc::default();
         let log = lines.clone();
-        let config = Config { resolver_blocks: false, ..config }.log(move |line| log.add(line));
+        config.resolver_blocks = false;
+        let config = config.log(move |line| log.add(line));
         config.check()?;
         let mut plan = Plan::at(&config, addresses)?;
         let node = NodeId(plan.engine.local_node().id);
@@ -245,6 +246,8 @@ impl Running {
         if self.due.is_some_and(|due| due <= now) {
             self.handle_timeout(now);
         }
+        // As in a real member, the token renews the lease before the services see what it has delivered.
+        self.member.visit().into_iter().for_each(|visit| self.core.shared.renew_lease(visit));
         let mut progressed = false;
         loop {
             let mut any = self.take_inputs();

@@ -11,6 +11,7 @@ use std::time::Duration;
 use testnet::{Driver, ms};
 
 const SUSPECT_AFTER: [Duration; 5] = [ms(200), ms(500), ms(500), ms(1000), ms(2000)];
+const LEASE_FACTORS: [Option<u32>; 5] = [None, None, None, Some(1), Some(8)];
 const EXITS: [Exit; 3] = [Exit::Leaves, Exit::IsKilled, Exit::LosesPower];
 
 type Episode = fn(&mut World) -> Result<(), Stuck>;
@@ -29,6 +30,7 @@ pub(super) fn setup(seed: u64) -> Setup {
         // Without directories, such a fleet could not start again once all members have stopped.
         existing_fleet: state_dir && rng.random(),
         suspect_after: pick(rng, &SUSPECT_AFTER),
+        lease_factor: pick(rng, &LEASE_FACTORS),
         write_interval: pick(rng, &[ms(300), ms(1000), ms(5000)]),
         capacity: (state_dir && rng.random_ratio(1, 4)).then_some(SMALL_VOLUME),
         ..Setup::new(naming, members)
@@ -43,13 +45,16 @@ pub(super) fn life_cycle(world: &mut World) -> Result<(), Stuck> {
     }
     for _ in 0..world.net.rng.random_range(1..=4) {
         let (is_set, is_small) = (world.setup.naming == Naming::StatefulSet, world.setup.capacity.is_some());
-        let episodes: [(u32, Episode); 9] = [
+        // The shortest lease is not meant to outlast the failure of another member.
+        let outlasts = world.setup.lease_factor != Some(1);
+        let episodes: [(u32, Episode); 10] = [
             (4, rollout),
             (4, new_timing),
             (6, if is_set { scaling } else { member_change }),
-            (2, pauses),
-            (2, crash),
+            (2 * u32::from(outlasts), pauses),
+            (2 * u32::from(outlasts), crash),
             (8, majority_fails),
+            (5, random_faults),
             (1, slow_state),
             (4 * u32::from(is_small), overwriting),
             (4 * u32::from(is_small), filled_volumes),
@@ -117,8 +122,8 @@ impl World {
     }
 
     fn draw_timing(&mut self) {
-        let suspect_after = self.pick(&SUSPECT_AFTER);
-        self.set_timing(suspect_after);
+        let (suspect_after, lease_factor) = (self.pick(&SUSPECT_AFTER), self.pick(&LEASE_FACTORS));
+        self.set_timing(suspect_after, lease_factor);
     }
 }
 
@@ -195,7 +200,12 @@ fn majority_fails_before_bootstrap(world: &mut World) -> Result<(), Stuck> {
     world.begin("a majority fails before the bootstrap");
     let pods = world.shuffled(world.members());
     pods[..=pods.len() / 2].iter().try_for_each(|&pod| world.start(pod))?;
-    world.holder(0)?;
+    // The pods of a StatefulSet wait for its first ones, which might be running a smaller fleet.
+    if world.setup.naming == Naming::StatefulSet {
+        world.run(world.setup.suspect_after * 12);
+    } else {
+        world.holder(0)?;
+    }
     fail_majority(world)
 }
 
@@ -206,7 +216,8 @@ fn majority_fails(world: &mut World) -> Result<(), Stuck> {
 
 /// A majority cannot store a grant. It restarts, and may not reach the holder for a while.
 fn fail_majority(world: &mut World) -> Result<(), Stuck> {
-    let (leader, survivor) = (world.holder(0)?, world.pick(&world.running()));
+    let leader = world.oracle().holder(0);
+    let survivor = world.pick(&world.running());
     let mut victims = world.shuffled(world.members_except(survivor));
     victims.truncate(world.net.rng.random_range(world.setup.members.len() / 2 + 1..=victims.len()));
     for &pod in &victims {
@@ -219,7 +230,7 @@ fn fail_majority(world: &mut World) -> Result<(), Stuck> {
     }
     world.wait();
     world.new_lock(survivor);
-    if world.running().contains(&leader) && world.one_in(2) {
+    if let Some(leader) = leader.filter(|leader| world.running().contains(leader) && world.one_in(2)) {
         world.hand_over(leader);
     }
     world.wait();
@@ -228,10 +239,43 @@ fn fail_majority(world: &mut World) -> Result<(), Stuck> {
     } else if !world.one_in(4) {
         world.cut_off(&victims);
     }
+    // Only members with a stored state can know that earlier leases were longer than their own.
+    let has_new_timing = world.setup.state_dir && world.is_bootstrapped && world.one_in(4);
+    if has_new_timing {
+        world.draw_timing();
+    }
     restart_together(world, &victims)?;
     let apart = world.span(0..1200);
     world.run(apart);
-    world.repair()
+    world.repair()?;
+    if has_new_timing { rollout(world) } else { Ok(()) }
+}
+
+/// Faults and restarts in any order, which wait for nothing.
+fn random_faults(world: &mut World) -> Result<(), Stuck> {
+    world.begin(if world.setup.state_dir { "random faults" } else { "random faults without state_dir" });
+    for _ in 0..world.net.rng.random_range(4..20) {
+        let (pods, exit) = (world.shuffled(world.members()), world.pick(&EXITS));
+        let (pod, some) = (pods[0], &pods[..world.net.rng.random_range(1..=pods.len())]);
+        match world.net.rng.random_range(0..12) {
+            _ if !world.running().contains(&pod) => world.start(pod)?,
+            0 | 1 => world.delete(&[pod], exit),
+            2 | 3 => restart_together(world, some)?,
+            4..7 => world.cut_off(some),
+            7 => some.iter().for_each(|&pod| world.stall_disk(pod)),
+            8 => some.iter().for_each(|&pod| world.fill_disk(pod)),
+            9 => some.iter().for_each(|&pod| world.repair_disk(pod)),
+            10 => world.new_lock(pod),
+            _ => world.hand_over(pod),
+        }
+        world.wait();
+    }
+    world.repair()?;
+    if !world.setup.state_dir {
+        // A member may have restarted before the last one had fetched the data.
+        world.oracle().acknowledged.clear();
+    }
+    Ok(())
 }
 
 fn restart_together(world: &mut World, pods: &[usize]) -> Result<(), Stuck> {

@@ -178,9 +178,9 @@ impl World {
     }
 
     /// Changes the timing of the processes that start from now on.
-    pub(super) fn set_timing(&mut self, suspect_after: Duration) {
-        self.note(format_args!("new processes get suspect_after {suspect_after:?}"));
-        self.setup.suspect_after = suspect_after;
+    pub(super) fn set_timing(&mut self, suspect_after: Duration, lease_factor: Option<u32>) {
+        self.note(format_args!("new processes get suspect_after {suspect_after:?}, lease factor {lease_factor:?}"));
+        (self.setup.suspect_after, self.setup.lease_factor) = (suspect_after, lease_factor);
         self.extend_write_limit();
     }
 

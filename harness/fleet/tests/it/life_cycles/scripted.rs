@@ -106,8 +106,18 @@ fn short_pauses_do_not_cancel_the_leader() {
 fn a_raised_timeout_does_not_cancel_the_leader() {
     check(Setup { write_interval: seconds(20), ..Setup::new(Addresses, 3) }, |world, _, others| {
         world.planned("new timing", |world| {
-            world.set_timing(seconds(2));
+            world.set_timing(seconds(2), None);
             world.roll_out(others, ms(10))
+        })
+    });
+}
+
+#[test]
+fn a_lowered_timeout_excludes_nobody() {
+    check(slow(Setup::new(Addresses, 3)), |world, leader, others| {
+        world.planned("new timing", |world| {
+            world.set_timing(ms(200), None);
+            world.roll_out(&[others, &[leader]].concat(), ms(400))
         })
     });
 }

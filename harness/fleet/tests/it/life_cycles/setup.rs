@@ -31,6 +31,8 @@ pub(super) struct Setup {
     /// Whether all starts after the bootstrap have `existing_fleet`. The first start of an added member always has.
     pub(super) existing_fleet: bool,
     pub(super) suspect_after: Duration,
+    /// `lease_duration` in multiples of that, unless it has its default.
+    pub(super) lease_factor: Option<u32>,
     /// The time between the writes of a pod. They renew leases, so idle fleets need testing too.
     pub(super) write_interval: Duration,
     /// The size of each volume in bytes, if it is small.
@@ -49,6 +51,7 @@ impl Setup {
             state_dir: true,
             existing_fleet: false,
             suspect_after: ms(500),
+            lease_factor: None,
             write_interval: ms(500),
             capacity: None,
         }
@@ -64,7 +67,10 @@ impl Setup {
 
     pub(super) fn config(&self, pod: usize) -> Config {
         let config = Config::new(name(pod)).secret("the secret of a simulated fleet");
-        let config = config.suspect_after(self.suspect_after).patience(PATIENCE);
+        let mut config = config.suspect_after(self.suspect_after).patience(PATIENCE);
+        if let Some(factor) = self.lease_factor {
+            config = config.lease_duration(self.suspect_after * factor);
+        }
         let config = if self.state_dir { config.state_dir("/data") } else { config };
         match self.naming {
             Naming::StatefulSet => config.stateful_set(dns::SERVICE, self.members.len() as u8),
