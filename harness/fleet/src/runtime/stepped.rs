@@ -188,6 +188,13 @@ impl Stepped {
         }
     }
 
+    /// Reports how many bytes the state files may take. A real member knows that before its first step.
+    pub fn handle_capacity(&mut self, now: Duration, bytes: u64) {
+        if let Some(running) = &mut self.running {
+            running.core.services.handle_capacity(now, bytes);
+        }
+    }
+
     /// Starts a graceful shutdown.
     pub fn leave(&mut self) {
         if let Some(running) = &mut self.running {

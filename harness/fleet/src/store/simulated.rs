@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use std::io::ErrorKind;
 use std::time::Duration;
-use totem_core::services::Write;
+use totem_core::services::{Commit, Write};
 
 /// How long a healthy disk takes to synchronise.
 const SYNC: Duration = Duration::from_micros(500);
@@ -67,49 +67,69 @@ impl Directory {
     /// The last ticket that is on disk by now, if it has changed.
     pub fn poll(&mut self, now: Duration, disk: &Volume) -> Option<Result<u64, ErrorKind>> {
         let (_, count) = self.syncing.take_if(|(due, _)| *due <= now)?;
-        if !self.fits(count, disk) {
-            self.writes.clear();
-            return Some(Err(ErrorKind::StorageFull));
-        }
         let (ticket, _, commit) = self.writes[count - 1].clone();
-        self.keep(count);
+        if let Err(error) = self.keep(count, disk) {
+            self.writes.clear();
+            return Some(Err(error));
+        }
         self.commit = Some(commit);
         self.syncing = (!self.writes.is_empty()).then_some((now + SYNC + disk.slow, self.writes.len()));
         Some(Ok(ticket))
     }
 
-    /// Whether there is space for the first writes. A snapshot is written beside the file that it replaces.
-    fn fits(&self, count: usize, disk: &Volume) -> bool {
-        let size = |(_, write, _): &(u64, Write, Bytes)| match write {
-            Write::Append(bytes) | Write::Replace(bytes) => bytes.len(),
-            _ => 0,
+    /// Does what comes before the bytes of a write, and returns those if they fit beside the file.
+    fn prepare(&mut self, write: &Write, disk: &Volume) -> Result<Bytes, ErrorKind> {
+        let bytes = match write {
+            _ if disk.full => return Err(ErrorKind::StorageFull),
+            Write::Append(bytes) | Write::Replace(bytes) => bytes,
+            Write::Overwrite(bytes) => {
+                self.state.clear();
+                bytes
+            }
+            Write::Resume { len, commit, bytes } => {
+                let (kept, record) = (self.state.get(..*len as usize), commit.encode(0));
+                if !kept.is_some_and(|kept| Commit::describes(&record, &Bytes::copy_from_slice(kept))) {
+                    return Err(ErrorKind::InvalidData);
+                }
+                self.commit = Some(record.into());
+                self.state.truncate(*len as usize);
+                bytes
+            }
+            other => panic!("the simulator cannot carry out {other:?}"),
         };
-        let needed = self.state.len() + self.writes[..count].iter().map(size).sum::<usize>();
-        !disk.full && disk.capacity.is_none_or(|capacity| needed <= capacity)
+        let fits = disk.capacity.is_none_or(|capacity| self.state.len() + bytes.len() <= capacity);
+        fits.then(|| bytes.clone()).ok_or(ErrorKind::StorageFull)
     }
 
-    fn keep(&mut self, count: usize) {
-        for (_, write, commit) in self.writes.drain(..count) {
-            match write {
-                Write::Append(bytes) => self.state.extend_from_slice(&bytes),
-                Write::Replace(bytes) => (self.state, self.commit) = (bytes.into(), Some(commit)),
-                other => panic!("the simulator cannot carry out {other:?}"),
+    fn keep(&mut self, count: usize, disk: &Volume) -> Result<(), ErrorKind> {
+        for (_, write, commit) in Vec::from_iter(self.writes.drain(..count)) {
+            let bytes = self.prepare(&write, disk)?;
+            if is_snapshot(&write) {
+                (self.state, self.commit) = (Vec::new(), Some(commit));
             }
+            self.state.extend_from_slice(&bytes);
         }
+        Ok(())
     }
 
     /// The process is gone, perhaps with the power. What was being synchronised is there up to some place, also within
     /// a write; the rest is lost. `below` draws a number below its argument.
     pub fn interrupt(&mut self, disk: &Volume, mut below: impl FnMut(usize) -> usize) {
-        if let Some((_, count)) = self.syncing.take().filter(|(_, count)| self.fits(*count, disk)) {
+        if let Some((_, count)) = self.syncing.take().filter(|_| !disk.full) {
             let whole = below(count + 1);
-            self.keep(whole);
-            if let Some((_, Write::Append(bytes), _)) = self.writes.first().filter(|_| whole < count) {
-                self.state.extend_from_slice(&bytes[..below(bytes.len().max(1))]);
+            if self.keep(whole, disk).is_ok() && whole < count {
+                let (_, torn, _) = self.writes.remove(0);
+                if let Some(bytes) = self.prepare(&torn, disk).ok().filter(|_| !is_snapshot(&torn)) {
+                    self.state.extend_from_slice(&bytes[..below(bytes.len().max(1))]);
+                }
             }
         }
         self.writes.clear();
     }
+}
+
+fn is_snapshot(write: &Write) -> bool {
+    matches!(write, Write::Replace(_) | Write::Overwrite(_))
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ use testnet::{ms, seconds};
 /// The number of pod names.
 pub(super) const PODS: usize = 6;
 /// The size of a small volume.
-pub(super) const SMALL_VOLUME: usize = 2 << 20;
+pub(super) const SMALL_VOLUME: usize = 1 << 20;
 /// The request timeout.
 pub(super) const PATIENCE: Duration = seconds(30);
 

@@ -18,6 +18,7 @@ use tokio::sync::{Notify, oneshot};
 
 /// The wall clock at the start of a run.
 const EPOCH: Duration = seconds(1_700_000_000);
+const LARGE_VOLUME: usize = 1 << 30;
 
 #[derive(Clone)]
 pub(super) enum Input {
@@ -144,8 +145,11 @@ impl World {
         }
         let offset = ms(self.net.rng.random_range(1000..1_000_000));
         let now = self.net.now + offset;
-        let (member, fleet) = Stepped::with_config(config, self.incarnation(pod, address), now)
+        let (mut member, fleet) = Stepped::with_config(config, self.incarnation(pod, address), now)
             .map_err(|error| self.oracle().report(Rule::Completes, format!("{} cannot join: {error}", name(pod))))?;
+        if self.setup.state_dir {
+            member.handle_capacity(now, self.setup.capacity.unwrap_or(LARGE_VOLUME) as u64);
+        }
         self.processes += 1;
         let (oracle, renewed, hand_over) = (self.oracle.clone(), Notify::new(), Notify::new());
         let program = Arc::new(Program { pod, process: self.processes, fleet, oracle, renewed, hand_over });
