@@ -54,11 +54,17 @@ impl Services {
         is_due
     }
 
+    pub(super) fn has_older_program(&self) -> bool {
+        self.screening.details.values().any(|it| it.state_version < self.config.state_version)
+    }
+
     /// A rollback needs the commands if this program applies them differently, or writes what the old one cannot read.
     fn may_drop_commands(&self) -> bool {
-        let has_older = self.screening.details.values().any(|it| it.state_version < self.config.state_version);
         let differs = self.checks.differing.values().any(|members| !members.is_empty());
-        !has_older && !differs && self.replays.are_sound() && !self.replica.copies.registered().is_empty()
+        !self.has_older_program()
+            && !differs
+            && self.replays.are_sound()
+            && !self.replica.copies.registered().is_empty()
     }
 
     /// Has the file rewritten with the present snapshots of the states.

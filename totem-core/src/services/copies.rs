@@ -195,13 +195,14 @@ impl States {
         }
     }
 
-    /// The position of the next command for a registered state.
-    pub(super) fn next_unapplied(&self, name: &str) -> Option<Position> {
-        match self.copies.get(name)? {
-            Copy::Live { waiting, .. } => Some(waiting.front()?.at),
-            Copy::External(external) => external.next_command(),
-            Copy::Buffered(_) => None,
-        }
+    /// The commands that a registered state has yet to apply.
+    pub(super) fn unapplied(&self, name: &str) -> impl DoubleEndedIterator<Item = &BufferedCommand> {
+        let (front, back) = match self.copies.get(name) {
+            Some(Copy::Live { waiting, .. }) => waiting.as_slices(),
+            Some(Copy::External(external)) => (external.unapplied(), &[][..]),
+            _ => Default::default(),
+        };
+        front.iter().chain(back)
     }
 
     /// The snapshot of an unregistered state.

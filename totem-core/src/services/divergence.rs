@@ -59,6 +59,8 @@ pub(super) struct Checks {
     pub(super) formats: super::formats::Formats,
     /// The longest request timeout that a member has announced.
     pub(super) longest_patience: Duration,
+    /// This member has made a command in this view.
+    pub(super) has_sent: bool,
 }
 
 impl Checks {
@@ -142,6 +144,7 @@ impl Services {
             return;
         }
         self.checks.reporters.entry(state.clone()).or_default().insert(from);
+        self.note_witness(&state, from, &report);
         let key = (check, state);
         let mut reports = self.checks.reports.remove(&key).unwrap_or_default();
         reports.insert(from, report);
@@ -172,6 +175,9 @@ impl Services {
             let source = reference(reports, |report| Some(report.summary()));
             return source.first().into_iter().for_each(|&source| self.ask_for_snapshot(state, source));
         };
+        if awaited == 0 {
+            self.replays.note_comparison(state);
+        }
         type Part = fn(&Report, &Report) -> Option<Digest>;
         let evidence = |part: Part| move |report: &Report| part(report, &own)?.evidence(&part(&own, &own)?);
         let matches = |part: Part, report: &Report| Some(part(report, &own)?.matches(&part(&own, &own)?));

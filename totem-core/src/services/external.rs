@@ -3,7 +3,7 @@
 //! The services keep the last snapshot of such a state and the commands since, as for one that nobody has registered.
 //! That is all that joiners and the disk need, so nothing ever waits for the user's code.
 
-use super::copies::Buffered;
+use super::copies::{Buffered, BufferedCommand};
 use super::{Check, Context, Position, Services, StateFault};
 use bytes::Bytes;
 use std::collections::VecDeque;
@@ -44,8 +44,8 @@ impl External {
         self.held = None;
     }
 
-    pub(super) fn next_command(&self) -> Option<Position> {
-        Some(self.kept.commands.get(self.handed.unwrap_or(0))?.at)
+    pub(super) fn unapplied(&self) -> &[BufferedCommand] {
+        self.kept.commands.get(self.handed.unwrap_or(0)..).unwrap_or_default()
     }
 
     fn next(&mut self, limit: Position) -> Option<Step> {
@@ -114,7 +114,6 @@ impl Services {
 mod tests {
     use super::*;
     use crate::services::Session;
-    use crate::services::copies::BufferedCommand;
     use crate::wire::NodeId;
 
     fn commands(all: &[&'static str]) -> Buffered {

@@ -47,6 +47,10 @@ pub struct Health {
     pub differing: Vec<(String, Vec<NodeId>)>,
     /// States whose stored commands this program has replayed to another result than the recorded one.
     pub replayed_differently: Vec<String>,
+    /// There is such a state, and a member with a lower state version still runs.
+    pub halts_rollout: bool,
+    /// States that have replayed commands of another state version, which no record or member can verify.
+    pub replayed_unverified: Vec<String>,
 }
 
 #[derive(Default)]
@@ -76,6 +80,8 @@ impl Services {
             stopped: self.faults.stopped.clone().into_iter().collect(),
             differing: differing.collect(),
             replayed_differently: self.replays.changed().cloned().collect(),
+            halts_rollout: self.replays.changed().next().is_some() && self.has_older_program(),
+            replayed_unverified: self.replays.unverifiable().cloned().collect(),
         }
     }
 

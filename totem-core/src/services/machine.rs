@@ -5,6 +5,7 @@ use super::checkpoints::Checkpoints;
 use super::codec::Malformed;
 use super::committed::Committed;
 use super::compaction::Compaction;
+use super::conflicts::Conflicts;
 use super::disk::Disk;
 use super::divergence::Checks;
 use super::expiries::Expiries;
@@ -126,6 +127,7 @@ pub struct Services {
     pub(super) compaction: Compaction,
     pub(super) checkpoints: Checkpoints,
     pub(super) replays: Replays,
+    pub(super) conflicts: Conflicts,
 }
 
 impl fmt::Debug for Services {
@@ -201,6 +203,7 @@ impl Services {
             compaction: Compaction::default(),
             checkpoints: Checkpoints::default(),
             replays: Replays::default(),
+            conflicts: Conflicts::default(),
         };
         services.read(identity)?;
         Ok(services)
@@ -494,6 +497,7 @@ impl Services {
 
     /// One change at its position in the total order.
     pub(super) fn step(&mut self, next: EncodedChange) {
+        let next = self.check_conflict(next);
         if !self.up_to_date {
             self.queue(next);
             return;

@@ -99,6 +99,7 @@ mod codec;
 mod committed;
 mod compaction;
 mod config;
+mod conflicts;
 mod copies;
 mod cow_map;
 mod disk;

@@ -17,6 +17,27 @@ fn key(state: &str) -> Vec<u8> {
     [b"\0report\0", state.as_bytes()].concat()
 }
 
+/// Its value is the state version of that member's commands after the entry, and of those before it.
+fn sender_key(node: NodeId) -> Vec<u8> {
+    [&b"\0sender\0"[..], &node.encoded()].concat()
+}
+
+/// The state version of the program that sent, and so acknowledged, a command.
+fn sender_version(map: &Map, node: NodeId, at: Position) -> Option<u32> {
+    let entry = map.entries().get(&sender_key(node)[..])?;
+    let mut bytes = entry.value.clone();
+    let (after, before) = take_format(&mut bytes, FORMAT).and_then(|()| Wire::take(&mut bytes)).ok()?;
+    if at >= entry.version { Some(after) } else { before }
+}
+
+/// A replayed command of another state version, which no record covers.
+struct Unrecorded {
+    at: Position,
+    version: u32,
+    /// A comparison has ended without a member that can verify it.
+    is_reported: bool,
+}
+
 /// A report, and the members whose programs encoded the state like its writer.
 struct Recorded {
     members: BTreeSet<NodeId>,
@@ -39,6 +60,7 @@ struct Replay {
     /// That report, until the others' record of those commands arrives.
     unverified: Option<Report>,
     has_changed: bool,
+    unrecorded: Option<Unrecorded>,
 }
 
 impl Replay {
@@ -61,6 +83,17 @@ impl Replays {
     pub(super) fn changed(&self) -> impl Iterator<Item = &String> {
         self.0.iter().filter(|(_, replay)| replay.has_changed).map(|(state, _)| state)
     }
+
+    /// The states whose result may have changed.
+    pub(super) fn unverifiable(&self) -> impl Iterator<Item = &String> {
+        self.0.iter().filter_map(|(state, replay)| replay.unrecorded.as_ref()?.is_reported.then_some(state))
+    }
+
+    pub(super) fn note_comparison(&mut self, state: &str) {
+        if let Some(unrecorded) = self.0.get_mut(state).and_then(|replay| replay.unrecorded.as_mut()) {
+            unrecorded.is_reported = true;
+        }
+    }
 }
 
 fn recorded(map: &Map, state: &str) -> Option<Recorded> {
@@ -73,6 +106,34 @@ fn last_command(report: &Report) -> Option<Position> {
 }
 
 impl Services {
+    /// Precedes each command of this member.
+    pub(super) fn record_own_version(&mut self) {
+        if self.config.check_interval.is_none() || std::mem::replace(&mut self.checks.has_sent, true) {
+            return;
+        }
+        let before = sender_version(&self.replica.ledger.map, self.me, self.delivered());
+        if before != Some(self.config.state_version) {
+            let value = (FORMAT, (self.config.state_version, before)).encoded();
+            self.request_quietly(Request::write(Batch::new().put(sender_key(self.me), value)));
+        }
+    }
+
+    /// A report verifies a replay if its member has run since the command, or has the version that sent it.
+    pub(super) fn note_witness(&mut self, state: &str, from: NodeId, report: &Report) {
+        let session = self.hellos.get(&from).and_then(|hello| self.replica.ledger.session(from, hello.run));
+        let Some(Replay { unrecorded, .. }) = self.replays.0.get_mut(state) else { return };
+        unrecorded.take_if(|it| it.version == report.state_version || session.is_some_and(|own| own.opened < it.at));
+    }
+
+    fn last_unrecorded(&self, state: &str) -> Option<Unrecorded> {
+        let map = &self.replica.ledger.map;
+        let covered = recorded(map, state).and_then(|it| last_command(&it.report));
+        self.replica.copies.unapplied(state).rev().take_while(|it| Some(it.at) > covered).find_map(|it| {
+            let version = sender_version(map, it.from.node, it.at)?;
+            (version != self.config.state_version).then_some(Unrecorded { at: it.at, version, is_reported: false })
+        })
+    }
+
     /// Records a report, unless it would replace the evidence of an earlier program.
     pub(super) fn record_report(&mut self, state: &str, report: Report, members: BTreeSet<NodeId>) {
         let before = recorded(&self.replica.ledger.map, state).and_then(|it| last_command(&it.report));
@@ -103,10 +164,12 @@ impl Services {
 
     /// Queues the recorded check, if a state has yet to apply its last command.
     fn verify_replay(&mut self, state: &str) {
-        let Some(next) = self.replica.copies.next_unapplied(state) else { return };
+        let Some(next) = self.replica.copies.unapplied(state).next().map(|it| it.at) else { return };
         self.note_replay();
+        let unrecorded = self.last_unrecorded(state);
         let replay = self.replays.0.entry(state.to_owned()).or_default();
         replay.is_unreported = true;
+        replay.unrecorded = replay.unrecorded.take().or(unrecorded);
         if replay.expected.is_none()
             && self.config.check_interval.is_some()
             && let Some(recorded) = recorded(&self.replica.ledger.map, state)

@@ -103,6 +103,7 @@ impl Services {
                     }
                 }
             }
+            What::Operation(Operation::Apply { .. }) => self.record_own_version(),
             What::Operation(_) => {}
         }
         if !request.waits() {
@@ -279,7 +280,7 @@ impl Services {
             }
         };
         let settled = requests.pending.front().and_then(|first| first.number).unwrap_or(number);
-        let guard = pending.request.guard.clone();
+        let guard = pending.request.guard.clone().filter(|guard| self.sends_guard(guard));
         let change = Change::Command(Command { session, number, settled, guard, operation });
         self.send(&Message::Propose { change }, Guarantee::Safe);
     }

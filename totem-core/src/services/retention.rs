@@ -81,7 +81,7 @@ impl Evicted {
 }
 
 /// An [`IdempotencyTable`] with its recently evicted keys, and a rate limit for new ones. Send a command with a key
-/// only if a current replica says that it is [new](KeyStatus::New).
+/// only if that is [new](KeyStatus::New), and under its [guard](Services::key_guard).
 #[derive(Debug, Default)]
 pub struct RetainedKeys {
     table: IdempotencyTable,
@@ -211,14 +211,5 @@ mod tests {
             keys.evicted.replies.values_mut().for_each(|reply| *reply = None);
             assert!(IdempotencyTable::restore(keys.snapshot().into()).unwrap().0 == keys.table);
         }
-    }
-
-    #[test]
-    #[should_panic(expected = "applied twice")]
-    fn known_defect_a_whole_table_passes_between_two_commands_in_flight() {
-        let (mut keys, now) = (keys(), Duration::ZERO);
-        let sent = [0_u32, 1, 0].map(|key| (key, keys.status(now, &key.to_be_bytes()) == KeyStatus::New));
-        let has_run = sent.map(|(key, is_sent)| is_sent && apply(&mut keys, now, key, 9 * MIB));
-        assert!(!has_run[2], "applied twice");
     }
 }

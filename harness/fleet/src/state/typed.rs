@@ -6,14 +6,14 @@ use crate::codec::{
     undecodable,
 };
 use crate::runtime::clock::Clock;
-use crate::{Bytes, CodecError, Context, Fleet, JoinError, Outcome, Refusal, Replicated, RequestError, trace};
+use crate::{Bytes, CodecError, Context, Fleet, JoinError, Outcome, Refusal, Replicated, Request, RequestError, trace};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use std::any::Any;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Semaphore, SemaphorePermit, oneshot};
-use totem_core::services::{Check, Fingerprint, IdempotencyTable, KeyStatus, Report, RetainedKeys, Structure};
+use totem_core::services::{Check, Fingerprint, IdempotencyTable, KeyStatus, Report, RetainedKeys, Structure, Token};
 
 /// How many commands with keys a member has in flight for one state. The rate limit sees only applied ones.
 const KEYS_IN_FLIGHT: usize = 256;
@@ -128,7 +128,7 @@ impl<S: StateMachine> TaskState for Machine<S> {
 /// What becomes of a command with a key.
 enum Admission<'a> {
     Known(Option<Bytes>),
-    Send(SemaphorePermit<'a>),
+    Send(SemaphorePermit<'a>, (String, Token)),
 }
 
 /// A handle to the local replica of a [`StateMachine`].
@@ -172,24 +172,29 @@ impl<S: StateMachine> TypedState<S> {
 
     async fn send(&self, key: Option<&[u8]>, command: &S::Command) -> Result<S::Reply, RequestError> {
         let bytes = IdempotencyTable::command(key, &encode_command(command)?);
-        let request = self.raw.command_since(S::since_version(command), bytes);
+        let request = Request::command(self.raw.name(), bytes).since_version(S::since_version(command));
         let reply = match key {
             Some(key) => Box::pin(self.send_once(key, request)).await?,
-            None => result(request.await)?.1,
+            None => result(self.raw.fleet().request(request).await)?.1,
         };
         decode_reply(&reply).map_err(RequestError::Reply)
     }
 
     /// Sends the request unless this member knows its key.
-    async fn send_once(&self, key: &[u8], request: impl Future<Output = Outcome>) -> Result<Bytes, RequestError> {
+    async fn send_once(&self, key: &[u8], request: Request) -> Result<Bytes, RequestError> {
         let (fleet, deadline) = (self.raw.fleet(), self.raw.fleet().deadline());
-        self.catch_up().await?;
-        match fleet.within(deadline, self.admit(key, deadline)).await.ok_or(Refusal::TimedOut)?? {
-            Admission::Known(reply) => {
-                reply.ok_or_else(|| RequestError::Reply(undecodable::<S::Reply>("it is no longer kept")))
-            }
-            Admission::Send(_permit) => {
-                Ok(result(fleet.within(deadline, request).await.ok_or(RequestError::Unknown)?)?.1)
+        loop {
+            let admission = fleet.within(deadline, self.admit(key, deadline)).await.ok_or(Refusal::TimedOut)??;
+            let (_permit, request) = match admission {
+                Admission::Known(reply) => {
+                    return reply.ok_or_else(|| RequestError::Reply(undecodable::<S::Reply>("it is no longer kept")));
+                }
+                Admission::Send(permit, (lock, token)) => (permit, request.clone().under(lock, token)),
+            };
+            match fleet.within(deadline, fleet.request(request)).await.ok_or(RequestError::Unknown)? {
+                // The lookup was stale. The next one sees everything before this refusal.
+                Outcome::Refused(Refusal::Superseded { .. }) => {}
+                outcome => return Ok(result(outcome)?.1),
             }
         }
     }
@@ -202,39 +207,37 @@ impl<S: StateMachine> TypedState<S> {
         let overloaded = || Refusal::Limit { what: format!("too many new idempotency keys for '{}'", self.raw.name()) };
         let mut permit = self.in_flight.try_acquire().ok();
         loop {
-            permit = match (self.look_up(key).await?, permit) {
+            let Some((status, guard)) = self.look_up(key).await? else {
+                fleet.current().await?;
+                continue;
+            };
+            permit = match (status, permit) {
                 (KeyStatus::Applied(reply), _) => return Ok(Admission::Known(reply)),
                 (_, None) => fleet.within(latest, self.in_flight.acquire()).await.ok_or_else(overloaded)?.ok(),
                 (KeyStatus::Throttled(until), permit) => {
                     fleet.sleep_until(until.min(latest)).await;
                     (until <= latest).then_some(permit).ok_or_else(overloaded)?
                 }
-                (_, Some(permit)) => return Ok(Admission::Send(permit)),
+                (_, Some(permit)) => return Ok(Admission::Send(permit, guard)),
             };
-            self.catch_up().await?;
         }
     }
 
-    /// A member with a lease is nearly current, and saves the read barrier: the keys that it lacks are too recent to be
-    /// evicted. Any other may have missed a key's whole time in the table.
-    async fn catch_up(&self) -> Result<(), Refusal> {
-        let has_lease = self.raw.fleet().call(|core| {
-            core.services.is_primary() && core.services.has_state() && core.clock.now() < core.shared.lease()
-        });
-        if has_lease.await == Some(true) { Ok(()) } else { self.raw.fleet().current().await }
-    }
-
-    async fn look_up(&self, key: &[u8]) -> Result<KeyStatus, Refusal> {
+    /// Returns the key's status and guard, or `None` if this member has no replica yet.
+    async fn look_up(&self, key: &[u8]) -> Result<Option<(KeyStatus, (String, Token))>, Refusal> {
         let (name, key, (sender, status)) = (self.raw.name().to_owned(), key.to_vec(), oneshot::channel());
-        let read = move |state: &mut dyn Any| {
-            if let Some(Machine::<S> { keys, clock, .. }) = state.downcast_mut() {
-                _ = sender.send(keys.status(clock.now(), &key));
-            }
-        };
-        self.raw.fleet().handle.submit(move |core| {
-            if core.services.has_state() && core.services.ensure_running(&name).is_ok() {
+        self.raw.fleet().handle.submit(move |core| match core.services.ensure_running(&name) {
+            Ok(()) if core.services.has_state() => {
+                let guard = core.services.key_guard(&name, &key);
+                let read = move |state: &mut dyn Any| {
+                    if let Some(Machine::<S> { keys, clock, .. }) = state.downcast_mut() {
+                        _ = sender.send(Some((keys.status(clock.now(), &key), guard)));
+                    }
+                };
                 core.send_to_task(&name, Work::Read(Box::new(read)));
             }
+            Ok(()) => _ = sender.send(None),
+            Err(_) => {}
         });
         match status.await {
             Ok(status) => Ok(status),

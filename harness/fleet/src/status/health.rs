@@ -57,7 +57,7 @@ impl Fleet {
 fn is_of_services(trouble: &Trouble) -> bool {
     use Trouble::{Damaged, Differs, DiskHangs, Foreign, Stopped};
     matches!(trouble, DiskHangs { .. } | Damaged { .. } | Foreign { .. } | Stopped { .. } | Differs { .. })
-        || matches!(trouble, Trouble::Lagging { .. } | Trouble::ReplayDiffers { .. })
+        || matches!(trouble, Trouble::Lagging { .. } | Trouble::ReplayDiffers { .. } | Trouble::ReplayUnverified { .. })
         || matches!(trouble, Trouble::LowSpace { .. })
 }
 
@@ -90,8 +90,9 @@ impl Core {
                 .push(Trouble::Differs { state, members: nodes.into_iter().map(|node| roster.name(node)).collect() });
         }
         troubles.extend(health.replayed_differently.into_iter().map(|state| Trouble::ReplayDiffers { state }));
+        troubles.extend(health.replayed_unverified.into_iter().map(|state| Trouble::ReplayUnverified { state }));
         let lagging = self.lagging_states(now);
-        let ready = ready && lagging.is_empty();
+        let ready = ready && lagging.is_empty() && !health.halts_rollout;
         troubles.extend(lagging);
         self.set_issues(is_of_services, troubles);
         ready

@@ -111,9 +111,17 @@ pub enum Trouble {
         /// It is restoring its snapshot, or replaying the commands since.
         replaying: bool,
     },
-    /// This program has replayed stored commands to another result than the one that was acknowledged.
+    /// This program has replayed stored commands to another result than the one that was acknowledged. The member is
+    /// not ready while one with a lower [state version](crate::Config::state_version) runs.
     #[non_exhaustive]
     ReplayDiffers {
+        /// The state's name.
+        state: String,
+    },
+    /// This program has replayed commands of another state version, and no record or running member can verify the
+    /// result. The member stays ready.
+    #[non_exhaustive]
+    ReplayUnverified {
         /// The state's name.
         state: String,
     },
@@ -181,6 +189,11 @@ impl fmt::Display for Trouble {
                 f,
                 "the state '{state}' has replayed its stored commands to another result: `apply` has changed, or is \
                  not deterministic. Roll the deploy back"
+            ),
+            Self::ReplayUnverified { state } => write!(
+                f,
+                "the state '{state}' has replayed commands of another state version, and nothing can verify the \
+                 result. If `apply` has changed, check the last commands before the deploy. A restart clears this"
             ),
             Self::Differs { state, members } => write!(
                 f,

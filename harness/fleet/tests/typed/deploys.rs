@@ -149,11 +149,39 @@ async fn a_changed_replay_is_reported_and_a_rollback_undoes_it() {
 }
 
 #[tokio::test]
-#[should_panic(expected = "not reported")]
-async fn known_defect_all_members_are_killed_before_the_next_check() {
-    let (mut world, old) = used(1, true, 0).await;
-    old.deposit(&mut world, 1, 5000).await;
-    assert_reported(&mut world, 1, 2).await;
+async fn a_replay_of_another_version_that_nothing_can_verify_is_reported_until_a_restart() {
+    for (count, version, reports) in [(1, 2, 3), (3, 2, 3), (3, 0, 0)] {
+        let (mut world, old) = used(count, true, 0).await;
+        old.deposit(&mut world, 1, 5000).await;
+        // The last restart replays commands of its own version.
+        for reports in [reports, 0] {
+            (0..count).for_each(|i| world.start(i, version));
+            let new = program::<0>(&mut world, 0).await;
+            world.pause(10_000).await;
+            let health = world.run(world.fleet(0).health()).await;
+            assert!(health.ready && health.view.troubles.len() == reports, "{health}");
+            assert!(health.view.troubles.iter().all(|it| matches!(it, Trouble::ReplayUnverified { .. })));
+            new.deposit(&mut world, 1, 0).await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn running_members_verify_the_replays_of_a_rollout_that_kills() {
+    let (mut world, _) = used(3, true, 0).await;
+    for version in [1, 0] {
+        for i in 0..3 {
+            for version in [version, version + 1] {
+                world.start(i, version);
+                let new = program::<0>(&mut world, i).await;
+                for _ in 0..60 {
+                    world.pause(100).await;
+                    assert_eq!(world.troubles(i).await, []);
+                }
+                new.deposit(&mut world, 1, 0).await;
+            }
+        }
+    }
 }
 
 #[tokio::test]
@@ -167,6 +195,13 @@ async fn a_member_that_catches_up_with_another_result_is_reported() {
         program::<3>(&mut world, 2).await;
         world.pause(8000).await;
         assert_all_reported(&world.troubles(2).await);
+        // The rollout halts, unless it is completed by hand.
+        for i in 0..2 {
+            assert!(!world.run(world.fleet(2).health()).await.ready);
+            world.start(i, 2);
+            world.pause(5000).await;
+        }
+        assert!(world.run(world.fleet(2).health()).await.ready);
     }
 }
 
@@ -178,6 +213,11 @@ async fn a_new_field_or_encoding_is_no_changed_replay() {
         let new = Program::<WithCount>::register(&mut world, 0, Raw { suffix: b"new", ..Raw::default() }).await;
         world.pause(5000).await;
         assert_eq!(world.run(new.0.read_current(|it| (it.sum, it.count > 0))).await, Ok((200, true)));
-        assert_eq!(world.troubles(0).await, []);
+        // The member was killed before its last commands were recorded.
+        let troubles = world.troubles(0).await;
+        assert!(
+            troubles.iter().all(|it| version > 0 && matches!(it, Trouble::ReplayUnverified { .. })),
+            "{troubles:?}"
+        );
     }
 }

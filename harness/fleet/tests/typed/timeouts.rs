@@ -89,3 +89,35 @@ async fn a_retry_gets_the_reply_of_an_evicted_key_while_new_keys_wait() {
     world.pause(5000).await;
     assert_eq!(world.run(here.command_once("payment", &100)).await, Ok(100));
 }
+
+// Each reply but that to 1 evicts all other keys.
+machine!(Exports { sum: u8 }, |self, amount| -> String {
+    self.sum += amount;
+    "x".repeat(if amount == 1 { 1 } else { IdempotencyTable::BYTES })
+});
+
+#[tokio::test]
+async fn a_command_applies_once_if_a_whole_table_passes_after_its_lookup() {
+    for (is_durable, is_cut_off) in [(true, false), (false, false), (false, true)] {
+        let mut world = World::new(3, is_durable).await;
+        let here = world.run(world.fleet(0).state("it", Exports::default())).await.unwrap();
+        let there = world.run(world.fleet(2).state("it", Exports::default())).await.unwrap();
+        world.run(here.command(&1)).await.unwrap();
+        world.pause(5000).await;
+        world.cut_off = is_cut_off.then_some(2);
+        let calls = [(&here, "key", 1), (&here, "large", 0), (if is_cut_off { &there } else { &here }, "key", 1)];
+        let [first, large, second] = calls.map(|(state, key, amount)| {
+            let state = state.clone();
+            tokio::spawn(async move { state.command_once(key, &amount).await.map(|reply| reply.len()) })
+        });
+        assert_eq!(world.run(first).await.unwrap(), Ok(1));
+        world.run(large).await.unwrap().unwrap();
+        world.cut_off = None;
+        let second = world.run(second).await.unwrap();
+        assert!(second == Ok(1) || (is_cut_off && second == Err(RequestError::Unknown)), "{second:?}");
+        world.pause(5000).await;
+        for state in [here, there] {
+            assert_eq!(world.run(state.read_current(|it| it.sum)).await, Ok(2));
+        }
+    }
+}
