@@ -122,6 +122,25 @@ fn a_lowered_timeout_excludes_nobody() {
     });
 }
 
+/// The members change their timeouts at different moments, when the last one with the old value is gone.
+#[test]
+fn a_raised_timeout_excludes_nobody() {
+    check(Setup { suspect_after: ms(200), ..Setup::new(Addresses, 5) }, |world, leader, others| {
+        world.planned("new timing", |world| {
+            world.set_timing(seconds(2), None);
+            world.roll_out(others, ms(10))?;
+            for downtime in [10, 100, 125, 150] {
+                for suspect_after in [ms(200), seconds(2)] {
+                    world.set_timing(suspect_after, None);
+                    world.roll_out(&[leader], ms(downtime))?;
+                }
+                world.run(seconds(1));
+            }
+            Ok(())
+        })
+    });
+}
+
 #[test]
 fn a_stale_resolver_does_not_evict_the_leader() {
     check(Setup::new(StatefulSet, 3), |world, leader, others| {
