@@ -44,6 +44,9 @@ pub(super) fn life_cycle(world: &mut World) -> Result<(), Stuck> {
         world.bootstrap()?;
     }
     for _ in 0..world.net.rng.random_range(1..=4) {
+        if world.one_in(2) {
+            world.warm_up()?;
+        }
         let (is_set, is_small) = (world.setup.naming == Naming::StatefulSet, world.setup.capacity.is_some());
         // The shortest lease is not meant to outlast the failure of another member.
         let outlasts = world.setup.lease_factor != Some(1);

@@ -139,6 +139,14 @@ impl World {
         self.repair()
     }
 
+    /// Idles until the links have their shortest timeouts, as in a fleet that has run for long.
+    pub(super) fn warm_up(&mut self) -> Done {
+        self.planned("warm-up", |world| {
+            world.run(seconds(10));
+            Ok(())
+        })
+    }
+
     /// Repairs everything, and checks that each member has every acknowledged write.
     pub(super) fn finish(&mut self) -> Done {
         self.repair()?;

@@ -129,6 +129,8 @@ fn a_raised_timeout_excludes_nobody() {
         world.planned("new timing", |world| {
             world.set_timing(seconds(2), None);
             world.roll_out(others, ms(10))?;
+            // New links have longer timeouts.
+            world.run(seconds(10));
             for downtime in [10, 100, 125, 150] {
                 for suspect_after in [ms(200), seconds(2)] {
                     world.set_timing(suspect_after, None);
