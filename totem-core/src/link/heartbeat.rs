@@ -95,6 +95,10 @@ impl Heartbeats {
     }
 
     pub(super) fn set_timers(&mut self, timers: Timers) {
+        if timers.timeout > self.timers.timeout {
+            // Pings become rarer at once, so the timeout cannot wait for its next recalculation.
+            self.effective = self.effective.max(timers.timeout);
+        }
         self.timers = timers;
     }
 

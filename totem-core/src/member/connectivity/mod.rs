@@ -96,7 +96,9 @@ impl Member {
     /// Takes a probe. Returns false for all other datagrams.
     pub(super) fn handle_probe(&mut self, datagram: &[u8]) -> bool {
         if let Some(probe) = Probe::decoded(datagram) {
-            let timing = self.timing();
+            let mut timing = self.timing();
+            // Members change their timeouts at different moments. A slower pace of probes is then no stall.
+            timing.lease = timing.lease.filter(|_| self.lists.tokens().all(|token| token <= timing.token));
             let is_in_ring = self.ring.proposed().contains(&probe.from) && !self.ring.failed().contains(&probe.from);
             self.connectivity.monitor.handle_probe(self.now, probe, is_in_ring, timing);
         }

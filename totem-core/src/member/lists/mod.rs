@@ -75,6 +75,8 @@ struct Other {
     advert: Option<Summary>,
     /// Whether it was heard since this member's ring was formed.
     spoke: bool,
+    /// It was not unreachable since its advertisement, so that is not the one of an earlier process.
+    is_current: bool,
     /// It has entered the ring unheard, perhaps after a restart with another list.
     outdated: bool,
     /// Whether it can be reached.
@@ -300,7 +302,7 @@ impl Lists {
 
     /// The token timeouts that this member and those that it reaches were given.
     pub fn tokens(&self) -> impl Iterator<Item = Duration> {
-        let here = self.others.values().filter(|other| other.here).filter_map(|other| other.advert.as_ref());
+        let here = self.others.values().filter(|it| it.here && it.is_current).filter_map(|it| it.advert.as_ref());
         here.map(|advert| advert.configured).chain(self.own.as_ref().map(|own| own.list.token))
     }
 
@@ -322,8 +324,8 @@ impl Lists {
         let other = self.others.entry(from).or_default();
         let (before, new) =
             (other.advert, advert.map(|advert| Summary { digest: advert.digest, configured: advert.configured }));
-        self.changes += u64::from(!other.here || before != new);
-        (other.advert, other.here) = (new, true);
+        self.changes += u64::from(!other.here || !other.is_current || before != new);
+        (other.advert, other.here, other.is_current) = (new, true, true);
         (other.spoke, other.outdated) = (true, false);
         if let Some(Summary { digest, .. }) = new.filter(|_| before != new) {
             self.known.entry(digest).or_default();
