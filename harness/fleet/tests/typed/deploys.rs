@@ -221,3 +221,64 @@ async fn a_new_field_or_encoding_is_no_changed_replay() {
         );
     }
 }
+
+async fn sums<const FEE: u8>(world: &mut World, Program(typed, [a, b]): &Program<Balance<FEE>>) -> [u64; 3] {
+    let typed = world.run(typed.read_current(|it| it.sum)).await;
+    [typed, world.run(a.read_current(|it| it.sum)).await, world.run(b.read_current(|it| it.sum)).await]
+        .map(Result::unwrap)
+}
+
+/// As every program does, this one registers its states right after `join`.
+#[tokio::test]
+async fn a_rollback_undoes_a_replay_before_the_first_view() {
+    let (mut world, _) = used(3, true, 200).await;
+    (0..3).for_each(|i| world.start(i, 2));
+    for i in 0..3 {
+        program::<3>(&mut world, i).await;
+    }
+    world.pause(5000).await;
+    let troubles = world.troubles(0).await;
+    assert_all_reported(&troubles);
+    (0..3).for_each(|i| world.start(i, 0));
+    let mut old = Vec::new();
+    for i in 0..3 {
+        old.push(program::<0>(&mut world, i).await);
+    }
+    world.pause(10_000).await;
+    assert_eq!((sums(&mut world, &old[0]).await, world.troubles(0).await), ([200; 3], vec![]));
+}
+
+/// The member is killed within a burst, so the record covers none of the commands that it replays from its disk.
+#[tokio::test]
+async fn a_rollback_repairs_the_first_member_of_a_rollout() {
+    let (mut world, old) = used(3, true, 0).await;
+    old.deposit(&mut world, 1, 5000).await;
+    world.start(2, 2);
+    program::<3>(&mut world, 2).await;
+    world.pause(8000).await;
+    assert_all_reported(&world.troubles(2).await);
+    world.run(world.fleet(2).leave()).await;
+    world.start(2, 0);
+    let old = program::<0>(&mut world, 2).await;
+    world.pause(10_000).await;
+    assert_eq!((sums(&mut world, &old).await, world.troubles(2).await), ([210; 3], vec![]));
+}
+
+/// The member with the lowest id is the source of the next transfer.
+#[tokio::test]
+async fn a_changed_replay_does_not_spread_to_the_old_program() {
+    let mut found = Vec::new();
+    for canary in 0..3 {
+        let (mut world, _) = used(3, false, 0).await;
+        world.start(canary, 2);
+        program::<3>(&mut world, canary).await;
+        world.pause(8000).await;
+        assert!(!world.run(world.fleet(canary).health()).await.ready);
+        let next = (canary + 1) % 3;
+        world.start(next, 0);
+        let old = program::<0>(&mut world, next).await;
+        world.pause(10_000).await;
+        found.push(sums(&mut world, &old).await[0]);
+    }
+    assert_eq!(found, [200; 3]);
+}

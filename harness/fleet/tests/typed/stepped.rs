@@ -17,6 +17,7 @@ struct Machine {
 pub(crate) struct World {
     machines: Vec<Machine>,
     is_durable: bool,
+    capacity: u64,
     pub(crate) now: Duration,
     pub(crate) cut_off: Option<usize>,
 }
@@ -27,8 +28,12 @@ fn address(i: usize) -> SocketAddr {
 
 impl World {
     pub(crate) async fn new(count: usize, is_durable: bool) -> Self {
+        Self::with_capacity(count, is_durable, 1 << 40).await
+    }
+
+    pub(crate) async fn with_capacity(count: usize, is_durable: bool, capacity: u64) -> Self {
         let machines = (0..count).map(|_| Machine::default()).collect();
-        let mut world = World { machines, is_durable, now: Duration::ZERO, cut_off: None };
+        let mut world = World { machines, is_durable, capacity, now: Duration::ZERO, cut_off: None };
         (0..count).for_each(|i| world.start(i, 0));
         world.pause(5000).await;
         world
@@ -42,7 +47,8 @@ impl World {
         let (name, run, ring_sequence) = (format!("n{i}"), machine.run, machine.ring_sequence);
         let (stored, commit) = (self.is_durable.then(|| machine.file.clone().into()), machine.commit.clone());
         let start = Start { name, addresses, run, ring_sequence, seed: [0; 32], stored, commit, links: false };
-        machine.process = Some(Stepped::with_version(start, version, self.now).unwrap());
+        let (member, _) = machine.process.insert(Stepped::with_version(start, version, self.now).unwrap());
+        member.handle_capacity(self.now, self.capacity);
     }
 
     pub(crate) fn fleet(&self, i: usize) -> Fleet {
@@ -81,7 +87,8 @@ impl World {
                 Effect::Write(ticket, write, commit) => {
                     match write {
                         Write::Append(bytes) => machine.file.extend_from_slice(&bytes),
-                        Write::Replace(bytes) => machine.file = bytes.into(),
+                        Write::Replace(bytes) | Write::Overwrite(bytes) => machine.file = bytes.into(),
+                        Write::Resume { len, bytes, .. } => _ = machine.file.splice(len as usize.., bytes),
                         other => panic!("{other:?}"),
                     }
                     machine.commit = Some(commit.encode(0).into());

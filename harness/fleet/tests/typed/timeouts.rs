@@ -121,3 +121,20 @@ async fn a_command_applies_once_if_a_whole_table_passes_after_its_lookup() {
         }
     }
 }
+
+machine!(Receipts {}, |self, _| -> String { "x".repeat(200_000) });
+
+#[tokio::test]
+async fn expired_keys_free_their_disk_space() {
+    let (mut world, mut states) = (World::with_capacity(3, true, 32 << 20).await, Vec::new());
+    for i in 0..3 {
+        states.push(world.run(world.fleet(i).state("it", Receipts::default())).await.unwrap());
+    }
+    for n in 0..200 {
+        if world.run(states[0].command_once(&format!("{n:036}"), &0)).await.is_err() {
+            break;
+        }
+    }
+    world.pause(180_000).await;
+    assert_eq!(world.run(states[0].command_once(&"9".repeat(36), &0)).await.map(drop), Ok(()));
+}
