@@ -79,6 +79,11 @@ impl Replays {
         self.0.values().all(|replay| replay.expected.is_none() && !replay.has_changed)
     }
 
+    /// Whether a snapshot of the states may hold another result than the acknowledged one.
+    pub(super) fn may_have_changed(&self) -> bool {
+        !self.are_sound() || self.0.values().any(|replay| replay.is_unreported)
+    }
+
     /// The states whose result has changed.
     pub(super) fn changed(&self) -> impl Iterator<Item = &String> {
         self.0.iter().filter(|(_, replay)| replay.has_changed).map(|(state, _)| state)

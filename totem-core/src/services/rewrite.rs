@@ -127,7 +127,9 @@ impl Services {
         // After a failure neither the free space nor the file is certain, so both ways are tried in turn.
         let is_uncertain = self.disk.has_snapshot_failed || !self.log_fits();
         let is_turn = |parity| is_uncertain && self.disk.failures % 2 == parity;
-        if self.snapshot_fits() && !(is_turn(0) && self.log_fits()) {
+        // A rollback needs the commands that this program has replayed.
+        let keeps_log = is_turn(0) || (self.disk.failures == 0 && self.replays.may_have_changed());
+        if self.snapshot_fits() && !(keeps_log && self.log_fits()) {
             Some(Action::Save(Purpose::Replace))
         } else if self.writing_since().is_some() || self.agreement.is_none() {
             None
@@ -141,7 +143,7 @@ impl Services {
         match self.next_action().filter(|(due, _)| *due <= self.now) {
             Some((_, Action::Save(purpose))) => self.save(purpose),
             Some((_, Action::Resume)) => {
-                if self.snapshot_fits() {
+                if self.snapshot_fits() && self.disk.failures > 0 {
                     self.disk.rewrite.postponed_until = self.now.saturating_add(RETRY_AFTER);
                 }
                 self.resume_file();
