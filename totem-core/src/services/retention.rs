@@ -108,6 +108,13 @@ impl RetainedKeys {
         }
     }
 
+    /// Forgets the evicted keys whose retention time is over. Returns whether there were any.
+    pub fn expire(&mut self, now: Duration) -> bool {
+        let count = self.evicted.keys.partition_point(|(_, since)| now.saturating_sub(*since) > self.retention);
+        (0..count).for_each(|_| self.evicted.pop());
+        count > 0
+    }
+
     /// Like [`IdempotencyTable::apply`].
     ///
     /// # Errors
@@ -118,10 +125,8 @@ impl RetainedKeys {
         command: Bytes,
         apply: impl FnOnce(Bytes) -> Result<Bytes, E>,
     ) -> Result<Result<Bytes, E>, Malformed> {
+        self.expire(now);
         let Self { table, evicted, retention, drained_at } = self;
-        while evicted.keys.front().is_some_and(|(_, since)| now.saturating_sub(*since) > *retention) {
-            evicted.pop();
-        }
         table.apply_with(command, apply, |table, key, reply| {
             table.record(key, reply, |key, reply| evicted.push(now, link(0, &key), Some(reply)));
             let (period, bytes) = (*retention / 2, (key.len() + reply.len()).min(IdempotencyTable::BYTES));

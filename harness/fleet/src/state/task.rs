@@ -104,6 +104,11 @@ pub(crate) trait TaskState: Send + 'static {
     /// Sets how long idempotency keys are kept.
     fn set_retention(&mut self, _: Duration) {}
 
+    /// Forgets expired idempotency keys, and returns whether there were any.
+    fn expire_keys(&mut self) -> bool {
+        false
+    }
+
     /// Answers a check. `size` is about that of a snapshot.
     fn report(&mut self, check: Check, size: usize, fingerprint: &mut Fingerprint) -> Report;
 }
@@ -223,7 +228,7 @@ impl<S: TaskState> StateTask<S> {
                 Work::Answer(at, caller) => caller.send(outcome(&mut replies, at)),
                 Work::Read(read) => read(&mut self.state),
                 Work::Snapshot(then) => {
-                    if schedule.applied > 0 {
+                    if self.state.expire_keys() || schedule.applied > 0 {
                         self.snapshot(steps, &mut schedule);
                     }
                     self.mailbox.send(Input::Command(then));

@@ -111,6 +111,10 @@ impl<S: StateMachine> TaskState for Machine<S> {
         self.keys.set_retention(retention);
     }
 
+    fn expire_keys(&mut self) -> bool {
+        self.keys.expire(self.clock.now())
+    }
+
     fn report(&mut self, check: Check, size: usize, fingerprint: &mut Fingerprint) -> Report {
         let checksum = self.state.checksum();
         let report = fingerprint.report_paced(check, size, checksum, || {
