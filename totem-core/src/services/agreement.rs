@@ -35,8 +35,10 @@ impl Agreement {
         // Choose the source by history, never by id alone: the lowest id may just have started.
         let equals = hellos.iter().filter(|(_, hello)| hello.history == best);
         let all_diverged = equals.clone().all(|(node, _)| screening.has_diverged(*node));
-        let mut equals = equals.filter(|(node, _)| all_diverged || !screening.has_diverged(**node));
+        let equals = equals.filter(|(node, _)| all_diverged || !screening.has_diverged(**node));
         let ready = equals.clone().map(|(node, _)| *node).collect();
+        let all_differ = equals.clone().all(|(node, _)| screening.replay_differs(*node));
+        let mut equals = equals.filter(|(node, _)| all_differ || !screening.replay_differs(**node));
         let failures = hellos.values().map(|hello| hello.failures as usize).max()?;
         let (&source, first) =
             equals.clone().nth(failures % equals.clone().count().max(1)).or_else(|| equals.next())?;

@@ -52,8 +52,8 @@ pub(super) struct Checks {
     matched: BTreeMap<(String, NodeId), u64>,
     /// By state: the members whose last snapshot of bytes was like that of this member, in any state version.
     alike: BTreeMap<String, BTreeSet<NodeId>>,
-    /// By state: the members that have ever reported on it.
-    reporters: BTreeMap<String, BTreeSet<NodeId>>,
+    /// By state: the members that have ever reported on it, and whether their replay differed the last time.
+    reporters: BTreeMap<String, BTreeMap<NodeId, bool>>,
     /// By state: who differed from this member at the last check.
     pub(super) differing: BTreeMap<String, Vec<NodeId>>,
     pub(super) formats: super::formats::Formats,
@@ -115,7 +115,7 @@ impl Services {
         // Some members have not reported: they are slow, or do not have the state.
         for ((check, state), reports) in std::mem::take(&mut self.checks.reports) {
             let is_open = (number.saturating_sub(OPEN_CHECKS)..number).contains(&check.number);
-            let runs_it = |node: &NodeId| self.checks.reporters.get(&state).is_some_and(|all| all.contains(node));
+            let runs_it = |node: &NodeId| self.checks.reporters.get(&state).is_some_and(|all| all.contains_key(node));
             let awaited = self.hellos.keys().filter(|node| is_open && runs_it(node) && !reports.contains_key(node));
             self.compare(&state, &reports, awaited.count());
             if is_open {
@@ -131,6 +131,7 @@ impl Services {
         let mut report = Box::new(report);
         report.state_version = self.config.state_version;
         self.note_own_report(state, check, &report);
+        report.replay_differs = self.replays.changed().any(|changed| changed == state);
         if !check.is_local() && self.is_open() && self.replica.copies.is_registered(state) {
             if report.deferred {
                 self.check_later();
@@ -143,7 +144,7 @@ impl Services {
         if !self.is_open() || self.config.check_interval.is_none() {
             return;
         }
-        self.checks.reporters.entry(state.clone()).or_default().insert(from);
+        self.checks.reporters.entry(state.clone()).or_default().insert(from, report.replay_differs);
         self.note_witness(&state, from, &report);
         let key = (check, state);
         let mut reports = self.checks.reports.remove(&key).unwrap_or_default();
@@ -161,7 +162,8 @@ impl Services {
     /// The member whose report completes a majority of those that run a state records it.
     fn record_if_agreed(&mut self, state: &str, reports: &Reports, from: NodeId) {
         let (Some(&own), true) = (reports.get(&from), from == self.me) else { return };
-        let running = self.checks.reporters.get(state).into_iter().flatten().filter(|it| self.hellos.contains_key(it));
+        let running =
+            self.checks.reporters.get(state).into_iter().flatten().filter(|it| self.hellos.contains_key(it.0));
         let agreeing = reports.iter().filter(|(_, report)| report.outline.is_some() && !own.contradicts(report, false));
         if agreeing.count() == running.count() / 2 + 1 {
             let alike = self.checks.alike.get(state).into_iter().flatten().copied().chain([self.me]);
@@ -169,10 +171,17 @@ impl Services {
         }
     }
 
+    /// Whether another member of this view runs a state, and reports no changed replay of it.
+    pub(super) fn runs_unchanged_elsewhere(&self, state: &str) -> bool {
+        let mut reporters = self.checks.reporters.get(state).into_iter().flatten();
+        reporters.any(|(node, differs)| !differs && *node != self.me && self.hellos.contains_key(node))
+    }
+
     /// `awaited` more reports may still come.
     fn compare(&mut self, state: &str, reports: &Reports, awaited: usize) {
         let Some(&own) = reports.get(&self.me) else {
-            let source = reference(reports, |report| Some(report.summary()));
+            let takes_any = !self.runs_unchanged_elsewhere(state);
+            let source = reference(reports, |report| (takes_any || !report.replay_differs).then(|| report.summary()));
             return source.first().into_iter().for_each(|&source| self.ask_for_snapshot(state, source));
         };
         if awaited == 0 {

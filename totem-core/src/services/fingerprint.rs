@@ -97,23 +97,28 @@ pub struct Report {
     typed: Option<(Structure, Option<Digest>)>,
     /// `None` without commands.
     pub(super) outline: Option<Outline>,
+    /// The state has replayed commands to another result.
+    pub(super) replay_differs: bool,
 }
 
-/// A report ends its message. Release 0.4.0 neither sends nor reads the last three fields, nor 0.5.0 the last.
+/// A report ends its message. Release 0.4.0 neither sends nor reads the last four fields, nor 0.5.0 the last two.
 impl Wire for Report {
     fn put(&self, out: &mut Vec<u8>) {
         ((self.commands, self.replies), (self.content, self.state_version)).put(out);
-        if self.deferred || self.typed.is_some() || self.outline.is_some() {
+        let has_tail = self.outline.is_some() || self.replay_differs;
+        if self.deferred || self.typed.is_some() || has_tail {
             (self.deferred, self.typed).put(out);
         }
-        self.outline.iter().for_each(|outline| outline.put(out));
+        if has_tail {
+            (self.outline, self.replay_differs).put(out);
+        }
     }
 
     fn take(from: &mut Bytes) -> Result<Self, Malformed> {
         let ((commands, replies), (content, state_version)) = Wire::take(from)?;
         let (deferred, typed) = if from.is_empty() { (false, None) } else { Wire::take(from)? };
-        let outline = (!from.is_empty()).then(|| Outline::take(from)).transpose()?;
-        Ok(Self { commands, replies, content, state_version, deferred, typed, outline })
+        let (outline, replay_differs) = if from.is_empty() { (None, false) } else { Wire::take(from)? };
+        Ok(Self { commands, replies, content, state_version, deferred, typed, outline, replay_differs })
     }
 }
 

@@ -49,7 +49,8 @@ pub(super) struct Mirror {
 
 impl Services {
     /// The next portion for a mirror: the changes that it lacks if they are remembered, or else the whole state. `None`
-    /// while this member is in no primary view. Nothing piles up for a mirror that is slow.
+    /// while this member is in no primary view, or [another](Self::has_worse_replay) should send the whole state.
+    /// Nothing piles up for a mirror that is slow.
     pub fn feed(&self, feed: &mut Feed) -> Option<Portion> {
         if !self.is_open() || !self.committed.is_known || self.provisional {
             return None;
@@ -74,6 +75,8 @@ impl Services {
                 }
             } else if feed.at == self.replica.history {
                 complete = true;
+            } else if self.has_worse_replay() {
+                return None;
             } else {
                 *feed = Feed { at: self.replica.history, copy: Some(self.replica.records()), generation };
             }

@@ -12,14 +12,16 @@ use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
 
 const FORMAT: u8 = 1;
+pub(super) const REPORT_PREFIX: &[u8] = b"\0report\0";
+pub(super) const SENDER_PREFIX: &[u8] = b"\0sender\0";
 
 fn key(state: &str) -> Vec<u8> {
-    [b"\0report\0", state.as_bytes()].concat()
+    [REPORT_PREFIX, state.as_bytes()].concat()
 }
 
 /// Its value is the state version of that member's commands after the entry, and of those before it.
 fn sender_key(node: NodeId) -> Vec<u8> {
-    [&b"\0sender\0"[..], &node.encoded()].concat()
+    [SENDER_PREFIX, &node.encoded()].concat()
 }
 
 /// The state version of the program that sent, and so acknowledged, a command.
@@ -111,6 +113,12 @@ fn last_command(report: &Report) -> Option<Position> {
 }
 
 impl Services {
+    /// Whether a state has replayed commands to another result here, and not at some other member. This member then
+    /// gives no [backup](Self::backup), and [feeds](Self::feed) no whole state.
+    pub fn has_worse_replay(&self) -> bool {
+        self.replays.changed().any(|state| self.runs_unchanged_elsewhere(state))
+    }
+
     /// Precedes each command of this member.
     pub(super) fn record_own_version(&mut self) {
         if self.config.check_interval.is_none() || std::mem::replace(&mut self.checks.has_sent, true) {
@@ -200,12 +208,18 @@ impl Services {
 
     /// A record may have been written.
     pub(super) fn verify_reports(&mut self) {
+        let mut has_changed = false;
         for (state, replay) in self.replays.0.iter_mut().filter(|(_, replay)| replay.unverified.is_some()) {
             if let Some(recorded) = recorded(&self.replica.ledger.map, state)
                 && let Some(own) = replay.unverified.take_if(|own| last_command(own) <= last_command(&recorded.report))
             {
                 replay.compare(self.me, &own, &recorded);
+                has_changed |= replay.has_changed;
             }
+        }
+        // The others learn of it from the next report.
+        if has_changed {
+            self.check_soon();
         }
     }
 }

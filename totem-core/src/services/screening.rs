@@ -37,6 +37,8 @@ pub(super) struct Details {
     pub(super) is_older: bool,
     /// `None` from releases up to 0.5.0.
     pub(super) leases: Option<KnownLeases>,
+    /// One of its states has replayed commands to another result.
+    pub(super) replay_differs: bool,
 }
 
 /// What a member's replica says about leases that others may have forgotten. [SV-12.16]
@@ -68,7 +70,7 @@ impl Wire for Details {
     fn put(&self, out: &mut Vec<u8>) {
         ((self.cluster, self.nonce), (self.unverified, self.damaged)).put(out);
         ((self.diverged, self.slow), (self.existing, self.state_version)).put(out);
-        ((self.provenance, self.restored), self.leases).put(out);
+        ((self.provenance, self.restored), (self.leases, self.replay_differs)).put(out);
     }
 
     fn take(from: &mut Bytes) -> Result<Self, Malformed> {
@@ -77,7 +79,7 @@ impl Wire for Details {
         // The message of release 0.4.0 ends here.
         let is_older = from.is_empty();
         let (provenance, restored) = if is_older { (None, false) } else { Wire::take(from)? };
-        let leases = if from.is_empty() { None } else { Wire::take(from)? };
+        let (leases, replay_differs) = if from.is_empty() { (None, false) } else { Wire::take(from)? };
         Ok(Self {
             cluster,
             nonce,
@@ -91,6 +93,7 @@ impl Wire for Details {
             restored,
             is_older,
             leases,
+            replay_differs,
         })
     }
 }
@@ -344,6 +347,12 @@ impl Screening {
 
     pub(super) fn has_diverged(&self, node: NodeId) -> bool {
         self.details.get(&node).is_some_and(|details| details.diverged)
+    }
+
+    /// Always `false` beside a release that cannot read this, since all members must choose the same source.
+    pub(super) fn replay_differs(&self, node: NodeId) -> bool {
+        self.details.get(&node).is_some_and(|details| details.replay_differs)
+            && self.details.values().all(|details| details.leases.is_some())
     }
 
     /// Whether a member that is behind gets the whole state, even if the changes that it lacks are remembered.

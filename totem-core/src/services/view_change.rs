@@ -108,6 +108,7 @@ impl Services {
             provenance,
             restored,
             is_older: false,
+            replay_differs: self.replays.changed().next().is_some(),
             leases: Some(KnownLeases { ring: self.replica.history.at.ring, wait: self.replica.ledger.longest_wait() }),
         }
     }

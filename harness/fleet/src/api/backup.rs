@@ -47,6 +47,9 @@ pub enum BackupError {
     /// A file or directory cannot be used.
     #[error(transparent)]
     Store(#[from] StoreError),
+    /// This member reports [`Trouble::ReplayDiffers`](crate::Trouble::ReplayDiffers), and another one does not.
+    #[error("no backup was made: this member has replayed commands to another result. Back up another member")]
+    ReplayDiffers,
 }
 
 impl Fleet {
@@ -58,7 +61,7 @@ impl Fleet {
     /// same path may overlap, also on different members: the file then holds the newest of their snapshots.
     ///
     /// # Errors
-    /// No majority is reachable, or the file cannot be written.
+    /// No majority is reachable, another member has a better replay, or the file cannot be written.
     pub async fn backup(&self, file: impl AsRef<Path>) -> Result<Position, BackupError> {
         let (path, failed) = (file.as_ref().to_owned(), StoreError::at(file.as_ref()));
         let look = move || (position_in(&path), path);
@@ -70,7 +73,7 @@ impl Fleet {
     }
 
     /// A snapshot may end with uncommitted changes. They are committed once a later request of the same ring is.
-    async fn committed_snapshot(&self) -> Result<Backup, Refusal> {
+    async fn committed_snapshot(&self) -> Result<Backup, BackupError> {
         self.current().await?;
         self.refresh_snapshots().await;
         for _ in 0..SNAPSHOT_ATTEMPTS {
@@ -81,7 +84,8 @@ impl Fleet {
                 return Ok(backup);
             }
         }
-        Err(Refusal::TimedOut)
+        let is_worse = self.look(|services| services.has_worse_replay()).await == Some(true);
+        Err(if is_worse { BackupError::ReplayDiffers } else { Refusal::TimedOut.into() })
     }
 
     /// Verifies a [backup](Fleet::backup) and restores it into the empty state directory of `config`.

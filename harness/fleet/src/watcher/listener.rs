@@ -78,6 +78,9 @@ async fn follow(
     while serves && mailbox.shared.can_act() {
         position.mark_unchanged();
         let Some((chunk, rest)) = mailbox.call(move |core| (core.services.feed(&mut feed), feed)).await else { break };
+        if chunk.is_none() && mailbox.call(|core| core.services.has_worse_replay()).await == Some(true) {
+            break;
+        }
         feed = rest;
         let (records, complete) = chunk.map(|chunk| (chunk.records, chunk.complete)).unwrap_or_default();
         let more = !complete && !records.is_empty();

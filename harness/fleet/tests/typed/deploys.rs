@@ -264,7 +264,21 @@ async fn a_rollback_repairs_the_first_member_of_a_rollout() {
     assert_eq!((sums(&mut world, &old).await, world.troubles(2).await), ([210; 3], vec![]));
 }
 
-/// The member with the lowest id is the source of the next transfer.
+#[tokio::test]
+async fn a_changed_replay_is_backed_up_only_if_no_member_has_a_better_one() {
+    for fees in [[true, false, true], [true; 3]] {
+        let (mut world, _) = used(3, true, 200).await;
+        (0..3).for_each(|i| world.start(i, if fees[i] { 2 } else { 0 }));
+        for (i, has_fee) in fees.into_iter().enumerate() {
+            if has_fee { drop(program::<3>(&mut world, i).await) } else { drop(program::<0>(&mut world, i).await) }
+        }
+        world.pause(8000).await;
+        let has_backup = world.run(world.fleet(0).look(|services| services.backup().is_some())).await;
+        assert_eq!(has_backup, Some(fees[1]));
+    }
+}
+
+/// Any member may be the first choice as the source of a transfer.
 #[tokio::test]
 async fn a_changed_replay_does_not_spread_to_the_old_program() {
     let mut found = Vec::new();
@@ -278,7 +292,8 @@ async fn a_changed_replay_does_not_spread_to_the_old_program() {
         world.start(next, 0);
         let old = program::<0>(&mut world, next).await;
         world.pause(10_000).await;
-        found.push(sums(&mut world, &old).await[0]);
+        found.push(sums(&mut world, &old).await);
+        assert!(!world.run(world.fleet(canary).health()).await.ready, "the rollout goes on");
     }
-    assert_eq!(found, [200; 3]);
+    assert_eq!(found, [[200; 3]; 3]);
 }
