@@ -39,6 +39,8 @@ pub(super) struct Disk {
     pub(super) paused: Option<Duration>,
     /// Writes that have failed one after the other.
     pub(super) failures: u32,
+    /// One of them should have fitted.
+    pub(super) is_failing: bool,
     pub(super) has_snapshot_failed: bool,
     /// Bytes of log after the snapshot; 0 if the file lacks a change, or belongs to another history.
     pub(super) log: usize,
@@ -75,6 +77,7 @@ struct Pending {
     /// Neither the replica nor the file has been given up since.
     is_current: bool,
     is_snapshot: bool,
+    fits: bool,
     since: Duration,
     bytes: usize,
 }
@@ -246,6 +249,7 @@ impl Services {
             0
         };
         self.disk.ticket += 1;
+        let space = if matches!(write, Write::Replace(_)) { self.free_bytes() } else { self.capacity() };
         self.disk.len = match &write {
             Write::Append(bytes) => self.disk.len + bytes.len() as u64,
             Write::Resume { len, bytes, .. } => len + bytes.len() as u64,
@@ -260,7 +264,8 @@ impl Services {
         self.disk.unreadable_since = readable.is_none().then_some(self.now);
         let (commit, len) = (self.next_commit(readable), self.disk.len);
         let is_snapshot = matches!(write, Write::Replace(_) | Write::Overwrite(_));
-        self.disk.pending.push_back(Pending { commit, len, is_current: true, is_snapshot, since: self.now, bytes });
+        let (fits, since) = (len <= space, self.now);
+        self.disk.pending.push_back(Pending { commit, len, is_current: true, is_snapshot, fits, since, bytes });
         self.disk.pending_bytes += bytes;
         self.outputs.push_back(Output::Persist { ticket: self.disk.ticket, write });
     }
@@ -276,7 +281,7 @@ impl Services {
             (self.disk.stored, self.disk.failures) = (write.commit.history.at, 0);
             self.disk.bootstrapping = write.commit.provenance.bootstrapping;
             self.disk.unreadable_since = self.disk.unreadable_since.and(Some(self.now));
-            (self.disk.stored_len, self.disk.has_snapshot_failed) = (write.len, false);
+            (self.disk.stored_len, self.disk.has_snapshot_failed, self.disk.is_failing) = (write.len, false, false);
             self.disk.rewrite.is_owed &= !write.is_snapshot;
             self.disk.end = write.is_current.then_some(End { history: write.commit.history, len: write.len });
             self.disk.is_intact |= self.disk.last_snapshot <= self.disk.done();
@@ -307,12 +312,14 @@ impl Services {
         // acknowledged, and all of them are written again from memory.
         self.pause_writing(self.now.saturating_add(Duration::from_secs(1 << self.disk.failures.min(3))));
         self.disk.has_snapshot_failed |= self.disk.pending.iter().any(|write| write.is_snapshot);
+        self.disk.is_failing |= self.disk.pending.front().is_some_and(|write| write.fits);
         // Any of them that fits may have taken effect.
         let possible = self.disk.pending.iter().map(|write| write.len).filter(|len| *len <= self.capacity());
         self.disk.stored_len = possible.fold(self.disk.stored_len, u64::max);
         self.disk.len = self.disk.stored_len;
         self.disk.pending.clear();
         (self.disk.pending_bytes, self.disk.failures) = (0, self.disk.failures.saturating_add(1));
+        self.report_space();
     }
 
     /// Whether this replica's first snapshot and the end of the bootstrap are durable, or need not be.

@@ -61,6 +61,12 @@ impl Requests {
         self.next_timeout
     }
 
+    /// The requests that have waited at least so long to be sent.
+    pub(super) fn unsent_for(&self, wait: Duration, now: Duration) -> impl Iterator<Item = &Request> {
+        let unsent = self.pending.iter().skip(self.in_flight);
+        unsent.take_while(move |it| now.saturating_sub(it.since) >= wait).map(|it| &it.request)
+    }
+
     fn forget(&mut self, id: RequestId) {
         if let Some(number) = self.interests.remove(&id).and_then(|interest| interest.number) {
             self.by_number.remove(&number);

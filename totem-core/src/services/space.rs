@@ -5,6 +5,7 @@
 use super::codec::wire;
 use super::extension::Extension;
 use super::ledger::{Change, majority};
+use super::replays::{REPORT_PREFIX, SENDER_PREFIX};
 use super::replica::History;
 use super::request::{Operation, What};
 use super::rewrite::{ENTRY_OVERHEAD, MIN_GARBAGE};
@@ -31,13 +32,15 @@ pub(super) struct SpaceReport {
     compacted: u64,
     /// Its file would count towards a majority after a crash.
     intact: bool,
+    /// A write that should have fitted has failed, and none has succeeded since.
+    failing: bool,
     /// It wants to overwrite its file, or is doing so.
     queued: bool,
     /// One of its requests waits for space.
     waiting: bool,
 }
 
-wire!(struct SpaceReport { run, number, history, capacity, free, compacted, intact, queued, waiting });
+wire!(struct SpaceReport { run, number, history, capacity, free, compacted, intact, failing, queued, waiting });
 
 #[derive(Default)]
 pub(super) struct Space {
@@ -131,6 +134,7 @@ impl Services {
             free: if is_stuck { 0 } else { self.free_bytes() },
             compacted: if self.can_compact() { capacity.saturating_sub(self.data_bytes()) } else { 0 },
             intact: disk.is_intact,
+            failing: disk.is_failing,
             queued: self.needs_overwrite() || disk.rewrite.prepares_overwrite() || disk.is_restoring_file(),
             waiting: disk.space.waiting,
         })
@@ -158,6 +162,7 @@ impl Services {
         let known = self.disk.space.reports.get(&self.me).copied().unwrap_or_default();
         let sizes = [(own.capacity, known.capacity), (own.free, known.free), (own.compacted, known.compacted)];
         let differs = sizes.iter().any(|(own_size, size)| own_size.abs_diff(*size) > own.capacity / 128)
+            || own.failing != known.failing
             || (own.intact, own.queued, own.waiting) != (known.intact, known.queued, known.waiting);
         if (differs || self.disk.space.is_report_due) && known.number == self.disk.space.sent.number {
             self.send_space(own);
@@ -191,25 +196,34 @@ impl Services {
 
     // ---- overwriting -------------------------------------------------------------------------------------------
 
-    /// Whether a majority of the voters passes the test without this member. One that sends no reports never overwrites
-    /// its file, and passes once it has stored this view.
-    fn other_majority(&self, test: fn(&SpaceReport) -> bool) -> bool {
+    /// Whether a majority of the voters passes the test without this member and the `excluded`. One that sends no
+    /// reports never overwrites its file, and passes once it has stored this view.
+    fn other_majority(&self, excluded: &[NodeId], test: fn(&SpaceReport) -> bool) -> bool {
+        // A sound file is not given up for one on a failing disk. Members with bad disks count each other, since an
+        // overwrite may be their only way to recover.
+        let is_sound = self.disk.is_intact && !self.disk.is_failing;
+        let test = |report: &SpaceReport| test(report) && !(is_sound && report.failing);
+        let others = self.hellos.keys().filter(|node| **node != self.me && !excluded.contains(node));
         let passes = |node: &&NodeId| self.space_of(node).map_or_else(|| self.disk.has_heard_from(node), test);
-        majority(&self.replica.ledger.voters, self.hellos.keys().filter(|node| **node != self.me).filter(passes))
+        majority(&self.replica.ledger.voters, others.filter(passes))
     }
 
     /// Whether this member can expect to get its turn.
     pub(super) fn can_overwrite(&self) -> bool {
-        self.data_bytes() <= self.capacity() && self.other_majority(|report| report.intact || report.queued)
+        self.data_bytes() <= self.capacity() && self.other_majority(&[], |report| report.intact || report.queued)
     }
 
     /// Whether this member may delete its file now. The intact majority shares a member with the majority that has
-    /// stored any acknowledged change, and none of it deletes its own file before this member has left the queue.
+    /// stored any acknowledged change. Those ahead in the queue may delete their files at any time, so they do not
+    /// count; those behind do not count this member.
     pub(super) fn may_overwrite(&self) -> bool {
         let space = &self.disk.space;
-        let is_first = space.queue.iter().find(|node| self.space_of(node).is_some()) == Some(&self.me);
-        let has_turn = (is_first && space.sent.queued) || !self.disk.is_intact;
-        has_turn && self.is_open() && self.other_majority(|report| report.intact)
+        let ahead = match space.queue.iter().position(|node| *node == self.me) {
+            _ if !self.disk.is_intact => &[],
+            Some(place) if space.sent.queued => &space.queue[..place],
+            _ => return false,
+        };
+        self.is_open() && self.other_majority(ahead, |report| report.intact)
     }
 
     // ---- requests ----------------------------------------------------------------------------------------------
@@ -231,6 +245,10 @@ impl Services {
         match growth {
             _ if fits(Fit::Now) || !self.waits_for_disks() => Ok(true),
             Growth::Essential => Ok(!fits(Fit::AfterCompaction) || self.now >= since.saturating_add(MAX_DELAY)),
+            // Requests keep their order, so the lock cannot pass it.
+            _ if self.requests.unsent_for(MAX_DELAY, self.now).any(affects_locks) => Err(Refusal::Limit {
+                what: "too few members have freed disk space in time: try again, and check their disks".to_owned(),
+            }),
             _ if fits(Fit::AfterCompaction) || ahead.0 > 0 => Ok(false),
             _ => Err(Refusal::Limit {
                 what: format!(
@@ -301,7 +319,12 @@ impl Services {
     }
 }
 
-/// Whether an entry records the progress of a job, a member or a state version.
+fn affects_locks(request: &Request) -> bool {
+    matches!(request.what, What::Release(_) | What::Operation(Operation::Lock { .. } | Operation::Leave))
+}
+
+/// Whether an entry records the progress of a job, a member, a state version or a comparison.
 fn is_bookkeeping(key: &bytes::Bytes) -> bool {
-    jobs::is_progress(key) || key.starts_with(b"\0member\0") || key.starts_with(b"\0version\0")
+    let prefixes: [&[u8]; 4] = [b"\0member\0", b"\0version\0", REPORT_PREFIX, SENDER_PREFIX];
+    jobs::is_progress(key) || prefixes.iter().any(|prefix| key.starts_with(prefix))
 }

@@ -2,12 +2,12 @@
 
 use super::chaos::{Report, disturb, recover, work};
 use super::storage::bootstrapped;
-use super::world::{Tally, World};
+use super::world::{Tally, World, id};
 use super::{has, sweep_with, until_held};
 use bytes::Bytes;
 use rand::RngExt;
 use testnet::{Driver, ms};
-use totem_core::services::{AttemptEnd, Batch, Context, Request, Retry, Snapshot, State};
+use totem_core::services::{AttemptEnd, Batch, Context, Request, Restored, Retry, Snapshot, State};
 
 const VOLUME: usize = 200_000;
 /// A hundredth of it.
@@ -35,6 +35,13 @@ fn put(world: &mut World, key: usize, size: usize) -> bool {
 
 fn delete(world: &mut World, key: usize) -> bool {
     is_done(world, Request::write(Batch::new().delete(key.to_string())))
+}
+
+/// No second copy fits.
+fn more_than_half_full(nodes: usize) -> World {
+    let mut world = with_volumes(&vec![VOLUME; nodes]);
+    assert!((0..55).all(|key| put(&mut world, key, VALUE)));
+    world
 }
 
 fn restart_all(world: &mut World) {
@@ -128,6 +135,129 @@ fn no_file_is_overwritten_while_the_majority_needs_it() {
     world.start(2);
     all_are_ready(&mut world);
     assert!((0..100).all(|_| put(&mut world, 0, VALUE)));
+}
+
+#[test]
+fn one_hung_disk_of_five_stops_no_writes() {
+    let mut world = more_than_half_full(5);
+    world.machines[4].disk.hangs_until = world.net.now + ms(600_000);
+    world.run(ms(10_000));
+    assert!((0..200).all(|_| put(&mut world, 0, VALUE)));
+}
+
+#[test]
+fn a_write_that_waits_for_a_hung_disk_delays_no_lock() {
+    let mut world = bootstrapped(1, 3, |world| {
+        (world.config.log, world.config.recall, world.config.patience) = (64 << 20, 1 << 20, ms(30_000));
+        world.machines.iter_mut().for_each(|machine| machine.disk.capacity = Some(VOLUME));
+    });
+    assert!((0..55).all(|key| put(&mut world, key, VALUE)));
+    world.machines[2].disk.hangs_until = world.net.now + ms(600_000);
+    for _ in 0..100 {
+        world.request(0, Request::write(Batch::new().put("0", vec![1; VALUE])));
+        world.run(ms(100));
+    }
+    world.request(0, Request::lock("leader"));
+    let is_held = |world: &World| !world.services(0).unwrap().holders("leader").is_empty();
+    let waited = world.wait_for("the lock", ms(100), ms(60_000), is_held);
+    assert!(waited < ms(6000), "{waited:?}");
+}
+
+#[test]
+fn no_file_is_overwritten_beside_a_dead_disk() {
+    let mut world = more_than_half_full(3);
+    world.machines[2].disk.fails_until = world.net.now + ms(600_000);
+    assert!(put(&mut world, 0, VALUE));
+    world.run(ms(30_000));
+    (0..100).for_each(|_| _ = put(&mut world, 0, VALUE));
+    assert_eq!([0, 1].map(|i| world.machines[i].disk.overwrites), [0, 0]);
+}
+
+#[test]
+fn full_volumes_recover_after_several_disks_have_failed() {
+    for failing in 1..=3 {
+        let mut world = more_than_half_full(3);
+        let until = world.net.now + ms(500);
+        world.machines[..failing].iter_mut().for_each(|machine| machine.disk.fails_until = until);
+        let full = file_len(&world, 0);
+        world.request(0, Request::write(Batch::new().delete("1").delete("2").delete("3")));
+        world.run(ms(200));
+        (0..3).for_each(|i| world.resize(i, full.max(file_len(&world, i))));
+        world.run(ms(10_000));
+        all_are_ready(&mut world);
+        assert!((4..30).all(|key| delete(&mut world, key)) && put(&mut world, 0, VALUE), "{failing}");
+    }
+}
+
+#[test]
+fn a_stopped_fleet_moves_to_other_half_full_volumes() {
+    for writes in (0..30).step_by(3) {
+        let mut world = more_than_half_full(3);
+        assert!((0..writes).all(|_| put(&mut world, 0, VALUE)));
+        for i in 0..3 {
+            world.request(i, Request::leave());
+            world.run(ms(100));
+            world.crash(i, false);
+            world.machines[i].disk.files.location += 1;
+            world.run(ms(3000));
+        }
+        (0..3).for_each(|i| world.start(i));
+        world.settle(ms(30_000));
+        all_are_ready(&mut world);
+        assert!((0..50).all(|_| put(&mut world, 0, VALUE)));
+    }
+}
+
+#[test]
+fn a_backup_is_restored_on_half_full_volumes() {
+    for (count, late) in [(1, 0), (3, 0), (2, 0), (3, 1)] {
+        let mut world = more_than_half_full(3);
+        let backup: Vec<u8> = world.services(0).unwrap().backup().unwrap().flatten().collect();
+        let restored = Restored::new(&backup.into(), &world.config, |_| true).unwrap();
+        (0..3).for_each(|i| world.crash(i, true));
+        for machine in &mut world.machines[..count] {
+            machine.disk.files.state = restored.state.to_vec();
+            machine.disk.files.commit = Some(restored.commit.encode(0));
+        }
+        (0..3 - late).for_each(|i| world.start(i));
+        world.run(ms(8000));
+        (3 - late..3).for_each(|i| world.start(i));
+        world.settle(ms(30_000));
+        all_are_ready(&mut world);
+        assert!((0..50).all(|_| put(&mut world, 0, VALUE)), "{count} {late}");
+    }
+}
+
+#[test]
+fn a_rollout_under_writes_keeps_half_full_volumes_working() {
+    for nodes in [3, 5] {
+        let mut world = more_than_half_full(nodes);
+        for round in 0..16 {
+            let i = 1 + round % (nodes - 1);
+            assert!((0..round).all(|_| put(&mut world, 0, VALUE)));
+            world.crash(i, false);
+            world.run(ms(5000));
+            assert!((0..5).all(|_| put(&mut world, 0, VALUE)), "{nodes} {round}");
+            world.start(i);
+            all_are_ready(&mut world);
+            if nodes == 5 {
+                let voter = id(4);
+                is_done(
+                    &mut world,
+                    if round % 2 == 0 { Request::remove_voter(voter) } else { Request::add_voter(voter) },
+                );
+            }
+        }
+    }
+}
+
+#[test]
+fn a_single_voter_deletes_small_entries_until_it_accepts_writes() {
+    let mut world = with_volumes(&[VOLUME / 4]);
+    let count = (0..).take_while(|key| put(&mut world, *key, 20)).count();
+    assert!((0..count / 2).all(|key| delete(&mut world, key)));
+    world.run(ms(5000));
+    assert!(put(&mut world, 0, 20), "{count} entries, {} bytes", file_len(&world, 0));
 }
 
 #[test]
@@ -245,118 +375,4 @@ fn run(seed: u64) -> Report {
 fn faults_on_nearly_full_volumes_lose_nothing() {
     let total = sweep_with(run, 120);
     assert!(total.faults["during an overwrite"] > 0);
-}
-
-/// No second copy fits.
-fn more_than_half_full(nodes: usize) -> World {
-    let mut world = with_volumes(&vec![VOLUME; nodes]);
-    assert!((0..55).all(|key| put(&mut world, key, VALUE)));
-    world
-}
-
-#[test]
-fn one_hung_disk_of_five_stops_no_writes() {
-    let mut world = more_than_half_full(5);
-    world.machines[4].disk.hangs_until = world.net.now + ms(600_000);
-    world.run(ms(10_000));
-    assert!((0..200).all(|_| put(&mut world, 0, VALUE)));
-}
-
-#[test]
-fn a_write_that_waits_for_a_hung_disk_delays_no_lock() {
-    let mut world = bootstrapped(1, 3, |world| {
-        (world.config.log, world.config.recall, world.config.patience) = (64 << 20, 1 << 20, ms(30_000));
-        world.machines.iter_mut().for_each(|machine| machine.disk.capacity = Some(VOLUME));
-    });
-    assert!((0..55).all(|key| put(&mut world, key, VALUE)));
-    world.machines[2].disk.hangs_until = world.net.now + ms(600_000);
-    for _ in 0..100 {
-        world.request(0, Request::write(Batch::new().put("0", vec![1; VALUE])));
-        world.run(ms(100));
-    }
-    world.request(0, Request::lock("leader"));
-    let is_held = |world: &World| !world.services(0).unwrap().holders("leader").is_empty();
-    let waited = world.wait_for("the lock", ms(100), ms(60_000), is_held);
-    assert!(waited < ms(6000), "{waited:?}");
-}
-
-#[test]
-fn no_file_is_overwritten_beside_a_dead_disk() {
-    let mut world = more_than_half_full(3);
-    world.machines[2].disk.fails_until = world.net.now + ms(600_000);
-    assert!(put(&mut world, 0, VALUE));
-    world.run(ms(30_000));
-    (0..100).for_each(|_| _ = put(&mut world, 0, VALUE));
-    assert_eq!([0, 1].map(|i| world.machines[i].disk.overwrites), [0, 0]);
-}
-
-#[test]
-fn a_stopped_fleet_moves_to_other_volumes() {
-    for writes in (0..30).step_by(3) {
-        let mut world = more_than_half_full(3);
-        assert!((0..writes).all(|_| put(&mut world, 0, VALUE)));
-        for i in 0..3 {
-            world.request(i, Request::leave());
-            world.run(ms(100));
-            world.crash(i, false);
-            world.machines[i].disk.files.location += 1;
-            world.run(ms(3000));
-        }
-        (0..3).for_each(|i| world.start(i));
-        world.settle(ms(30_000));
-        all_are_ready(&mut world);
-        assert!((0..50).all(|_| put(&mut world, 0, VALUE)));
-    }
-}
-
-#[test]
-fn a_backup_is_restored_on_half_full_volumes() {
-    for (count, late) in [(1, 0), (3, 0), (2, 0), (3, 1)] {
-        let mut world = more_than_half_full(3);
-        let backup: Vec<u8> = world.services(0).unwrap().backup().unwrap().flatten().collect();
-        let restored = totem_core::services::Restored::new(&backup.into(), &world.config, |_| true).unwrap();
-        (0..3).for_each(|i| world.crash(i, true));
-        for machine in &mut world.machines[..count] {
-            machine.disk.files.state = restored.state.to_vec();
-            machine.disk.files.commit = Some(restored.commit.encode(0));
-        }
-        (0..3 - late).for_each(|i| world.start(i));
-        world.run(ms(8000));
-        (3 - late..3).for_each(|i| world.start(i));
-        world.settle(ms(30_000));
-        all_are_ready(&mut world);
-        assert!((0..50).all(|_| put(&mut world, 0, VALUE)), "{count} {late}");
-    }
-}
-
-#[test]
-fn a_rollout_under_writes_keeps_half_full_volumes_working() {
-    for nodes in [3, 5] {
-        let mut world = more_than_half_full(nodes);
-        for round in 0..16 {
-            let i = 1 + round % (nodes - 1);
-            assert!((0..round).all(|_| put(&mut world, 0, VALUE)));
-            world.crash(i, false);
-            world.run(ms(5000));
-            assert!((0..5).all(|_| put(&mut world, 0, VALUE)), "{nodes} {round}");
-            world.start(i);
-            all_are_ready(&mut world);
-            if nodes == 5 {
-                let voter = super::world::id(4);
-                is_done(
-                    &mut world,
-                    if round % 2 == 0 { Request::remove_voter(voter) } else { Request::add_voter(voter) },
-                );
-            }
-        }
-    }
-}
-
-#[test]
-fn a_single_voter_deletes_small_entries_until_it_accepts_writes() {
-    let mut world = with_volumes(&[VOLUME / 4]);
-    let count = (0..).take_while(|key| put(&mut world, *key, 20)).count();
-    assert!((0..count / 2).all(|key| delete(&mut world, key)));
-    world.run(ms(5000));
-    assert!(put(&mut world, 0, 20), "{count} entries, {} bytes", file_len(&world, 0));
 }
