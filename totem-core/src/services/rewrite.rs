@@ -56,6 +56,11 @@ enum Action {
     Resume,
 }
 
+/// The space for a snapshot of so much data, with the changes that arrive while it is encoded.
+pub(super) fn copy_space(data: u64) -> u64 {
+    data + data / 16
+}
+
 impl Services {
     /// A lower bound of the size of a snapshot.
     fn counted_bytes(&self) -> u64 {
@@ -68,10 +73,9 @@ impl Services {
         self.counted_bytes() + self.disk.rewrite.uncounted
     }
 
-    /// Whether a snapshot fits beside the file, with the changes that arrive while it is encoded.
+    /// Whether a snapshot fits beside the file.
     pub(super) fn snapshot_fits(&self) -> bool {
-        let data = self.data_bytes();
-        data + data / 16 <= self.free_bytes()
+        copy_space(self.data_bytes()) <= self.free_bytes()
     }
 
     /// Whether this member can get rid of the garbage in its file.
@@ -84,8 +88,9 @@ impl Services {
         let garbage = self.disk.len.saturating_sub(data);
         // Early enough for a second copy to fit. Once it does not, as late as possible.
         let is_short = free < capacity / 4 + if data <= free { data } else { 0 };
+        let spare = if self.needs_second_copy() { free.saturating_sub(copy_space(data)) } else { free };
         garbage > data.max(MIN_GARBAGE)
-            || (is_short && garbage > free.clamp(capacity / 256, capacity / 16))
+            || (is_short && garbage > spare.clamp(capacity / 256, capacity / 16))
             || (garbage > capacity / 64 && self.is_space_awaited())
             || self.replica.copies.has_first_snapshot
             || self.disk.rewrite.is_owed

@@ -8,7 +8,7 @@ use super::ledger::{Change, majority};
 use super::replays::{REPORT_PREFIX, SENDER_PREFIX};
 use super::replica::History;
 use super::request::{Operation, What};
-use super::rewrite::{ENTRY_OVERHEAD, MIN_GARBAGE};
+use super::rewrite::{ENTRY_OVERHEAD, MIN_GARBAGE, copy_space};
 use super::{Batch, Position, Refusal, Request, Services, jobs};
 use crate::wire::NodeId;
 use std::collections::BTreeMap;
@@ -208,6 +208,11 @@ impl Services {
         majority(&self.replica.ledger.voters, others.filter(passes))
     }
 
+    /// Whether no majority can spare a voter, which can therefore never overwrite its file.
+    pub(super) fn needs_second_copy(&self) -> bool {
+        self.replica.ledger.voters.len() < 3
+    }
+
     /// Whether this member can expect to get its turn.
     pub(super) fn can_overwrite(&self) -> bool {
         self.data_bytes() <= self.capacity() && self.other_majority(&[], |report| report.intact || report.queued)
@@ -235,8 +240,8 @@ impl Services {
     pub(super) fn has_space(&self, request: &Request, since: Duration, ahead: (usize, usize)) -> Result<bool, Refusal> {
         let Some(least) = self.disk.space.reports.values().map(|report| report.free).min() else { return Ok(true) };
         let (bytes, data) = ((request.size() + ahead.1 + (ahead.0 + 1) * REQUEST_OVERHEAD) as u64, self.data_bytes());
-        let is_half_empty = |report: &SpaceReport| report.free > report.capacity / 2;
-        if least / 8 > data + bytes * self.hellos.len() as u64 && self.disk.space.reports.values().all(is_half_empty) {
+        let has_plenty = |report: &SpaceReport| report.free > report.capacity / 8 * 5;
+        if least / 8 > data + bytes * self.hellos.len() as u64 && self.disk.space.reports.values().all(has_plenty) {
             return Ok(true);
         }
         let growth = self.growth(request, ahead.1 as u64);
@@ -270,16 +275,23 @@ impl Services {
         let eighth = report.capacity / 8;
         // The shorter a command, the later it is refused: one that deletes is usually shorter than those that add.
         let allowance = if let Growth::Unknown(size) = growth { eighth / (64 + size) * 48 } else { 0 };
-        if let Growth::Bytes(more) | Growth::Unknown(more) = growth
-            && self.data_bytes() + more > 6 * eighth + allowance
-        {
+        let data = self.data_bytes() + if let Growth::Bytes(more) | Growth::Unknown(more) = growth { more } else { 0 };
+        let limit = match growth {
+            Growth::Essential | Growth::None => u64::MAX,
+            Growth::Bytes(_) if self.needs_second_copy() => report.capacity / 12 * 5,
+            _ => 6 * eighth + allowance,
+        };
+        if data > limit {
             return Fit::Never;
         }
         let margin = match growth {
             Growth::Essential => eighth / 2,
-            // They can never overwrite their files, so a second copy must fit once half of the data is deleted.
-            _ if self.replica.ledger.voters.len() < 3 => 3 * eighth - allowance / 2,
-            _ => eighth - allowance / 2,
+            _ if !self.needs_second_copy() => eighth - allowance / 2,
+            // None fits any more, so the rest is kept for deletes.
+            _ if report.compacted == 0 => 3 * eighth - allowance / 2,
+            // The whole log may have become data.
+            Growth::Unknown(_) => copy_space(4 * eighth) - allowance / 8,
+            _ => copy_space(data).max(eighth),
         };
         // Every member may send as much at the same time.
         let needed = (bytes + margin).max(bytes * self.hellos.len() as u64);

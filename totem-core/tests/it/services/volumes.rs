@@ -88,14 +88,14 @@ fn growth_is_refused_until_data_is_deleted_even_after_a_restart() {
     for nodes in 1..=4 {
         let mut world = with_volumes(&vec![VOLUME; nodes]);
         let count = (0..).take_while(|key| put(&mut world, *key, VALUE)).count();
-        assert!((55..75).contains(&count), "{count}");
+        assert!(if nodes < 3 { 40..42 } else { 55..75 }.contains(&count), "{count}");
         restart_all(&mut world);
         all_are_ready(&mut world);
         let lock = world.request(0, Request::lock("leader")).unwrap();
         until_held(&mut world, 0, lock);
         world.run(ms(100));
         assert!(!put(&mut world, count, 2 * VALUE));
-        assert!((0..if nodes < 3 { count / 2 } else { 2 }).all(|key| delete(&mut world, key)));
+        assert!((0..2).all(|key| delete(&mut world, key)));
         assert!((0..100).all(|_| put(&mut world, count, VALUE)), "{nodes} members");
     }
 }
@@ -317,10 +317,22 @@ fn known_defect_a_long_command_cannot_empty_a_full_state() {
 }
 
 #[test]
+fn current_reads_never_fill_the_volumes_of_one_or_two_voters() {
+    for (nodes, has_state) in [(1, false), (2, false), (1, true)] {
+        let mut world = with_volumes(&vec![VOLUME / 10; nodes]);
+        world.with(0, |services| services.register("text", Text(Vec::new()))).unwrap();
+        while has_state && is_done(&mut world, Request::command("text", vec![1; VALUE / 10])) {}
+        assert!(!(0..100).all(|key| put(&mut world, key, VALUE / 10)));
+        assert!((0..300).all(|_| is_done(&mut world, Request::current())));
+    }
+}
+
+#[test]
 #[should_panic = "an answer"]
-fn known_defect_current_reads_fill_the_volume_of_a_single_voter_whose_data_takes_half() {
-    let mut world = with_volumes(&[VOLUME / 10]);
-    assert!((0..55).all(|key| put(&mut world, key, VALUE / 10) || key > 40));
+fn known_defect_current_reads_fill_the_shrunken_volume_of_a_single_voter() {
+    let mut world = with_volumes(&[VOLUME]);
+    assert!((0..50).all(|key| put(&mut world, key, VALUE / 10)));
+    world.resize(0, VOLUME / 10);
     assert!((0..300).all(|_| is_done(&mut world, Request::current())));
 }
 
