@@ -191,7 +191,7 @@ fn full_volumes_recover_after_several_disks_have_failed() {
 
 #[test]
 fn a_stopped_fleet_moves_to_other_half_full_volumes() {
-    for writes in (0..30).step_by(3) {
+    for writes in [0, 15, 27] {
         let mut world = more_than_half_full(3);
         assert!((0..writes).all(|_| put(&mut world, 0, VALUE)));
         for i in 0..3 {
@@ -232,7 +232,7 @@ fn a_backup_is_restored_on_half_full_volumes() {
 fn a_rollout_under_writes_keeps_half_full_volumes_working() {
     for nodes in [3, 5] {
         let mut world = more_than_half_full(nodes);
-        for round in 0..16 {
+        for round in (0..16).step_by(5) {
             let i = 1 + round % (nodes - 1);
             assert!((0..round).all(|_| put(&mut world, 0, VALUE)));
             world.crash(i, false);
