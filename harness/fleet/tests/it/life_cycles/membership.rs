@@ -2,7 +2,7 @@
 
 use super::oracle::Stuck;
 use super::setup::Naming::{Addresses, HostNames, StatefulSet};
-use super::setup::Setup;
+use super::setup::{Setup, name};
 use super::world::{Exit, World};
 use std::time::Duration;
 use testnet::{Driver, ms, seconds};
@@ -215,6 +215,84 @@ fn an_added_member_stays_when_the_state_is_lost() {
         world.stop(&[0, 1, 2], Exit::IsKilled);
         (0..3).try_for_each(|pod| world.start(pod))?;
         world.run(seconds(5));
+        Ok(())
+    });
+}
+
+/// Removes two of three pods, and keeps their volumes.
+fn shrink_to_one(world: &mut World) -> Result<(), Stuck> {
+    for pod in [2, 1] {
+        world.call(0, "remove_member", |fleet| async move { fleet.remove_member(&name(pod)).await })?;
+        world.delete(&[pod], Exit::Leaves);
+    }
+    world.setup.members = [0].into();
+    world.roll_out(&[0], ms(300))
+}
+
+fn grow_from_one(world: &mut World, count: usize) -> Result<(), Stuck> {
+    add_pods(world, count)?;
+    world.run(seconds(3));
+    assert!(!world.describe().contains("pod-0: it has left"));
+    for pod in [1, 2] {
+        let at = world.setup.endpoint(pod);
+        world.call(0, "add_member", |fleet| async move { fleet.add_member(name(pod), at).await })?;
+    }
+    world.await_ready()
+}
+
+#[test]
+fn kept_volumes_do_not_drive_out_the_only_member() {
+    check(Setup::new(StatefulSet, 5), |world| {
+        world.scale(3, ms(300))?;
+        shrink_to_one(world)?;
+        grow_from_one(world, 5)
+    });
+}
+
+#[test]
+fn empty_pods_that_add_member_admits_cost_no_lease() {
+    check(Setup::new(StatefulSet, 3), |world| {
+        shrink_to_one(world)?;
+        world.pods[1..].iter_mut().for_each(|pod| pod.directory.remove());
+        world.planned("scaling", |world| grow_from_one(world, 3))
+    });
+}
+
+#[test]
+fn a_rollout_drops_members_that_still_run() {
+    check(Setup::new(Addresses, 5), |world| {
+        world.setup.members = (0..3).collect();
+        world.roll_out(&[0, 1, 2], ms(300))
+    });
+}
+
+#[test]
+fn a_rollout_replaces_a_member_that_still_runs() {
+    check(Setup::new(HostNames, 3), |world| {
+        (world.setup.members, world.pods[3].is_new) = ([0, 1, 3].into(), true);
+        world.start(3)?;
+        for pod in [0, 1] {
+            world.run(seconds(3));
+            world.delete(&[pod], Exit::Leaves);
+            world.start(pod)?;
+        }
+        Ok(())
+    });
+}
+
+#[test]
+#[ignore = "known defect: it starts a second fleet"]
+fn the_first_pod_is_evicted_with_its_old_list_without_state_dir() {
+    check(Setup { state_dir: false, ..Setup::new(StatefulSet, 1) }, |world| {
+        add_pods(world, 3)?;
+        world.await_ready()?;
+        (1..3).for_each(|pod| world.freeze_resolver(pod, seconds(10)));
+        world.delete(&[0], Exit::Leaves);
+        let new = std::mem::replace(&mut world.setup.members, [0].into());
+        world.start(0)?;
+        world.setup.members = new;
+        world.run(seconds(15));
+        world.delete(&[0], Exit::IsKilled);
         Ok(())
     });
 }
