@@ -12,7 +12,7 @@ use std::time::Duration;
 ///
 /// A driver whose ring keeps running while the services are busy holds a copy, so that a large change does not
 /// interrupt the lease. It gives that copy each token visit at once, and calls [`Services::update_lease`] after
-/// [`Services::handle_output`], **before it sends any further message**. [SV-12.11]
+/// [`Services::handle_output`], **before it sends any further message or handles a timeout**. [SV-12.11]
 #[derive(Clone, Copy, Debug, Default)]
 pub struct LocalLease {
     /// The ring whose token renews it, and for how long.
@@ -72,11 +72,12 @@ impl Services {
         self.local_lease.proven
     }
 
-    /// Brings a driver's copy of the lease up to date. It keeps its later expiry, unless the lease was cut short.
-    pub fn update_lease(&self, copy: &mut LocalLease) {
-        let own = self.local_lease;
-        let until = if copy.cuts == own.cuts { own.until.max(copy.until) } else { own.until };
-        *copy = LocalLease { renewal: self.renewal(), until, ..own };
+    /// Brings a driver's copy of the lease up to date. Both get the later expiry, unless the lease was cut short.
+    pub fn update_lease(&mut self, copy: &mut LocalLease) {
+        if copy.cuts == self.local_lease.cuts {
+            self.local_lease.until = self.local_lease.until.max(copy.until);
+        }
+        *copy = LocalLease { renewal: self.renewal(), ..self.local_lease };
     }
 
     /// A token alone proves nothing: a minority has one, too. Only a token of the primary view's own ring shows that

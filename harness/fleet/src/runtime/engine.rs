@@ -113,7 +113,7 @@ impl Shared {
     }
 
     /// Publishes the current lease to the handles.
-    pub(crate) fn publish_lease(&self, services: &Services) {
+    pub(crate) fn publish_lease(&self, services: &mut Services) {
         self.change_lease(|lease| services.update_lease(lease));
         let proven = nanos(services.proven());
         if self.proven.swap(proven, Ordering::AcqRel) != proven {
@@ -489,7 +489,7 @@ impl Core {
     /// Updates handles, state tasks and watchers after the outputs are drained. Returns whether a read or a state task
     /// can make progress.
     pub(crate) fn publish(&mut self, now: Duration) -> bool {
-        self.shared.publish_lease(&self.services);
+        self.shared.publish_lease(&mut self.services);
         if self.config.watchers.is_some() {
             let at = self.services.position();
             self.position.send_if_modified(|before| std::mem::replace(before, at) != at);

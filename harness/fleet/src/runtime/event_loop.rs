@@ -117,6 +117,8 @@ impl Loop {
         let now = self.timed(|this, now| this.handle_events(now, events));
         if self.core.services.poll_timeout().is_some_and(|at| at <= now) {
             self.ring.busy(Some(now));
+            // A member with a stopped state resigns when its lease ends, and the ring may have renewed that.
+            self.drain_outputs();
             self.core.services.handle_timeout(now);
         }
         if self.core.reconfiguration.retry_at.is_some_and(|at| at <= now) {
@@ -173,7 +175,7 @@ impl Loop {
                 Some(start) => core.services.handle_lapse(now, Lapse::SetBack(start)),
                 None => core.services.handle_suspended(now),
             }
-            shared.publish_lease(&core.services);
+            shared.publish_lease(&mut core.services);
         });
         // An administrator may have set the clock, so a jump alone does not end the lease.
         if wall_clock.jumps_to(WallClock::read()) {

@@ -109,7 +109,7 @@ fn a_copy_of_the_lease_is_renewed_until_the_view_ends_or_the_lease_is_cut() {
         copy.until() > before
     };
     assert!(!renews(&mut world, &mut copy));
-    world.services(0).unwrap().update_lease(&mut copy);
+    world.with(0, |services| services.update_lease(&mut copy));
     assert!(renews(&mut world, &mut copy));
     assert_eq!(copy.until(), world.services(0).unwrap().lease());
 
@@ -123,7 +123,7 @@ fn a_copy_of_the_lease_is_renewed_until_the_view_ends_or_the_lease_is_cut() {
 
     isolate(&mut world, 0);
     assert!(!renews(&mut world, &mut copy));
-    world.services(0).unwrap().update_lease(&mut copy);
+    world.with(0, |services| services.update_lease(&mut copy));
     assert!(!renews(&mut world, &mut copy));
 }
 
