@@ -87,7 +87,11 @@ impl Core {
     /// Whether this member is alone, and the other one belongs to a fleet that can act without it.
     fn is_rival(&self, roster: &Roster, theirs: &Introduction) -> bool {
         let others = theirs.voters.iter().filter(|node| **node != Config::number(&self.config.name)).count();
-        self.is_alone(roster) && (others * 2 > theirs.voters.len() || (others > 0 && !theirs.is_joining))
+        // A volume from before this fleet has shrunk still names the removed voters.
+        let is_outdated = || self.changed_members().any(|node| theirs.voters.contains(&node));
+        self.is_alone(roster)
+            && (others * 2 > theirs.voters.len() || (others > 0 && !theirs.is_joining))
+            && !is_outdated()
     }
 
     pub(super) fn leave_if_second_fleet(&mut self, roster: &Roster) {

@@ -302,6 +302,11 @@ impl Core {
         self.services.get(&[PREFIX, name.as_bytes()].concat()).is_some_and(|entry| entry.value.is_empty())
     }
 
+    /// The members that [`Fleet::add_member`] or [`Fleet::remove_member`] was called for.
+    pub(super) fn changed_members(&self) -> impl Iterator<Item = NodeId> {
+        self.services.entries(PREFIX).map(|(key, _)| Config::number(&name_in(key)))
+    }
+
     /// Runs deferred reconfiguration.
     pub(crate) fn run_deferred(&mut self) {
         self.reconfiguration.retry_at = None;
