@@ -69,8 +69,12 @@ impl Core {
         });
         let mut adopted: AddressBook =
             listed.map(|(_, listed)| (listed.name.clone(), listed.addresses.values().copied().collect())).collect();
+        // The others may have removed and disconnected these already. A ring with them would keep this member out.
+        let (me, unlisted) = (Config::number(&self.config.name), self.unlisted_voters(&voters));
+        let has_all_others = voters.difference(&unlisted).all(|node| *node == me || self.is_verified(*node));
         for (node, theirs) in self.introductions().filter(|(_, it)| !roster.configured.contains_key(&it.name)) {
-            if lacking.contains_key(&node) || voters.contains(&node) {
+            let is_dropped = has_all_others && unlisted.contains(&node) && !theirs.is_joining;
+            if lacking.contains_key(&node) || (voters.contains(&node) && !is_dropped) {
                 adopted.retain(|_, at| *at != theirs.addresses);
                 adopted.insert(theirs.name.clone(), theirs.addresses.clone());
             }

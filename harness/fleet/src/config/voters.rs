@@ -48,15 +48,16 @@ impl Core {
             self.reconfiguration.votes.may_vote_at = now + REJOIN_DELAY;
         }
         let is_leaving = self.leave_deadline.is_some();
-        let request = match self.unlisted_voter(&voters).filter(|_| !is_leaving).or_else(|| self.departed_voter()) {
-            _ if !voters.contains(&me) && is_leaving => return,
-            _ if !voters.contains(&me) && self.may_be_removed(now) => {
-                return self.reconfiguration.votes.postponed = true;
-            }
-            _ if !voters.contains(&me) => Request::add_voter(me),
-            Some(gone) => Request::remove_voter(gone),
-            None => return,
-        };
+        let request =
+            match self.unlisted_voters(&voters).pop_first().filter(|_| !is_leaving).or_else(|| self.departed_voter()) {
+                _ if !voters.contains(&me) && is_leaving => return,
+                _ if !voters.contains(&me) && self.may_be_removed(now) => {
+                    return self.reconfiguration.votes.postponed = true;
+                }
+                _ if !voters.contains(&me) => Request::add_voter(me),
+                Some(gone) => Request::remove_voter(gone),
+                None => return,
+            };
         self.reconfiguration.votes.pending = Some(self.services.request(now, request));
     }
 
@@ -79,9 +80,9 @@ impl Core {
         }
     }
 
-    /// A voter that none of the remaining voters lists. Those are the ones that this member lists, the ones that they
-    /// list, and so on: members that are removed together do not keep each other.
-    fn unlisted_voter(&self, voters: &BTreeSet<NodeId>) -> Option<NodeId> {
+    /// The voters that none of the remaining voters lists. Those are the ones that this member lists, the ones that
+    /// they list, and so on: members that are removed together do not keep each other.
+    pub(super) fn unlisted_voters(&self, voters: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
         // A member whose name does not resolve is missing from the ring's lists, but must remain a voter.
         let mut remaining = voters & &self.roster.borrow().nodes();
         loop {
@@ -93,7 +94,7 @@ impl Core {
             remaining.insert(listed);
         }
         // A minority with a wrong list must not remove the others.
-        voters.difference(&remaining).next().copied().filter(|_| remaining.len() * 2 > voters.len())
+        if remaining.len() * 2 > voters.len() { voters - &remaining } else { BTreeSet::new() }
     }
 
     /// Returns whether `request` is the pending voter change. A failed one, as after a concurrent change, is retried.
