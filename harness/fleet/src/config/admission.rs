@@ -116,11 +116,11 @@ impl Core {
     /// Decides whether this member joins or may bootstrap, and tells the others.
     pub(super) fn introduce(&mut self, roster: &Roster) {
         let (me, members) = (Config::number(&self.config.name), roster.nodes());
-        let omitting: Vec<_> =
-            self.introductions().filter(|(node, it)| members.contains(node) && !it.members.contains(&me)).collect();
-        let running = omitting.iter().find(|(_, theirs)| !theirs.voters.is_empty() && !theirs.is_provisional);
-        let rule = running.map_or_else(|| self.bootstrap_rule(), |(_, it)| BootstrapRule::Join(it.voters.clone()));
-        let omitting = omitting.len();
+        let listed = || self.introductions().filter(|(node, _)| members.contains(node)).map(|(_, theirs)| theirs);
+        let is_new_to = |theirs: &Introduction| !theirs.members.contains(&me) || !theirs.voters.contains(&me);
+        let running = listed().find(|theirs| is_new_to(theirs) && !theirs.voters.is_empty() && !theirs.is_provisional);
+        let rule = running.map_or_else(|| self.bootstrap_rule(), |it| BootstrapRule::Join(it.voters.clone()));
+        let omitting = listed().filter(|theirs| !theirs.members.contains(&me)).count();
         self.services.set_bootstrap_rule(self.clock.now(), rule);
         let awaited = self.services.awaited_for_bootstrap().into_iter().map(|node| roster.name(node));
         let awaited = Vec::from_iter(awaited.filter(|_| self.config.is_stateful_set).collect::<BTreeSet<_>>());
