@@ -296,3 +296,18 @@ fn the_first_pod_is_evicted_with_its_old_list_without_state_dir() {
         Ok(())
     });
 }
+
+#[test]
+fn an_empty_member_admits_no_removed_one() {
+    check(Setup { state_dir: false, ..Setup::new(Addresses, 5) }, |world| {
+        for pod in [4, 3] {
+            world.call(0, "remove_member", |fleet| async move { fleet.remove_member(&name(pod)).await })?;
+            world.run(seconds(1));
+            world.stop(&[pod], Exit::IsKilled);
+            world.start(pod)?;
+        }
+        world.run(seconds(2));
+        world.setup.members = (0..3).collect();
+        world.planned("rollout", |world| world.roll_out(&[2, 1, 0], ms(300)))
+    });
+}
