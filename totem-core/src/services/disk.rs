@@ -17,7 +17,7 @@ use smallvec::SmallVec;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-/// The first reminder comes after this part of the failure timeout, and each further one twice as late, up to all of it.
+/// The first reminder comes after this part of the failure timeout, and each later one twice as late, up to all of it.
 const REMINDER_DIVISOR: u32 = 32;
 /// How long after its last write a disk counts as idle.
 const IDLE_AFTER: Duration = Duration::from_secs(1);

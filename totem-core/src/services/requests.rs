@@ -320,8 +320,8 @@ impl Services {
         self.send_pending();
     }
 
-    /// A snapshot has replaced the replica, perhaps with another history. Finds the grants that came with it, and returns
-    /// whether it agrees with all that this member's users were told. [SV-12.16] rule 3
+    /// A snapshot has replaced the replica, perhaps with another history. Finds the grants that came with it, and
+    /// returns whether it agrees with all that this member's users were told. [SV-12.16] rule 3
     fn compare_with_snapshot(&mut self) -> bool {
         let (ledger, requests) = (&self.replica.ledger, &self.requests);
         let Some(session) = self.session else { return true };

@@ -79,7 +79,7 @@ impl Services {
         self.initialised.then_some(self.provisional)
     }
 
-    /// The members that this one has seen [leave](super::Request::leave), and not return. They may still be in the view.
+    /// The members that this one has seen [leave](super::Request::leave), and not return. They may be in the view.
     pub fn departed(&self) -> BTreeSet<NodeId> {
         self.scaling.departed.keys().copied().filter(|_| self.scaling.era == self.replica.ledger.era).collect()
     }

@@ -48,20 +48,22 @@ impl Core {
             self.reconfiguration.votes.may_vote_at = now + REJOIN_DELAY;
         }
         let is_leaving = self.leave_deadline.is_some();
-        let request =
-            match self.unlisted_voters(&voters).pop_first().filter(|_| !is_leaving).or_else(|| self.departed_voter()) {
-                _ if !voters.contains(&me) && is_leaving => return,
-                _ if !voters.contains(&me) && self.may_be_removed(now) => {
-                    return self.reconfiguration.votes.postponed = true;
-                }
-                _ if !voters.contains(&me) => Request::add_voter(me),
-                Some(gone) => Request::remove_voter(gone),
-                None => return,
-            };
+        // One that still runs keeps its vote until the last restarted member is back, and can replace it.
+        let (unlisted, missing) = (self.unlisted_voters(&voters), self.missing_voters());
+        let gone = unlisted.iter().copied().find(|node| missing.contains(node) || missing.is_subset(&unlisted));
+        let request = match gone.filter(|_| !is_leaving).or_else(|| self.departed_voter()) {
+            _ if !voters.contains(&me) && is_leaving => return,
+            _ if !voters.contains(&me) && self.may_be_removed(now) => {
+                return self.reconfiguration.votes.postponed = true;
+            }
+            _ if !voters.contains(&me) => Request::add_voter(me),
+            Some(gone) => Request::remove_voter(gone),
+            None => return,
+        };
         self.reconfiguration.votes.pending = Some(self.services.request(now, request));
     }
 
-    /// Whether this member has been removed, or may be between the two steps of [`Fleet::remove_member`].
+    /// Whether this member has been removed, or may be between the two steps of [`crate::Fleet::remove_member`].
     fn may_be_removed(&self, now: Duration) -> bool {
         self.is_removed(&self.config.name)
             || now < self.reconfiguration.votes.may_vote_at

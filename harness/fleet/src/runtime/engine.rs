@@ -455,8 +455,8 @@ impl Core {
         self.begin_last_checkpoint(self.clock.now() + LEAVE_TIMEOUT);
     }
 
-    /// Leaves because another member has removed this one. Holders rely on the rest of the lease, so their locks are not
-    /// released: they expire, as after a crash.
+    /// Leaves because another member has removed this one. Holders rely on the rest of the lease, so their locks are
+    /// not released: they expire, as after a crash.
     pub(crate) fn leave_removed(&mut self) {
         if !self.claims.values().any(|claim| matches!(*claim.borrow(), Claim::Granted { .. })) {
             return self.leave(None);

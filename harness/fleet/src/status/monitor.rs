@@ -262,8 +262,8 @@ impl Core {
     pub(crate) fn note_busy(&mut self, time: Duration) {
         if time > self.config.suspect_after / 2 {
             self.warn_rate_limited("busy", |_| format!(
-                "this member was held up for {time:.0?}, and its requests with it. If a state's apply or read takes that \
-                 long, use replicated_slow"
+                "this member was held up for {time:.0?}, and its requests with it. If a state's apply or read takes \
+                 that long, use replicated_slow"
             ));
         }
     }

@@ -127,6 +127,24 @@ fn a_copy_of_the_lease_is_renewed_until_the_view_ends_or_the_lease_is_cut() {
     assert!(!renews(&mut world, &mut copy));
 }
 
+#[test]
+fn the_services_learn_what_a_copy_of_the_lease_has_promised() {
+    let (mut world, mut copy) = (running(11, true), LocalLease::default());
+    let now = world.clock(0);
+    world.with(0, |services| {
+        services.update_lease(&mut copy);
+        services.handle_state_failed(now, "journal", "a bug".into());
+    });
+    world.checker.stopped = Some(0);
+    world.run(LEASE / 2);
+    copy.handle_visit(world.machines[0].process.as_ref().unwrap().member().visit().unwrap());
+    world.with(0, |services| services.update_lease(&mut copy));
+    let session = world.services(0).unwrap().session();
+    world.run(LEASE / 4 * 3);
+    assert!(copy.until() > Some(world.clock(0)));
+    assert_eq!(world.services(0).unwrap().session(), session);
+}
+
 /// Only member 2 stores the end of the holder's session. That history loses one view, and wins the next.
 #[test]
 fn a_returning_holder_waits_until_its_return_is_committed() {

@@ -280,9 +280,10 @@ fn a_rollout_replaces_a_member_that_still_runs() {
     });
 }
 
+/// It has no state and lists only itself, so nothing tells it of the others.
 #[test]
-#[ignore = "known defect: it starts a second fleet"]
-fn the_first_pod_is_evicted_with_its_old_list_without_state_dir() {
+#[should_panic(expected = "OneHolder")]
+fn known_defect_the_first_pod_is_evicted_with_its_old_list_without_state_dir() {
     check(Setup { state_dir: false, ..Setup::new(StatefulSet, 1) }, |world| {
         add_pods(world, 3)?;
         world.await_ready()?;
@@ -309,5 +310,23 @@ fn an_empty_member_admits_no_removed_one() {
         world.run(seconds(2));
         world.setup.members = (0..3).collect();
         world.planned("rollout", |world| world.roll_out(&[2, 1, 0], ms(300)))
+    });
+}
+
+#[test]
+#[should_panic(expected = "LeaseContinues")]
+fn known_defect_a_retired_member_regains_its_vote() {
+    check(Setup::new(Addresses, 5), |world| {
+        world.setup.members = (0..3).collect();
+        world.roll_out(&[0, 1, 2], ms(300))?;
+        world.run(seconds(2));
+        world.stop(&[3, 4], Exit::IsKilled);
+        let new = std::mem::replace(&mut world.setup.members, (0..5).collect());
+        world.start(4)?;
+        world.setup.members = new;
+        world.run(seconds(3));
+        world.stop(&[4], Exit::IsKilled);
+        world.run(seconds(3));
+        world.planned("rollout", |world| world.roll_out(&[0, 1, 2], seconds(3)))
     });
 }
