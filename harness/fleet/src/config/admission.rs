@@ -73,9 +73,14 @@ impl Core {
             listed.map(|(_, listed)| (listed.name.clone(), listed.addresses.values().copied().collect())).collect();
         // The others may have removed and disconnected these already. A ring with them would keep this member out.
         let (me, unlisted) = (Config::number(&self.config.name), self.unlisted_voters(&voters));
-        let has_all_others = voters.difference(&unlisted).all(|node| *node == me || self.is_verified(*node));
+        let remembers = |node: &NodeId| {
+            let has_state = self.introductions().any(|(other, theirs)| other == *node && !theirs.voters.is_empty());
+            *node == me || (has_state && self.is_verified(*node))
+        };
+        // A member that can act needs their votes until it has removed them.
+        let may_drop = !self.shared.can_act() && voters.difference(&unlisted).all(remembers);
         for (node, theirs) in self.introductions().filter(|(_, it)| !roster.configured.contains_key(&it.name)) {
-            let is_dropped = has_all_others && unlisted.contains(&node) && !theirs.is_joining;
+            let is_dropped = may_drop && unlisted.contains(&node) && !theirs.is_joining;
             if lacking.contains_key(&node) || (voters.contains(&node) && !is_dropped) {
                 adopted.retain(|_, at| *at != theirs.addresses);
                 adopted.insert(theirs.name.clone(), theirs.addresses.clone());

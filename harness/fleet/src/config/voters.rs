@@ -48,9 +48,7 @@ impl Core {
             self.reconfiguration.votes.may_vote_at = now + REJOIN_DELAY;
         }
         let is_leaving = self.leave_deadline.is_some();
-        // One that still runs keeps its vote until the last restarted member is back, and can replace it.
-        let (unlisted, missing) = (self.unlisted_voters(&voters), self.missing_voters());
-        let gone = unlisted.iter().copied().find(|node| missing.contains(node) || missing.is_subset(&unlisted));
+        let gone = self.unlisted_voters(&voters).pop_first();
         let request = match gone.filter(|_| !is_leaving).or_else(|| self.departed_voter()) {
             _ if !voters.contains(&me) && is_leaving => return,
             _ if !voters.contains(&me) && self.may_be_removed(now) => {

@@ -330,3 +330,15 @@ fn known_defect_a_retired_member_regains_its_vote() {
         world.planned("rollout", |world| world.roll_out(&[0, 1, 2], seconds(3)))
     });
 }
+
+#[test]
+fn dropping_running_members_costs_no_lease() {
+    for state_dir in [true, false] {
+        check(Setup { state_dir, ..Setup::new(Addresses, 5) }, |world| {
+            world.setup.members = (0..3).collect();
+            world.planned("rollout", |world| world.roll_out(&[0, 1, 2], ms(300)))?;
+            world.stop(&[3, 4], Exit::Leaves);
+            Ok(())
+        });
+    }
+}
