@@ -28,18 +28,6 @@ pub enum Trouble {
         /// The address at which this member listens.
         at: SocketAddr,
     },
-    /// The pods that are here have no state, and absent ones with lower ordinals may be running a smaller fleet.
-    #[non_exhaustive]
-    NotBootstrapped {
-        /// Those pods.
-        awaited: Vec<String>,
-    },
-    /// Of more than three voters, so many are missing that one more restart would stop the fleet.
-    #[non_exhaustive]
-    BareMajority {
-        /// The missing voters.
-        missing: Vec<String>,
-    },
     /// This member's state directory cannot be written.
     #[non_exhaustive]
     Disk {
@@ -131,6 +119,18 @@ pub enum Trouble {
     LowSpace {
         /// The state file.
         file: PathBuf,
+    },
+    /// The pods that are here have no state, and absent ones with lower ordinals may be running a smaller fleet.
+    #[non_exhaustive]
+    NotBootstrapped {
+        /// Those pods.
+        awaited: Vec<String>,
+    },
+    /// Of more than three voters, so many are missing that one more restart would stop the fleet.
+    #[non_exhaustive]
+    BareMajority {
+        /// The missing voters.
+        missing: Vec<String>,
     },
 }
 
