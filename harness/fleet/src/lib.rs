@@ -357,7 +357,9 @@ impl Fleet {
         self.handle.call(f).await
     }
 
-    /// Releases all locks, notifies the other members and leaves. Stop all work under those locks first. [SV-12.14]
+    /// Releases all locks, notifies the other members and leaves. Stop all work under those locks first.
+    ///
+    /// Over 10,000 ephemeral entries or locks are removed in parts, which can take seconds. [SV-12.14]
     pub async fn leave(self) {
         let (left, gone) = oneshot::channel();
         self.handle.submit(move |core| core.leave(Some(left)));

@@ -115,6 +115,7 @@ mod idempotency;
 mod jobs;
 mod label;
 mod lease;
+mod leaving;
 mod ledger;
 mod local_lease;
 mod machine;

@@ -1,11 +1,13 @@
 //! The requests of this member: each is carried out once, in order, and ends in one of three ways. [SV-1.3]
 
 use super::bounds;
+use super::leaving::Leaving;
 use super::ledger::{Answer, Change, Claim, Command, Effect, Hold, UNSEEN, Verdict};
 use super::message::Message;
 use super::replica::link;
 use super::request::{Operation, What};
-use super::{Event, Holder, Outcome, Output, Position, Refusal, Request, RequestId, Services, Standing, Taken, Token};
+use super::{Event, Holder, Outcome, Output, Position, Refusal, Request, RequestId, Services, Session};
+use super::{Standing, Taken, Token};
 use crate::ring::Guarantee;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -54,6 +56,7 @@ pub(super) struct Requests {
     next_timeout: Option<Duration>,
     /// The [generation](super::committed::Committed::generation) of the replica that these were last compared with.
     generation: u64,
+    leaving: Leaving,
 }
 
 impl Requests {
@@ -82,7 +85,7 @@ impl Services {
         self.requests.last_id += 1;
         let id = RequestId(self.requests.last_id);
         if matches!(request.what, What::Operation(Operation::Leave)) {
-            self.disk.is_leaving = true;
+            (self.disk.is_leaving, self.requests.leaving) = (true, Leaving::default());
             self.hasten_checkpoint();
             self.record_readable();
         }
@@ -212,9 +215,7 @@ impl Services {
     pub(super) fn send_pending(&mut self) {
         self.send_chunks();
         self.disk.space.waiting = false;
-        if !self.is_open() || self.session.is_none() {
-            return;
-        }
+        let Some(session) = self.session.filter(|_| self.is_open()) else { return };
         while self.requests.in_flight < MAX_IN_FLIGHT.min(self.requests.pending.len())
             && self.requests.bytes_in_flight < MAX_BYTES_IN_FLIGHT
         {
@@ -237,6 +238,14 @@ impl Services {
                     self.conclude(pending.id, Outcome::Done { at: self.replica.history.at, reply: Bytes::new() });
                 }
                 continue;
+            }
+            if matches!(self.requests.pending[place].request.what, What::Operation(Operation::Leave))
+                && Leaving::is_large(&self.replica.ledger.map, session, &self.requests.by_number)
+            {
+                if place > 0 {
+                    return;
+                }
+                self.precede_leave(session);
             }
             let Pending { request, since, .. } = &self.requests.pending[place];
             match self.has_space(request, *since, (place, self.requests.bytes_in_flight)) {
@@ -261,6 +270,24 @@ impl Services {
             self.requests.bytes_in_flight += pending.request.size();
             self.send_request(place);
         }
+    }
+
+    /// Queues the next part of the session's end before the request to leave, which is the first.
+    fn precede_leave(&mut self, session: Session) {
+        let (Requests { leaving, by_number, pending, last_id, .. }, since) = (&mut self.requests, self.now);
+        let part = leaving.next_part(&self.replica.ledger.map, session, by_number);
+        if !part.is_empty() {
+            (pending[0].since, leaving.progress) = (since, Some(since));
+        }
+        for request in part {
+            *last_id += 1;
+            pending.push_front(Pending { id: RequestId(*last_id), request, number: None, since, abandoned: true });
+        }
+    }
+
+    /// When [`Request::leave`] last made progress, if it ends a large session in parts. Count a timeout from then.
+    pub fn leave_progress(&self) -> Option<Duration> {
+        self.requests.leaving.progress
     }
 
     /// The last change of the voters, if this view has committed it. The next one requires that: majorities that

@@ -490,6 +490,9 @@ impl Core {
     /// can make progress.
     pub(crate) fn publish(&mut self, now: Duration) -> bool {
         self.shared.publish_lease(&mut self.services);
+        if let Some((deadline, progress)) = self.leave_deadline.as_mut().zip(self.services.leave_progress()) {
+            *deadline = (*deadline).max(progress + LEAVE_TIMEOUT);
+        }
         if self.config.watchers.is_some() {
             let at = self.services.position();
             self.position.send_if_modified(|before| std::mem::replace(before, at) != at);

@@ -62,6 +62,10 @@ impl Map {
         self.bytes
     }
 
+    pub(in crate::services) fn owned_by(&self, session: Session) -> usize {
+        self.owned.get(&session).map_or(0, |count| *count as usize)
+    }
+
     pub(in crate::services) fn into_entries(self) -> CowMap<Bytes, Entry> {
         self.entries
     }

@@ -8,6 +8,7 @@ mod disk;
 mod fast_path;
 mod fast_path_chaos;
 mod grants;
+mod leaving;
 mod reads;
 mod states;
 mod storage;

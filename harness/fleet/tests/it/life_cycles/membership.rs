@@ -148,6 +148,18 @@ fn departed_members_form_no_second_majority() {
 }
 
 #[test]
+fn existing_fleet_keeps_departed_members_with_empty_volumes_from_bootstrapping() {
+    check(Setup { existing_fleet: true, ..Setup::new(Addresses, 5) }, |world| {
+        [4, 3, 2].iter().for_each(|&pod| world.stop(&[pod], Exit::Leaves));
+        world.pods[2..].iter_mut().for_each(|pod| pod.directory.remove());
+        world.cut_off(&[2, 3, 4]);
+        (2..5).try_for_each(|pod| world.start(pod))?;
+        world.run(seconds(5));
+        Ok(())
+    });
+}
+
+#[test]
 fn any_majority_starts_after_a_shutdown_in_the_order_of_the_list() {
     for first in [0, 2] {
         check(Setup::new(Addresses, 5), |world| {
