@@ -359,7 +359,8 @@ impl Fleet {
 
     /// Releases all locks, notifies the other members and leaves. Stop all work under those locks first.
     ///
-    /// Over 10,000 ephemeral entries or locks are removed in parts, so a million can take a minute. [SV-12.14]
+    /// Over 10,000 ephemeral entries or locks are removed in parts, so a million can take a minute. Its locks
+    /// pass on only after that, so hand over first. [SV-12.14]
     pub async fn leave(self) {
         let (left, gone) = oneshot::channel();
         self.handle.submit(move |core| core.leave(Some(left)));

@@ -14,10 +14,12 @@ const PART: usize = 1000;
 /// A part takes no further key after this many bytes.
 const PART_BYTES: usize = 1 << 20;
 
-/// How far this member has come. A refused part is not repeated: the final request ends what remains.
+/// How far this member has come. Refused parts are repeated while that helps; the final request ends what remains.
 #[derive(Default)]
 pub(super) struct Leaving {
     last_key: Option<Bytes>,
+    /// How many entries were left after the last pass over the keys.
+    remainder: Option<usize>,
     last_number: u64,
     /// When the last part was requested.
     pub(super) progress: Option<Duration>,
@@ -31,7 +33,11 @@ impl Leaving {
     /// The requests of the next part, if any. Entries go first: the next holder of a lock must not see them.
     pub(super) fn next_part(&mut self, map: &Map, session: Session, claims: &BTreeMap<u64, RequestId>) -> Vec<Request> {
         if map.owned_by(session) > 0 {
-            return Vec::from_iter(self.next_deletes(map, session).map(Request::write));
+            let batch = self.next_deletes(map, session).or_else(|| {
+                let has_shrunk = self.remainder.replace(map.owned_by(session)) != Some(map.owned_by(session));
+                self.last_key.take_if(|_| has_shrunk).and_then(|_| self.next_deletes(map, session))
+            });
+            return Vec::from_iter(batch.map(Request::write));
         }
         let claims = claims.range(self.last_number + 1..).take(PART);
         claims.inspect(|(number, _)| self.last_number = **number).map(|(_, id)| Request::release(*id)).collect()

@@ -53,11 +53,11 @@ fn a_small_session_ends_at_once() {
 
 #[test]
 fn an_entry_that_another_member_overwrites_meanwhile_stays() {
-    let mut world = with_session(true, 12_000, 0);
+    let mut world = with_session(true, 3000, 12_000);
     world.run(ms(1000));
     world.request(1, Request::write(Batch::new().put("00500", "taken over")));
     world.request(0, Request::leave());
-    usage_until(&mut world, (2, 0));
+    assert!(usage_until(&mut world, (2, 0)).contains(&(2, 12_000)));
     world.run(ms(1000));
     assert_eq!(world.services(2).unwrap().get(b"00500").unwrap().value, "taken over");
 }
