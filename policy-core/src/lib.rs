@@ -47,7 +47,10 @@ pub mod scheduler;
 
 pub use cluster::{Cluster, ClusterError, INFINITY, Time};
 pub use plan::{Change, Circle, Difference, Place, Plan, Problem, Shift, Step};
-pub use scheduler::{Error, Options, PrepareError, Schedule, prepare, prepare_for, schedule};
+pub use scheduler::{
+    Error, Options, PlanContext, PrepareError, Schedule, TransitionPlan, plan_transition, prepare, prepare_for,
+    schedule,
+};
 
 /// Keeps the module names of the first release.
 macro_rules! moved {

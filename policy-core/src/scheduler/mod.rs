@@ -33,6 +33,7 @@ pub mod ordering;
 #[deprecated(since = "0.3.0", note = "a pass of the scheduler: use `Cluster`, `schedule` or `Model`")]
 pub mod placement;
 pub(crate) mod planned;
+mod planner;
 mod prepare;
 mod safeguards;
 mod schedule;
@@ -44,6 +45,7 @@ mod strict;
 mod survivors;
 mod withhold;
 
+pub use planner::{PlanContext, TransitionPlan, plan_transition};
 pub use prepare::{PrepareError, ScheduleRequest, exclude_newcomers, prepare, prepare_for};
 pub use safeguards::{Safeguards, reconnect_guests};
 pub use schedule::{Error, Options, Schedule, schedule};

@@ -82,27 +82,37 @@ pub struct ScheduleRequest {
     pub leaving: Vec<(u32, u64)>,
 }
 
-/// Makes the document that a coordinator schedules at `now`, in seconds since the epoch. It does the same as
-/// [`prepare`], and adds facts that are not in the stored document ([CT-5.1]): the coordinator's id, quorum, the
-/// watchdog, nodes that want to leave, and the time. So `crm_simulate` makes the same plan from the result, if it is
-/// written to a file.
+impl ScheduleRequest {
+    /// Makes the document from which a coordinator [plans](crate::plan_transition) at `now`, in seconds since the
+    /// epoch. It does the same as [`prepare`], and adds facts that are not in the stored document ([CT-5.1]): the
+    /// coordinator's id, quorum, the watchdog, nodes that want to leave, and the time.
+    ///
+    /// # Errors
+    /// See [`PrepareError`].
+    pub fn prepare(&self, mut stored: Document, now: i64) -> Result<Document, PrepareError> {
+        let root = stored.root();
+        stored.set_attr(root, "dc-uuid", &self.dc_uuid);
+        stored.set_attr(root, "have-quorum", if self.have_quorum { "true" } else { "false" });
+        if self.no_quorum_panic {
+            stored.set_attr(root, "no-quorum-panic", "1");
+        }
+        stored.set_attr(root, "execution-date", &now.to_string());
+        force_option(&mut stored, "have-watchdog", self.have_watchdog);
+        for &(id, since) in &self.leaving {
+            add_transient(&mut stored, &id.to_string(), "shutdown", &since.to_string());
+        }
+        prepare(stored)
+    }
+}
+
+/// Like [`ScheduleRequest::prepare`], and sets the option `strict-planning`, with which [`schedule`](crate::schedule)
+/// makes some of the corrections of [`plan_transition`](crate::plan_transition). That function does not need it.
 ///
 /// # Errors
 /// See [`PrepareError`].
 pub fn prepare_for(mut stored: Document, request: &ScheduleRequest, now: i64) -> Result<Document, PrepareError> {
-    let root = stored.root();
-    stored.set_attr(root, "dc-uuid", &request.dc_uuid);
-    stored.set_attr(root, "have-quorum", if request.have_quorum { "true" } else { "false" });
-    if request.no_quorum_panic {
-        stored.set_attr(root, "no-quorum-panic", "1");
-    }
-    stored.set_attr(root, "execution-date", &now.to_string());
     super::strict::enable(&mut stored);
-    force_option(&mut stored, "have-watchdog", request.have_watchdog);
-    for &(id, since) in &request.leaving {
-        add_transient(&mut stored, &id.to_string(), "shutdown", &since.to_string());
-    }
-    prepare(stored)
+    request.prepare(stored, now)
 }
 
 /// Keeps a partition without quorum from moving resources to nodes that have joined it since it lost quorum, as
