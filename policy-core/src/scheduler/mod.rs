@@ -11,7 +11,8 @@
 //! | 5 | in which order? | `ordering`, `collectives` |
 //! | 6 | how is it written down, to be carried out? | [`graph`] |
 //!
-//! They share one [`model`] of the cluster.
+//! They share one [`model`] of the cluster. Their result is Pacemaker's plan. [`plan_transition`] checks and corrects
+//! it for execution.
 
 #[doc(hidden)]
 #[deprecated(since = "0.3.0", note = "a pass of the scheduler: use `Cluster`, `schedule` or `Model`")]
@@ -33,9 +34,8 @@ pub mod ordering;
 #[deprecated(since = "0.3.0", note = "a pass of the scheduler: use `Cluster`, `schedule` or `Model`")]
 pub mod placement;
 pub(crate) mod planned;
-mod planner;
+pub(crate) mod planner;
 mod prepare;
-mod safeguards;
 mod schedule;
 pub(crate) mod sources;
 #[doc(hidden)]
@@ -43,10 +43,9 @@ pub(crate) mod sources;
 pub mod status;
 mod strict;
 mod survivors;
-mod withhold;
 
 pub use planner::{PlanContext, TransitionPlan, plan_transition};
+pub use planner::{Safeguards, reconnect_guests};
 pub use prepare::{PrepareError, ScheduleRequest, exclude_newcomers, prepare, prepare_for};
-pub use safeguards::{Safeguards, reconnect_guests};
 pub use schedule::{Error, Options, Schedule, schedule};
 pub use strict::require_fencing;

@@ -3,7 +3,8 @@
 use crate::scheduler::graph::sequence::Sequence;
 use crate::scheduler::graph::{CompactGraph, Graph};
 use crate::scheduler::model::{Document, Level, Model, Wants};
-use crate::scheduler::{actions, config, graph, ordering, placement, planned, status};
+use crate::scheduler::strict::Strict;
+use crate::scheduler::{actions, config, graph, ordering, placement, planned, planner, status};
 use cib_core::rules::DateTime;
 
 /// The options of a run.
@@ -48,7 +49,9 @@ pub struct Schedule {
     pub graph: Graph,
 }
 
-/// Schedules the document: a pure function of the document and the time.
+/// Makes Pacemaker's plan, as `crm_simulate` shows it: a pure function of the document and the time.
+///
+/// That plan can be unsafe, or never finish. For a graph to execute, call [`plan_transition`](crate::plan_transition).
 ///
 /// # Errors
 /// [`Error`] if the document is not a CIB at all. Invalid parts of one are reported in [`Model::messages`] and skipped.
@@ -70,7 +73,12 @@ impl Model {
     /// # Errors
     /// [`Error`] if the document is not a CIB at all.
     pub fn read(cib: &Document, options: &Options) -> Result<Self, Error> {
+        Self::read_with(cib, options, |_| {})
+    }
+
+    pub(super) fn read_with(cib: &Document, options: &Options, set: impl FnOnce(&mut Strict)) -> Result<Self, Error> {
         let mut model = config::unpack(cib, options)?;
+        set(&mut model.strict);
         if !model.unreadable {
             status::unpack(&mut model, cib);
         }
@@ -88,6 +96,8 @@ impl Model {
         if self.unreadable {
             return graph::build_compact(self);
         }
+        super::strict::read_revisions(self);
+        planner::freeze(self);
         super::strict::fence_unfinished_stops(self);
         super::strict::fence_required(self);
         super::survivors::exclude_fenced_nodes(self);
@@ -107,7 +117,10 @@ impl Model {
         actions::remote_orderings(self);
         // This orders existing starts and stops after the fencing, so it must follow the passes that create them.
         actions::fencing_and_shutdown(self);
-        super::strict::spare_dependents(self);
+        if self.strict.enabled {
+            self.strict.dependencies = planner::dependencies(self);
+        }
+        planner::revise_actions(self);
         ordering::apply(self);
         planned::settle(self);
         graph::build_compact(self)

@@ -5,6 +5,7 @@ use super::{CallId, Controller, Event, Output, State, Timer, WriteEnd};
 use crate::coordinator::transition::{Completion, Exempt, INFINITY, Progress, Transition};
 use crate::scheduler::ScheduleRequest;
 use crate::scheduler::graph::{CompactGraph, Graph};
+use crate::scheduler::planner::correct_orderings;
 use std::time::Duration;
 
 /// If the scheduler takes longer than this, the node leaves the cluster ([CT-5.1]).
@@ -155,7 +156,7 @@ impl Controller {
 
     /// Starts to execute the graph ([CT-5.2]).
     pub(super) fn run_graph(&mut self, now: Duration) {
-        let Some((reference, graph, source)) = self.schedule.graph.take() else { return };
+        let Some((reference, mut graph, source)) = self.schedule.graph.take() else { return };
         // The new graph respects only the actions of superseded transitions.
         if self.transitions.current.is_active() {
             self.abort(now, Abort::restart("Transition active"));
@@ -175,9 +176,9 @@ impl Controller {
             return self.become_idle(now);
         }
         self.note_use_of_quorum();
-        let mut transition = Transition::of(graph);
-        transition.add_orderings();
-        self.transitions.begin(transition, source);
+        // A program may pass a graph of `schedule`. One of `plan_transition` has these corrections already.
+        correct_orderings(&mut graph);
+        self.transitions.begin(Transition::of(graph), source);
         if let Some(left) = self.until_expiry(now).filter(|_| self.runs_concurrently()) {
             self.timers.insert(Timer::Recheck, now + left);
         }
@@ -213,7 +214,6 @@ impl Controller {
             match pass.progress {
                 Progress::Active => self.start_routed(now, number, &pass.fired),
                 Progress::Pending => return self.start_routed(now, number, &[]),
-                Progress::Terminated if transition.break_cycle() => {}
                 Progress::Complete | Progress::Terminated => {
                     let (tally, aborted) = (transition.tally(), transition.reason().is_some());
                     let (source, terminated) = (self.transitions.end(number), pass.progress == Progress::Terminated);

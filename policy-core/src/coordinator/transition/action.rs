@@ -106,7 +106,7 @@ impl Action {
     }
 
     /// Whether it only asks whether a resource runs.
-    pub(in crate::coordinator) fn is_probe(&self) -> bool {
+    pub(crate) fn is_probe(&self) -> bool {
         self.element.operation == "monitor" && self.interval_ms() == 0
     }
 
@@ -117,7 +117,7 @@ impl Action {
     }
 
     /// Whether it probes, starts or monitors the connection to a remote node.
-    pub(super) fn connects(&self) -> bool {
+    pub(crate) fn connects(&self) -> bool {
         matches!(self.element.operation.as_str(), "start" | "monitor")
             && self.primitive.as_ref().is_some_and(Primitive::is_connection)
     }

@@ -23,7 +23,6 @@ mod concurrent;
 mod invariants;
 mod key;
 mod load;
-mod orderings;
 mod queue;
 mod routes;
 

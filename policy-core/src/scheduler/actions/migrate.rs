@@ -3,6 +3,7 @@
 use super::create::{create_op, set_meta};
 use crate::scheduler::model::{ActionFlags, Kinds, Model, NodeIx, ResourceFlags, ResourceIx, Task};
 use crate::scheduler::ordering::order;
+use crate::scheduler::planner::{Level, Revision};
 
 /// Whether a moving resource may be migrated `[AC-12.1]`.
 pub(super) fn may_migrate(m: &Model, r: ResourceIx, from: Option<NodeIx>, to: Option<NodeIx>) -> bool {
@@ -11,7 +12,7 @@ pub(super) fn may_migrate(m: &Model, r: ResourceIx, from: Option<NodeIx>, to: Op
     let is_occupied = || m.strict.enabled && to.is_some_and(|node| has_other_instance(m, r, node));
     resource.is(ResourceFlags::MIGRATABLE | ResourceFlags::MANAGED)
         && !resource.flags.any(ResourceFlags::FAILED | ResourceFlags::START_PENDING)
-        && !m.strict.without_migration.contains(m.id(r))
+        && ![Revision::WithoutMigration(r), Revision::Hold(r, Level::Active)].into_iter().any(|it| m.is_revised(it))
         && !is_occupied()
         && clean(from)
         && clean(to)

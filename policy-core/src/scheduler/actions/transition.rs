@@ -6,6 +6,7 @@ use crate::scheduler::collectives;
 use crate::scheduler::model::{
     ActionFlags, ActionKey, Kinds, Level, Model, MultipleActive, NodeIx, ResourceFlags, ResourceIx, Role, Task,
 };
+use crate::scheduler::planner::{self, Revision};
 
 /// Actions of all resources, in resource order `[AC-10]` `[CL-9]`.
 pub fn resources(m: &mut Model) {
@@ -65,7 +66,12 @@ fn transition(m: &mut Model, r: ResourceIx) {
     if m[r].next_role == Role::Unknown {
         m[r].next_role = if m[r].assigned.is_some() { Role::Started } else { Role::Stopped };
     }
-    let plan = plan(m, r);
+    let mut plan = plan(m, r);
+    plan.needs_stop |= m.is_revised(Revision::Restart(r, planner::Level::Active));
+    if m.is_revised(Revision::Restart(r, planner::Level::Promoted)) {
+        demote(m, r, false);
+        plan.needs_promote = true;
+    }
     restart(m, r, &plan);
     // [AC-10.3] step 10
     let mut role = m[r].role;
@@ -103,6 +109,10 @@ fn plan(m: &mut Model, r: ResourceIx) -> Plan {
     } else if source.is_some() || target.is_some() {
         plan.needs_stop = true;
         plan.may_migrate = false;
+        // Until its `migrate_from`, a connection is open only on the source, so actions have to go through that.
+        if m.strict.enabled && m[r].is(ResourceFlags::REMOTE_CONNECTION) {
+            m[r].active.sort_by_key(|&node| Some(node) != source);
+        }
         m[r].partial_source = None;
         m[r].partial_target = None;
     } else {

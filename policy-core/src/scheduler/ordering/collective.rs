@@ -52,7 +52,7 @@ pub(super) fn completion(m: &Model, f: ActionIx, r: ResourceIx) -> ActionIx {
 }
 
 /// The task that decides about an action, in the form of primitives. For a notification it is that of its operation.
-pub(super) fn subject(m: &Model, a: ActionIx) -> Task {
+pub(crate) fn subject(m: &Model, a: ActionIx) -> Task {
     folded(match (m[a].task, m[a].key) {
         (Task::Notify | Task::Notified, ActionKey::Notify { operation, .. }) => operation,
         (task, _) => task,
@@ -198,7 +198,7 @@ pub(super) fn interleaved(m: &Model, f: ActionIx, t: ActionIx) -> bool {
 }
 
 /// Whether a clone or bundle is configured to interleave.
-pub(super) fn is_interleaved(m: &Model, r: ResourceIx) -> bool {
+pub(crate) fn is_interleaved(m: &Model, r: ResourceIx) -> bool {
     match m[r].clone_state() {
         Some(clone) => clone.interleave,
         None => cib_core::rules::is_true(m.meta(r, sym::INTERLEAVE)),
@@ -280,9 +280,7 @@ pub(super) fn interleaved_rules(
     let first_task = task_below(pass.m, f, first);
     for instance in instances(pass.m, then) {
         let Some(partner) = pass.partners(first, current).of(pass.m, instance) else {
-            let placed = pass.m[instance].assigned_node();
             if !current && kind.any(Kinds::BLOCKS | Kinds::FIRST_IMPLIES_THEN) && unassign_fully(pass.m, instance) {
-                pass.m.strict.unassigned.extend(placed.map(|node| (instance, node)));
                 pass.unassigned(instance);
                 changed.then = true;
             }

@@ -14,7 +14,7 @@ mod tickets;
 
 use crate::scheduler::model::Model;
 
-pub(crate) use collective::recompute;
+pub(crate) use collective::{is_interleaved, recompute, subject};
 pub use constraints::unpack_order;
 pub use relate::{anti_colocation, order};
 pub use tickets::unpack_ticket;

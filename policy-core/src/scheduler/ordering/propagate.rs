@@ -489,6 +489,8 @@ impl<'m> Propagation<'m> {
             && self.m[r].flags.has(ResourceFlags::BLOCKED)
             && !self.m[r].flags.has(ResourceFlags::MANAGED)
             && self.m[t].runnable()
+            // The instances of a clone would stop all the same, but none could start. The planner keeps one running.
+            && !(self.m.strict.enabled && then.is_some_and(|r| self.m[r].kind() >= Kind::Clone))
         {
             self.clear_flag(t, ActionFlags::RUNNABLE);
             changed.then = true;

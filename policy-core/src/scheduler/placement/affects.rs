@@ -207,7 +207,7 @@ fn apply_clone_primary(m: &mut Model, d: ResourceIx, clone: ResourceIx, c: Coloc
             return follow_promotion(m, d, clone, c);
         }
     }
-    if interleaves(m, clone, c) {
+    if interleaves(m, clone, c) && !repels_all(m, c) {
         if let Some(instance) = compatible(m, d, clone, None, false, None) {
             return apply(m, d, instance, c);
         }
@@ -236,6 +236,11 @@ fn apply_clone_primary(m: &mut Model, d: ResourceIx, clone: ResourceIx, c: Coloc
         sum = sum.add(apply(m, d, instance, c));
     }
     sum
+}
+
+/// Whether an instance has to avoid all instances of the primary. Pacemaker keeps it only from one of them.
+fn repels_all(m: &Model, c: ColocationIx) -> bool {
+    m.strict.enabled && m[c].score.is_neg_infinite()
 }
 
 /// Bans D from every node that is not in the list.
@@ -328,7 +333,7 @@ fn apply_bundle_primary(m: &mut Model, d: ResourceIx, bundle: ResourceIx, c: Col
         return Score::ZERO;
     }
     let score = m[c].score;
-    if max_per_node(m, m[c].dependent).is_some() {
+    if max_per_node(m, m[c].dependent).is_some() && !repels_all(m, c) {
         if let Some(container) = compatible_container(m, d, bundle) {
             return apply(m, d, container, c);
         }

@@ -1,10 +1,10 @@
 //! Assigning a clone [CL-4.1].
 
-use super::assign_resource;
 use super::instances::{Limits, distribute, sort_for_assignment};
 use super::merge::incorporate;
 use super::promotion::{add_promotion_scores, choose_roles};
 use super::scores::print_tree;
+use super::{assign_resource, pins};
 use crate::scheduler::model::{Model, NodeIx, ResourceFlags, ResourceIx};
 
 /// Places the instances of a clone and, if it is promotable, chooses their roles.
@@ -24,14 +24,17 @@ pub(super) fn assign_clone(m: &mut Model, r: ResourceIx, preferred: Option<NodeI
         let primary = m[c].primary;
         assign_resource(m, primary, preferred, stop_if_fail);
     }
-    for c in m[r].with_this.clone() {
-        incorporate(m, c, r);
+    if !pins::has_pin(m, r) {
+        m[r].with_this.clone().into_iter().for_each(|c| incorporate(m, c, r));
     }
     print_tree(m, "pcmk__clone_assign", r);
     let mut instances = m[r].children.clone();
     sort_for_assignment(m, &mut instances);
     m[r].children.clone_from(&instances);
     distribute(m, r, &instances, limits);
+    if m.strict.enabled {
+        pins::undo_swaps(m, r);
+    }
     if promotable {
         choose_roles(m, r);
     }

@@ -5,12 +5,12 @@ use core::cmp::Ordering;
 use hashbrown::HashMap;
 use rustc_hash::FxBuildHasher;
 
-use super::assign_resource;
 use super::colocations::{Side, has_influence, relevant};
 use super::hashing::merge_sort;
 use super::merge::{Merging, factor_of, merge};
 use super::primitive::unassign;
 use super::queries::{any_flag, available_with_score, instance_number};
+use super::{assign_resource, pins};
 use crate::scheduler::model::{Model, NodeEntry, NodeIx, NodeTable, ResourceFlags, ResourceIx, Score};
 
 /// Colocation scores of instances on their current nodes; nothing they depend on changes while instances are sorted.
@@ -126,7 +126,8 @@ pub(super) fn distribute(m: &mut Model, collective: ResourceIx, instances: &[Res
         if assigned >= limits.total {
             break;
         }
-        if let Some(home) = staying_node(m, collective, instance, optimal)
+        let share = if pins::has_pin(m, instance) { limits.per_node } else { optimal };
+        if let Some(home) = staying_node(m, collective, instance, share)
             && try_to_stay(m, collective, instance, home, limits, &unmanaged, assigned)
         {
             count_on(m, collective, home);

@@ -18,6 +18,7 @@ mod instances;
 mod locations;
 mod merge;
 mod order;
+pub(super) mod pins;
 mod primitive;
 mod promotion;
 pub(crate) mod queries;
@@ -35,6 +36,7 @@ pub use primitive::{assign_to, unassign, unassign_fully};
 pub use read_colocation::unpack_colocation;
 pub use read_location::unpack_location;
 pub(crate) use trace::explained;
+pub(super) use utilization::amount;
 
 use crate::scheduler::model::{Effort, Kind, Model, NodeIx, PlacementStrategy, ResourceFlags, ResourceIx};
 
@@ -44,6 +46,7 @@ pub fn assign(m: &mut Model) {
         order::sort_resources(m);
     }
     scores::print_capacity(m, "Original");
+    pins::prepare(m);
     let top = m.top.clone();
     let is_connection = |m: &Model, r: ResourceIx| m[r].is(ResourceFlags::REMOTE_CONNECTION);
     if m.has_remote_nodes {

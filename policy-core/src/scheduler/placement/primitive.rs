@@ -7,8 +7,8 @@ use super::merge::incorporate;
 use super::order::best_nodes;
 use super::queries::{any_available, available_with_score};
 use super::scores::{print_one, print_utilization};
-use super::trace;
 use super::utilization::{ban_insufficient, charge};
+use super::{pins, trace};
 use crate::scheduler::model::{
     ActionFlags, ActionKey, Assigned, Cause, ColocationIx, Kind, Model, NodeFlags, NodeIx, PlacementStrategy,
     QuorumPolicy, ResourceFlags, ResourceIx, Role, Score, Task,
@@ -33,10 +33,20 @@ pub(super) fn assign_primitive(
         return None;
     }
     m[r].flags.insert(ResourceFlags::ASSIGNING);
-    apply_colocations(m, r);
-    apply_target_role(m, r);
-    print_one(m, "pcmk__primitive_assign", r);
-    place(m, r, preferred, stop_if_fail);
+    if !pins::assign_pinned(m, r) {
+        // A ban must not push a primary away, so it comes when those are placed. A clone has placed them already.
+        let is_instance = m[r].instance.is_some() || m[r].replica.is_some();
+        if is_instance {
+            pins::apply_bans(m, r);
+        }
+        apply_colocations(m, r);
+        if !is_instance {
+            pins::apply_bans(m, r);
+        }
+        apply_target_role(m, r);
+        print_one(m, "pcmk__primitive_assign", r);
+        place(m, r, preferred, stop_if_fail);
+    }
     m[r].flags.remove(ResourceFlags::ASSIGNING);
     settle_remote_node(m, r);
     m[r].assigned.map(|assigned| assigned.node)

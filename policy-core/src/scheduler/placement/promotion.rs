@@ -218,6 +218,9 @@ fn order_by_promotion(m: &mut Model, clone: ResourceIx) {
             Some(_) if old < 0 => old,
             Some(node) => m[clone].table.score(node).map_or(old, Score::value),
         };
+        if let Some(node) = node {
+            super::pins::correct_promotion(m, instance, node);
+        }
     }
     let mut instances = m[clone].children.clone();
     sort_for_promotion(m, &mut instances);

@@ -16,7 +16,7 @@ type Need = Vec<(Symbol, i64)>;
 
 /// The amount in a configured text: its leading integer; without digits -2147483648, as in Pacemaker [PL-20.1].
 #[must_use]
-pub(super) fn amount(text: &str) -> i64 {
+pub(crate) fn amount(text: &str) -> i64 {
     let text = text.trim_start();
     let (negative, digits) = match text.as_bytes().first() {
         Some(b'-') => (true, &text[1..]),
@@ -78,6 +78,11 @@ pub(super) fn charge(m: &mut Model, node: NodeIx, r: ResourceIx, give_back: bool
 
 fn enough(node: &Node, need: &Need) -> bool {
     need.iter().all(|(name, wanted)| *wanted <= capacity(node, *name))
+}
+
+/// Whether the node has enough free capacity for R alone.
+pub(super) fn fits(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
+    enough(&m[node], &own_need(m, r))
 }
 
 /// Bans the nodes without enough capacity; returns the most capable node if none has enough for all [PL-20.2].

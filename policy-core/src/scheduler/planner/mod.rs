@@ -1,8 +1,38 @@
-//! The planner: Pacemaker's plan, corrected where it is unsafe or cannot finish.
+//! The planner: Pacemaker's plan, corrected where it is unsafe, cannot finish or would be undone.
+//!
+//! It runs the scheduler, and checks the graph against the rules in `dependencies`, `limits`, `deadlocks`,
+//! `colocations` and `safeguards`. A rule adds an ordering, blocks an action, or asks for a *revision*, with which the
+//! scheduler runs again. Then `settling` looks at the plans that would follow, and `withhold` leaves out what depends
+//! on unfinished actions.
+
+mod colocations;
+mod deadlocks;
+mod dependencies;
+mod guests;
+mod limits;
+mod orderings;
+mod presence;
+mod revisions;
+mod safeguards;
+mod settling;
+mod withhold;
+
+pub(super) use dependencies::{Dependency, dependencies};
+pub use guests::reconnect_guests;
+pub(crate) use orderings::correct_orderings;
+pub(crate) use presence::Level;
+pub(crate) use revisions::Revision;
+pub(super) use revisions::{Revisions, freeze, revise_actions};
+pub use safeguards::Safeguards;
 
 use super::graph::{Action, CompactGraph};
-use super::model::{ActionFlags, ActionIx, Cause, Document, Model};
-use super::{Error, Options, exclude_newcomers, reconnect_guests};
+use super::model::{ActionKey, Document, Model};
+use super::placement::pins::Placements;
+use super::{Error, Options, exclude_newcomers};
+use std::borrow::Cow;
+
+/// How often the scheduler runs for one plan at most. The actions that still call for a revision are then blocked.
+const MAX_ATTEMPTS: usize = 64;
 
 /// What a coordinator knows beyond the CIB. The default suits a caller that has only the CIB.
 #[derive(Clone, Debug, Default)]
@@ -32,46 +62,101 @@ pub struct TransitionPlan {
     pub(crate) cycles: Vec<Vec<Action>>,
 }
 
-/// Plans the next transition.
+/// Plans the next transition from a [prepared](crate::prepare) document, as a running coordinator executes it.
+///
+/// This is the plan of [`schedule`](crate::schedule), unless that is wrong. In every order that the graph allows, and
+/// wherever its execution ends, limits and mandatory orderings hold. Planning again after each transition leads to a
+/// plan that changes nothing. The `recheck_by` of the graph's header says when time alone can change the result.
+///
+/// It usually costs one run of the scheduler, and two if it moves a healthy resource. Corrections need further runs.
+///
+/// ```
+/// use policy_core::{Cluster, Options, PlanContext, plan_transition};
+///
+/// let cib = Cluster::new().online("m1").service("db", "systemd:postgresql").to_cib()?;
+/// let plan = plan_transition(&cib, &PlanContext::default(), &Options::at(1_800_000_000))?;
+/// assert!(plan.graph.steps.iter().any(|step| step.action.element.key == "db_start_0"));
+/// assert!(plan.blocked.is_empty());
+/// # Ok::<(), Box<dyn std::error::Error>>(())
+/// ```
 ///
 /// # Errors
-/// [`Error`] if the document is not a CIB at all.
+/// [`Error`] if the document is not a CIB at all. Invalid parts of one are reported in [`Model::messages`] and skipped.
 pub fn plan_transition(prepared: &Document, context: &PlanContext, options: &Options) -> Result<TransitionPlan, Error> {
-    let mut input = prepared.clone();
-    super::strict::enable(&mut input);
-    super::require_fencing(&mut input, &context.required_fencing);
-    exclude_newcomers(&mut input, &context.newcomers, options);
-    let mut model = Model::read(&input, options)?;
-    if let Some(other) = reconnect_guests(&input, &model, options) {
-        model = Model::read(&other, options)?;
-        input = other;
+    let (planner, no_pins) = (Planner { context, options }, Placements::new());
+    let mut cib = Cow::Borrowed(prepared);
+    if !context.newcomers.is_empty() {
+        exclude_newcomers(cib.to_mut(), &context.newcomers, options);
     }
-    let (mut graph, mut safeguards) = model.decide_for_execution();
-    for _ in 0..32 {
-        let Some(other) = model.revised_input(&input, &graph) else { break };
-        model = Model::read(&other, options)?;
-        (graph, safeguards) = model.decide_for_execution();
-        input = other;
+    let read = planner.read(&cib, &no_pins, Revisions::new())?;
+    let draft = match reconnect_guests(&cib, &read, options) {
+        Some(other) => {
+            cib = Cow::Owned(other);
+            planner.draft(&cib, &no_pins, None)?
+        }
+        None => planner.draft(&cib, &no_pins, Some(read))?,
+    };
+    Ok(planner.settle(&cib, draft)?.finish(&context.unfinished))
+}
+
+struct Planner<'a> {
+    context: &'a PlanContext,
+    options: &'a Options,
+}
+
+/// A plan whose safeguards have yet to be applied to its graph.
+struct Draft {
+    model: Model,
+    graph: CompactGraph,
+    safeguards: Safeguards,
+}
+
+impl Planner<'_> {
+    fn read(&self, cib: &Document, pins: &Placements, revisions: Revisions) -> Result<Model, Error> {
+        Model::read_with(cib, self.options, |strict| {
+            strict.enabled = true;
+            strict.fencing.extend(self.context.required_fencing.iter().cloned());
+            strict.pins.clone_from(pins);
+            strict.revisions = revisions;
+        })
     }
-    let deadlocks = super::graph::sequence::Sequence::of(&graph).deadlocks;
-    let cycles = deadlocks.iter().filter(|it| !it.cycle.is_empty());
-    let cycles = cycles.map(|it| it.cycle.iter().map(|&at| graph.steps[at].action.clone()).collect()).collect();
-    let stuck: Vec<_> =
-        deadlocks.iter().flat_map(|it| &it.stuck).map(|&at| graph.steps[at].action.element.id).collect();
-    let mut unblocked = graph.clone();
-    safeguards.apply(&mut unblocked);
-    safeguards.withhold(&model, &graph, &context.unfinished);
-    let kept: std::collections::BTreeSet<_> = unblocked.steps.iter().map(|it| it.action.element.id).collect();
-    for id in graph.steps.iter().map(|it| it.action.element.id).filter(|id| !kept.contains(id) || stuck.contains(id)) {
-        let a = ActionIx::new(id as usize - 1);
-        let text = safeguards.reasons().find_map(|it| it.split_once(": ")).map_or("orderings form a cycle", |it| it.1);
-        model[a].flags.remove(ActionFlags::RUNNABLE | ActionFlags::IN_GRAPH);
-        model[a].reason = Some(text.into());
-        model.decisions.actions.insert(a, Cause::Verbatim { text: text.into(), resource: None });
+
+    /// Runs the scheduler until no rule asks for a revision. `read` saves reading the document for the first run.
+    fn draft(&self, cib: &Document, pins: &Placements, read: Option<Model>) -> Result<Draft, Error> {
+        let mut model = read.map_or_else(|| self.read(cib, pins, Revisions::new()), Ok)?;
+        let mut attempts = 0;
+        loop {
+            let (graph, mut safeguards) = model.decide_for_execution();
+            let new = model.next_revisions(&graph, std::mem::take(&mut safeguards.revisions));
+            attempts += 1;
+            if new.is_empty() || attempts == MAX_ATTEMPTS || self.options.wants.location_only {
+                return Ok(Draft { model, graph, safeguards });
+            }
+            let keeps_placement = new.keys().all(|it| it.is_about_actions());
+            let mut revisions = std::mem::take(&mut model.strict.revisions);
+            revisions.extend(new);
+            revisions.retain(|it, _| keeps_placement || !it.is_about_actions());
+            model = self.read(cib, pins, revisions)?;
+        }
     }
-    safeguards.apply(&mut graph);
-    graph.steps.retain(|it| !stuck.contains(&it.action.element.id));
-    graph.header.recheck_by = model.next_expiry();
-    let blocked = safeguards.reasons().map(str::to_owned).collect();
-    Ok(TransitionPlan { model, graph, blocked, pending: safeguards.pending().map(str::to_owned).collect(), cycles })
+}
+
+impl Draft {
+    fn finish(self, unfinished: &[Action]) -> TransitionPlan {
+        let Draft { mut model, mut graph, mut safeguards } = self;
+        safeguards.withhold(&model, &graph, unfinished);
+        safeguards.apply(&mut graph);
+        graph.header.recheck_by = model.next_expiry();
+        let Safeguards { blocked, mut reasons, pending, cycles, .. } = safeguards;
+        blocked.iter().for_each(|(&a, reason)| revisions::block(&mut model, a, reason));
+        for (&revision, reason) in &model.strict.revisions {
+            let name = match revision {
+                Revision::Hold(r, level) => ActionKey::of(level.tasks()[0]).text(model.id(r), &model.symbols),
+                Revision::Freeze(r) => format!("any change of {}", model.id(r)),
+                _ => continue,
+            };
+            reasons.push(format!("{name} is blocked: {reason}"));
+        }
+        TransitionPlan { model, graph, blocked: reasons, pending, cycles }
+    }
 }

@@ -129,6 +129,7 @@ fn still_counts(m: &mut Model, case: &Case, old_rc: i32) -> bool {
         return false;
     }
     if m[case.node].online() && !m[case.node].unclean() {
+        m.strict.expired_monitors.insert(case.r);
         // no digest can be equal to this, so the operation will be scheduled again
         m[case.entry].restart_digest = Some(m.symbols.intern("calculated-failure-timeout"));
         return false;

@@ -6,6 +6,7 @@ use crate::scheduler::model::{
     ActionFlags, ActionKey, Cause, EntryIx, HistoryIx, Level, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx,
     Role, Task,
 };
+use crate::scheduler::planner::Revision;
 
 /// Reads one `lrm_resource`, and returns its resource.
 pub(super) fn unpack(m: &mut Model, status: &mut Status<'_>, history: HistoryIx, node: NodeIx) -> Option<ResourceIx> {
@@ -26,7 +27,7 @@ pub(super) fn unpack(m: &mut Model, status: &mut Status<'_>, history: HistoryIx,
     let saved = std::mem::replace(&mut m[r].role, Role::Unknown);
     order::sort_into(m, history, &mut status.sorted);
     let sorted = &status.sorted;
-    let mut accumulated = entry::Accumulated::new(!(m.strict.enabled && is_broken_connection(m, r, sorted)));
+    let mut accumulated = entry::Accumulated::new(!(m.strict.enabled && awaits_recovery(m, r, sorted)));
     for &e in sorted {
         entry::unpack(m, r, node, e, &mut accumulated);
     }
@@ -37,13 +38,13 @@ pub(super) fn unpack(m: &mut Model, status: &mut Status<'_>, history: HistoryIx,
     Some(r)
 }
 
-/// Whether this is a connection whose monitor has failed, and that has yet to be stopped. If the failure expired, the
-/// connection would count as working, operations over it would fail, and its host would be fenced again.
-fn is_broken_connection(m: &Model, r: ResourceIx, sorted: &[EntryIx]) -> bool {
+/// Whether a monitor has failed, and that must not expire before the resource is stopped. A connection, for one, would
+/// count as working, operations over it would fail, and its host would be fenced again.
+fn awaits_recovery(m: &Model, r: ResourceIx, sorted: &[EntryIx]) -> bool {
     let is_failed_monitor = |&e: &EntryIx| {
         m[e].interval_ms > 0 && m[e].status != Some(entry::status::PENDING) && m[e].rc != Some(m[e].expected)
     };
-    m[r].is(ResourceFlags::REMOTE_CONNECTION)
+    (m[r].is(ResourceFlags::REMOTE_CONNECTION) || m.is_revised(Revision::KeepFailure(r)))
         && m[r].is(ResourceFlags::MANAGED)
         && active_range(m, sorted).iter().any(is_failed_monitor)
 }

@@ -3,12 +3,14 @@
 //! The status cannot be trusted for a resource with an unfinished action: that may not be recorded yet, and may fail.
 //! So dependencies are taken from the constraints, not only from the orderings of the graph.
 
-use super::actions::launcher;
-use super::graph::{Action, CompactGraph, ElementKind};
-use super::model::{ActionIx, ActionKey, End, Model, NodeIx, PlacementStrategy, ResourceFlags, ResourceIx, Task};
-use super::safeguards::action_of;
-use super::status::entry::status;
-use super::survivors;
+use super::presence::action_of;
+use crate::scheduler::actions::launcher;
+use crate::scheduler::graph::{Action, CompactGraph, ElementKind};
+use crate::scheduler::model::{
+    ActionIx, ActionKey, End, Model, NodeIx, PlacementStrategy, ResourceFlags, ResourceIx, Task,
+};
+use crate::scheduler::status::entry::status;
+use crate::scheduler::survivors;
 use rustc_hash::{FxHashMap, FxHashSet};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -250,14 +252,8 @@ pub(super) struct Withheld {
     pub(super) skipped: BTreeSet<u32>,
 }
 
-/// `more_inputs` are orderings that will be added to the graph.
-pub(super) fn dependent_actions(
-    m: &Model,
-    graph: &CompactGraph,
-    more_inputs: &BTreeMap<u32, Vec<u32>>,
-    unfinished: &[Action],
-) -> Withheld {
-    let mut search = Search::new(m, graph, more_inputs, Busy::of(m, unfinished));
+pub(super) fn dependent_actions(m: &Model, graph: &CompactGraph, unfinished: &[Action]) -> Withheld {
+    let mut search = Search::new(m, graph, Busy::of(m, unfinished));
     let mut skipped = BTreeSet::new();
     search.conclude(search.direct(&mut skipped));
     search.conclude(search.shutdowns());
@@ -278,7 +274,7 @@ struct Search<'a> {
 }
 
 impl<'a> Search<'a> {
-    fn new(m: &'a Model, graph: &'a CompactGraph, more_inputs: &BTreeMap<u32, Vec<u32>>, busy: Busy) -> Self {
+    fn new(m: &'a Model, graph: &'a CompactGraph, busy: Busy) -> Self {
         let (steps, followers, known) = Default::default();
         let mut search = Search {
             m,
@@ -291,7 +287,7 @@ impl<'a> Search<'a> {
             known,
         };
         for (at, step) in graph.steps.iter().enumerate() {
-            for &input in step.inputs.iter().chain(more_inputs.get(&step.action.element.id).into_iter().flatten()) {
+            for &input in &step.inputs {
                 search.followers.entry(input).or_default().push(at);
             }
             if let Some(owner) = search.owner(at) {

@@ -1,49 +1,38 @@
-//! What a coordinator changes in a plan before it executes it, so that nothing runs twice.
-//!
-//! The scheduler makes Pacemaker's plan, which takes a guest without a connection to be down. But its resources keep
-//! running, for example when the cluster software of its host is restarted. And it takes a resource whose probe has
-//! failed to be active, which lets a partition without quorum start it.
+//! The corrections of one graph, and the rules for single actions, most of which keep a service from running twice.
 
-use super::actions::{first, is_discoverable, is_unfenced, launcher};
-use super::graph::sequence::Sequence;
-use super::graph::{Action, CompactGraph, ElementKind, Step};
-use super::model::{
-    ActionFlags, ActionIx, ActionKey, Document, EntryIx, Model, Needs, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags,
+use super::guests::{disconnected_guests, probed};
+use super::presence::{action_of, is_planned};
+use super::revisions::{Revision, Revisions};
+use super::{correct_orderings, deadlocks};
+use crate::scheduler::actions::{first, is_discoverable, is_unfenced, launcher};
+use crate::scheduler::graph::{Action, CompactGraph, ElementKind};
+use crate::scheduler::model::{
+    ActionFlags, ActionIx, ActionKey, EntryIx, Model, Needs, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags,
     ResourceIx, Task, sym,
 };
-use super::survivors;
-use crate::Options;
+use crate::scheduler::survivors;
 use cib_core::rules::is_true;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Additional orderings for a graph, and the actions that must be left out of it.
+/// The actions that must be left out of a graph. [`plan_transition`](crate::plan_transition) applies them itself.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Safeguards {
-    /// Additional inputs, by action id.
+    /// The inputs that have yet to be added to the graph, by action id.
     inputs: BTreeMap<u32, Vec<u32>>,
-    /// Why each blocked action is blocked, by its id.
-    blocked: BTreeMap<u32, String>,
+    /// Why each blocked action is blocked.
+    pub(super) blocked: BTreeMap<ActionIx, String>,
+    /// The same for an administrator.
+    pub(super) reasons: Vec<String>,
+    /// What would make a better plan than blocking does.
+    pub(super) revisions: Revisions,
+    pub(super) cycles: Vec<Vec<Action>>,
     /// Actions that count as done without being executed.
     skipped: BTreeSet<u32>,
     /// Actions that depend on unfinished ones, with all that wait for them.
     withheld: BTreeSet<u32>,
     /// The actions that are under way according to the status.
-    pending: Vec<String>,
-}
-
-pub(super) fn action_of(step: &Step) -> ActionIx {
-    ActionIx::new(step.action.element.id as usize - 1)
-}
-
-fn is_planned(m: &Model, a: ActionIx) -> bool {
-    m[a].flags.has(ActionFlags::IN_GRAPH)
-}
-
-/// Guests that are offline although their launcher is active.
-fn disconnected_guests(m: &Model) -> impl Iterator<Item = NodeIx> {
-    let runs = |node| launcher(m, node).is_some_and(|launcher| !m[launcher].active.is_empty());
-    m.nodes_in_order().filter(move |&node| m[node].is_guest() && !m[node].online() && runs(node))
+    pub(super) pending: Vec<String>,
 }
 
 /// The resources whose probe has failed, if the lack of quorum allows only the recovery of active resources.
@@ -54,9 +43,10 @@ fn with_failed_probes(m: &Model) -> BTreeSet<ResourceIx> {
 }
 
 impl Model {
-    /// Like [`Model::decide_compact`], with the safeguards that the execution of the graph needs.
+    /// Like [`Model::decide_compact`], with the orderings and safeguards that the execution of the graph needs. This is
+    /// one step of [`plan_transition`](crate::plan_transition), which new programs should call instead.
     pub fn decide_for_execution(&mut self) -> (CompactGraph, Safeguards) {
-        let graph = self.decide_compact();
+        let mut graph = self.decide_compact();
         let is_unprobed = |&n: &NodeIx| self[n].histories.is_empty() && self[n].is(NodeFlags::PROBES_ALLOWED);
         let unprobed: Vec<NodeIx> = disconnected_guests(self).filter(is_unprobed).collect();
         let uncertain = with_failed_probes(self);
@@ -77,15 +67,25 @@ impl Model {
                 safeguards.require_migrate_to(self, a);
                 safeguards.respect_standby(self, a);
                 safeguards.require_start(self, a, step.action.interval_ms());
-                safeguards.require_demotions(self, a);
                 safeguards.skip_failed_demotion(self, a);
                 safeguards.require_quorum(self, a, &uncertain);
                 unprobed.iter().for_each(|&guest| safeguards.wait_for_guest(self, a, guest));
             }
         }
-        safeguards.count_surplus_instances(self);
+        let changes = graph.steps.iter().map(action_of).filter(|&a| self[a].task != Task::Monitor);
+        let changing = changes.filter_map(|a| Some(self.top_with_bundle(self[a].resource?))).collect();
+        safeguards.keep_dependencies(self, &changing);
+        safeguards.keep_limits(self, &changing);
         safeguards.order_surplus_instances(self);
-        safeguards.report_stuck(self, &graph);
+        deadlocks::bypass_missing_inputs(self, &mut graph);
+        for step in &mut graph.steps {
+            step.inputs.extend(safeguards.inputs.remove(&step.action.element.id).into_iter().flatten());
+            step.inputs.sort_unstable();
+            step.inputs.dedup();
+        }
+        let sequence = correct_orderings(&mut graph);
+        safeguards.remove_unreachable(self, &graph, &sequence);
+        safeguards.blocked.keys().for_each(|&a| self[a].flags.remove(ActionFlags::IN_GRAPH));
         (graph, safeguards)
     }
 }
@@ -93,7 +93,7 @@ impl Model {
 impl Safeguards {
     /// Why actions are blocked, as text for an administrator.
     pub fn reasons(&self) -> impl Iterator<Item = &str> {
-        self.blocked.values().map(String::as_str)
+        self.reasons.iter().map(String::as_str)
     }
 
     /// Also leaves out what depends on the unfinished actions of earlier transitions ([CT-5.16]), and on those that are
@@ -106,7 +106,7 @@ impl Safeguards {
             })
             .collect();
         if !unfinished.is_empty() || !self.pending.is_empty() {
-            let found = super::withhold::dependent_actions(model, graph, &self.inputs, unfinished);
+            let found = super::withhold::dependent_actions(model, graph, unfinished);
             self.withheld = found.removed;
             self.skipped.extend(found.skipped);
         }
@@ -117,32 +117,26 @@ impl Safeguards {
         self.pending.iter().map(String::as_str)
     }
 
-    /// Adds the orderings to the graph, and removes the blocked and withheld actions and all that wait for them.
+    /// Removes the blocked and withheld actions from the graph, and all that wait for them.
     pub fn apply(&self, graph: &mut CompactGraph) {
-        graph.steps.retain(|step| !self.withheld.contains(&step.action.element.id));
+        let blocked: BTreeSet<u32> = self.blocked.keys().map(|a| a.number()).collect();
+        graph.steps.retain(|step| ![&blocked, &self.withheld].iter().any(|it| it.contains(&step.action.element.id)));
+        graph.others.clear();
         for step in &mut graph.steps {
             step.inputs.retain(|input| !self.withheld.contains(input));
             if self.skipped.contains(&step.action.element.id) {
                 step.action.element.kind = ElementKind::Pseudo;
             }
-            if let Some(more) = self.inputs.get(&step.action.element.id) {
-                step.inputs = step.inputs.iter().chain(more).copied().collect::<BTreeSet<_>>().into_iter().collect();
-            }
         }
-        if self.blocked.is_empty() {
-            return;
-        }
-        let mut removed: BTreeSet<u32> = self.blocked.keys().copied().collect();
-        // In topological order, one pass also finds the steps that wait for a blocked one indirectly.
-        for step in Sequence::of(&*graph).order.into_iter().map(|at| &graph.steps[at]) {
-            if step.inputs.iter().any(|input| removed.contains(input)) {
-                removed.insert(step.action.element.id);
-            }
-        }
-        graph.steps.retain(|step| !removed.contains(&step.action.element.id));
     }
 
-    fn order(&mut self, first: ActionIx, then: ActionIx) {
+    /// Asks for a revision, and blocks an action in case there is none, or it does not help.
+    pub(super) fn revise(&mut self, revision: Revision, a: ActionIx, reason: String) {
+        self.revisions.insert(revision, reason.clone());
+        self.blocked.insert(a, reason);
+    }
+
+    pub(super) fn order(&mut self, first: ActionIx, then: ActionIx) {
         self.inputs.entry(then.number()).or_default().push(first.number());
     }
 
@@ -177,10 +171,7 @@ impl Safeguards {
         let has_disk = |&a: &ActionIx| m[a].node.is_some_and(|it| is_unfenced(m, it) && !m[it].is_remote_type());
         for r in survivors::unstoppable(m, node) {
             if survivors::is_duplicate(m, r, survivors::pending_probes(m, r)) {
-                let (name, id) = (m.node_name(node), m.id(r));
-                let reason =
-                    format!("the unfencing of {name} is blocked: {id} may be active there and on another node");
-                self.blocked.insert(unfencing.number(), reason);
+                self.blocked.insert(unfencing, format!("{} may be active there and on another node", m.id(r)));
             }
             let actions = survivors::instances(m, r).flat_map(|instance| m[instance].actions.iter().copied());
             actions.filter(is_probe).filter(has_disk).for_each(|probe| self.order(probe, unfencing));
@@ -211,51 +202,16 @@ impl Safeguards {
         let opens = first(m, connection, Task::Start, None).is_some_and(|start| is_planned(m, start));
         // The coordinator ends these two itself.
         if !is_open && !opens && !matches!(m[a].task, Task::Notify | Task::Cancel) {
-            let reason = format!("{} is blocked: no node is connected to {}", m.key(a), m.id(connection));
-            self.blocked.insert(a.number(), reason);
+            let reason = format!("no node is connected to {}", m.id(connection));
+            self.blocked.insert(a, reason);
         }
     }
 
     /// Blocks the recovery of a resource that may never have run in this partition, and may run in the one with quorum.
     fn require_quorum(&mut self, m: &Model, a: ActionIx, uncertain: &BTreeSet<ResourceIx>) {
         if m[a].needs != Needs::Nothing && m[a].resource.is_some_and(|r| uncertain.contains(&r)) {
-            let reason = format!("{} is blocked: a probe has failed, and there is no quorum", m.key(a));
-            self.blocked.insert(a.number(), reason);
-        }
-    }
-
-    /// Blocks a promotion while another instance has to be demoted and cannot be, as on a node that is pending. The
-    /// scheduler lets a clone go on if any of its demotions is runnable, even one that is not needed.
-    fn require_demotions(&mut self, m: &Model, a: ActionIx) {
-        let Some(r) = m[a].resource.filter(|_| m[a].task == Task::Promote) else { return };
-        let others = m.leaves(m.top(r)).into_iter().filter(|&other| other != r && m[other].is(ResourceFlags::MANAGED));
-        let is_stuck = |&&d: &&ActionIx| {
-            m[d].task == Task::Demote
-                && !m[d].flags.has(ActionFlags::OPTIONAL)
-                && !m[d].flags.has(ActionFlags::RUNNABLE)
-        };
-        if let Some(&demotion) = others.flat_map(|other| &m[other].actions).find(is_stuck) {
-            self.blocked.insert(a.number(), format!("{} is blocked: {} cannot run", m.key(a), m.key(demotion)));
-        }
-    }
-
-    /// Blocks the starts that would exceed a lowered `clone-max`, because a surplus instance cannot be stopped.
-    fn count_surplus_instances(&mut self, m: &Model) {
-        let planned = |r: ResourceIx, task| first(m, r, task, None).filter(|&a| is_planned(m, a));
-        let stays = |r: ResourceIx| !m[r].active.is_empty() && planned(r, Task::Stop).is_none();
-        let primitives = || (0..m.resources.len()).map(ResourceIx::new).filter(|&r| m[r].is_primitive());
-        // The surplus of a unique clone is not a part of it any more.
-        let name = |r: ResourceIx| m.id(r).split_once(':').map(|(name, _)| name);
-        let surplus = primitives().filter(|&r| m[r].is(ResourceFlags::REMOVED) && stays(r));
-        for primitive in surplus.filter_map(name).collect::<BTreeSet<_>>() {
-            let instances: Vec<ResourceIx> = primitives().filter(|&r| name(r) == Some(primitive)).collect();
-            let Some(clone) = instances.iter().find_map(|&r| m[m.top(r)].clone_state()) else { continue };
-            let (staying, others): (Vec<_>, Vec<_>) = instances.into_iter().partition(|&r| stays(r));
-            let free = usize::try_from(clone.clone_max).unwrap_or(0).saturating_sub(staying.len());
-            for a in others.into_iter().filter_map(|r| planned(r, Task::Start)).skip(free) {
-                let reason = format!("{} is blocked: an instance beyond clone-max cannot be stopped", m.key(a));
-                self.blocked.insert(a.number(), reason);
-            }
+            let reason = "a probe has failed, and there is no quorum".to_owned();
+            self.blocked.insert(a, reason);
         }
     }
 
@@ -285,20 +241,6 @@ impl Safeguards {
         }
     }
 
-    /// Beside a failed resource that is blocked or unmanaged, actions may wait for one that the graph lacks.
-    fn report_stuck(&mut self, m: &Model, graph: &CompactGraph) {
-        let Some(missing) = graph.others.first() else { return };
-        let is_left_alone = |r: ResourceIx| m[r].is(ResourceFlags::BLOCKED) || !m[r].is(ResourceFlags::MANAGED);
-        if !m.failed.iter().any(|failed| is_left_alone(failed.resource)) {
-            return;
-        }
-        let deadlocks = Sequence::of(graph).deadlocks.into_iter().filter(|deadlock| deadlock.cycle.is_empty());
-        let stuck = deadlocks.flat_map(|deadlock| deadlock.stuck).map(|at| &graph.steps[at].action.element);
-        for element in stuck.filter(|element| element.kind != ElementKind::Pseudo) {
-            self.blocked.insert(element.id, format!("{} is blocked: {} cannot run", element.key, missing.key));
-        }
-    }
-
     /// The instances of a deleted clone share one role. One whose demotion has failed is stopped without another.
     fn skip_failed_demotion(&mut self, m: &Model, a: ActionIx) {
         let Some(r) = m[a].resource.filter(|&r| m[a].task == Task::Demote && m[r].is(ResourceFlags::REMOVED)) else {
@@ -315,7 +257,7 @@ impl Safeguards {
         let Some(r) = m[a].resource.filter(|_| m[a].task == Task::Monitor && interval_ms > 0) else { return };
         let is_stuck = |start: ActionIx| m[start].node == m[a].node && !m[start].flags.has(ActionFlags::RUNNABLE);
         if m[r].active.is_empty() && first(m, r, Task::Start, None).is_some_and(is_stuck) {
-            self.blocked.insert(a.number(), format!("{} is blocked: {} cannot start", m.key(a), m.id(r)));
+            self.blocked.insert(a, format!("{} cannot start", m.id(r)));
         }
     }
 
@@ -325,18 +267,18 @@ impl Safeguards {
         let Some(r) = m[a].resource.filter(|_| matches!(m[a].task, Task::Start | Task::MigrateTo)) else { return };
         let in_standby = |&node: &NodeIx| m[node].is_remote_type() && is_true(m.attribute(node, sym::STANDBY));
         if let Some(node) = m[r].assigned.map(|assigned| assigned.node).filter(in_standby) {
-            self.blocked.insert(a.number(), format!("{} is blocked: {} is in standby", m.key(a), m.node_name(node)));
+            self.blocked.insert(a, format!("{} is in standby", m.node_name(node)));
         }
     }
 
-    /// The second half of a migration waits for the first, or is blocked if that is not in the plan.
+    /// The second half of a migration waits for the first, and needs it in the plan.
     fn require_migrate_to(&mut self, m: &Model, a: ActionIx) {
         let Some(r) = m[a].resource.filter(|_| m[a].task == Task::MigrateFrom) else { return };
         let Some(migrate_to) = first(m, r, Task::MigrateTo, None) else { return };
         if is_planned(m, migrate_to) {
             return self.order(migrate_to, a);
         }
-        self.blocked.insert(a.number(), format!("{} is blocked: {} cannot run", m.key(a), m.key(migrate_to)));
+        self.revise(Revision::WithoutMigration(r), a, format!("{} cannot run", m.key(migrate_to)));
     }
 
     /// A start or promotion waits for the stop of a guest that has not been probed, or is blocked if there is none.
@@ -352,56 +294,8 @@ impl Safeguards {
         if let Some(stop) = first(m, launcher, Task::Stop, None).filter(|&stop| is_planned(m, stop)) {
             return self.order(stop, a);
         }
-        let (key, name) = (m.key(a), m.node_name(guest));
-        let reason = format!("{key} is blocked: the guest {name} runs, but is not connected and cannot be probed");
-        self.blocked.insert(a.number(), reason);
+        let name = m.node_name(guest);
+        let reason = format!("the guest {name} runs, but is not connected and cannot be probed");
+        self.blocked.insert(a, reason);
     }
-}
-
-/// The document from which to plan instead of `prepared`, if running guests only lack their connection; `read` is the
-/// model of `prepared` before any decision.
-///
-/// The scheduler would restart a guest with active resources. Without its history, it connects and probes them. That is
-/// done only if nothing has failed, and the resulting plan probes each of them.
-#[must_use]
-pub fn reconnect_guests(prepared: &Document, read: &Model, options: &Options) -> Option<Document> {
-    let is_closed = |c: ResourceIx| read[c].active.is_empty() && read.failed.iter().all(|failed| failed.resource != c);
-    let in_use = disconnected_guests(read).filter(|&node| !read[node].active.is_empty() && !has_failures(read, node));
-    let mut guests: Vec<NodeIx> = in_use.filter(|&node| read[node].connection.is_some_and(is_closed)).collect();
-    while !guests.is_empty() {
-        let cib = without_histories(prepared, guests.iter().map(|&guest| read.node_name(guest)).collect())?;
-        let graph = Model::read(&cib, options).ok()?.decide_compact();
-        let probes: BTreeSet<(&str, &str)> = graph.steps.iter().filter_map(probed).collect();
-        let is_probed = |guest, r| probes.contains(&(read.node_name(guest), read.text(read.history_name(r))));
-        let before = guests.len();
-        guests.retain(|&guest| read[guest].active.iter().all(|&r| is_probed(guest, r)));
-        if guests.len() == before {
-            return Some(cib);
-        }
-    }
-    None
-}
-
-/// Whether the history of a node has an unexpected result, other than that of a probe.
-fn has_failures(m: &Model, node: NodeIx) -> bool {
-    let entries = m[node].histories.iter().flat_map(|&history| m[history].entries()).map(|entry| &m[entry]);
-    let mut ended = entries.filter(|entry| entry.call_id >= 0);
-    ended.any(|entry| entry.rc != Some(entry.expected) && (entry.task != Some(Task::Monitor) || entry.interval_ms > 0))
-}
-
-/// The node and the resource of a probe.
-fn probed(step: &Step) -> Option<(&str, &str)> {
-    let action = &step.action;
-    let (place, primitive) = (action.element.node.as_ref()?, action.primitive.as_ref()?);
-    (action.element.operation == "monitor" && action.interval_ms() == 0).then_some((&place.name, &primitive.id))
-}
-
-fn without_histories(prepared: &Document, nodes: BTreeSet<&str>) -> Option<Document> {
-    let mut cib = prepared.clone();
-    let states = cib.children(cib.child(cib.root(), "status")?);
-    let states = states.filter(|&state| cib.attr(state, "uname").is_some_and(|name| nodes.contains(name)));
-    for history in states.filter_map(|state| cib.child(state, "lrm")).collect::<Vec<_>>() {
-        cib.remove(history);
-    }
-    Some(cib)
 }

@@ -1,0 +1,109 @@
+//! Reads the mandatory constraints. Those with tags, templates, `clone-min`, `require-all` or `node-attribute`, and
+//! colocation sets, are left out.
+
+use crate::execution::service;
+use cib_core::rules::{is_true, parse_boolean};
+use policy_core::scheduler::model::{Element, Kind, Model, ResourceFlags, ResourceIx, Role, Score};
+
+/// A resource in the role `Started` or `Promoted`.
+pub(crate) type Side = (ResourceIx, Role);
+
+pub(crate) struct Ordering {
+    pub(crate) first: Side,
+    pub(crate) then: Side,
+    pub(crate) symmetric: bool,
+    /// Whether it holds on each node by itself.
+    pub(crate) local: bool,
+}
+
+/// The different instances of a side, each as its primitives. A bundle is started where its containers are.
+pub(crate) fn instances(m: &Model, (r, role): Side) -> Vec<Vec<ResourceIx>> {
+    let roots = match m[r].bundle() {
+        Some(bundle) if role == Role::Started => bundle.replicas.iter().map(|it| it.container).collect(),
+        Some(bundle) => bundle.replicas.iter().filter_map(|it| it.child).collect(),
+        None if m[r].kind() == Kind::Clone => m[r].children.clone(),
+        None => vec![r],
+    };
+    let mut all: Vec<_> = roots.into_iter().map(|root| m.leaves(root)).collect();
+    all.dedup_by_key(|members| members.first().map(|&r| service(m, r)));
+    all
+}
+
+fn elements<'m>(m: &'m Model, name: &'m str) -> impl Iterator<Item = Element> {
+    let section = m.config.path(m.config.root(), &["configuration", "constraints"]);
+    section.into_iter().flat_map(move |section| m.config.children_named(section, name))
+}
+
+fn side(m: &Model, id: Option<&str>, role: Option<&str>) -> Option<Side> {
+    let r = m.resource(id?).filter(|&r| Some(m.id(r)) == id && m[r].instance.is_none())?;
+    let leaves = m.leaves(r);
+    let is_promotable = leaves.iter().any(|&r| m[m.top(r)].is(ResourceFlags::PROMOTABLE));
+    match role {
+        None | Some("start" | "Started") if !leaves.is_empty() => Some((r, Role::Started)),
+        Some("promote" | "Promoted" | "Master") if is_promotable => Some((r, Role::Promoted)),
+        _ => None,
+    }
+}
+
+/// The ordered pairs in the sets of a constraint.
+fn pairs_of_sets(m: &Model, constraint: Element) -> Vec<(Side, Side)> {
+    let doc = &m.config;
+    let mut stages: Vec<Vec<Side>> = Vec::new();
+    for set in doc.children_named(constraint, "resource_set") {
+        let members = doc.children(set).map(|it| side(m, doc.id(it), doc.attr(set, "action")));
+        let is_plain =
+            doc.attrs(set).all(|it| matches!(it, ("id" | "action" | "sequential", _) | ("require-all", "true")));
+        match doc.attr(set, "sequential").and_then(parse_boolean) {
+            _ if !is_plain => stages.push(Vec::new()),
+            Some(false) => stages.push(members.flatten().collect()),
+            _ => stages.extend(members.map(Vec::from_iter)),
+        }
+    }
+    stages.windows(2).flat_map(|it| it[0].iter().flat_map(|&a| it[1].iter().map(move |&b| (a, b)))).collect()
+}
+
+pub(crate) fn orderings(m: &Model) -> Vec<Ordering> {
+    let mut all = Vec::new();
+    for constraint in elements(m, "rsc_order") {
+        let attr = |name| m.config.attr(constraint, name);
+        let is_mandatory = attr("kind").map_or(attr("score") != Some("0"), |kind| kind == "Mandatory");
+        let first = side(m, attr("first"), attr("first-action"));
+        let first = first.filter(|it| m.meta(it.0, "clone-min").is_none() && attr("require-all").is_none());
+        let pair = first.zip(side(m, attr("then"), attr("then-action").or(attr("first-action"))));
+        for (first, then) in pair.into_iter().chain(pairs_of_sets(m, constraint)) {
+            let are_cloned = m[first.0].kind() >= Kind::Clone && m[then.0].kind() >= Kind::Clone;
+            let symmetric = attr("symmetrical").and_then(parse_boolean) != Some(false);
+            if is_mandatory && !m.is_ancestor(first.0, then.0) && !m.is_ancestor(then.0, first.0) {
+                all.push(Ordering {
+                    first,
+                    then,
+                    symmetric,
+                    local: are_cloned && is_true(m.meta(then.0, "interleave")),
+                });
+            }
+        }
+    }
+    for group in m.resources.iter().filter(|it| it.group().is_some_and(|group| group.ordered)) {
+        let local = !group.is(ResourceFlags::UNIQUE);
+        for pair in group.children.windows(2).filter(|_| !local || group.instance == Some(0)) {
+            for role in [Role::Started, Role::Promoted] {
+                all.push(Ordering { first: (pair[0], role), then: (pair[1], role), symmetric: true, local });
+            }
+        }
+    }
+    all
+}
+
+/// The dependent, the primary, and whether they have to be together or apart.
+pub(crate) fn colocations(m: &Model) -> Vec<(Side, Side, bool)> {
+    let read = |constraint| {
+        let attr = |name| m.config.attr(constraint, name);
+        let score = m.parse_score(attr("score")?).filter(|it| it.is_mandatory() && attr("node-attribute").is_none())?;
+        let dependent = side(m, attr("rsc"), attr("rsc-role"))?;
+        Some((dependent, side(m, attr("with-rsc"), attr("with-rsc-role"))?, score > Score::ZERO))
+    };
+    let groups = m.resources.iter().filter(|it| it.group().is_some_and(|group| group.colocated));
+    let members = groups.flat_map(|group| group.children.windows(2));
+    let implied = members.map(|pair| ((pair[1], Role::Started), (pair[0], Role::Started), true));
+    elements(m, "rsc_colocation").filter_map(read).chain(implied).collect()
+}

@@ -1,0 +1,71 @@
+//! No start, migration or promotion can exceed a limit on instances, promotions or capacity.
+
+use crate::execution::{Copy, Execution};
+use policy_core::scheduler::model::{NodeIx, PlacementStrategy, ResourceFlags, Role, base_name};
+use std::collections::BTreeMap;
+
+/// By the limit's name, its resource or attribute, and its node: its value, and its users with their amounts.
+type Limits<'e> = BTreeMap<(&'static str, &'e str, Option<NodeIx>), (i64, Vec<(&'e Copy, i64)>)>;
+
+fn limits<'e>(x: &'e Execution<'_>) -> Limits<'e> {
+    let (m, mut limits) = (x.m, Limits::new());
+    for (&(name, role), copy) in x.copies.iter().flat_map(|(key, all)| all.iter().map(move |copy| (key, copy))) {
+        let (it, here, base) = (&m[copy.resource], Some(copy.node), base_name(name));
+        // An administrator has said that it may be recovered without fencing.
+        if copy.initial && !it.is(ResourceFlags::NEEDS_FENCING) && !x.is_reachable(copy.node) {
+            continue;
+        }
+        let mut add =
+            |key, limit: i32, need| limits.entry(key).or_insert((limit.into(), Vec::new())).1.push((copy, need));
+        match (m.resource(format!("{base}:0").as_str()).and_then(|r| m[m.top(r)].clone_state()), role) {
+            (Some(clone), Role::Started) => {
+                add(("clone-max", base, None), clone.clone_max, 1);
+                add(("clone-node-max", base, here), clone.clone_node_max, 1);
+            }
+            (Some(clone), _) => {
+                add(("promoted-max", base, None), clone.promoted_max, 1);
+                add(("promoted-node-max", base, here), clone.promoted_node_max, 1);
+            }
+            (None, _) => {}
+        }
+        if role == Role::Promoted {
+            continue;
+        }
+        if it.is(ResourceFlags::UNIQUE) {
+            add(("one instance", name, None), 1, 1);
+        }
+        if let Some(parent) = it.parent.filter(|_| it.is(ResourceFlags::REPLICA_CONTAINER)) {
+            add(("replicas-per-host", m.id(parent), here), m[parent].bundle().map_or(1, |it| it.replicas_per_host), 1);
+        }
+        for (what, need) in it.utilization.iter().filter(|_| m.options.placement != PlacementStrategy::Default) {
+            let capacity = m[copy.node].utilization.iter().find(|it| it.0 == *what).and_then(|it| it.1.parse().ok());
+            add(("capacity", m.text(*what), here), capacity.unwrap_or(0), need.parse().unwrap_or(0));
+        }
+    }
+    limits
+}
+
+pub(crate) fn check(x: &Execution<'_>, found: &mut Vec<String>) {
+    for ((limit, of, node), (value, mut users)) in limits(x) {
+        // In the whole cluster, a migration is one instance all the time. Its source stands for it.
+        let is_whole = |copy: &Copy| node.is_none() && copy.migrates;
+        users.retain(|(copy, _)| !is_whole(copy) || copy.begins.is_empty());
+        // A restart in place makes nothing worse, but a single service must be gone elsewhere first.
+        let arrivals = users.iter().filter(|(copy, need)| *need > 0 && (!copy.initial || limit == "one instance"));
+        for &at in arrivals.flat_map(|(copy, _)| &copy.begins) {
+            if users.iter().filter(|(it, _)| is_whole(it) || x.possibly(it, at)).map(|it| it.1).sum::<i64>() > value {
+                found.push(format!("limit: {} can exceed {limit} of {of}", x.name(at)));
+            }
+        }
+    }
+    for probe in x.steps().filter(|&at| x.is_probe(at)) {
+        let Some(r) = x.resource(probe) else { continue };
+        // The probe may find it, and then it would be one too many.
+        let started = x.of(r, Role::Started).iter().filter(|_| x.m[r].is(ResourceFlags::UNIQUE));
+        for &at in started.chain(x.of(r, Role::Promoted)).filter(|it| !it.initial).flat_map(|it| &it.begins) {
+            if !x.precedes(probe, at) && !x.precedes(at, probe) {
+                found.push(format!("probe: {} does not wait for {}", x.name(at), x.name(probe)));
+            }
+        }
+    }
+}

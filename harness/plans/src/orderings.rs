@@ -1,0 +1,89 @@
+//! No role begins before what it is ordered after, or ends under an active dependent.
+
+use crate::constraints::{Ordering, instances, orderings};
+use crate::execution::{Copy, Execution};
+use policy_core::scheduler::model::{NodeFlags, NodeIx, ResourceFlags, Role};
+
+pub(crate) fn check(x: &Execution<'_>, found: &mut Vec<String>) {
+    for ordering in orderings(x.m) {
+        for dependent in instances(x.m, ordering.then).concat().into_iter().flat_map(|r| x.of(r, ordering.then.1)) {
+            check_beginning(x, &ordering, dependent, found);
+            if ordering.symmetric && dependent.initial {
+                check_end(x, &ordering, dependent, found);
+            }
+        }
+    }
+    for copy in x.copies.values().flatten() {
+        let mut ends = copy.ends.iter().filter(|&&end| x.does(end, &["stop", "demote"]));
+        if let Some(&end) = ends.find(|&&end| copy.begins.iter().any(|&begin| !x.precedes(end, begin))) {
+            found.push(format!("begin: {} can be undone by {}", x.describe(copy), x.name(end)));
+        }
+    }
+}
+
+/// Whether all members of some instance of the prerequisite have a copy that serves this dependent and passes a test.
+fn is_supported(x: &Execution<'_>, it: &Ordering, dependent: &Copy, after: bool, test: &dyn Fn(&Copy) -> bool) -> bool {
+    let serves = |copy: &Copy| !it.local || x.host(copy.node, after) == x.host(dependent.node, after);
+    instances(x.m, it.first).iter().any(|members| {
+        let on = |node: Option<NodeIx>| {
+            let counts = |copy: &Copy| node.is_none_or(|node| copy.node == node) && serves(copy) && test(copy);
+            members.iter().all(|&r| x.of(r, it.first.1).iter().any(counts))
+        };
+        // Only their node tells which members of an anonymous group belong together.
+        let is_anonymous = members.iter().any(|&r| !x.m[r].is(ResourceFlags::UNIQUE));
+        let migrates = members.iter().flat_map(|&r| x.of(r, it.first.1)).any(|copy| copy.migrates);
+        if is_anonymous && !migrates { x.m.nodes_in_order().map(Some).any(on) } else { on(None) }
+    })
+}
+
+/// Whether a copy has its role from the beginning, and all steps that end it pass a test.
+fn lasts(x: &Execution<'_>, ordering: &Ordering, copy: &Copy, test: impl Fn(usize) -> bool) -> bool {
+    let is_harmless = |&end: &usize| (copy.migrates && !ordering.local) || x.is_probe(end) || test(end);
+    copy.initial && copy.ends.iter().all(is_harmless) && x.is_reachable(copy.node)
+}
+
+/// With interleaving, only an instance beside one that ends up promoted is ordered after the promotion.
+fn is_void(x: &Execution<'_>, ordering: &Ordering, dependent: &Copy) -> bool {
+    let is_promoted = || is_supported(x, ordering, dependent, true, &|copy| !copy.begins.is_empty());
+    ordering.local && ordering.first.1 == Role::Promoted && !is_promoted()
+}
+
+/// What runs in a guest cannot be a prerequisite of that guest.
+fn is_inside(x: &Execution<'_>, copy: &Copy, dependent: &Copy) -> bool {
+    x.m[copy.node].connection.is_some_and(|r| x.m[r].launcher == Some(dependent.resource))
+}
+
+fn check_beginning(x: &Execution<'_>, ordering: &Ordering, dependent: &Copy, found: &mut Vec<String>) {
+    for &at in dependent.begins.iter().filter(|_| ordering.local || !dependent.migrates) {
+        let has_begun = |copy: &Copy| !copy.begins.is_empty() && copy.begins.iter().all(|&it| x.precedes(it, at));
+        let holds =
+            |copy: &Copy| has_begun(copy) || lasts(x, ordering, copy, |_| false) || is_inside(x, copy, dependent);
+        if !is_supported(x, ordering, dependent, true, &holds) && !is_void(x, ordering, dependent) {
+            found.push(format!("begin: {} can run without {}", x.name(at), x.m.id(ordering.first.0)));
+        }
+    }
+}
+
+fn check_end(x: &Execution<'_>, ordering: &Ordering, dependent: &Copy, found: &mut Vec<String>) {
+    let (m, it) = (x.m, &x.m[dependent.resource]);
+    // An unmanaged resource is the administrator's concern, and a guest is fenced by a stop.
+    let is_blocked = it.is(ResourceFlags::BLOCKED | ResourceFlags::FAILED);
+    if (!it.is(ResourceFlags::MANAGED) && !is_blocked)
+        || (m[dependent.node].is_guest() && !x.is_reachable(dependent.node))
+    {
+        return;
+    }
+    let cannot_stop =
+        dependent.ends.is_empty() && (!x.is_reachable(dependent.node) || crate::outcome::is_held(x, dependent));
+    let outlasts = |copy: &Copy| {
+        let is_urgent =
+            !m.quorate || m[copy.node].is(NodeFlags::SHUTDOWN) || m[copy.resource].is(ResourceFlags::FAILED);
+        let is_gone = |end| !x.may_remain(dependent, end) && (ordering.local || !dependent.migrates);
+        lasts(x, ordering, copy, |end| is_gone(end) || (cannot_stop && is_urgent) || is_inside(x, copy, dependent))
+    };
+    let is_at_stake = is_supported(x, ordering, dependent, false, &|copy| lasts(x, ordering, copy, |_| true));
+    let may_stay = || dependent.ends.is_empty() && is_void(x, ordering, dependent);
+    if is_at_stake && !is_supported(x, ordering, dependent, false, &outlasts) && !may_stay() {
+        found.push(format!("end: {} can end under {}", m.id(ordering.first.0), x.describe(dependent)));
+    }
+}

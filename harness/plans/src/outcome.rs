@@ -1,0 +1,54 @@
+//! The state in which planning comes to rest: mandatory colocations hold, and so does the `no-quorum-policy`.
+
+use crate::constraints::{Side, colocations, instances, orderings};
+use crate::execution::{Copy, Execution, service};
+use policy_core::scheduler::model::{QuorumPolicy, ResourceFlags, ResourceIx, Role};
+use std::collections::BTreeSet;
+
+/// Whether a copy is blocked, or has to wait for one that is: a dependent, or a resource on its guest or remote node.
+pub(crate) fn is_held(x: &Execution<'_>, copy: &Copy) -> bool {
+    let (m, orderings) = (x.m, orderings(x.m));
+    let mut open: Vec<ResourceIx> = x.copies.values().flatten().map(|it| it.resource).collect();
+    open.retain(|&r| m[r].is(ResourceFlags::BLOCKED));
+    let mut held = BTreeSet::new();
+    while let Some(r) = open.pop() {
+        if held.insert(service(m, r)) {
+            let has_it = |side: Side| m.leaves(side.0).iter().any(|&it| service(m, it) == service(m, r));
+            open.extend(orderings.iter().filter(|it| has_it(it.then)).flat_map(|it| m.leaves(it.first.0)));
+            open.extend(x.of(r, Role::Started).iter().filter_map(|it| m[it.node].connection).chain(m[r].launcher));
+        }
+    }
+    held.contains(service(m, copy.resource))
+}
+
+pub(crate) fn check(x: &Execution<'_>, found: &mut Vec<String>) {
+    let m = x.m;
+    let can_stop =
+        |copy: &Copy| m[copy.resource].is(ResourceFlags::MANAGED) && x.is_reachable(copy.node) && !is_held(x, copy);
+    if m.quorate || m.options.no_quorum_policy == QuorumPolicy::Ignore {
+        for (dependent, primary, together) in colocations(m) {
+            let leader = |members: &Vec<ResourceIx>| if together { members.last() } else { members.first() }.copied();
+            let leaders: Vec<_> = instances(m, primary).iter().filter_map(leader).collect();
+            let taken: Vec<_> =
+                leaders.iter().flat_map(|&r| x.of(r, primary.1)).map(|it| x.host(it.node, true)).collect();
+            for copy in instances(m, dependent).concat().into_iter().flat_map(|r| x.of(r, dependent.1)) {
+                if taken.contains(&x.host(copy.node, true)) != together && can_stop(copy) {
+                    let relation = if together { "without" } else { "with" };
+                    found.push(format!("colocation: {} stays {relation} {}", x.describe(copy), m.id(primary.0)));
+                }
+            }
+        }
+        return;
+    }
+    for (&(_, role), copy) in x.copies.iter().flat_map(|(key, all)| all.iter().map(move |copy| (key, copy))) {
+        let it = &m[copy.resource];
+        let has_to_end = match m.options.no_quorum_policy {
+            QuorumPolicy::Stop => true,
+            QuorumPolicy::Demote => role == Role::Promoted || !m[m.top(copy.resource)].is(ResourceFlags::PROMOTABLE),
+            _ => false,
+        };
+        if has_to_end && it.flags.any(ResourceFlags::NEEDS_QUORUM | ResourceFlags::NEEDS_FENCING) && can_stop(copy) {
+            found.push(format!("quorum: {} stays {role}", x.describe(copy)));
+        }
+    }
+}

@@ -1,0 +1,31 @@
+//! The files in `tests/cases`, with both planners.
+
+use crate::run::{Planner, Run};
+use std::path::{Path, PathBuf};
+
+fn run(case: &str, planner: Planner) -> Result<(), String> {
+    let (configuration, events) = case.split_once("\n---\n").expect("a line ---");
+    let configuration = Vec::from_iter(configuration.lines().filter(|line| !line.starts_with('#'))).join("\n");
+    let mut run = Run::new(&configuration, planner);
+    events.lines().filter(|line| !line.is_empty()).try_for_each(|line| run.line(line))
+}
+
+#[test]
+fn written_cases_pass_and_fail_with_pacemakers_plans() {
+    let all = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cases")).unwrap();
+    let all = all.map(|entry| entry.unwrap().path()).filter(|path| path.extension().is_some_and(|it| it == "case"));
+    let paths = std::env::var_os("METRONOME_CASE").map_or_else(|| all.collect(), |path| vec![PathBuf::from(path)]);
+    assert!(!paths.is_empty());
+    let mut wrong = Vec::new();
+    for path in paths {
+        let case = std::fs::read_to_string(&path).unwrap();
+        for (planner, prefix) in [(Planner::Metronome, "# Fails: "), (Planner::Pacemaker, "# Pacemaker: ")] {
+            let expected = case.lines().find_map(|line| line.strip_prefix(prefix)).unwrap_or("passes");
+            let result = run(&case, planner).err().unwrap_or("passes".to_owned());
+            if !result.starts_with(expected) {
+                wrong.push(format!("{}: {prefix}{result}", path.display()));
+            }
+        }
+    }
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}

@@ -1,0 +1,53 @@
+//! Mandatory colocations hold when a plan has ended. The scheduler follows a primary to its assigned node, even if an
+//! ordering then keeps it from getting there.
+
+use super::dependencies::is_promotable;
+use super::presence::{Level, host, instances, members, presences};
+use super::revisions::{Revision, Revisions};
+use crate::scheduler::model::{Colocation, Model, NodeIx, QuorumPolicy, ResourceFlags, ResourceIx, Role};
+use crate::scheduler::placement::queries::attribute_for;
+use std::collections::BTreeSet;
+
+/// Bans each dependent that would end up on a wrong node from all such nodes.
+pub(super) fn bans(m: &Model) -> Revisions {
+    let mut bans = Revisions::new();
+    // Without quorum nothing can follow its primary, and the policy decides what stops.
+    if m.quorate || m.options.no_quorum_policy == QuorumPolicy::Ignore {
+        for colocation in m.colocations.iter().filter(|it| it.explicit && it.score.is_mandatory()) {
+            bans.extend(bans_of(m, colocation).into_iter().flatten());
+        }
+    }
+    bans
+}
+
+/// The role that one side of a colocation refers to, unless placement alone has to deal with that side.
+fn level(m: &Model, r: ResourceIx, role: Option<Role>) -> Option<Level> {
+    let is_spread = m[r].group().is_some_and(|group| !group.colocated || m[r].children.is_empty());
+    match role {
+        None if !is_spread => Some(Level::Active),
+        Some(Role::Promoted) if m.leaves(r).iter().any(|&r| is_promotable(m, r)) => Some(Level::Promoted),
+        _ => None,
+    }
+}
+
+fn bans_of(m: &Model, colocation: &Colocation) -> Option<Revisions> {
+    let Colocation { dependent, primary, .. } = *colocation;
+    let (own, needed) = (level(m, dependent, colocation.dependent_role)?, level(m, primary, colocation.primary_role)?);
+    let together = !colocation.score.is_negative();
+    let value = |r, node| attribute_for(m, node, colocation.node_attribute, r).map(str::to_ascii_lowercase);
+    let nodes = |r, level| presences(m, r, level).into_iter().filter(|it| it.after()).map(|it| host(m, it.node, true));
+    // A group attracts only if it runs as a whole, and repels as soon as its first member runs [PL-12.5].
+    let leader = |it: &ResourceIx| if together { members(m, it).last() } else { members(m, it).first() }.copied();
+    let leaders: Vec<_> = instances(m, primary, needed).iter().filter_map(leader).collect();
+    let taken: BTreeSet<_> = leaders.iter().flat_map(|&r| nodes(r, needed).map(move |node| value(r, node))).collect();
+    let is_wrong = |r, node: NodeIx| taken.contains(&value(r, node)) != together;
+
+    let all = instances(m, dependent, own);
+    let mut managed = all.iter().flat_map(|it| members(m, it)).filter(|&&r| m[r].is(ResourceFlags::MANAGED));
+    let &misplaced = managed.find(|&&r| nodes(r, own).any(|node| is_wrong(r, node)))?;
+    (m.top_with_bundle(dependent) != m.top_with_bundle(primary)).then_some(())?;
+    let (id, verb) = (m.text(colocation.id), if together { "will not be" } else { "will be" });
+    let reason = format!("constraint {id}, and {} {verb} there", m.id(primary));
+    let wrong = m.nodes_in_order().filter(|&node| is_wrong(misplaced, node));
+    Some(wrong.map(|node| (Revision::Ban(dependent, own, node), reason.clone())).collect())
+}

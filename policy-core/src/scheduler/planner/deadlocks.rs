@@ -1,0 +1,96 @@
+//! Every step of a graph can be reached: none waits for an action that the graph lacks, or for itself.
+
+use super::presence::{action_of, action_with_id, is_planned};
+use super::safeguards::Safeguards;
+use crate::scheduler::graph::sequence::Sequence;
+use crate::scheduler::graph::{CompactGraph, ElementKind};
+use crate::scheduler::model::{ActionIx, Model, ResourceFlags, ResourceIx, Task};
+use crate::scheduler::ordering::subject;
+use std::collections::BTreeSet;
+
+fn goes_down(m: &Model, a: ActionIx) -> bool {
+    matches!(subject(m, a), Task::Stop | Task::Demote)
+}
+
+/// Whether an action can do without an input that will never run. The rule for dependencies still protects the
+/// resources that such an input stands for.
+fn is_dispensable(m: &Model, missing: ActionIx, a: ActionIx) -> bool {
+    let Some(r) = m[missing].resource.filter(|_| goes_down(m, missing) && goes_down(m, a)) else { return false };
+    // Without quorum a lost node cannot be fenced, and the rest has to stop all the same.
+    let is_lost = !m.quorate && m[missing].node != m[a].node && m[r].is(ResourceFlags::MANAGED);
+    !m[r].is_primitive() || is_lost
+}
+
+/// Replaces the dispensable inputs that the graph lacks by the stops and demotions that those wait for.
+pub(super) fn bypass_missing_inputs(m: &Model, graph: &mut CompactGraph) {
+    if graph.others.is_empty() {
+        return;
+    }
+    for step in &mut graph.steps {
+        let a = action_of(step);
+        let is_bypassed =
+            |id: &mut u32| !is_planned(m, action_with_id(*id)) && is_dispensable(m, action_with_id(*id), a);
+        let mut open: Vec<ActionIx> = step.inputs.extract_if(.., is_bypassed).map(action_with_id).collect();
+        let mut seen = BTreeSet::from([a]);
+        while let Some(missing) = open.pop() {
+            let inputs = m[missing].before.iter().filter(|it| !it.kinds.is_empty()).map(|it| it.first);
+            for input in inputs.filter(|&input| goes_down(m, input) && seen.insert(input)) {
+                if is_planned(m, input) { step.inputs.push(input.number()) } else { open.push(input) }
+            }
+        }
+    }
+}
+
+/// The resources whose migration is deadlocked, or cannot run although another action waits for it.
+pub(super) fn stuck_migrations(m: &Model, graph: &CompactGraph) -> Vec<ResourceIx> {
+    let migrated = |a: ActionIx| m[a].resource.filter(|_| matches!(m[a].task, Task::MigrateTo | Task::MigrateFrom));
+    let of_step = |&at: &usize| migrated(action_of(&graph.steps[at]));
+    let is_connection = |&r: &ResourceIx| m[r].is(ResourceFlags::REMOTE_CONNECTION);
+    let missing = graph.others.iter().filter_map(|element| migrated(action_with_id(element.id)));
+    let mut found: Vec<_> = missing.filter(|r| !is_connection(r)).collect();
+    if (0..graph.steps.len()).any(|at| of_step(&at).is_some()) {
+        // One restart breaks a cycle. That of a connection is the last resort, because it affects a whole node.
+        let cycles = Sequence::of(graph).deadlocks.into_iter().map(|deadlock| deadlock.cycle);
+        found.extend(cycles.filter_map(|cycle| cycle.iter().filter_map(of_step).min_by_key(is_connection)));
+    }
+    found
+}
+
+impl Safeguards {
+    /// Leaves out the blocked steps, those that can never begin, and all that wait for either.
+    pub(super) fn remove_unreachable(&mut self, m: &Model, graph: &CompactGraph, sequence: &Sequence) {
+        for deadlock in &sequence.deadlocks {
+            let stuck = deadlock.stuck.iter().map(|&at| &graph.steps[at]);
+            let mut inputs = stuck.clone().flat_map(|step| &step.inputs).map(|&id| action_with_id(id));
+            let reason = match inputs.find(|&a| !is_planned(m, a)).filter(|_| deadlock.cycle.is_empty()) {
+                Some(missing) => format!("{} cannot run", m.key(missing)),
+                None => {
+                    self.cycles.push(deadlock.cycle.iter().map(|&at| graph.steps[at].action.clone()).collect());
+                    let keys = deadlock.cycle.iter().take(8).map(|&at| graph.steps[at].action.element.key.as_str());
+                    format!("orderings form a cycle, with {}", keys.collect::<Vec<_>>().join(" after "))
+                }
+            };
+            for step in stuck {
+                self.blocked.entry(action_of(step)).or_insert_with(|| reason.clone());
+            }
+        }
+        for step in graph.steps.iter().filter(|step| step.action.element.kind != ElementKind::Pseudo) {
+            if let Some(reason) = self.blocked.get(&action_of(step)) {
+                let name = match (step.action.meta("stonith_action"), &step.action.element.node) {
+                    (Some("on"), Some(node)) => format!("the unfencing of {}", node.name),
+                    _ => step.action.element.key.clone(),
+                };
+                self.reasons.push(format!("{name} is blocked: {reason}"));
+            }
+        }
+        if self.blocked.is_empty() {
+            return;
+        }
+        // In topological order, one pass also finds the steps that wait for a blocked one indirectly.
+        for step in sequence.order.iter().map(|&at| &graph.steps[at]) {
+            if let Some(reason) = step.inputs.iter().find_map(|&id| self.blocked.get(&action_with_id(id))).cloned() {
+                self.blocked.entry(action_of(step)).or_insert(reason);
+            }
+        }
+    }
+}

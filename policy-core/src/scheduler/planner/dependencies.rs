@@ -1,0 +1,198 @@
+//! Mandatory orderings: no role begins before its prerequisite, and no prerequisite ends under an active dependent.
+//!
+//! The scheduler passes flags between pseudo-actions, which misses cases. These rules look at the primitives.
+
+use super::presence::{Level, Presence, host, instances, is_reachable, members, presences, primitives};
+use super::revisions::Revision;
+use super::safeguards::Safeguards;
+use crate::scheduler::actions::launcher;
+use crate::scheduler::model::{ActionIx, Kind, Kinds, Model, NodeFlags, NodeIx, Order, ResourceFlags, ResourceIx};
+use crate::scheduler::ordering::is_interleaved;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// A mandatory ordering between two roles, from a constraint or a group.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Dependency {
+    first: (ResourceIx, Level),
+    then: (ResourceIx, Level),
+    /// Whether the dependent also has to end first.
+    symmetric: bool,
+}
+
+pub(in crate::scheduler) fn dependencies(m: &Model) -> Vec<Dependency> {
+    let of = |order: &Order| {
+        let kinds = order.kinds.without(Kinds::ORDERED);
+        let symmetric = kinds == Kinds::FIRST_IMPLIES_THEN | Kinds::BLOCKS;
+        (symmetric || kinds == Kinds::ASYMMETRIC).then_some(())?;
+        let first = (order.first.resource?, Level::begun_by(order.first.key)?);
+        let then = (order.then.resource?, Level::begun_by(order.then.key)?);
+        let is_within = |outer, inner: ResourceIx| m.is_ancestor(outer, inner) || m[inner].launcher == Some(outer);
+        let is_possible = first.1 == Level::Active || m.leaves(first.0).iter().any(|&r| is_promotable(m, r));
+        (is_possible && !is_within(first.0, then.0) && !is_within(then.0, first.0)).then_some(Dependency {
+            first,
+            then,
+            symmetric,
+        })
+    };
+    m.orders.iter().filter_map(of).collect()
+}
+
+pub(super) fn is_promotable(m: &Model, r: ResourceIx) -> bool {
+    m[m.top(r)].is(ResourceFlags::PROMOTABLE)
+}
+
+/// What the instances of a prerequisite offer to a dependent.
+#[derive(Default)]
+struct Support {
+    /// Whether one of them has the role throughout the plan.
+    is_steady: bool,
+    /// The actions that end one which has it now.
+    ends: Vec<ActionIx>,
+    /// The actions after which one has it.
+    begins: Option<Vec<ActionIx>>,
+}
+
+impl Support {
+    /// Adds an instance, as far as it is on `node`, or on any.
+    fn add(&mut self, m: &Model, instance: ResourceIx, level: Level, node: Option<NodeIx>) {
+        let (mut ends, mut begins, mut is_steady) = (Some(Vec::new()), Some(Vec::new()), true);
+        let is_there = |it: &Presence, after| node.is_none_or(|node| host(m, it.node, after) == node);
+        for &member in members(m, &instance) {
+            let all = presences(m, member, level);
+            let mut present = all.iter().filter(|it| it.before && is_reachable(m, it.node) && is_there(it, false));
+            if present.clone().any(|it| it.end.is_none() || (it.migrates && node.is_none())) {
+                continue;
+            }
+            is_steady = false;
+            let begin = all.iter().filter(|it| is_there(it, true)).find_map(|it| Some(it.begin?.1));
+            for (list, action) in [(&mut ends, present.find_map(|it| it.end)), (&mut begins, begin)] {
+                match (list.as_mut(), action) {
+                    (Some(list), Some(action)) => list.push(action),
+                    _ => *list = None,
+                }
+            }
+        }
+        self.is_steady |= is_steady;
+        if self.ends.is_empty() {
+            self.ends = ends.unwrap_or_default();
+        }
+        self.begins = self.begins.take().or(begins);
+    }
+}
+
+impl Dependency {
+    /// Whether an instance depends only on those on its own node.
+    fn is_local(&self, m: &Model) -> bool {
+        [self.first.0, self.then.0].iter().all(|&r| m[r].kind() >= Kind::Clone) && is_interleaved(m, self.then.0)
+    }
+
+    /// The support on each node if it is local, or else under the key `None`.
+    fn supports(&self, m: &Model) -> BTreeMap<Option<NodeIx>, Support> {
+        let (mut supports, (first, level)) = (BTreeMap::<_, Support>::new(), self.first);
+        for instance in instances(m, first, level) {
+            if !self.is_local(m) {
+                supports.entry(None).or_default().add(m, instance, level, None);
+                continue;
+            }
+            let places = members(m, &instance).iter().take(1).flat_map(|&r| presences(m, r, level));
+            for node in places.flat_map(|it| [false, true].map(|after| Some(host(m, it.node, after)))) {
+                supports.entry(node).or_default().add(m, instance, level, node);
+            }
+        }
+        supports
+    }
+}
+
+/// Whether a resource cannot go down until an administrator has cleaned up a failure.
+fn is_held(m: &Model, r: ResourceIx) -> bool {
+    m[r].is(ResourceFlags::BLOCKED | ResourceFlags::FAILED) || m.is_revised(Revision::Freeze(r))
+}
+
+impl Safeguards {
+    /// `changing` are the top-level resources that have an action other than a monitor.
+    pub(super) fn keep_dependencies(&mut self, m: &Model, changing: &BTreeSet<ResourceIx>) {
+        let changes =
+            |it: &&Dependency| [it.first.0, it.then.0].iter().any(|&r| changing.contains(&m.top_with_bundle(r)));
+        for dependency in m.strict.dependencies.iter().filter(changes) {
+            let (supports, nothing, is_local) = (dependency.supports(m), Support::default(), dependency.is_local(m));
+            let (then, level) = dependency.then;
+            for dependent in instances(m, then, level).iter().flat_map(|it| members(m, it)) {
+                for it in presences(m, *dependent, level) {
+                    let support = |after| supports.get(&is_local.then(|| host(m, it.node, after))).unwrap_or(&nothing);
+                    self.begin_after(m, dependency, &it, support(true));
+                    if dependency.symmetric && it.before {
+                        self.end_before(m, dependency, &it, support(false));
+                    }
+                }
+            }
+        }
+        self.keep_failures(m);
+    }
+
+    fn begin_after(&mut self, m: &Model, dependency: &Dependency, it: &Presence, support: &Support) {
+        let is_local = dependency.is_local(m);
+        let Some((begin, _)) = it.begin.filter(|_| !support.is_steady && (is_local || !it.migrates)) else { return };
+        let (first, level) = dependency.first;
+        match &support.begins {
+            Some(begins) => {
+                // A guest's resources cannot be prerequisites of its launcher [OR-6.6].
+                let is_outside = |&&a: &&ActionIx| m[a].node.and_then(|node| launcher(m, node)) != Some(it.resource);
+                begins.iter().filter(is_outside).for_each(|&a| self.order(a, begin));
+            }
+            // With interleaving, only the instances beside a promoted one are ordered after the promotion [CL-12.2].
+            None if is_local && level == Level::Promoted => {}
+            None => {
+                let role = if level == Level::Active { "running" } else { "promoted" };
+                let reason = format!("it is ordered after {}, which will not be {role}", m.id(first));
+                self.revise(Revision::Hold(it.resource, it.level), begin, reason);
+            }
+        }
+    }
+
+    fn end_before(&mut self, m: &Model, dependency: &Dependency, it: &Presence, support: &Support) {
+        let (dependent, is_local) = (it.resource, dependency.is_local(m));
+        let may_stay = is_local && dependency.first.1 == Level::Promoted && support.begins.is_none();
+        let reason = || format!("{} depends on it, and is still active on {}", m.id(dependent), m.node_name(it.node));
+        for &end in support.ends.iter().filter(|&&end| !support.is_steady && !m[end].pseudo()) {
+            let (Some(first), Some(node)) = (m[end].resource, m[end].node) else { continue };
+            // Waiting for an administrator would leave it broken, or running on a node that others may count as down.
+            let is_urgent = !m.quorate || m[node].is(NodeFlags::SHUTDOWN) || m[first].is(ResourceFlags::FAILED);
+            let restart = Revision::Restart(dependent, it.level);
+            match it.end {
+                _ if launcher(m, node) == Some(dependent) => {}
+                _ if it.migrates && !is_local => self.revise(Revision::WithoutMigration(dependent), end, reason()),
+                // The fencing of a guest may consist of this very stop.
+                Some(own) if m[own].pseudo() && m[it.node].is_guest() => {}
+                Some(own) => self.order(own, end),
+                None if may_stay => {}
+                None if !m[dependent].is(ResourceFlags::MANAGED) && !is_held(m, dependent) => {}
+                None if !is_held(m, dependent) && is_reachable(m, it.node) && !m.is_revised(restart) => {
+                    self.revise(restart, end, reason());
+                }
+                None if is_urgent => {}
+                None => self.revise(Revision::Freeze(first), end, reason()),
+            }
+        }
+    }
+
+    /// A dead service under a blocked one cannot be restarted. If its failure expired, it would count as running.
+    fn keep_failures(&mut self, m: &Model) {
+        if m.strict.expired_monitors.is_empty() {
+            return;
+        }
+        let mut prerequisites = BTreeMap::<ResourceIx, Vec<ResourceIx>>::new();
+        for dependency in m.strict.dependencies.iter().filter(|it| it.symmetric) {
+            prerequisites.entry(dependency.then.0).or_default().push(dependency.first.0);
+        }
+        let mut open: Vec<ResourceIx> = primitives(m).filter(|&r| is_held(m, r)).collect();
+        while let Some(r) = open.pop() {
+            open.extend(m[r].parent);
+            for first in prerequisites.remove(&r).into_iter().flatten().flat_map(|first| m.leaves(first)) {
+                open.push(first);
+                if m.strict.expired_monitors.contains(&first) {
+                    self.revisions.insert(Revision::KeepFailure(first), String::new());
+                }
+            }
+        }
+    }
+}

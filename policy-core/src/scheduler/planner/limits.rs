@@ -1,0 +1,102 @@
+//! Limits on instances, promotions and capacity hold at every moment of a plan, not only in its placement.
+
+use super::presence::{Level, Presence, instances, presences, primitives};
+use super::revisions::Revision;
+use super::safeguards::Safeguards;
+use super::withhold::uses_capacity;
+use crate::scheduler::model::{Model, NodeIx, ResourceFlags, ResourceIx, Symbol};
+use crate::scheduler::placement::amount;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The presences that count against a limit. Without `requires=fencing`, those on lost nodes count as ended.
+fn counted(m: &Model, r: ResourceIx, level: Level) -> impl Iterator<Item = Presence> {
+    let is_lost =
+        move |node: NodeIx| !m[r].is(ResourceFlags::NEEDS_FENCING) && (!m[node].online() || m[node].unclean());
+    presences(m, r, level).into_iter().filter(move |it| !it.before || !is_lost(it.node))
+}
+
+impl Safeguards {
+    /// `changing` are the top-level resources that have an action other than a monitor.
+    pub(super) fn keep_limits(&mut self, m: &Model, changing: &BTreeSet<ResourceIx>) {
+        // By name, because the surplus of a unique clone is not a part of it any more.
+        let mut cloned = BTreeMap::<&str, Vec<ResourceIx>>::new();
+        for r in primitives(m).filter(|&r| m[r].parent.is_none() || changing.contains(&m.top_with_bundle(r))) {
+            if let Some((name, _)) = m.id(r).split_once(':') {
+                cloned.entry(name).or_default().push(r);
+            }
+        }
+        for all in cloned.values() {
+            let Some(clone) = all.iter().find_map(|&r| m[m.top(r)].clone_state()) else { continue };
+            self.keep_total(m, all, Level::Active, ("clone-max", clone.clone_max));
+            self.keep_per_node(m, all, Level::Active, ("clone-node-max", clone.clone_node_max));
+            self.keep_total(m, all, Level::Promoted, ("promoted-max", clone.promoted_max));
+            self.keep_per_node(m, all, Level::Promoted, ("promoted-node-max", clone.promoted_node_max));
+        }
+        for (&r, bundle) in changing.iter().filter_map(|r| Some((r, m[*r].bundle()?))) {
+            let containers = instances(m, r, Level::Active);
+            self.keep_per_node(m, &containers, Level::Active, ("replicas-per-host", bundle.replicas_per_host));
+        }
+        self.keep_capacities(m);
+    }
+
+    fn keep_total(&mut self, m: &Model, all: &[ResourceIx], level: Level, limit: (&str, i32)) {
+        let users = all.iter().flat_map(|&r| counted(m, r, level)).filter(|it| !it.migrates || it.end.is_some());
+        // A migration is one instance all the time.
+        let users = users.map(|it| (Presence { end: it.end.filter(|_| !it.migrates), ..it }, 1));
+        self.keep_count(&users.collect::<Vec<_>>(), limit);
+    }
+
+    fn keep_per_node(&mut self, m: &Model, all: &[ResourceIx], level: Level, limit: (&str, i32)) {
+        let mut users: Vec<_> = all.iter().flat_map(|&r| counted(m, r, level)).map(|it| (it, 1)).collect();
+        users.sort_by_key(|(it, _)| it.node);
+        users.chunk_by(|a, b| a.0.node == b.0.node).for_each(|users| self.keep_count(users, limit));
+    }
+
+    fn keep_count(&mut self, users: &[(Presence, i64)], (name, limit): (&str, i32)) {
+        self.share(users, limit.into(), |it| {
+            let ended = if it.level == Level::Active { "stopped" } else { "demoted" };
+            (Revision::Hold(it.resource, it.level), format!("an instance beyond {name} cannot be {ended}"))
+        });
+    }
+
+    fn keep_capacities(&mut self, m: &Model) {
+        let mut users = BTreeMap::<(NodeIx, Symbol), Vec<(Presence, i64)>>::new();
+        for it in primitives(m).filter(|&r| uses_capacity(m, r)).flat_map(|r| counted(m, r, Level::Active)) {
+            for (name, need) in &m[it.resource].utilization {
+                users.entry((it.node, *name)).or_default().push((it, amount(need)));
+            }
+        }
+        for ((node, name), users) in users {
+            let mut capacities = m.strict.capacities.get(node.index()).into_iter().flatten();
+            let capacity = capacities.find(|it| it.0 == name).map_or(0, |it| amount(&it.1));
+            self.share(&users, capacity, |it| {
+                let top = m.top(it.resource);
+                let banned = if m[top].active.contains(&node) { it.resource } else { top };
+                let reason = format!("resources that cannot leave {} use its {}", m.node_name(node), m.text(name));
+                (Revision::Ban(banned, Level::Active, node), reason)
+            });
+        }
+    }
+
+    /// If the users of a limit, each with its amount, do not all fit at once, the arrivals wait for the departures.
+    /// Those that still do not fit are refused.
+    fn share(&mut self, users: &[(Presence, i64)], limit: i64, refusal: impl Fn(&Presence) -> (Revision, String)) {
+        if users.iter().map(|it| it.1).sum::<i64>() <= limit {
+            return;
+        }
+        let departures: Vec<_> =
+            users.iter().filter(|it| !it.0.after() && it.1 > 0).filter_map(|it| it.0.end).collect();
+        let staying = users.iter().filter(|(it, need)| it.after() && (it.before || *need < 0));
+        let mut free = limit - staying.map(|it| it.1).sum::<i64>();
+        for (it, need) in users.iter().filter(|(it, need)| !it.before && *need > 0) {
+            let Some((begin, _)) = it.begin else { continue };
+            if *need <= free {
+                free -= need;
+                departures.iter().for_each(|&end| self.order(end, begin));
+            } else {
+                let (revision, reason) = refusal(it);
+                self.revise(revision, begin, reason);
+            }
+        }
+    }
+}

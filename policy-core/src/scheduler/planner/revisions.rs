@@ -1,0 +1,166 @@
+//! Decisions that the planner imposes on the scheduler's next attempt, because its last graph was wrong.
+
+use super::presence::{Level, action_of, is_planned, members, planned, primitives};
+use super::withhold::uses_capacity;
+use super::{colocations, deadlocks};
+use crate::scheduler::actions::first;
+use crate::scheduler::graph::CompactGraph;
+use crate::scheduler::model::{
+    ActionFlags, ActionIx, ActionKey, Cause, Kind, Kinds, Model, NodeIx, Order, PlacementStrategy, ResourceFlags,
+    ResourceIx, Role, Score, Task,
+};
+use std::collections::{BTreeMap, BTreeSet};
+
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub(crate) enum Revision {
+    /// The resource, and all within it, does not get this role on this node.
+    Ban(ResourceIx, Level, NodeIx),
+    /// The primitive stays as it is, like an unmanaged one.
+    Freeze(ResourceIx),
+    /// The failure of the primitive's monitor does not expire.
+    KeepFailure(ResourceIx),
+    /// The primitive moves by a stop and a start.
+    WithoutMigration(ResourceIx),
+    /// The primitive gives up this role, and takes it again if it can.
+    Restart(ResourceIx, Level),
+    /// The start or promotion of the primitive is not runnable.
+    Hold(ResourceIx, Level),
+    /// No instance of the clone or bundle begins this role, so it restarts nothing that is ordered after it.
+    SpareDependents(ResourceIx, Level),
+}
+
+/// Revisions with their reasons. The reason is empty where nobody is shown one.
+pub(crate) type Revisions = BTreeMap<Revision, String>;
+
+impl Revision {
+    /// Whether it only answers the actions of one placement, and is void for another.
+    pub(super) fn is_about_actions(self) -> bool {
+        matches!(self, Revision::Restart(..) | Revision::Hold(..) | Revision::SpareDependents(..))
+    }
+}
+
+impl Model {
+    pub(crate) fn is_revised(&self, revision: Revision) -> bool {
+        self.strict.revisions.contains_key(&revision)
+    }
+
+    /// Why a revision keeps a resource from having a role on a node, if one does.
+    pub(crate) fn revised_ban(&self, r: ResourceIx, level: Level, node: NodeIx) -> Option<&String> {
+        let mut family = std::iter::successors(Some(r), |&r| self[r].parent);
+        family.find_map(|r| self.strict.revisions.get(&Revision::Ban(r, level, node)))
+    }
+
+    /// The new revisions that a graph calls for. `found` are those of its safeguards.
+    pub(in crate::scheduler) fn next_revisions(&self, graph: &CompactGraph, mut found: Revisions) -> Revisions {
+        let migrations = deadlocks::stuck_migrations(self, graph).into_iter().map(Revision::WithoutMigration);
+        let silent = migrations.chain(idle_clones(self, graph)).chain(missing_promotions(self));
+        found.extend(silent.map(|it| (it, String::new())).chain(blocked_arrivals(self)));
+        found.retain(|&revision, _| !self.is_revised(revision));
+        // Colocations are judged by the state that the plan ends in, so its actions have to be final.
+        if found.is_empty() {
+            found = colocations::bans(self);
+            found.retain(|&revision, _| !self.is_revised(revision));
+        }
+        found
+    }
+}
+
+pub(super) fn block(m: &mut Model, a: ActionIx, reason: &str) {
+    m[a].flags.remove(ActionFlags::RUNNABLE | ActionFlags::MIGRATABLE);
+    m[a].reason = Some(reason.into());
+    if m.wants.trace {
+        m.decisions.actions.insert(a, Cause::Verbatim { text: reason.to_owned(), resource: None });
+    }
+}
+
+/// Applies [`Revision::Freeze`].
+pub(in crate::scheduler) fn freeze(m: &mut Model) {
+    for (revision, text) in m.strict.revisions.clone() {
+        if let Revision::Freeze(r) = revision {
+            let node = m.current_node(r);
+            m[r].flags.remove(ResourceFlags::MANAGED);
+            m.reason(r, node, Score::INFINITY, |_| Cause::Verbatim { text, resource: None });
+            m.adjust(r, node, Score::INFINITY);
+        }
+    }
+}
+
+/// Applies [`Revision::Hold`] and [`Revision::SpareDependents`], before the orderings pass their effects on.
+pub(in crate::scheduler) fn revise_actions(m: &mut Model) {
+    if m.strict.revisions.is_empty() {
+        return;
+    }
+    for (revision, reason) in m.strict.revisions.clone() {
+        if let Revision::Hold(r, level) = revision
+            && let Some(a) = first(m, r, level.tasks()[0], None)
+        {
+            block(m, a, &reason);
+        }
+    }
+    let mut orders = std::mem::take(&mut m.orders);
+    for order in &mut orders {
+        let (Some(first), Some(then)) = (order.first.resource, order.then.resource) else { continue };
+        let is_spared = |level: Level| {
+            level.tasks().map(|task| Some(ActionKey::of(task))).contains(&order.first.key)
+                && m.is_revised(Revision::SpareDependents(first, level))
+        };
+        if Level::ALL.into_iter().any(is_spared) && m.top_with_bundle(then) != first {
+            order.kinds = order.kinds.without(Kinds::FIRST_IMPLIES_THEN) | Kinds::ORDERED;
+        }
+    }
+    m.orders = orders;
+}
+
+/// A clone whose starts or promotions are all blocked would restart its dependents in every plan.
+fn idle_clones(m: &Model, graph: &CompactGraph) -> Vec<Revision> {
+    let mut found = Vec::new();
+    let doing = |task: Task| {
+        graph.steps.iter().map(action_of).filter(move |&a| m[a].task == task).filter_map(|a| Some((m[a].resource?, a)))
+    };
+    for level in Level::ALL {
+        let [begin, completion] = level.tasks();
+        let beginning = doing(begin).filter(|&(r, a)| m[r].is_primitive() && is_planned(m, a));
+        let busy: BTreeSet<_> = beginning.map(|(r, _)| m.top_with_bundle(r)).collect();
+        let is_idle = |r: &ResourceIx| m[*r].kind() >= Kind::Clone && m[*r].parent.is_none() && !busy.contains(r);
+        found.extend(doing(completion).map(|it| it.0).filter(is_idle).map(|r| Revision::SpareDependents(r, level)));
+    }
+    found
+}
+
+/// If only an ordering restarts a promoted instance, the scheduler leaves out its promotion, but not its monitor.
+fn missing_promotions(m: &Model) -> impl Iterator<Item = Revision> {
+    let is_left_out = |&r: &ResourceIx| {
+        m[r].next_role == Role::Promoted
+            && planned(m, r, Task::Demote, None).is_some()
+            && first(m, r, Task::Promote, None).is_some_and(|a| m[a].optional() && m[a].runnable())
+    };
+    primitives(m).filter(is_left_out).map(|r| Revision::Restart(r, Level::Promoted))
+}
+
+/// The resources that cannot start on their new node, because they take the capacity of a prerequisite there.
+fn blocked_arrivals(m: &Model) -> Revisions {
+    let arrival = |order: &Order| {
+        let (prerequisite, then) = (order.first.resource?, order.then.resource?);
+        (m[then].parent.is_none() && m[then].kind() < Kind::Clone).then_some(())?;
+        let leaves = members(m, &then);
+        let node = m[*leaves.first()?].assigned_node()?;
+        let is_evicted = |&r: &ResourceIx| {
+            let is_wanted = m[r].target_role != Some(Role::Stopped) && !m[r].is(ResourceFlags::FAILED);
+            m[r].assigned.is_none() && is_wanted && uses_capacity(m, r) && m.is_ancestor(prerequisite, r)
+        };
+        let is_blocked = |&r: &ResourceIx| {
+            !m[r].active.contains(&node) && first(m, r, Task::Start, None).is_none_or(|a| !m[a].runnable())
+        };
+        // It could not go elsewhere without the resource that it follows.
+        let follows = |&r: &ResourceIx| m[r].this_with.iter().any(|&it| m[it].explicit);
+        let evicts = leaves.iter().any(|&r| uses_capacity(m, r)) && m[node].active.iter().any(is_evicted);
+        (evicts && leaves.iter().all(is_blocked) && !leaves.iter().chain([&then]).any(follows)).then(|| {
+            (Revision::Ban(then, Level::Active, node), format!("{} needs the capacity there", m.id(prerequisite)))
+        })
+    };
+    if !m.quorate || m.options.placement == PlacementStrategy::Default {
+        return Revisions::new();
+    }
+    let is_start = |it: &&Order| it.kinds.has(Kinds::BLOCKS) && it.then.key == Some(ActionKey::of(Task::Start));
+    m.orders.iter().filter(is_start).filter_map(arrival).collect()
+}

@@ -1,0 +1,90 @@
+//! Repeated planning comes to rest.
+//!
+//! Placement depends on where resources are, so one plan can undo another, for ever. The planner keeps no state from
+//! which it could notice that. So before it takes a healthy resource from a node, it simulates the plans that would
+//! follow. What they would bring back is pinned to its node.
+
+use super::presence::{Level, presences, primitives};
+use super::{Draft, Planner};
+use crate::Error;
+use crate::display::report::Report;
+use crate::display::simulate::{Copy, execute_compact};
+use crate::scheduler::model::{Document, Model, ResourceFlags};
+use crate::scheduler::placement::pins::{Placements, placement};
+
+/// How many plans are simulated ahead.
+const HORIZON: i64 = 12;
+/// How often pins are added, because those so far make other resources oscillate.
+const MAX_ROUNDS: usize = 4;
+
+fn placements(m: &Model, after: bool) -> Placements {
+    let configured = primitives(m).filter(|&r| !m[r].is(ResourceFlags::REMOVED) || m[r].parent.is_some());
+    let all = configured.flat_map(|r| Level::ALL.into_iter().flat_map(move |level| presences(m, r, level)));
+    let held = all.filter(|it| if after { it.after() } else { it.before });
+    held.map(|it| placement(m, it.resource, it.level, it.node)).collect()
+}
+
+/// The placements that a plan gives up, although the resources are healthy and allowed on their nodes.
+fn given_up(m: &Model) -> Placements {
+    let all = m.strict.may_stay.iter().flat_map(|&r| Level::ALL.into_iter().flat_map(move |it| presences(m, r, it)));
+    all.filter(|it| !it.after()).map(|it| placement(m, it.resource, it.level, it.node)).collect()
+}
+
+enum Forecast {
+    Rests(Placements),
+    /// These placements come and go.
+    Oscillates(Placements),
+}
+
+fn varying(states: &[Placements]) -> Placements {
+    states.iter().flatten().filter(|it| states.iter().any(|state| !state.contains(it))).copied().collect()
+}
+
+impl Planner<'_> {
+    /// The draft itself, or one with pins if the following plans would undo it.
+    pub(super) fn settle(&self, cib: &Document, mut draft: Draft) -> Result<Draft, Error> {
+        let mut pins = Placements::new();
+        for _ in 0..MAX_ROUNDS {
+            let given_up = given_up(&draft.model);
+            if given_up.is_empty() {
+                break;
+            }
+            match self.forecast(cib, &draft, &pins)? {
+                Forecast::Oscillates(varying) if varying.is_subset(&pins) => break,
+                Forecast::Oscillates(varying) => {
+                    pins.extend(varying);
+                    draft = self.draft(cib, &pins, None)?;
+                }
+                Forecast::Rests(end) if end.is_disjoint(&given_up) => break,
+                Forecast::Rests(end) => {
+                    // A detour is left out only if the cluster gets to the same state without it.
+                    pins.extend(end.intersection(&given_up));
+                    let direct = self.draft(cib, &pins, None)?;
+                    let is_same = matches!(self.forecast(cib, &direct, &pins)?, Forecast::Rests(it) if it == end);
+                    return Ok(if is_same { direct } else { draft });
+                }
+            }
+        }
+        Ok(draft)
+    }
+
+    fn forecast(&self, cib: &Document, first: &Draft, pins: &Placements) -> Result<Forecast, Error> {
+        let (mut cib, mut next) = (cib.clone(), None);
+        let mut states = vec![placements(&first.model, false)];
+        for round in 1..=HORIZON {
+            let Draft { model, graph, safeguards } = next.as_ref().unwrap_or(first);
+            let state = placements(model, true);
+            match states.iter().position(|earlier| *earlier == state) {
+                Some(at) if at + 1 == states.len() => return Ok(Forecast::Rests(state)),
+                Some(at) => return Ok(Forecast::Oscillates(varying(&states[at..]))),
+                None => states.push(state),
+            }
+            let mut graph = graph.clone();
+            safeguards.apply(&mut graph);
+            let mut copy = Copy::new(&mut cib, model.now.saturating_add(round), false);
+            execute_compact(&mut copy, model, &graph, &[], &mut Report::new());
+            next = Some(self.draft(&cib, pins, None)?);
+        }
+        Ok(Forecast::Oscillates(varying(&states[states.len() / 2..])))
+    }
+}
