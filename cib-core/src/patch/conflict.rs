@@ -67,6 +67,9 @@ impl Conflicts {
     /// The merged document, with our version wherever there is a conflict. To prefer theirs, merge with the sides
     /// swapped.
     ///
+    /// An element with a unique id that both sides have kept is in the result once. If they moved it into or out of
+    /// something that is in conflict, it stays where we have it.
+    ///
     /// Where a CIB would be invalid, it has our version of the whole resources, constraints and other objects involved.
     /// If that is not enough, it has our whole configuration.
     pub fn prefer_ours(self) -> Document {

@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use super::address::Addresses;
 use super::conflict::{Conflict, ConflictKind, Conflicts};
 use super::digest::TRACKING;
+use super::identity::{self, by_id};
 use super::pairing::{Hashed, key, pair, tally};
 use super::validity;
 use crate::cib::{VERSION_ATTRIBUTES, Version};
@@ -61,10 +62,15 @@ pub fn merge(base: &Document, ours: &Document, theirs: &Document) -> Result<Docu
         merge.children(elements, target);
     }
     merge.moved_apart();
-    let Merge { mut result, conflicts, .. } = merge;
-    let invalid = validity::enforce(docs, &mut result);
-    // After a conflict, the result may be invalid only because our side was taken there.
-    let conflicts = if conflicts.is_empty() { invalid } else { conflicts };
+    let Merge { mut result, mut conflicts, .. } = merge;
+    if conflicts.is_empty() {
+        conflicts = validity::enforce(docs, &mut result);
+    } else {
+        identity::restore_lost(docs, &mut result);
+        // These defects are not reported: the result may be invalid only because our side was taken in a conflict.
+        validity::enforce(docs, &mut result);
+        identity::remove_doubles(docs, &mut result);
+    }
     if conflicts.is_empty() { Ok(result) } else { Err(Conflicts { all: conflicts, ours: Box::new(result) }) }
 }
 
@@ -262,15 +268,6 @@ impl<'a> Merge<'a> {
             }
         }
     }
-}
-
-/// The elements below the root that have an id, by name and id.
-fn by_id(doc: &Document) -> BTreeMap<(&str, &str), Vec<XmlNode>> {
-    let mut all: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for (n, id) in doc.descendants(doc.root()).filter_map(|n| Some((n, doc.id(n)?))) {
-        all.entry((doc.name(n), id)).or_default().push(n);
-    }
-    all
 }
 
 fn content(doc: &Document, n: XmlNode) -> String {

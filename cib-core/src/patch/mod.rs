@@ -26,6 +26,7 @@ pub(crate) mod conflict;
 pub mod digest;
 mod display;
 pub(crate) mod exact;
+mod identity;
 pub(crate) mod merge;
 mod pairing;
 mod path;

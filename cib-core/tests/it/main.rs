@@ -10,6 +10,7 @@ mod crmsh_properties;
 mod crmsh_texts;
 mod diff_reference;
 mod merge_cibs;
+mod merge_moves;
 mod pacemaker_tools;
 mod peer;
 mod random_pairs;

@@ -79,12 +79,12 @@ fn describe(docs: [&Document; 3], merged: &Document, defects: &[Defect]) -> Vec<
 }
 
 /// All elements of the configuration.
-fn elements(doc: &Document) -> impl Iterator<Item = XmlNode> {
+pub(super) fn elements(doc: &Document) -> impl Iterator<Item = XmlNode> {
     doc.children_named(doc.root(), "configuration").flat_map(|n| doc.descendants(n))
 }
 
 /// The id by which others refer to an element; for a node, its name.
-fn defined_id(doc: &Document, n: XmlNode) -> Option<&str> {
+pub(super) fn defined_id(doc: &Document, n: XmlNode) -> Option<&str> {
     match doc.name(n) {
         "resource_ref" | "obj_ref" | "role" | "role_ref" => None,
         "node" => doc.attr(n, "uname"),
@@ -93,7 +93,7 @@ fn defined_id(doc: &Document, n: XmlNode) -> Option<&str> {
 }
 
 /// An element and all above it.
-fn ancestors(doc: &Document, n: XmlNode) -> impl Iterator<Item = XmlNode> {
+pub(super) fn ancestors(doc: &Document, n: XmlNode) -> impl Iterator<Item = XmlNode> {
     core::iter::successors(Some(n), |&n| doc.parent(n))
 }
 
