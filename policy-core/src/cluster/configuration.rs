@@ -3,13 +3,19 @@
 use super::declaration::{Declaration, Edit, Object};
 use super::error::require;
 use super::names::{Names, clone_around, within};
-use super::{ClusterError, INFINITY, settings};
+use super::{ClusterError, INFINITY, Origin, removal, settings};
 use crate::scheduler::config::valid_id;
 use cib_core::Document;
 use cib_core::crmsh::{self, Configuration, ConfigureError, Level};
+use std::collections::BTreeSet;
 
 /// Adds the declarations to a CIB. Between two edits, each comes after those that it refers to.
-pub(super) fn write(cib: &mut Document, declarations: &[Declaration]) -> Result<(), ClusterError> {
+pub(super) fn write(
+    cib: &mut Document,
+    declarations: &[Declaration],
+    origin: Origin,
+    now: i64,
+) -> Result<(), ClusterError> {
     for part in declarations.split_inclusive(|declaration| matches!(declaration, Declaration::Edit(_))) {
         let (mut objects, mut values, mut last) = (Vec::new(), Vec::new(), None);
         for declaration in part {
@@ -21,7 +27,7 @@ pub(super) fn write(cib: &mut Document, declarations: &[Declaration]) -> Result<
         }
         create(cib, objects)?;
         settings::write(cib, &values)?;
-        last.map_or(Ok(()), |last| edit(cib, last))?;
+        last.map_or(Ok(()), |last| edit(cib, last, origin, now))?;
     }
     Ok(())
 }
@@ -44,10 +50,11 @@ fn create(cib: &mut Document, mut objects: Vec<&Object>) -> Result<(), ClusterEr
     Ok(())
 }
 
-fn edit(cib: &mut Document, edit: &Edit) -> Result<(), ClusterError> {
+pub(super) fn edit(cib: &mut Document, edit: &Edit, origin: Origin, now: i64) -> Result<(), ClusterError> {
+    let before = cib.clone();
     match edit {
         Edit::Text(text) => _ = crmsh::configure(cib, text)?,
-        Edit::Remove(name) => {
+        Edit::Remove { name, .. } => {
             let mut shell = Shell::new(cib);
             if !shell.copy.delete(&[name], false) {
                 return Err(shell.names.no_resource(name));
@@ -65,19 +72,23 @@ fn edit(cib: &mut Document, edit: &Edit) -> Result<(), ClusterError> {
             concerned.collect::<Vec<_>>().into_iter().for_each(|location| cib.remove(location));
         }
     }
-    Ok(())
+    removal::retire_nodes(before, cib, origin, now)
 }
 
 struct Shell {
     copy: Configuration<'static>,
     names: Names,
+    /// The ids of the constraints, in lower case and as they are.
+    constraints: BTreeSet<(String, String)>,
 }
 
 impl Shell {
     fn new(cib: &Document) -> Shell {
         let mut copy = Configuration::new(cib);
         copy.take_messages();
-        Shell { names: Names::of(copy.document()), copy }
+        let ids = within(cib, "constraints").filter_map(|n| cib.id(n));
+        let constraints = ids.map(|id| (id.to_ascii_lowercase(), id.to_owned())).collect();
+        Shell { names: Names::of(copy.document()), copy, constraints }
     }
 
     fn create(&mut self, object: &Object) -> Result<(), ClusterError> {
@@ -106,21 +117,22 @@ impl Shell {
                 self.names.node(node)?;
                 let resource = self.subject(resource, *promoted)?;
                 let relation = if *score <= -INFINITY { "not-on" } else { "on" };
-                let id = self.id(&qualified(resource.clone(), promoted, "promoted"), relation, node);
+                let wanted = format!("{}-{relation}-{node}", qualified(resource.clone(), promoted, "promoted"));
+                let id = self.id(&wanted, [("rsc", &resource), ("node", node)]);
                 let role = promoted.then_some("role=Promoted");
                 self.run(["location", &id, &resource].into_iter().chain(role).chain([points(score).as_str(), node]))
             }
             Object::Colocation { resource, with, score, promoted } => {
                 let (resource, with) = self.subjects(resource, with, *promoted)?;
-                let with = qualified(with, promoted, "Promoted");
-                let id = self.id(&resource, "with", &with);
-                self.run(["colocation", &id, &points(score), &resource, &with])
+                let primary = qualified(with.clone(), promoted, "Promoted");
+                let id = self.id(&format!("{resource}-with-{primary}"), [("rsc", &resource), ("with-rsc", &with)]);
+                self.run(["colocation", &id, &points(score), &resource, &primary])
             }
             Object::Order { first, then, promoted } => {
                 let (then, first) = self.subjects(then, first, *promoted)?;
-                let first = qualified(first, promoted, "promote");
-                let id = self.id(&then, "after", &first);
-                self.run(["order", &id, "Mandatory:", &first, &qualified(then, promoted, "start")])
+                let action = qualified(first.clone(), promoted, "promote");
+                let id = self.id(&format!("{then}-after-{action}"), [("then", &then), ("first", &first)]);
+                self.run(["order", &id, "Mandatory:", &action, &qualified(then, promoted, "start")])
             }
         }
     }
@@ -149,15 +161,25 @@ impl Shell {
         require(subjects.0 != subjects.1, primary, &needed).map(|()| subjects)
     }
 
-    /// The id of a constraint, such as `web-after-db`. An earlier constraint of this resource with that id is replaced.
-    fn id(&mut self, resource: &str, relation: &str, other: &str) -> String {
-        let id = valid_id(&format!("{resource}-{relation}-{other}").replace(':', "-"));
-        let cib = self.copy.document();
-        let subject = self.copy.find(&id).and_then(|old| cib.attr(old.node, "rsc").or(cib.attr(old.node, "then")));
-        if subject == resource.split(':').next() {
-            self.copy.delete(&[&id], true);
-            return id;
+    /// The id of a constraint, such as `web-after-db`. Different names can give the same id, which then gets a number.
+    /// An earlier constraint with such an id is replaced if it has these attributes.
+    fn id(&mut self, wanted: &str, attributes: [(&str, &str); 2]) -> String {
+        let wanted = valid_id(&wanted.replace(':', "-"));
+        let (cib, stem) = (self.copy.document(), wanted.to_ascii_lowercase());
+        let has = |n, (name, value): (&str, &str)| {
+            cib.attr(n, name).is_some_and(|old| old == value || name == "node" && old.eq_ignore_ascii_case(value))
+        };
+        let later = self.constraints.range((stem.clone(), String::new())..);
+        let earlier = later.map_while(|(lower, id)| Some((lower.strip_prefix(&stem)?, id))).find(|(suffix, id)| {
+            suffix.chars().all(|c| c == '-' || c.is_ascii_digit())
+                && self.copy.find(id).is_some_and(|old| attributes.into_iter().all(|it| has(old.node, it)))
+        });
+        if let Some((_, id)) = earlier {
+            self.copy.delete(&[id], true);
+            return id.clone();
         }
-        if self.copy.find(&id).is_some() { self.copy.free_id(&id) } else { id }
+        let id = if self.copy.find(&wanted).is_some() { self.copy.free_id(&wanted) } else { wanted };
+        self.constraints.insert((id.to_ascii_lowercase(), id.clone()));
+        id
     }
 }

@@ -62,7 +62,7 @@ pub(super) enum Set {
 #[derive(Clone, Debug)]
 pub(super) enum Edit {
     Text(String),
-    Remove(String),
+    Remove { name: String, earlier_facts: usize },
     Clear { resource: String, node: String },
 }
 

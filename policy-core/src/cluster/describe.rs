@@ -33,7 +33,8 @@ impl Cluster {
     }
 
     /// How much of something, such as `"cpu"` or `"memory"`, a node has for what services [`need`](Self::needs); 0 by
-    /// default. This sets the option `placement-strategy` to `balanced`, unless that has a value.
+    /// default. This sets the option `placement-strategy` to `balanced`, unless that has a value. An amount above
+    /// `i32::MAX` counts as that, and is among the plan's problems.
     pub fn capacity(self, node: impl Into<String>, what: impl Into<String>, amount: u32) -> Self {
         self.set(Set::Capacity(node.into()), what, amount)
     }
@@ -99,7 +100,8 @@ impl Cluster {
         self.object(Object::Monitor { service: service.into(), every })
     }
 
-    /// How much of a node's [`capacity`](Self::capacity) a service takes.
+    /// How much of a node's [`capacity`](Self::capacity) a service takes. It sets `placement-strategy` in the same way.
+    /// An amount above `i32::MAX` is an error: choose a larger unit.
     pub fn needs(self, service: impl Into<String>, what: impl Into<String>, amount: u32) -> Self {
         self.set(Set::Needs(service.into()), what, amount)
     }
@@ -263,11 +265,12 @@ impl Cluster {
 
     /// Removes a resource with its constraints, or one constraint by its id. A service that runs is stopped; the
     /// members of a group or clone stay.
+    ///
+    /// It also removes a node, if nothing runs there and it need not be fenced. Declare it [`offline`](Self::offline)
+    /// first, or apply a plan in which it is in [`standby`](Self::standby) or [`lost`](Self::lost).
     pub fn remove(self, name: impl Into<String>) -> Self {
-        // Its running state can be recorded only while it is still configured.
-        let has_conditions = self.facts.iter().any(|fact| matches!(fact, Fact::Resource { .. }));
-        let cluster = if has_conditions { self.written() } else { self };
-        cluster.declare(Declaration::Edit(Edit::Remove(name.into())))
+        let earlier_facts = self.facts.len();
+        self.declare(Declaration::Edit(Edit::Remove { name: name.into(), earlier_facts }))
     }
 
     /// Removes the bans and preferences of a resource for a node.

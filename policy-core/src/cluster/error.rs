@@ -43,6 +43,18 @@ pub enum ClusterError {
     /// The scheduler cannot read the CIB.
     #[error(transparent)]
     Unreadable(#[from] crate::Error),
+    /// A call removes a node that runs services or has yet to be fenced.
+    #[error(
+        "node '{name}' must be emptied, shut down or fenced before it is removed; services on it: {}",
+        listed(services)
+    )]
+    #[non_exhaustive]
+    NodeInUse {
+        /// The node.
+        name: String,
+        /// The services that may be active there.
+        services: Vec<String>,
+    },
 }
 
 /// An error unless `given` is what is needed.

@@ -5,16 +5,18 @@ mod declaration;
 mod describe;
 mod error;
 mod names;
+mod removal;
 mod settings;
 mod status;
+mod text;
 mod time;
 
 pub use error::ClusterError;
 pub use time::Time;
 
 use crate::{Plan, prepare};
-use cib_core::{Document, crmsh};
-use declaration::{Declaration, Fact};
+use cib_core::Document;
+use declaration::{Declaration, Edit, Fact};
 use std::sync::Arc;
 
 /// The score that means "must"; its negative means "never".
@@ -62,6 +64,13 @@ enum Origin {
     Cib,
 }
 
+impl Origin {
+    /// Turns fencing off if that is the default for this configuration. Returns whether it did.
+    fn assume_fencing_off(self, cib: &mut Document) -> bool {
+        self == Origin::Calls && settings::fence_only_with_device(cib)
+    }
+}
+
 impl Default for Cluster {
     fn default() -> Self {
         Cluster::new()
@@ -82,9 +91,7 @@ impl Cluster {
     /// # Errors
     /// [`ClusterError::Refused`] with the messages of `crm`.
     pub fn from_crm(text: &str) -> Result<Cluster, ClusterError> {
-        let mut cib = cib_core::cib::empty(None, 1);
-        crmsh::configure(&mut cib, text)?;
-        Ok(Cluster::of(cib, Origin::Text).quorum(true))
+        Ok(Cluster::of(text::read(text)?, Origin::Text).quorum(true))
     }
 
     /// A real cluster with its status, as `cibadmin --query` prints it: `Cluster::from_cib(xml.parse()?)`. Older
@@ -104,21 +111,27 @@ impl Cluster {
     /// Decides what is to run where, and the steps that lead there. `now` is a `SystemTime` or seconds since 1970; it
     /// matters for rules with dates, which are read in UTC, and for failures that expire.
     ///
+    /// It is the plan that a running node would execute: that of [`plan_transition`](crate::plan_transition).
+    ///
     /// # Errors
-    /// A call named an unknown node or resource, or asked for something that no configuration can hold. What a real
-    /// cluster would accept and then fail to execute, such as an ordering cycle, is among [`Plan::problems`].
+    /// A call named an unknown node or resource, removed a node that is in use, or asked for something that no
+    /// configuration can hold. What a real cluster would accept and then fail to execute, such as an ordering cycle, is
+    /// among [`Plan::problems`].
     pub fn plan(&self, now: impl Into<Time>) -> Result<Plan, ClusterError> {
         let Time(now) = now.into();
         let (cib, resume) = self.build(now)?;
         Ok(Plan::new(cib, now, resume)?)
     }
 
-    /// The configuration as a text for `crm configure load`, passwords included.
+    /// The configuration as a text for `crm configure load`, passwords included. It has no status.
+    ///
+    /// The order of resources breaks ties in placement, so the text keeps it. Where the language cannot, as for a
+    /// service after a group, a final comment records the order. Only [`from_crm`](Self::from_crm) reads it.
     ///
     /// # Errors
     /// As [`plan`](Self::plan).
     pub fn to_crm(&self) -> Result<String, ClusterError> {
-        Ok(crmsh::show(&self.to_cib()?))
+        Ok(text::write(&self.to_cib()?))
     }
 
     /// Configuration and status as a CIB, for `cibadmin`, `crm_simulate` or [`schedule`](crate::schedule). Failures
@@ -130,20 +143,39 @@ impl Cluster {
         Ok(self.build(0)?.0)
     }
 
-    /// The same cluster with all calls so far in its document, unless they have a mistake.
-    fn written(self) -> Cluster {
-        self.build(0).map_or(self, |(cib, resume)| resume(cib))
-    }
-
     /// The CIB, and the function that makes a cluster of it again, or of a later state of it.
     fn build(&self, now: i64) -> Result<(Document, impl FnOnce(Document) -> Cluster + use<>), ClusterError> {
-        let mut cib = Document::clone(&self.base);
-        status::add_nodes(&mut cib, &self.facts)?;
-        configuration::write(&mut cib, &self.declarations)?;
+        let mut base = Document::clone(&self.base);
+        let (mut declared, mut stated) = (0, 0);
+        // The state of a node or resource can be recorded only while it is configured, so before its removal.
+        for (at, declaration) in self.declarations.iter().enumerate() {
+            let Declaration::Edit(edit @ Edit::Remove { earlier_facts, .. }) = declaration else { continue };
+            let (declarations, facts) = (&self.declarations[declared..at], &self.facts[stated..*earlier_facts]);
+            if !declarations.is_empty() || !facts.is_empty() {
+                // Later calls may supply what is missing. If not, the error is reported below.
+                let Ok((cib, resume)) = self.write(base.clone(), declarations, facts, now) else { continue };
+                base = Arc::unwrap_or_clone(resume(cib).base);
+            }
+            configuration::edit(&mut base, edit, self.origin, now)?;
+            (declared, stated) = (at + 1, *earlier_facts);
+        }
+        self.write(base, &self.declarations[declared..], &self.facts[stated..], now)
+    }
+
+    /// As [`build`](Self::build), for some of the calls.
+    fn write(
+        &self,
+        mut cib: Document,
+        declarations: &[Declaration],
+        facts: &[Fact],
+        now: i64,
+    ) -> Result<(Document, impl FnOnce(Document) -> Cluster + use<>), ClusterError> {
         let origin = self.origin;
-        let fencing_assumed_off = origin == Origin::Calls && settings::fence_only_with_device(&mut cib);
+        status::add_nodes(&mut cib, facts)?;
+        configuration::write(&mut cib, declarations, origin, now)?;
+        let fencing_assumed_off = origin.assume_fencing_off(&mut cib);
         let mut cib = prepare(cib)?;
-        status::write(&mut cib, &self.facts, origin, now)?;
+        status::write(&mut cib, facts, origin, now)?;
         Ok((cib, move |mut later| {
             // The cluster may still get a device.
             if fencing_assumed_off {

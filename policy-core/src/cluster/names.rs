@@ -2,7 +2,7 @@
 
 use super::ClusterError;
 use cib_core::{Document, XmlNode};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// The nodes and resources of one document.
 pub(super) struct Names {
@@ -45,6 +45,11 @@ impl Names {
         found
             .map(|&(_, element)| element)
             .ok_or_else(|| ClusterError::UnknownNode { name: name.into(), known: known() })
+    }
+
+    /// The name of each node, with the id of its element.
+    pub(super) fn node_ids<'a>(&'a self, cib: &'a Document) -> BTreeSet<(&'a str, Option<&'a str>)> {
+        self.nodes.iter().map(|(name, element)| (name.as_str(), element.and_then(|n| cib.id(n)))).collect()
     }
 
     /// Gives a node an element, as `crm configure node` does.

@@ -30,6 +30,17 @@ pub(super) fn leave_fencing_open(cib: &mut Document) {
     }
 }
 
+/// Replaces the invalid ids that `crm configure` derives from names such as `host:1` or `example.org/gpu`.
+pub(super) fn repair_ids(cib: &mut Document) {
+    let derived = cib
+        .descendants(cib.root())
+        .filter(|&n| matches!(cib.name(n), "nvpair" | "instance_attributes" | "utilization"));
+    let ids = derived.filter_map(|n| Some((n, cib.id(n)?.to_owned())));
+    let invalid: Vec<_> = ids.filter(|(_, id)| id.contains(':') || valid_id(id) != *id).collect();
+    let mut sets = Sets::new(cib);
+    invalid.into_iter().for_each(|(element, id)| sets.identify(element, &id));
+}
+
 /// A section of the configuration, which is created if necessary.
 pub(super) fn section(cib: &mut Document, name: &str) -> XmlNode {
     let root = cib.root();
@@ -67,6 +78,9 @@ impl<'a> Sets<'a> {
             Set::Needs(service) => {
                 let element = self.names.resource(service)?;
                 require(self.cib.name(element) == "primitive", service, "a single service")?;
+                let needed = format!("an amount of {name} that '{service}' can need: the limit is {}", i32::MAX);
+                require(value.parse::<i32>().is_ok(), value, &needed)?;
+                self.option_unless_set("placement-strategy", "balanced");
                 (element, "utilization")
             }
             Set::Attributes(node) => (self.node(node)?, "instance_attributes"),
