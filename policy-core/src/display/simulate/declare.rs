@@ -8,7 +8,7 @@ use crate::display::report::displayed_id;
 use crate::scheduler::graph::Action;
 use crate::scheduler::model::{Element, Model, NodeIx, ResourceIx, Symbol, Task, TextMap};
 use crate::scheduler::status::digest::digests;
-use cib_core::rules::parse_boolean;
+use cib_core::rules::{parse_boolean, parse_integer};
 
 /// The declared state of a service on one node.
 #[derive(Clone, Copy, Debug)]
@@ -137,20 +137,38 @@ impl Copy<'_> {
                     }
                 }
                 "do_shutdown" => self.declare_node(m, node, Target::Down),
+                "stonith" if action.meta("stonith_action") == Some("on") => self.mark_unfenced(m, node, action),
                 _ => {}
             }
         }
     }
 
-    /// Removes the fail counts of a resource, and the entries of its last failure.
+    /// Records the time of an unfencing, and the digests of the devices that it used.
+    fn mark_unfenced(&mut self, m: &Model, node: NodeIx, action: &Action) {
+        let Some(state) = self.state_of(m, node) else { return };
+        // The time 0 means "never".
+        self.add_transient(state, "#node-unfenced", &self.clock.max(1).to_string(), &mut Report::new());
+        for (name, meta) in [("#digests-all", "digests_all"), ("#digests-secure", "digests_secure")] {
+            if let Some(value) = action.meta(meta) {
+                self.add_transient(state, name, value, &mut Report::new());
+            }
+        }
+    }
+
+    /// Removes the fail counts of a resource, and the entries of its last failure. An earlier stop or probe goes too:
+    /// it would pass for proof that the resource does not run.
     fn forget_failures(&mut self, state: Element, resource: &str) {
         let cib = &*self.cib;
         let failure = cib.find_id(state, &format!("{resource}_last_failure_0"));
-        let call = |entry| (cib.parent(entry), cib.attr(entry, "call-id"));
+        let call = |entry| cib.attr(entry, "call-id").and_then(parse_integer);
+        let says_stopped = |n| cib.attr(n, "operation") == Some("stop") || cib.attr(n, "rc-code") == Some("7");
         let counters = [format!("fail-count-{resource}#"), format!("last-failure-{resource}#")];
         let traces = cib.descendants(state).filter(|&n| match cib.attr(n, "name") {
             Some(name) => counters.iter().any(|counter| name.starts_with(counter)),
-            None => failure.is_some_and(|failure| call(failure) == call(n)),
+            None => failure.is_some_and(|failure| {
+                cib.parent(n) == cib.parent(failure)
+                    && (call(n) == call(failure) || call(n) < call(failure) && says_stopped(n))
+            }),
         });
         traces.collect::<Vec<_>>().into_iter().rev().for_each(|trace| self.cib.remove(trace));
     }
