@@ -1,7 +1,7 @@
 //! What a plan does to each service.
 
 use crate::display::report::displayed_id;
-use crate::scheduler::model::{Model, NodeIx, Role};
+use crate::scheduler::model::{Model, NodeIx, Role, Task};
 use crate::scheduler::planned;
 use core::fmt;
 use serde::{Deserialize, Serialize};
@@ -94,6 +94,18 @@ impl Change {
 
             Change::Move { service, to, live, .. } => (if *live { "migrate" } else { "move" }, service, to),
         }
+    }
+
+    /// The action that completes it, and the node of that action.
+    pub(super) fn last_action(&self) -> (Task, &str) {
+        let task = match self {
+            Change::Start { .. } | Change::Move { .. } | Change::Restart { .. } | Change::Recover { .. } => Task::Start,
+            Change::Stop { .. } => Task::Stop,
+            Change::Reload { .. } => Task::ReloadAgent,
+            Change::Promote { .. } => Task::Promote,
+            Change::Demote { .. } => Task::Demote,
+        };
+        (task, self.parts().2)
     }
 
     /// The changes in one row of the transition summary [SM-6.3].

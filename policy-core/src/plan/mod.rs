@@ -1,9 +1,11 @@
 //! A schedule with typed queries.
 
+mod capacity;
 mod change;
 mod places;
 mod problem;
 mod step;
+mod summary;
 
 pub use change::Change;
 pub use places::{Difference, Place, Shift};
@@ -14,8 +16,7 @@ use crate::display::report::{self, Report};
 use crate::display::simulate::{Copy, execute_compact};
 use crate::scheduler::graph::sequence::Sequence;
 use crate::scheduler::model::{Model, Wants};
-use crate::scheduler::planned;
-use crate::{Cluster, Error, Options};
+use crate::{Cluster, Error, Options, PlanContext, TransitionPlan, plan_transition};
 use cib_core::Document;
 use core::fmt;
 use places::{Places, joined};
@@ -23,8 +24,8 @@ use std::sync::{Arc, OnceLock};
 
 /// Where everything will run, what changes, and the steps that lead there. [`Cluster::plan`] makes it.
 ///
-/// It is displayed as its fencing, changes and problems, one in a line. For scores and Pacemaker's transition graph,
-/// give [`Cluster::to_cib`] to [`schedule`](crate::schedule).
+/// It is displayed as its fencing, changes and problems, one in a line. For scores and the transition graph,
+/// give [`Cluster::to_cib`] to [`plan_transition`].
 ///
 /// ```
 /// use policy_core::{Change, Cluster};
@@ -64,36 +65,30 @@ struct Input {
 impl Plan {
     pub(crate) fn new(cib: Document, now: i64, resume: impl FnOnce(Document) -> Cluster) -> Result<Plan, Error> {
         let options = Options::at(now);
-        let mut model = Model::read(&cib, &options)?;
-        let graph = model.decide_compact();
+        let mut transition = plan_transition(&cib, &PlanContext::default(), &options)?;
+        let stuck = step::Stuck::of(&transition.model, &transition.cycles);
+        let (changes, left_out) = summary::changes(&mut transition, &stuck.actions);
+        let TransitionPlan { model, graph, .. } = transition;
         let sequence = Sequence::of(&graph);
         let stages = step::stages(&graph, &sequence);
-        let (never, cycles) = step::never(&graph, &sequence);
 
-        let cycles = if cycles.is_empty() { problem::ordering_cycles(&cib) } else { cycles };
+        let cycles = if stuck.cycles.is_empty() { problem::ordering_cycles(&cib) } else { stuck.cycles };
         let mut problems: Vec<Problem> = cycles.into_iter().map(Problem::Circle).collect();
         problems
             .extend(problem::unknown_nodes(&cib, &model).into_iter().chain(problem::configuration_problems(&model)));
-        problems.extend(problem::blocked_services(&model));
-        let mut changes = Vec::new();
-        for row in planned::changes(&mut model) {
-            for change in Change::of(&model, &row) {
-                if row.blocked || never.iter().any(|step| stuck_service(step) == Some(change.service())) {
-                    problems.push(Problem::Blocked { change, reason: row.reason.clone() });
-                } else {
-                    changes.push(change);
-                }
-            }
-        }
+        problems.extend(problem::services_on_unknown_nodes(&cib, &model));
+        problems.extend(problem::blocked_services(&model).chain(left_out));
 
         let mut after = cib.clone();
         execute_compact(&mut Copy::new(&mut after, now, false), &model, &graph, &[], &mut Report::new());
         Copy::new(&mut after, now, false).tidy_up(&model, sequence.order.iter().map(|&at| &graph.steps[at].action));
+        let result = Model::read(&after, &options)?;
+        problems.extend(capacity::problems(&result));
         Ok(Plan {
-            places: Places::read(&Model::read(&after, &options)?),
+            places: Places::read(&result),
             changes,
             stages: stages.iter().map(Vec::len).collect(),
-            steps: stages.into_iter().flatten().chain(never).collect(),
+            steps: stages.into_iter().flatten().chain(stuck.steps).collect(),
             problems,
             input: Arc::new(Input { cib, options, with_reasons: OnceLock::new() }),
             applied: resume(after),
@@ -153,7 +148,7 @@ impl Plan {
         &self.changes
     }
 
-    /// All steps, each after those that it waits for. Steps that can never run come last, as [`Step::Never`].
+    /// All steps, each after those that it waits for. Steps that a cycle blocks come last, as [`Step::Never`].
     #[must_use]
     pub fn steps(&self) -> &[Step] {
         &self.steps
@@ -165,7 +160,7 @@ impl Plan {
         self.stages.iter().scan(self.steps(), |rest, &count| rest.split_off(..count))
     }
 
-    /// Ordering cycles, constraints without effect, and changes that are blocked. Empty for a sound cluster.
+    /// Ordering cycles, constraints without effect, exceeded capacities and blocked changes. Empty for a sound cluster.
     #[must_use]
     pub fn problems(&self) -> &[Problem] {
         &self.problems
@@ -178,9 +173,7 @@ impl Plan {
         let Input { cib, options, with_reasons } = &*self.input;
         let schedule = || {
             let options = Options { wants: Wants { trace: true, ..Wants::default() }, ..options.clone() };
-            let mut model = Model::read(cib, &options).ok()?;
-            model.decide_compact();
-            Some(model)
+            Some(plan_transition(cib, &PlanContext::default(), &options).ok()?.model)
         };
         let m = with_reasons.get_or_init(schedule).as_ref()?;
         let all = m.top.iter().flat_map(|&top| m.family(top));

@@ -4,9 +4,10 @@ use super::Change;
 use crate::display::report::displayed_id;
 use crate::scheduler::graph::sequence::Sequence;
 use crate::scheduler::model::{Level, Model, ResourceFlags};
+use cib_core::crmsh::Running;
 use cib_core::{Document, XmlNode};
 use core::fmt;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// A problem that needs attention. The rest of the plan is still valid.
@@ -30,8 +31,11 @@ pub enum Problem {
         /// Why the change is needed or what it waits for, if that is known.
         reason: Option<String>,
     },
-    /// An error or a warning about the configuration, as `crm_verify` gives it.
+    /// An error or a warning about the configuration, as `crm_verify` gives it, or a capacity that is not kept.
     Configuration(String),
+    /// Steps are left out for a reason that no blocked change gives: an action is still under way, or one such as a
+    /// monitor or an unfencing is blocked.
+    Incomplete(String),
 }
 
 /// An ordering cycle: steps that wait for each other.
@@ -61,6 +65,23 @@ pub(super) fn unknown_nodes(cib: &Document, m: &Model) -> Vec<Problem> {
     let named = constraints(cib, "rsc_location").filter_map(|n| Some((cib.id(n)?, cib.attr(n, "node")?)));
     let unknown = named.filter(|(_, node)| m.node(node).is_none());
     unknown.map(|(id, node)| Problem::UnknownNode { constraint: id.into(), node: node.into() }).collect()
+}
+
+/// The scheduler ignores the history of a node that is not configured, so it may start these services a second time.
+pub(super) fn services_on_unknown_nodes(cib: &Document, m: &Model) -> Vec<Problem> {
+    let mut states = cib.children_named(cib.root(), "status").flat_map(|status| cib.children(status));
+    if states.all(|state| cib.attr(state, "uname").is_none_or(|name| m.node(name).is_some())) {
+        return Vec::new();
+    }
+    let services: BTreeSet<_> = m.top.iter().flat_map(|&top| m.leaves(top)).map(|r| m.text(m[r].xml_id)).collect();
+    let (running, mut found) = (Running::new(cib), Vec::new());
+    for service in services {
+        for (node, _) in running.places(service).iter().filter(|(node, _)| m.node(node).is_none()) {
+            let text = format!("{service} may still run on '{node}', which is not configured; stop it there first");
+            found.push(Problem::Configuration(text));
+        }
+    }
+    found
 }
 
 pub(super) fn configuration_problems(m: &Model) -> impl Iterator<Item = Problem> {
@@ -110,7 +131,7 @@ impl fmt::Display for Problem {
             }
             Problem::Blocked { change, reason: Some(reason) } => write!(f, "cannot {change} ({reason})"),
             Problem::Blocked { change, reason: None } => write!(f, "cannot {change}"),
-            Problem::Configuration(text) => f.write_str(text),
+            Problem::Configuration(text) | Problem::Incomplete(text) => f.write_str(text),
         }
     }
 }

@@ -1,9 +1,12 @@
 //! The steps of a plan, in an order in which they can be taken.
 
 use super::Circle;
+use crate::display::report::displayed_id;
 use crate::scheduler::graph::sequence::Sequence;
 use crate::scheduler::graph::{Action, CompactGraph, ElementKind};
+use crate::scheduler::model::{ActionFlags, ActionIx, Model};
 use core::fmt;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// One thing to do. It is displayed as `start db on m2`.
@@ -69,11 +72,11 @@ pub enum Step {
         /// The node.
         on: String,
     },
-    /// A step that is needed, but can never run. These come last.
+    /// A step that is needed, but can never run because of an ordering cycle. These come last.
     Never {
         /// The step.
         step: Box<Step>,
-        /// The cycle that it is in or waits for, or `None` if it waits for an action that is impossible.
+        /// The cycle that it is in or waits for.
         #[doc(alias = "cycle")]
         circle: Option<Circle>,
     },
@@ -87,19 +90,31 @@ impl Step {
         let service = action.primitive.as_ref().map(|primitive| primitive.id.clone());
         let every =
             Duration::from_millis(action.attribute("CRM_meta_interval").and_then(|ms| ms.parse().ok()).unwrap_or(0));
-        Some(match (element.operation.as_str(), service) {
+        Some(Step::named(&element.operation, service, on, every, action.attribute("CRM_meta_stonith_action")))
+    }
+
+    /// The same for an action that is not in the graph.
+    fn of_blocked(m: &Model, a: ActionIx) -> Option<Step> {
+        let action = Some(&m[a]).filter(|action| !action.flags.has(ActionFlags::PSEUDO))?;
+        let on = m.node_name(action.node?).to_owned();
+        let service = action.resource.map(|r| displayed_id(m, r).to_owned());
+        let meta = |name| Some(m.text(action.meta.get(m.symbols.find(name)?)?));
+        let every = Duration::from_millis(meta("interval").and_then(|ms| ms.parse().ok()).unwrap_or(0));
+        Some(Step::named(action.task.text(&m.symbols), service, on, every, meta("stonith_action")))
+    }
+
+    fn named(operation: &str, service: Option<String>, on: String, every: Duration, fencing: Option<&str>) -> Step {
+        match (operation, service) {
             ("monitor", Some(service)) if every.is_zero() => Step::Probe { service, on },
             ("monitor", Some(service)) => Step::Monitor { service, on, every },
             ("start", Some(service)) => Step::Start { service, on },
             ("stop", Some(service)) => Step::Stop { service, on },
             ("promote", Some(service)) => Step::Promote { service, on },
             ("demote", Some(service)) => Step::Demote { service, on },
-            ("stonith", service) if action.attribute("CRM_meta_stonith_action") == Some("on") => {
-                Step::Other { action: "unfence".into(), service, on }
-            }
+            ("stonith", service) if fencing == Some("on") => Step::Other { action: "unfence".into(), service, on },
             ("stonith", _) => Step::Fence { node: on },
             (action, service) => Step::Other { action: action.into(), service, on },
-        })
+        }
     }
 }
 
@@ -120,18 +135,32 @@ pub(super) fn stages(graph: &CompactGraph, sequence: &Sequence) -> Vec<Vec<Step>
     stages
 }
 
-/// The steps that cannot run, and the cycles that block them.
-pub(super) fn never(graph: &CompactGraph, sequence: &Sequence) -> (Vec<Step>, Vec<Circle>) {
-    let steps = |all: &[usize]| all.iter().filter_map(|&at| Step::of(&graph.steps[at].action)).collect::<Vec<_>>();
-    let (mut stuck, mut cycles) = (Vec::new(), Vec::new());
-    for deadlock in &sequence.deadlocks {
-        let keys = deadlock.cycle.iter().map(|&at| graph.steps[at].action.element.key.clone());
-        let cycle = Circle::of(steps(&deadlock.cycle).iter().map(Step::to_string)).or_else(|| Circle::of(keys));
-        let never = |step| Step::Never { step: Box::new(step), circle: cycle.clone() };
-        stuck.extend(steps(&deadlock.stuck).into_iter().map(never));
-        cycles.extend(cycle);
+/// Ordering cycles, and what they block.
+#[derive(Default)]
+pub(super) struct Stuck {
+    pub(super) cycles: Vec<Circle>,
+    pub(super) steps: Vec<Step>,
+    pub(super) actions: BTreeSet<ActionIx>,
+}
+
+impl Stuck {
+    pub(super) fn of(m: &Model, cycles: &[Vec<Action>]) -> Stuck {
+        let mut stuck = Stuck::default();
+        for actions in cycles {
+            let steps = actions.iter().filter_map(Step::of).map(|step| step.to_string());
+            let cycle = Circle::of(steps).or_else(|| Circle::of(actions.iter().map(|it| it.element.key.clone())));
+            let mut open: BTreeSet<_> = actions.iter().map(|it| ActionIx::new(it.element.id as usize - 1)).collect();
+            while let Some(a) = open.pop_first() {
+                if m[a].required() && !m[a].runnable() && stuck.actions.insert(a) {
+                    open.extend(m[a].after.iter().map(|relation| relation.then));
+                    let never = |step| Step::Never { step: Box::new(step), circle: cycle.clone() };
+                    stuck.steps.extend(Step::of_blocked(m, a).map(never));
+                }
+            }
+            stuck.cycles.extend(cycle);
+        }
+        stuck
     }
-    (stuck, cycles)
 }
 
 impl fmt::Display for Step {
