@@ -8,5 +8,6 @@ mod hostile;
 mod orderings;
 mod pacemaker_differences;
 mod placement;
+mod plan_laws;
 mod schedules;
 mod why;
