@@ -3,7 +3,7 @@
 use cib_core::crmsh::configure;
 use cib_core::xml::Document;
 use policy_core::scheduler::model::Wants;
-use policy_core::{Options, schedule};
+use policy_core::{Options, PlanContext, plan_transition, schedule};
 
 const NODES: &str = r#"<cib have-quorum="1" dc-uuid="1" validate-with="pacemaker-4.0" admin_epoch="0" epoch="1"
   num_updates="0"><configuration><crm_config/>
@@ -32,13 +32,28 @@ fn ran(resource: &str, operation: &str, code: u8, call: u8) -> String {
           <lrm_rsc_op id="{resource}_last_0" operation_key="{resource}_{operation}_0" operation="{operation}"
           transition-key="1:1:0:00000000-0000-4000-8000-000000000000"
             transition-magic="0:{code};1:1:0:00000000-0000-4000-8000-000000000000" call-id="{call}" rc-code="{code}"
-            op-status="0" interval="0"/></lrm_resource>"#
+            op-status="0" interval="0" op-digest="f2317cad3d54cec5d7d7aa7d0bf35cf8"/></lrm_resource>"#
     )
 }
 
+fn traced() -> Options {
+    Options { wants: Wants { trace: true, ..Wants::default() }, ..Options::at(1_700_000_000) }
+}
+
+fn executed(cib: &Document, resource: &str, node: Option<&str>) -> String {
+    plan_transition(cib, &PlanContext::default(), &traced()).unwrap().why(resource, node).unwrap()
+}
+
+/// The explanation of a plan that needs no correction.
 fn why(cib: &Document, resource: &str, node: Option<&str>) -> String {
-    let options = Options { wants: Wants { trace: true, ..Wants::default() }, ..Options::at(1_700_000_000) };
-    schedule(cib, &options).unwrap().why(resource, node).unwrap()
+    let told = executed(cib, resource, node);
+    assert_eq!(schedule(cib, &traced()).unwrap().why(resource, node).unwrap(), told);
+    told
+}
+
+/// The first sentence about `a`.
+fn outcome(cib: &Document) -> String {
+    executed(cib, "a", None).lines().next().unwrap().to_owned()
 }
 
 #[test]
@@ -145,4 +160,60 @@ fn a_minority_says_that_it_has_no_quorum() {
         let told = why(&cib, "a", None);
         assert!(told.contains("there is no quorum") && told.contains("n4: it cannot be reached"), "{told}");
     }
+}
+
+#[test]
+fn a_recovery_that_the_planner_blocks_is_a_stop() {
+    let probe = ran("a", "monitor", 1, 2);
+    let mut cib = cluster("primitive a ocf:pacemaker:Dummy", [&probe, "", ""]);
+    let options = cib.find_id(cib.root(), "cib-bootstrap-options").unwrap();
+    cib.append_with(options, "nvpair", &[("id", "q"), ("name", "no-quorum-policy"), ("value", "freeze")]);
+    assert_eq!(outcome(&cib), "a runs on n1, and is to be restarted there.");
+    cib.set_attr(cib.root(), "have-quorum", "0");
+    assert_eq!(outcome(&cib), "a runs on n1, and is to be stopped: a probe has failed, and there is no quorum.");
+}
+
+#[test]
+fn a_blocked_stop_names_its_obstacle() {
+    let text = "primitive a ocf:pacemaker:Dummy\nprimitive b ocf:pacemaker:Dummy\norder first Mandatory: a b\n";
+    for (location, code, change) in
+        [("rule -inf: defined #uname", 0, "be stopped"), ("inf: n2", 0, "move to n2"), ("inf: n1", 1, "be restarted")]
+    {
+        let history = ran("a", "monitor", code, 2) + &ran("b", "stop", 1, 3);
+        let cib = cluster(&format!("{text}location l a {location}"), [&history, "", ""]);
+        let expected = format!("a runs on n1. It would {change}, but it has to wait: 'b stop' cannot be done.");
+        assert_eq!(outcome(&cib), expected);
+    }
+}
+
+#[test]
+fn a_blocked_promotion_is_not_announced() {
+    let text = "primitive a ocf:pacemaker:Dummy\nclone c a meta promotable=true clone-max=1\n\
+        location l c role=Promoted 100: n1\n\
+        primitive b ocf:pacemaker:Dummy meta target-role=Stopped\norder first Mandatory: b:start c:promote";
+    for (history, meanwhile) in [
+        (String::new(), "is stopped, and is to be started on n1"),
+        (ran("a", "start", 0, 2), "runs on n1, and stays there"),
+    ] {
+        let told = outcome(&cluster(text, [&history, "", ""]));
+        assert!(told.starts_with(&format!("a:0 {meanwhile}. It would be promoted, but it has to wait: ")), "{told}");
+    }
+}
+
+#[test]
+fn a_blocked_demotion_is_not_announced() {
+    let text = "primitive a ocf:pacemaker:Dummy\nclone c a meta promotable=true clone-max=1 target-role=Unpromoted\n\
+        primitive b ocf:pacemaker:Dummy\norder one Mandatory: c:demote b:start symmetrical=false\n\
+        order two Mandatory: b:start c:demote symmetrical=false";
+    let history = ran("a", "promote", 0, 2);
+    let told = outcome(&cluster(text, [&history, "", ""]));
+    assert!(told.starts_with("a:0 runs on n1. It would be demoted, but it has to wait: "), "{told}");
+}
+
+#[test]
+fn a_start_in_a_cycle_of_orderings_waits() {
+    let text = "primitive a ocf:pacemaker:Dummy\nprimitive b ocf:pacemaker:Dummy\n\
+        order one Mandatory: a b\norder two Mandatory: b a";
+    let told = outcome(&cluster(text, [""; 3]));
+    assert!(told.starts_with("a is stopped. It would run on n1, but it has to wait: "), "{told}");
 }

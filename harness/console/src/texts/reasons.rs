@@ -14,6 +14,10 @@ pub(crate) fn outcome(Explanation { resource: id, outcome, .. }: &Explanation) -
         Outcome::Stops { node } => t!("why.stops", resource = id, node = node),
         Outcome::Starts { node, promoted: false } => t!("why.starts", resource = id, node = node),
         Outcome::Waits { node, cause } => t!("why.waits", resource = id, node = node, reason = reason(cause)),
+        Outcome::Restarts { node, promoted: false } => t!("why.restarts", resource = id, node = node),
+        Outcome::StopBlocked { node, cause } => {
+            t!("why.stop-waits", resource = id, node = node, reason = reason(cause))
+        }
         Outcome::Stopped => t!("why.stopped", resource = id),
         Outcome::RunsUnmanaged { node, cause } => t!("why.alone", resource = id, node = node, reason = reason(cause)),
         Outcome::StoppedUnmanaged { cause } => t!("why.stopped-alone", resource = id, reason = reason(cause)),

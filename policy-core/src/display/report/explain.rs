@@ -1,8 +1,8 @@
 //! Explains why a resource is where it is, and why actions are planned for it.
 
 use super::names::readable_interval;
-use crate::scheduler::Schedule;
 use crate::scheduler::model::{ActionFlags, ActionKey, Kind, Model, NodeIx, ResourceFlags, ResourceIx, Role};
+use crate::scheduler::{Schedule, TransitionPlan};
 use std::fmt::Write;
 
 /// How many nodes are listed with their scores.
@@ -28,9 +28,21 @@ impl Schedule {
     /// was set.
     #[must_use]
     pub fn explain(&self, resource: &str) -> Option<String> {
-        let found = self.model.resource(resource).or_else(|| self.model.resource(format!("{resource}:0").as_str()))?;
-        Some(explain(&self.model, found))
+        Some(explain(&self.model, find(&self.model, resource)?))
     }
+}
+
+impl TransitionPlan {
+    /// Like [`Schedule::explain`], for the plan that is executed.
+    #[must_use]
+    pub fn explain(&self, resource: &str) -> Option<String> {
+        Some(explain(&self.model, find(&self.model, resource)?))
+    }
+}
+
+/// The resource with this name, or its first instance.
+pub(super) fn find(m: &Model, resource: &str) -> Option<ResourceIx> {
+    m.resource(resource).or_else(|| m.resource(format!("{resource}:0").as_str()))
 }
 
 fn name(m: &Model, node: Option<NodeIx>) -> String {

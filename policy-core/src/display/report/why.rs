@@ -1,9 +1,11 @@
 //! Answers in sentences why a resource runs where it does, and not elsewhere.
 
-use crate::scheduler::Schedule;
+use super::explain::find;
 use crate::scheduler::model::{
-    Cause, Model, NodeFlags, NodeIx, QuorumPolicy, Reason, ResourceFlags, ResourceIx, Role, Score, Task,
+    ActionFlags, ActionIx, Cause, Model, NodeFlags, NodeIx, QuorumPolicy, Reason, ResourceFlags, ResourceIx, Role,
+    Score, Task,
 };
+use crate::scheduler::{Schedule, TransitionPlan};
 use std::fmt;
 
 /// The prefix of the attribute in which a node says why its ownership record has repeatedly refused an operation
@@ -24,11 +26,21 @@ impl Schedule {
     /// [`Wants::trace`](crate::scheduler::model::Wants::trace).
     #[must_use]
     pub fn why(&self, resource: &str, node: Option<&str>) -> Option<String> {
-        let m = &self.model;
-        let found = m.resource(resource).or_else(|| m.resource(format!("{resource}:0").as_str()))?;
-        let node = node.map(|name| m.node(name).ok_or(())).transpose().ok()?;
-        Some(why(m, found, node))
+        why_by_name(&self.model, resource, node)
     }
+}
+
+impl TransitionPlan {
+    /// Like [`Schedule::why`], for the plan that is executed.
+    #[must_use]
+    pub fn why(&self, resource: &str, node: Option<&str>) -> Option<String> {
+        why_by_name(&self.model, resource, node)
+    }
+}
+
+fn why_by_name(m: &Model, resource: &str, node: Option<&str>) -> Option<String> {
+    let node = node.map(|name| m.node(name).ok_or(())).transpose().ok()?;
+    Some(why(m, find(m, resource)?, node))
 }
 
 /// The answer of [`why`] for one primitive, as data.
@@ -71,6 +83,18 @@ pub enum Outcome {
     Starts { node: String, promoted: bool },
     #[error("is stopped")]
     Stopped,
+    #[error("runs on {node}, and is to be restarted there{}", role(*promoted))]
+    Restarts { node: String, promoted: bool },
+    #[error("runs on {node}. It would be restarted, but it has to wait: {cause}")]
+    RestartBlocked { node: String, cause: Cause },
+    #[error("runs on {node}. It would move to {target}, but it has to wait: {cause}")]
+    MoveBlocked { node: String, target: String, cause: Cause },
+    #[error("runs on {node}. It would be stopped, but it has to wait: {cause}")]
+    StopBlocked { node: String, cause: Cause },
+    #[error("runs on {node}. It would be demoted, but it has to wait: {cause}")]
+    DemotionBlocked { node: String, cause: Cause },
+    #[error("{meanwhile}. It would be promoted, but it has to wait: {cause}")]
+    PromotionBlocked { meanwhile: Box<Outcome>, cause: Cause },
 }
 
 fn role(promoted: bool) -> &'static str {
@@ -79,30 +103,67 @@ fn role(promoted: bool) -> &'static str {
 
 impl Outcome {
     fn of(m: &Model, r: ResourceIx) -> Outcome {
-        let name = |node| m.node_name(node).to_owned();
-        let (is_managed, promoted) = (m[r].is(ResourceFlags::MANAGED), m[r].next_role == Role::Promoted);
-        let must_stop = m[r].actions.iter().any(|&a| m[a].task == Task::Stop && m[a].required());
-        let stays = m.current_node(r) == m[r].assigned_node();
-        match (m.current_node(r).map(name), m[r].assigned_node().map(name), blocked(m, r)) {
-            (Some(node), ..) if !is_managed => Outcome::RunsUnmanaged { node, cause: unmanaged(m, r) },
-            (None, ..) if !is_managed => Outcome::StoppedUnmanaged { cause: unmanaged(m, r) },
-            (Some(node), Some(_), Some(cause)) if must_stop => Outcome::StopsAndWaits { node, cause },
-            (Some(node), ..) if stays && m[r].role == m[r].next_role => Outcome::Stays { node, promoted },
-            (Some(node), ..) if stays => Outcome::ChangesRole { node, promoted },
-            (Some(node), Some(target), _) => Outcome::Moves { node, target, promoted },
-            (Some(node), None, _) => Outcome::Stops { node },
-            (None, Some(node), Some(cause)) => Outcome::Waits { node, cause },
-            (None, Some(node), None) => Outcome::Starts { node, promoted },
-            (None, None, _) => Outcome::Stopped,
+        let promoted = m[r].next_role == Role::Promoted;
+        let must_promote = promoted && (m[r].role != Role::Promoted || required(m, r, Task::Demote).next().is_some());
+        let Some(cause) = blocked(m, r, Task::Promote).filter(|_| must_promote) else {
+            return Outcome::reaching(m, r, promoted);
+        };
+        match Outcome::reaching(m, r, false) {
+            earlier if earlier.cause().is_some() => earlier,
+            meanwhile => Outcome::PromotionBlocked { meanwhile: Box::new(meanwhile), cause },
         }
     }
 
-    /// Why the primitive is unmanaged, or cannot start.
+    /// What happens on the way to the assigned node, in the promoted role or not.
+    fn reaching(m: &Model, r: ResourceIx, promoted: bool) -> Outcome {
+        let name = |node| m.node_name(node).to_owned();
+        let is_managed = m[r].is(ResourceFlags::MANAGED);
+        match (m.current_node(r).map(name), m[r].assigned_node().map(name)) {
+            (Some(node), _) if !is_managed => Outcome::RunsUnmanaged { node, cause: unmanaged(m, r) },
+            (None, _) if !is_managed => Outcome::StoppedUnmanaged { cause: unmanaged(m, r) },
+            (Some(node), Some(target)) => Outcome::between(m, r, node, target, promoted),
+            (Some(node), None) => match blocked_end(m, r, Task::Stop) {
+                Some(cause) => Outcome::StopBlocked { node, cause },
+                None => Outcome::Stops { node },
+            },
+            (None, Some(node)) => match blocked(m, r, Task::Start) {
+                Some(cause) => Outcome::Waits { node, cause },
+                None => Outcome::Starts { node, promoted },
+            },
+            (None, None) => Outcome::Stopped,
+        }
+    }
+
+    /// What happens to a managed primitive that runs on `node` and is assigned to `target`, which may be the same.
+    fn between(m: &Model, r: ResourceIx, node: String, target: String, promoted: bool) -> Outcome {
+        let must_stop = required(m, r, Task::Stop).next().is_some();
+        // With `multiple-active=stop_unexpected`, the start of the copy that stays is a pseudo-action.
+        let restarts = must_stop && required(m, r, Task::Start).any(|a| !m[a].flags.has(ActionFlags::PSEUDO));
+        let moves = node != target;
+        match (blocked_end(m, r, Task::Stop), blocked(m, r, Task::Start)) {
+            (None, Some(cause)) if must_stop => Outcome::StopsAndWaits { node, cause },
+            (Some(cause), _) | (_, Some(cause)) if moves => Outcome::MoveBlocked { node, target, cause },
+            (Some(cause), _) if restarts => Outcome::RestartBlocked { node, cause },
+            (Some(cause), _) => Outcome::StopBlocked { node, cause },
+            _ if moves => Outcome::Moves { node, target, promoted },
+            _ if restarts => Outcome::Restarts { node, promoted },
+            _ if promoted == (m[r].role == Role::Promoted) => Outcome::Stays { node, promoted },
+            _ => match blocked_end(m, r, Task::Demote) {
+                Some(cause) => Outcome::DemotionBlocked { node, cause },
+                None => Outcome::ChangesRole { node, promoted },
+            },
+        }
+    }
+
+    /// Why the primitive is unmanaged, or its change is blocked.
     #[must_use]
     pub fn cause(&self) -> Option<&Cause> {
         match self {
             Outcome::StopsAndWaits { cause, .. } | Outcome::Waits { cause, .. } => Some(cause),
             Outcome::RunsUnmanaged { cause, .. } | Outcome::StoppedUnmanaged { cause } => Some(cause),
+            Outcome::RestartBlocked { cause, .. } | Outcome::MoveBlocked { cause, .. } => Some(cause),
+            Outcome::StopBlocked { cause, .. } | Outcome::DemotionBlocked { cause, .. } => Some(cause),
+            Outcome::PromotionBlocked { cause, .. } => Some(cause),
             _ => None,
         }
     }
@@ -173,15 +234,40 @@ fn stopped_everywhere(m: &Model, r: ResourceIx) -> Option<Cause> {
     }
 }
 
-/// Why a planned start is not possible.
-fn blocked(m: &Model, r: ResourceIx) -> Option<Cause> {
-    let starts = m[r].actions.iter().copied().filter(|&a| m[a].task == Task::Start);
-    let start = starts.min_by_key(|&a| m[a].optional()).filter(|&a| !m[a].runnable())?;
-    Some(match (m.decisions.actions.get(&start), &m[start].reason) {
+fn required(m: &Model, r: ResourceIx, task: Task) -> impl Iterator<Item = ActionIx> {
+    m[r].actions.iter().copied().filter(move |&a| m[a].task == task && m[a].required())
+}
+
+/// Why a planned start or promotion is not possible.
+fn blocked(m: &Model, r: ResourceIx, task: Task) -> Option<Cause> {
+    let actions = m[r].actions.iter().copied().filter(|&a| m[a].task == task);
+    let a = actions.min_by_key(|&a| m[a].optional()).filter(|&a| !m[a].runnable())?;
+    Some(match (m.decisions.actions.get(&a), &m[a].reason) {
+        (Some(cause @ Cause::Verbatim { resource: None, .. }), _) => cause.clone(),
         _ if lacks_quorum(m) => Cause::AwaitsQuorum,
         (Some(cause), _) => cause.clone(),
         (None, Some(text)) => Cause::Verbatim { text: text.to_string(), resource: None },
         (None, None) => Cause::UnknownPrerequisite,
+    })
+}
+
+/// Why a required stop or demotion is not possible. Pacemaker's reason for such an action mostly says why it is
+/// required, so the obstacle is looked for among its inputs.
+fn blocked_end(m: &Model, r: ResourceIx, task: Task) -> Option<Cause> {
+    let a = required(m, r, task).find(|&a| !m[a].runnable())?;
+    if let Some(node) = m[a].node.filter(|&node| m[node].unclean() || !m[node].online()) {
+        let state = if m[node].unclean() { "has to be fenced first" } else { "is not online" };
+        return Some(Cause::Verbatim { text: format!("{} {state}", m.node_name(node)), resource: None });
+    }
+    let inputs = m[a].before.iter().filter(|it| !it.kinds.is_empty()).map(|it| &m[it.first]);
+    let obstacle = inputs.filter(|first| !first.runnable()).min_by_key(|first| first.optional()).map(|first| {
+        let resource = first.resource.map(|other| m.id(other).to_owned());
+        Cause::Unrunnable { resource, task: first.task.text(&m.symbols).to_owned() }
+    });
+    Some(match m.decisions.actions.get(&a) {
+        Some(cause @ Cause::Verbatim { resource: Some(_), .. }) => obstacle.unwrap_or_else(|| cause.clone()),
+        Some(cause) => cause.clone(),
+        None => obstacle.unwrap_or(Cause::UnknownPrerequisite),
     })
 }
 
@@ -214,7 +300,7 @@ fn rejection(m: &Model, r: ResourceIx, node: NodeIx) -> Cause {
         }
         (Some(score), Some((_, best))) if score == best => Cause::LostTie,
         (Some(score), Some((chosen, best))) => Cause::LowerScore { score, node: chosen.to_owned(), best },
-        (Some(_), None) => blocked(m, r).unwrap_or(Cause::Unassigned),
+        (Some(_), None) => blocked(m, r, Task::Start).unwrap_or(Cause::Unassigned),
     }
 }
 
