@@ -132,8 +132,8 @@ impl Services {
         is_in_the_way && member_id(machine).map_or(now < last + LIFETIME, |id| !self.in_group.contains(&id))
     }
 
-    /// Has the scheduler fence the unreachable machines that have caused refusals, and still would.
-    pub(crate) fn require_fencing(&self, now: Duration, cib: &mut Document) {
+    /// The unreachable machines that have caused refusals, and still would. Members that `cib` lacks are added to it.
+    pub(crate) fn required_fencing(&self, now: Duration, cib: &mut Document) -> Vec<String> {
         let mut names = Vec::new();
         for (obstacle, &(first, last)) in &self.ownership.refusals.obstacles {
             let id = member_id(&obstacle.0);
@@ -145,7 +145,7 @@ impl Services {
                 }
             }
         }
-        policy_core::scheduler::require_fencing(cib, &names);
+        names
     }
 
     /// Forgets the obstacles that have ended, and ends those of removed machines.

@@ -7,6 +7,8 @@ use cib_core::cib::screen::Screened;
 use cib_core::cib::{Code, Operation, Request};
 use cib_core::replica::{self, RequestId};
 use cib_core::xml::{Document, XmlNode};
+use policy_core::PlanContext;
+use policy_core::scheduler::model::{ActionFlags, ActionKey, ResourceFlags, Task};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -66,15 +68,16 @@ impl Services {
         let histories: BTreeSet<(&str, &str)> = histories.iter().map(|(n, r)| (n.as_str(), r.as_str())).collect();
         let request = self.controller.schedule_request();
         let cib = without(self.replica.trusted(), &histories);
-        let Ok(plan) = schedule::plan(cib, &request, &[], &[], &self.scheduling(now)) else { return false };
-        let mut any = false;
-        for action in
-            plan.graph.steps.iter().map(|step| &step.action).filter(|action| action.element.key.ends_with("_monitor_0"))
-        {
-            if let (Some(place), Some(resource)) = (&action.element.node, &action.primitive)
-                && histories.contains(&(place.uuid.as_str(), resource.id.as_str()))
-            {
-                any |= self.forget_history(&resource.id, &place.name);
+        let planned = schedule::prepare_and_plan(cib, &request, &PlanContext::default(), &self.scheduling(now));
+        let Ok((_, plan)) = planned else { return false };
+        let (m, mut any) = (&plan.model, false);
+        // Unlike the graph, the model also has the probes that wait for a pending action.
+        let probes = m.actions.iter().filter(|action| action.key == ActionKey::of(Task::Monitor));
+        for probe in probes.filter(|probe| probe.flags.has(ActionFlags::IN_GRAPH)) {
+            let Some((node, r)) = probe.node.zip(probe.resource) else { continue };
+            let resource = m.text(if m[r].is(ResourceFlags::UNIQUE) { m[r].id } else { m[r].xml_id });
+            if histories.contains(&(m.text(m[node].id), resource)) {
+                any |= self.forget_history(resource, m.node_name(node));
             }
         }
         any

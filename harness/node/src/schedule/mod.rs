@@ -2,35 +2,22 @@
 
 pub(crate) mod saved_inputs;
 
-use crate::schedule::saved_inputs::Series;
+use crate::schedule::saved_inputs::{Series, record_context};
 use crate::services::work::Task;
 use crate::{Services, Snapshot};
 use cib_core::rules::DateTime;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::ScheduleRequest;
 use policy_core::display::report::{Display, Report};
-use policy_core::scheduler::graph::{Action, CompactGraph, ElementKind};
+use policy_core::scheduler::graph::CompactGraph;
 use policy_core::scheduler::model::{Level, Model};
-use policy_core::scheduler::{Safeguards, exclude_newcomers, reconnect_guests};
-use policy_core::{Options, prepare, prepare_for};
+use policy_core::{Options, PlanContext, TransitionPlan, plan_transition, prepare};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// An instance that is banned from one node may be placed on the next, where it cannot start either.
-const MAX_REVISIONS: usize = 32;
-
 const IGNORED_QUORUM: &str = "with no-quorum-policy=ignore and more than two nodes, a service may run twice in a split \
     network although fencing is enabled. Set no-quorum-policy=stop, or stonith-action=off";
-
-/// Whether an action cancels an operation that has long ended: only its failure is left in the history. Like
-/// Pacemaker's scheduler, ours orders that each time as long as the resource is not managed.
-fn is_over(cib: &Document, element: &policy_core::scheduler::graph::Element) -> bool {
-    let Some(place) = element.node.as_ref().filter(|_| element.operation == "cancel") else { return false };
-    let mut states = cib.path(cib.root(), &["status"]).into_iter().flat_map(|s| cib.children_named(s, "node_state"));
-    let state = states.find(|&s| cib.attr(s, "id") == Some(&place.uuid));
-    state.is_some_and(|s| cib.find_id(s, &element.key).is_none())
-}
 
 /// A plan of the coordinator: its input and the resulting graph.
 #[derive(Clone, Debug)]
@@ -39,20 +26,18 @@ pub struct Plan {
     pub number: u32,
     /// The prepared document.
     pub input: Document,
-    /// The actions to execute.
+    /// What the coordinator knew beyond that document.
+    pub context: PlanContext,
+    /// The actions to execute. Those that must wait for the supervisor of an absent node are left to a later plan.
     pub graph: CompactGraph,
     /// The offset of local time from UTC at which it was made.
     pub utc_offset: i32,
     /// The time of the plan, in seconds since 1970.
     pub(crate) clock: i64,
-    /// When it must be recomputed at the latest, in seconds since 1970.
-    expires: Option<i64>,
     /// The series in which its input is kept.
     pub(crate) series: Series,
     /// What the scheduler finds wrong in the configuration, and which actions are blocked.
     complaints: BTreeSet<String>,
-    /// What is changed in the graph before it is executed.
-    safeguards: Safeguards,
 }
 
 /// What a node keeps from one plan to the next.
@@ -79,32 +64,29 @@ pub(crate) enum PlanError {
     Panicked,
 }
 
-/// Makes a plan from the stored CIB, the coordinator's request, the nodes that joined without quorum, the unfinished
-/// actions of earlier plans, and the time.
+/// Prepares the stored CIB for a request, and plans from it. Returns the prepared document with the plan.
+pub(crate) fn prepare_and_plan(
+    stored: Document,
+    request: &ScheduleRequest,
+    context: &PlanContext,
+    options: &Options,
+) -> Result<(Document, TransitionPlan), PlanError> {
+    let input = request.prepare(stored, options.clock)?;
+    let plan = plan_transition(&input, context, options)?;
+    Ok((input, plan))
+}
+
+/// Makes the plan for a transition, with what the coordinator logs and saves about it.
 pub(crate) fn plan(
     stored: Document,
     request: &ScheduleRequest,
-    newcomers: &[u32],
-    unfinished: &[Action],
+    context: PlanContext,
     options: &Options,
 ) -> Result<Plan, PlanError> {
-    let mut input = prepare_for(stored, request, options.clock)?;
-    exclude_newcomers(&mut input, newcomers, options);
-    let mut model = Model::read(&input, options)?;
-    if let Some(other) = reconnect_guests(&input, &model, options) {
-        model = Model::read(&other, options)?;
-        input = other;
-    }
-    let (mut graph, mut safeguards) = model.decide_for_execution();
-    for _ in 0..MAX_REVISIONS {
-        let Some(other) = model.revised_input(&input, &graph) else { break };
-        model = Model::read(&other, options)?;
-        (graph, safeguards) = model.decide_for_execution();
-        input = other;
-    }
-    safeguards.withhold(&model, &graph, unfinished);
+    let (mut input, plan) = prepare_and_plan(stored, request, &context, options)?;
+    let TransitionPlan { model, mut graph, blocked, .. } = plan;
     graph.header.transition_id = request.transition;
-    let expires = model.next_expiry();
+    record_context(&mut input, &context);
     // Other warnings do not count: Pacemaker, too, keeps a plain `pe-input` when it warns that it may not fence unseen
     // nodes.
     let series = match () {
@@ -112,18 +94,17 @@ pub(crate) fn plan(
         () if graph.steps.iter().any(|s| s.action.element.operation == "stonith") => Series::Warned,
         () => Series::Plain,
     };
-    let warnings = safeguards.reasons().chain(model.fenced_nodes_may_rejoin_unseen().then_some(IGNORED_QUORUM));
+    let warning = model.fenced_nodes_may_rejoin_unseen().then(|| IGNORED_QUORUM.to_owned());
     let wrong = model.messages.into_iter().filter(|message| matches!(message.level, Level::ConfigError | Level::Error));
     Ok(Plan {
         number: request.transition,
         input,
+        context,
         graph,
         utc_offset: options.utc_offset,
         clock: options.clock,
-        expires,
         series,
-        complaints: wrong.map(|message| message.text).chain(warnings.map(str::to_owned)).collect(),
-        safeguards,
+        complaints: wrong.map(|message| message.text).chain(blocked).chain(warning).collect(),
     })
 }
 
@@ -132,10 +113,11 @@ impl Services {
     pub(crate) fn schedule(&mut self, now: Duration, request: ScheduleRequest) {
         let (mut stored, options) = (self.replica.trusted().document().clone(), self.scheduling(now));
         self.add_unseen_nodes(&mut stored);
-        self.require_fencing(now, &mut stored);
-        let newcomers = self.controller.joined_without_quorum().collect();
-        let unfinished = self.controller.unfinished_actions();
-        self.offload(now, Task::Schedule { request: Box::new(request), stored, newcomers, unfinished, options });
+        let mut context = PlanContext::default();
+        context.required_fencing = self.required_fencing(now, &mut stored);
+        context.newcomers = self.controller.joined_without_quorum().collect();
+        context.unfinished = self.controller.unfinished_actions();
+        self.offload(now, Task::Schedule { request: Box::new(request), stored, context, options });
     }
 
     /// Where two partitions may act at once, a listed node that the CIB lacks may be in the other one. With an entry,
@@ -169,7 +151,6 @@ impl Services {
                 let known = std::mem::take(&mut self.planning.complaints);
                 plan.complaints.difference(&known).for_each(|text| self.call_attention(text));
                 self.planning.complaints = std::mem::take(&mut plan.complaints);
-                let (expires, safeguards) = (plan.expires, std::mem::take(&mut plan.safeguards));
                 let mut graph = if self.config.observed {
                     let graph = plan.graph.clone();
                     self.planning.last = Some(plan);
@@ -177,8 +158,6 @@ impl Services {
                 } else {
                     plan.graph
                 };
-                safeguards.apply(&mut graph);
-                graph.header.recheck_by = expires;
                 self.wait_for_supervisors(&mut graph);
                 graph
             }
@@ -266,22 +245,15 @@ impl Snapshot {
     /// The actions that the scheduler would order, as operation keys with nodes; empty if the cluster is as configured.
     pub fn wanted(self) -> Vec<String> {
         let stored = Arc::unwrap_or_clone(self.stored).into_document();
-        let Ok(Plan { input, mut graph, safeguards, .. }) =
-            plan(stored, &self.request, &self.newcomers, &[], &self.options)
-        else {
+        let mut context = PlanContext::default();
+        context.newcomers = self.newcomers;
+        let Ok((input, plan)) = prepare_and_plan(stored, &self.request, &context, &self.options) else {
             return vec!["another configuration".to_owned()];
         };
-        safeguards.apply(&mut graph);
-        let elements = graph.steps.iter().map(|s| &s.action.element);
-        let real = elements.filter(|e| e.kind != ElementKind::Pseudo && !is_over(&input, e));
-        let pending = safeguards.pending().map(str::to_owned);
-        // The notifications of a blocked stop are in every plan, and change nothing.
-        if real.clone().all(|e| e.operation == "notify") {
-            return pending.collect();
-        }
-        let place = |e: &policy_core::scheduler::graph::Element| {
-            e.node.as_ref().map_or(String::new(), |n| format!(" on {}", n.name))
-        };
-        real.map(|e| format!("{}{}", e.key, place(e))).chain(pending).collect()
+        let planned = plan.outstanding(&input).into_iter().map(|action| match &action.node {
+            Some(node) => format!("{} on {}", action.key, node.name),
+            None => action.key.clone(),
+        });
+        planned.chain(plan.pending.iter().cloned()).collect()
     }
 }

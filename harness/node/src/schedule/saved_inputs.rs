@@ -1,11 +1,12 @@
 //! Keeps the inputs of the coordinator's decisions, so that each can be examined later [HC-1].
 //!
 //! Each document that the scheduler was given goes into one of three series of files, so that a thousand harmless ones
-//! do not push out the one that led to a fencing. `crm_simulate -x FILE` computes the same plan from it again.
+//! do not push out the one that led to a fencing. `crm history transition` computes the plan from it again.
 
 use crate::Services;
 use crate::schedule::Plan;
 use cib_core::xml::Document;
+use policy_core::PlanContext;
 use policy_core::coordinator::controller::ControllerOptions;
 use std::collections::BTreeMap;
 
@@ -59,7 +60,35 @@ pub struct SavedInput {
     document: Document,
 }
 
+/// The attributes of `status` in which an input records its context for tools. No node reads them.
+const NEWCOMERS: &str = "newcomers";
+const REQUIRED_FENCING: &str = "required-fencing";
+
+/// Records the parts of the context that change decisions. Unfinished actions only delay them.
+pub(super) fn record_context(input: &mut Document, context: &PlanContext) {
+    let Some(status) = input.child(input.root(), "status") else { return };
+    let newcomers: Vec<String> = context.newcomers.iter().map(u32::to_string).collect();
+    for (name, words) in [(NEWCOMERS, &newcomers), (REQUIRED_FENCING, &context.required_fencing)] {
+        if !words.is_empty() {
+            input.set_attr(status, name, &words.join(" "));
+        }
+    }
+}
+
 impl SavedInput {
+    /// The context with which to plan again from a saved input; the default for any other CIB. The required fencing is
+    /// removed from the document, because it does not apply to the states that follow from this plan.
+    pub fn take_context(input: &mut Document) -> PlanContext {
+        let mut context = PlanContext::default();
+        if let Some(status) = input.child(input.root(), "status") {
+            let words = |name| input.attr(status, name).unwrap_or_default().split_whitespace();
+            context.newcomers = words(NEWCOMERS).filter_map(|id| id.parse().ok()).collect();
+            context.required_fencing = words(REQUIRED_FENCING).map(str::to_owned).collect();
+            input.remove_attr(status, REQUIRED_FENCING);
+        }
+        context
+    }
+
     /// The name of its file, without what a compression adds.
     pub fn name(&self) -> String {
         format!("{}-{}", self.series.name(), self.number)
@@ -147,6 +176,20 @@ impl Services {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_saved_input_keeps_its_context_and_stays_valid() {
+        let empty = r#"<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration>
+            <crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>"#;
+        let (mut input, mut context) = (Document::parse(empty).unwrap(), PlanContext::default());
+        context.newcomers = vec![2, 3];
+        context.required_fencing = vec!["n4".to_owned(), "n5".to_owned()];
+        record_context(&mut input, &context);
+        let mut input = policy_core::prepare(Document::parse(&input.write()).unwrap()).unwrap();
+        let (first, next) = (SavedInput::take_context(&mut input), SavedInput::take_context(&mut input));
+        assert_eq!((&first.newcomers, first.required_fencing), (&context.newcomers, context.required_fencing));
+        assert_eq!((next.newcomers, next.required_fencing.len()), (context.newcomers, 0));
+    }
 
     #[test]
     fn series_begin_again_at_their_limit() {

@@ -5,9 +5,9 @@ use crate::services::Services;
 use crate::{Output, Reply};
 use cib_core::cib::{Cib, Code, Request};
 use cib_core::xml::Document;
-use policy_core::Options;
 use policy_core::coordinator::controller::ScheduleRequest;
 use policy_core::scheduler::graph::Action;
+use policy_core::{Options, PlanContext};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -19,13 +19,7 @@ pub struct Work(Task);
 #[expect(clippy::large_enum_variant, reason = "few at a time, and their documents are far larger")]
 pub(crate) enum Task {
     /// Run the scheduler.
-    Schedule {
-        request: Box<ScheduleRequest>,
-        stored: Document,
-        newcomers: Vec<u32>,
-        unfinished: Vec<Action>,
-        options: Options,
-    },
+    Schedule { request: Box<ScheduleRequest>, stored: Document, context: PlanContext, options: Options },
     /// A CIB query.
     Query { number: u64, cib: Arc<Cib>, request: Box<Request> },
 }
@@ -77,7 +71,7 @@ impl Work {
     /// The actions of earlier transitions that a scheduler run has to respect. A simulation may alter them, too.
     pub fn unfinished_actions(&mut self) -> Option<&mut Vec<Action>> {
         match &mut self.0 {
-            Task::Schedule { unfinished, .. } => Some(unfinished),
+            Task::Schedule { context, .. } => Some(&mut context.unfinished),
             Task::Query { .. } => None,
         }
     }
@@ -85,8 +79,8 @@ impl Work {
     /// Runs the computation. The same work always gives the same result.
     pub fn perform(self) -> Done {
         Done(match self.0 {
-            Task::Schedule { request, stored, newcomers, unfinished, options } => {
-                let plan = Box::new(plan(stored, &request, &newcomers, &unfinished, &options));
+            Task::Schedule { request, stored, context, options } => {
+                let plan = Box::new(plan(stored, &request, context, &options));
                 Outcome::Schedule { request, plan }
             }
             Task::Query { number, cib, request } => {

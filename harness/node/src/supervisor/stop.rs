@@ -4,13 +4,13 @@
 //! unmanaged resources mean the same as in the cluster.
 
 use super::{Configuration, Resource};
-use crate::schedule::plan;
+use crate::schedule::prepare_and_plan;
 use agents::executor::{Operation, Report};
 use cib_core::rules::DateTime;
 use cib_core::xml::{Document, Limits, XmlNode};
-use policy_core::Options;
 use policy_core::coordinator::controller::ScheduleRequest;
 use policy_core::scheduler::graph::{Action, ElementKind, Step};
+use policy_core::{Options, PlanContext};
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
@@ -46,8 +46,9 @@ impl StopPlan {
         let (clock, utc_offset) = (i64::try_from(calendar.as_secs()).ok()?, configuration.utc_offset);
         let now = Some(DateTime::from_epoch(clock, utc_offset));
         let options = Options { now, utc_offset, clock, ..Options::default() };
+        let plan = || prepare_and_plan(cib, &request, &PlanContext::default(), &options);
         // A bug in the scheduler must not end the supervisor, whose notices protect the resources then.
-        let plan = catch_unwind(AssertUnwindSafe(|| plan(cib, &request, &[], &[], &options))).ok()?.ok()?;
+        let (_, plan) = catch_unwind(AssertUnwindSafe(plan)).ok()?.ok()?;
         Some(StopPlan { waiting: plan.graph.steps, done: BTreeSet::new() })
     }
 

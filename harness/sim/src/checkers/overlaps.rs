@@ -12,8 +12,9 @@ use cib_core::rules::is_true;
 use cib_core::xml::{Document, XmlNode};
 use harness_node::Node;
 use policy_core::coordinator::controller::{Event, State};
-use policy_core::scheduler::graph::ElementKind;
 use policy_core::scheduler::model::base_name;
+use policy_core::scheduler::model::{ActionFlags, ActionIx};
+use policy_core::{Options, plan_transition};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// An action that changes the state of a primitive.
@@ -74,16 +75,30 @@ fn depends(coordinator: &Node, number: i64, new: &Change, old: &Change) -> bool 
     if this == busy {
         return new.node == old.node || !has_independent_instances(cib, this);
     }
-    let steps = plan.iter().flat_map(|plan| &plan.graph.steps).map(|step| &step.action.element);
-    let real = steps.filter(|element| element.kind == ElementKind::Resource);
-    let planned: BTreeSet<XmlNode> = real.filter_map(|it| top(cib, changed(&it.operation, &it.key)?)).collect();
     let ties = ties(cib);
-    let (mut reached, mut open) = (BTreeSet::new(), vec![busy]);
-    while let Some(from) = open.pop() {
-        let tied = ties.iter().filter(|pair| pair.contains(&from)).flatten();
-        open.extend(tied.filter(|&&to| reached.insert(to) && planned.contains(&to)));
+    let is_reached = |leads_on: &dyn Fn(XmlNode) -> bool| {
+        let (mut reached, mut open) = (BTreeSet::new(), vec![busy]);
+        while let Some(from) = open.pop() {
+            let tied = ties.iter().filter(|pair| pair.contains(&from)).flatten();
+            open.extend(tied.filter(|&&to| reached.insert(to) && leads_on(to)));
+        }
+        reached.contains(&this)
+    };
+    // Most pairs are not tied at all, which saves planning again.
+    if !is_reached(&|_| true) {
+        return false;
     }
-    reached.contains(&this)
+    let planned = plan.and_then(changing).unwrap_or_default();
+    is_reached(&|resource| planned.contains(&resource))
+}
+
+/// The top-level resources that a plan changes, including those whose actions are withheld from its graph.
+fn changing(plan: &harness_node::Plan) -> Option<BTreeSet<XmlNode>> {
+    let options = Options { utc_offset: plan.utc_offset, ..Options::default() };
+    let m = plan_transition(&plan.input, &plan.context, &options).ok()?.model;
+    let is_real = |&a: &ActionIx| m[a].flags.has(ActionFlags::IN_GRAPH) && !m[a].flags.has(ActionFlags::PSEUDO);
+    let resource = |a: ActionIx| top(&plan.input, changed(m[a].task.text(&m.symbols), &m.key(a))?);
+    Some((0..m.actions.len()).map(ActionIx::new).filter(is_real).filter_map(resource).collect())
 }
 
 /// The top-level resource that contains the one with this id, or whose implied part it is.

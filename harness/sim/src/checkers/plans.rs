@@ -1,11 +1,10 @@
-//! Invariant 9: a coordinator makes the same plan as `crm_simulate` from the same input, and not over and over.
+//! Invariant 9: a coordinator executes the plan that [`plan_transition`] makes from its input, and not over and over.
 
 use crate::NodeIx;
 use crate::world::host::Host;
 use cib_core::xml::{Document, Limits, XmlNode};
 use policy_core::scheduler::graph::{CompactGraph, ElementKind};
-use policy_core::scheduler::model::Model;
-use policy_core::{Options, prepare};
+use policy_core::{Options, PlanContext, plan_transition, prepare};
 use rustc_hash::{FxHashMap, FxHasher};
 use std::collections::VecDeque;
 use std::hash::Hasher;
@@ -47,8 +46,8 @@ impl Plans {
         if !plan.number.is_multiple_of(COMPARE_EVERY) {
             return None;
         }
-        let difference = difference(&plan.input, &plan.graph, plan.utc_offset)?;
-        Some(format!("{} plans transition {} differently from crm_simulate: {difference}", host.name, plan.number))
+        let difference = difference(&plan.input, &plan.context, &plan.graph, plan.utc_offset)?;
+        Some(format!("{} plans transition {} differently from its replay: {difference}", host.name, plan.number))
     }
 }
 
@@ -112,12 +111,12 @@ fn fingerprint(input: &Document, actions: &str) -> u64 {
 
 /// The first line in which a graph differs from the one that a tool computes from the same input, after that was
 /// written to a file and read again.
-fn difference(input: &Document, planned: &CompactGraph, utc_offset: i32) -> Option<String> {
+fn difference(input: &Document, context: &PlanContext, planned: &CompactGraph, utc_offset: i32) -> Option<String> {
     let expected = || -> Result<CompactGraph, Box<dyn std::error::Error>> {
         let stored = Document::parse_with(&input.write(), &Limits::file())?;
         let cib = prepare(stored)?;
         let options = Options { utc_offset, ..Options::default() };
-        Ok(Model::read(&cib, &options)?.decide_compact())
+        Ok(plan_transition(&cib, context, &options)?.graph)
     };
     let mut expected = match expected() {
         Ok(graph) => graph,
@@ -152,10 +151,11 @@ mod tests {
                      expected="member"/></status></cib>"#,
         )
         .unwrap();
-        let graph_of = |cib: &Document| Model::read(cib, &Options::at(1_700_000_000)).unwrap().decide_compact();
-        assert!(difference(&stored, &graph_of(&stored), 0).is_some());
+        let context = PlanContext::default();
+        let graph_of = |cib: &Document| plan_transition(cib, &context, &Options::at(1_700_000_000)).unwrap().graph;
+        assert!(difference(&stored, &context, &graph_of(&stored), 0).is_some());
         let cib = prepare(stored).unwrap();
-        assert_eq!(difference(&cib, &graph_of(&cib), 0), None);
+        assert_eq!(difference(&cib, &context, &graph_of(&cib), 0), None);
     }
 
     #[test]

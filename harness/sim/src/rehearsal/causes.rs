@@ -9,7 +9,7 @@ use policy_core::scheduler::model::{
     ActionKey, Cause as Reason, Colocation, Model, NodeIx, QuorumPolicy, ResourceIx, Role, Score, Task, Wants,
     base_name,
 };
-use policy_core::{Options, schedule};
+use policy_core::{Options, PlanContext, plan_transition};
 use std::collections::BTreeSet;
 
 /// The schema upgrade splits a constraint with several rules. Each part has this prefix, the id, and a number.
@@ -64,9 +64,9 @@ impl Cause {
 }
 
 /// The scheduler's decisions for a prepared CIB, with their reasons.
-pub(super) fn decide(cib: &Document, date: i64) -> Option<Model> {
+pub(super) fn decide(cib: &Document, context: &PlanContext, date: i64) -> Option<Model> {
     let options = Options { clock: date, wants: Wants { trace: true, ..Wants::default() }, ..Options::default() };
-    Some(schedule(cib, &options).ok()?.model)
+    Some(plan_transition(cib, context, &options).ok()?.model)
 }
 
 /// The instances of a service or fence device.

@@ -41,7 +41,8 @@ impl<'a> View<'a> {
             let node = up.max_by_key(|node| (node.status().quorate, node.group().len(), node.is_dc()))?;
             let mut cib = node.cib().clone();
             cib.set_attr(cib.root(), "have-quorum", &node.status().quorate.to_string());
-            decide(&prepare(cib).ok()?, self.cluster.date + self.simulation.now.as_secs().cast_signed())
+            let date = self.cluster.date + self.simulation.now.as_secs().cast_signed();
+            decide(&prepare(cib).ok()?, &policy_core::PlanContext::default(), date)
         };
         self.model.get_or_init(read).as_ref()
     }

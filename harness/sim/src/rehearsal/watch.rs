@@ -176,7 +176,8 @@ impl<'c> Watch<'c> {
             if let Some(place) = element.node.as_ref().filter(|_| ends)
                 && let Some(id) =
                     self.spared(&primitive.id, &place.name).filter(|id| !self.interrupted.contains_key(id))
-                && let Some(m) = model.get_or_insert_with(|| causes::decide(&plan.input, self.cluster.date))
+                && let Some(m) =
+                    model.get_or_insert_with(|| causes::decide(&plan.input, &plan.context, self.cluster.date))
             {
                 self.planned.extend(causes::interrupted(self.cluster, m, id, &place.name).map(|cause| (id, cause)));
             }

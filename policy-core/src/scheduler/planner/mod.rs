@@ -1,5 +1,7 @@
 //! The planner: Pacemaker's plan, corrected where it is unsafe or cannot finish.
 
+mod outstanding;
+
 use super::graph::{Action, CompactGraph};
 use super::model::{ActionFlags, ActionIx, Cause, Document, Model};
 use super::{Error, Options, exclude_newcomers, reconnect_guests};

@@ -150,7 +150,11 @@ fn a_shutdown_request_survives_the_loss_of_the_coordinator() {
     cluster.pass(1);
     cluster.hanging.clear();
     cluster.kill(1);
-    cluster.pass(300);
+    cluster.pass(10);
+    assert!(cluster.exits.is_empty(), "the new coordinator waits for the pending stop");
+    let (_, stop) = cluster.hung.pop().unwrap();
+    cluster.execute(host, stop);
+    cluster.pass(290);
     assert_eq!(cluster.exits, [(host, 0)]);
     assert_eq!(cluster.runs_on("d").len(), 1);
     assert!(cluster.fenced.is_empty());
@@ -527,7 +531,7 @@ fn probes_that_find_no_agent_cause_one_new_plan_for_all() {
 /// [CT-5.12], [ST-5.5]
 #[test]
 fn a_lost_node_with_the_attribute_terminate_does_not_count_as_fenced() {
-    let options = [("fencing-max-attempts", "2"), ("strict-planning", "true")];
+    let options = [("fencing-max-attempts", "2")];
     let mut cluster = Cluster::configured(&options, &format!("{DUMMY}{DEVICE}"), "").up(3);
     cluster.fencing_fails = 2;
     let set = "<instance_attributes id='s'><nvpair id='t' name='terminate' value='true'/></instance_attributes>";

@@ -86,7 +86,8 @@ pub(in crate::rehearsal) fn rejected(cib: &Document, date: i64) -> Vec<Cause> {
     let mut cib = cib.clone();
     elements(&cib, "status").into_iter().for_each(|status| cib.clear(status));
     // Runs show the lack of a fence device, with its consequences.
-    let model = decide(&cib, date).filter(|m| m.has_fence_device || !m.options.fencing_enabled);
+    let model = decide(&cib, &policy_core::PlanContext::default(), date)
+        .filter(|m| m.has_fence_device || !m.options.fencing_enabled);
     let errors = model.into_iter().flat_map(|m| m.messages).filter(|it| it.level == Level::ConfigError);
     let plan = policy_core::Cluster::from_cib(cib).and_then(|cluster| cluster.plan(date));
     let problems = plan.iter().flat_map(|plan| plan.problems()).filter_map(|problem| match problem {
