@@ -13,6 +13,8 @@
 mod cleanup;
 pub mod clock;
 mod fencing;
+#[doc(hidden)]
+pub mod forecast;
 pub mod history;
 mod instances;
 mod node;

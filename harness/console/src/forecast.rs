@@ -3,10 +3,11 @@
 use super::snapshot::{Form, Resource, State, options};
 use crate::error::SourceError;
 use cib_core::xml::Document;
+use harness_client::forecast::complete_pending;
+use harness_node::SavedInput;
 use policy_core::display::report::{Report, changes};
 use policy_core::display::simulate;
-use policy_core::prepare;
-use policy_core::scheduler::model::Model;
+use policy_core::{TransitionPlan, plan_transition, prepare};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Where a resource runs: its nodes, each with whether it is promoted there. `None` if it is not in the configuration.
@@ -30,8 +31,10 @@ pub(super) struct Forecast {
 /// The document cannot be scheduled.
 pub(super) fn predict(before: &State, cib: &Document) -> Result<Forecast, SourceError> {
     let (mut cib, options) = (prepare(cib.clone())?, options(false));
-    let mut model = Model::read(&cib, &options)?;
-    let (graph, mut summary) = (model.decide_compact(), Report::of_elements("console"));
+    complete_pending(&mut cib);
+    let context = SavedInput::take_context(&mut cib);
+    let TransitionPlan { mut model, graph, .. } = plan_transition(&cib, &context, &options)?;
+    let mut summary = Report::of_elements("console");
     changes::summary(&mut model, &mut summary);
     let mut copy = simulate::Copy::new(&mut cib, options.clock, false);
     simulate::execute_compact(&mut copy, &model, &graph, &[], &mut Report::new());

@@ -9,12 +9,13 @@ use harness_client::clock::local_now;
 use harness_client::history::is_secret;
 use harness_client::{NodeClient, fencing_history};
 use harness_drive::cluster::NodeReport;
+use harness_node::SavedInput;
 use harness_node::journal::Outcome;
 use policy_core::display::report::{
     DISK_FAILURE, EXCLUDED, Explanation, Monitor, Report, execution_status_text, monitor,
 };
 use policy_core::scheduler::model::{Level, Model, Wants};
-use policy_core::{Options, prepare};
+use policy_core::{Options, plan_transition, prepare};
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
@@ -189,9 +190,9 @@ impl Snapshot {
         view: Option<NodeReport>,
         live: Option<&NodeClient>,
     ) -> Result<Snapshot, SourceError> {
-        let doc = prepare(cib.clone())?;
-        let mut decided = Model::read(&doc, &options(true))?;
-        decided.decide_compact();
+        let mut doc = prepare(cib.clone())?;
+        let context = SavedInput::take_context(&mut doc);
+        let decided = plan_transition(&doc, &context, &options(true))?.model;
         let state = State::displayed(&doc, live)?.completed(&cib, &decided);
         let (cib, state, decided) = (Arc::new(cib), Arc::new(state), Arc::new(decided));
         Ok(Snapshot { view, taken: None, cib, state, decided, answers: Arc::default() })

@@ -6,7 +6,7 @@ use super::error::{Error, Result, ok_if};
 use super::session::Session;
 use harness_shell::internal::texts::{actions, simulate, simulated, status_text};
 
-/// The output of `crm_simulate` for a transition.
+/// The coordinator's next transition, in the format of `crm_simulate`.
 fn transition(cib: &Document, scores: bool, utilization: bool) -> Result<String> {
     let mut words = vec!["-x", "-", "-S"];
     words.extend(scores.then_some("-s"));
@@ -14,7 +14,7 @@ fn transition(cib: &Document, scores: bool, utilization: bool) -> Result<String>
     Ok(simulated(cib, &words)?.0)
 }
 
-/// The output of `crm_simulate` for a saved input, or only the actions in it.
+/// The transition for a saved input, or only the actions in it.
 pub(super) fn played(text: &str, scores: bool, utilization: bool, only_actions: bool) -> Result<String> {
     let text = transition(&Document::parse_with(text, &Limits::file())?, scores, utilization)?;
     Ok(if only_actions { actions(&text).map(|line| format!("{line}\n")).collect() } else { text })

@@ -30,14 +30,14 @@ pub fn status_text(cib: &Document) -> Result<String, UsageError> {
     Ok(shown)
 }
 
-/// Runs `crm_simulate` with these arguments on the text of a CIB, at the current time.
+/// Like `crm_simulate` with these arguments on the text of a CIB at the current time, but with the coordinator's plan.
 pub fn simulate(cib: &str, words: &[&str]) -> Result<run::Outcome, UsageError> {
     let words: Vec<String> = words.iter().map(|word| (*word).to_owned()).collect();
     let now = local_now();
-    Ok(run::run(&arguments::try_parse(&words)?, cib, now.epoch_seconds(), now.offset()))
+    Ok(run::preview(&arguments::try_parse(&words)?, cib, now.epoch_seconds(), |_| now.offset()))
 }
 
-/// The standard output and exit code of `crm_simulate` with these arguments for this CIB.
+/// The standard output and exit code of [`simulate`] with these arguments for this CIB.
 pub fn simulated(cib: &Document, words: &[&str]) -> Result<(String, u8), UsageError> {
     let outcome = simulate(&cib.write(), words)?;
     Ok((outcome.report.output(), outcome.exit))

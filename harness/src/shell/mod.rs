@@ -87,7 +87,7 @@ commands! {
     "manual", "write the manual pages", guide::manual, guide::manual::Arguments::command();
 
     ["Pacemaker-compatible tools"]
-    "crm_simulate", "show what the scheduler would do", scheduler::crm_simulate, scheduler::arguments::TOOL.described();
+    "crm_simulate", "show Pacemaker's plan for a CIB", scheduler::crm_simulate, scheduler::arguments::TOOL.described();
     "cibadmin", "query and change a CIB", cib_tools::cibadmin, internal::CIBADMIN.described();
     "crm_attribute", "manage node attributes and cluster options",
         attributes::crm_attribute, internal::CRM_ATTRIBUTE.described();

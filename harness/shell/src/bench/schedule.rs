@@ -5,7 +5,7 @@ use crate::failure::Failure;
 use benches::cluster::{Cluster, State};
 use benches::shapes::Shape;
 use cib_core::xml::{Document, Limits};
-use policy_core::scheduler::model::Model;
+use policy_core::{Options, PlanContext, plan_transition};
 use std::process::{Command, ExitCode};
 use std::time::{Duration, Instant};
 
@@ -33,8 +33,7 @@ struct Arguments {
 /// Times of one run.
 struct Times {
     parse: Duration,
-    read: Duration,
-    decide: Duration,
+    plan: Duration,
     synapses: usize,
     megabytes: f64,
 }
@@ -65,19 +64,18 @@ pub(super) fn schedule(args: &[String]) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     println!(
-        "{:>6} {:>9} {:<14} {:>8} {:>9} {:>9} {:>9} {:>9}",
-        "nodes", "instances", "state", "MB", "parse", "read", "decide", "synapses"
+        "{:>6} {:>9} {:<14} {:>8} {:>9} {:>9} {:>9}",
+        "nodes", "instances", "state", "MB", "parse", "plan", "synapses"
     );
     for &(nodes, instances) in &sizes {
         for &(name, state) in &states {
             let text = Cluster { nodes, instances, state }.write();
             match run(&text) {
                 Ok(t) => println!(
-                    "{nodes:>6} {instances:>9} {name:<14} {:>8.1} {:>8.3}s {:>8.3}s {:>8.3}s {:>9}",
+                    "{nodes:>6} {instances:>9} {name:<14} {:>8.1} {:>8.3}s {:>8.3}s {:>9}",
                     t.megabytes,
                     t.parse.as_secs_f64(),
-                    t.read.as_secs_f64(),
-                    t.decide.as_secs_f64(),
+                    t.plan.as_secs_f64(),
                     t.synapses
                 ),
                 Err(error) => eprintln!("bench: {error}"),
@@ -118,17 +116,14 @@ fn run(text: &str) -> Result<Times, BenchError> {
     let cib = Document::parse_with(text, &Limits::file())?;
     let parse = start.elapsed();
     let start = Instant::now();
-    let mut model = Model::read(&cib, &policy_core::Options::default())?;
-    let read = start.elapsed();
-    let start = Instant::now();
-    let graph = model.decide();
-    let decide = start.elapsed();
-    Ok(Times { parse, read, decide, synapses: graph.synapses.len(), megabytes: text.len() as f64 / 1e6 })
+    let made = plan_transition(&cib, &PlanContext::default(), &Options::default())?;
+    let plan = start.elapsed();
+    Ok(Times { parse, plan, synapses: made.graph.steps.len(), megabytes: text.len() as f64 / 1e6 })
 }
 
 /// How long the quickest of three schedules of a CIB takes, without reading the text.
 pub(super) fn quickest(text: &str) -> Option<Duration> {
-    (0..3).filter_map(|_| run(text).ok()).map(|times| times.read + times.decide).min()
+    (0..3).filter_map(|_| run(text).ok()).map(|times| times.plan).min()
 }
 
 /// The processor time that this thread has used, which other programs do not influence.
@@ -140,7 +135,7 @@ pub(super) fn processor_time() -> Duration {
 /// The least processor time of three schedules of a CIB.
 fn least(text: &str) -> Option<Duration> {
     let cib = Document::parse_with(text, &Limits::file()).ok()?;
-    let schedule = || policy_core::schedule(&cib, &policy_core::Options::default());
+    let schedule = || plan_transition(&cib, &PlanContext::default(), &Options::default());
     let mut is_valid = true;
     let time = super::cib::least(3, || schedule().inspect_err(|_| is_valid = false));
     is_valid.then_some(time)

@@ -6,7 +6,7 @@ use cib_core::cib::{Code, Request};
 use cib_core::xml::Document;
 use harness_client::clock::local_now;
 use policy_core::scheduler::model::Model;
-use policy_core::{Options, prepare};
+use policy_core::{Options, PlanContext, TransitionPlan, plan_transition, prepare};
 
 /// A CIB, with the scheduler's model of it.
 pub(super) struct Reading {
@@ -37,13 +37,24 @@ impl Reading {
 
     /// Makes the model of a document.
     pub(super) fn from(stored: Document) -> Result<Reading, Failure> {
-        let unusable = |text: String| Failure::aside(format!("Could not upgrade the current CIB XML: {text}"), 78);
-        let document = prepare(stored.clone()).map_err(|error| unusable(error.to_string()))?;
-        let now = local_now();
-        let options = Options { utc_offset: now.offset(), clock: now.epoch_seconds(), ..Options::default() };
-        let model = Model::read(&document, &options).map_err(|error| unusable(error.to_string()))?;
+        let document = prepare(stored.clone()).map_err(unusable)?;
+        let model = Model::read(&document, &options()).map_err(unusable)?;
         Ok(Reading { stored, document, model })
     }
+}
+
+/// The plan that a coordinator would make now from a prepared document.
+pub(super) fn plan(document: &Document) -> Result<TransitionPlan, Failure> {
+    plan_transition(document, &PlanContext::default(), &options()).map_err(unusable)
+}
+
+fn options() -> Options {
+    let now = local_now();
+    Options { utc_offset: now.offset(), clock: now.epoch_seconds(), ..Options::default() }
+}
+
+fn unusable(error: impl std::fmt::Display) -> Failure {
+    Failure::aside(format!("Could not upgrade the current CIB XML: {error}"), 78)
 }
 
 /// Changes the CIB. The tool is named as the client.

@@ -108,7 +108,7 @@ const FILES: &[Opt] = &[
 /// The tool's options and help.
 pub const TOOL: Tool = Tool {
     name: "crm_simulate",
-    about: "Shows what the scheduler would do with a configuration and its status, and the result",
+    about: "Shows Pacemaker's plan for a configuration and its status, and the result",
     groups: &[
         Group { key: "", title: "Input", options: INPUT },
         Group { key: "", title: "Operation", options: OPERATION },
@@ -116,6 +116,8 @@ pub const TOOL: Tool = Tool {
         Group { key: "", title: "Files to write", options: FILES },
     ],
     synonyms: &[(' ', "dot", "save-dotfile"), (' ', "svg", "save-svg")],
+    examples: "\nThe cluster corrects this plan where it is unsafe or cannot finish. To see the corrected plan, use \
+        'crm configure ptest', or 'metronome travel FILE plan' for a saved input.\n",
     ..Tool::EMPTY
 };
 

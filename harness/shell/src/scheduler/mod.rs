@@ -24,7 +24,7 @@ pub(crate) fn clock() -> i64 {
     SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |d| d.as_secs() as i64)
 }
 
-/// `crm_simulate`: show what the scheduler would do.
+/// `crm_simulate`: show what Pacemaker's scheduler would do.
 pub fn crm_simulate(args: &[String]) -> ExitCode {
     simulate(args).unwrap_or_else(|failure| failure.exit("crm_simulate"))
 }
@@ -54,7 +54,8 @@ fn simulate(args: &[String]) -> Result<ExitCode, Failure> {
         None => read(arguments.xml_file.as_deref())
             .map_err(|_| Failure::new("Could not read input XML: Bad input value provided", exit::DATA))?,
     };
-    let outcome = run::run_parsed(&arguments, Document::parse_owned(text, &Limits::file()), clock(), utc_offset);
+    let stored = Document::parse_owned(text, &Limits::file());
+    let outcome = run::run_parsed(run::Planner::Pacemaker, &arguments, stored, clock(), utc_offset);
     let code = print(&arguments, args, &outcome);
     if let (Some(source), Some(result), true) = (&source, &outcome.result, arguments.in_place) {
         source.overwrite(result).map_err(|error| Failure::new(error, exit::CANTCREAT))?;

@@ -5,11 +5,12 @@ use crate::cib_tools::checker::NO_SCHEMA;
 use cib_core::rules::{DateTime, parse_integer};
 use cib_core::schema::UpgradeError;
 use cib_core::xml::{Document, Limits, XmlError};
+use harness_node::SavedInput;
 use policy_core::display::report::{self, Display, Report};
 use policy_core::display::simulate;
 use policy_core::scheduler::graph::{self, CompactGraph, Graph};
 use policy_core::scheduler::model::{Model, Wants};
-use policy_core::{Options, PrepareError, prepare};
+use policy_core::{Options, PrepareError, TransitionPlan, plan_transition, prepare};
 
 /// The exit statuses of `crm_simulate` [SM-2.3].
 pub mod exit {
@@ -89,8 +90,18 @@ pub fn ready(stored: Document, report: &mut Report) -> Result<Document, u8> {
     Ok(cib)
 }
 
+/// Whose plan a run shows.
+#[derive(Clone, Copy)]
+pub(super) enum Planner {
+    /// Pacemaker's, for `crm_simulate` itself.
+    Pacemaker,
+    /// The one that a coordinator executes.
+    Coordinator,
+}
+
 /// The state of a run.
 struct Session<'a> {
+    planner: Planner,
     arguments: &'a Arguments,
     cib: Document,
     options: Options,
@@ -114,10 +125,16 @@ pub fn run(arguments: &Arguments, text: &str, clock: i64, utc_offset: i32) -> Ou
 /// have the present one [IN-4.2].
 #[must_use]
 pub fn run_in(arguments: &Arguments, text: &str, clock: i64, zone: impl Fn(i64) -> i32) -> Outcome {
-    run_parsed(arguments, Document::parse_with(text, &Limits::file()), clock, zone)
+    run_parsed(Planner::Pacemaker, arguments, Document::parse_with(text, &Limits::file()), clock, zone)
+}
+
+/// Like [`run_in`], with the plan that a coordinator executes instead of Pacemaker's.
+pub(crate) fn preview(arguments: &Arguments, text: &str, clock: i64, zone: impl Fn(i64) -> i32) -> Outcome {
+    run_parsed(Planner::Coordinator, arguments, Document::parse_with(text, &Limits::file()), clock, zone)
 }
 
 pub(super) fn run_parsed(
+    planner: Planner,
     arguments: &Arguments,
     stored: Result<Document, XmlError>,
     clock: i64,
@@ -130,6 +147,7 @@ pub(super) fn run_parsed(
     };
     let recorded = cib.attr(cib.root(), "execution-date").and_then(parse_integer);
     let mut session = session(arguments, cib, report, clock, zone(clock));
+    session.planner = planner;
     session.options.now = session.options.now.or(recorded.map(|at| DateTime::from_epoch(at, zone(at))));
     session.run().0
 }
@@ -172,7 +190,8 @@ fn session(arguments: &Arguments, cib: Document, mut report: Report, clock: i64,
         clock,
         wants: Wants { scores: arguments.scores, utilization: arguments.utilization, ..Wants::default() },
     };
-    Session { arguments, cib, options, report, printed: false, outcome: Outcome::default(), second: None }
+    let planner = Planner::Pacemaker;
+    Session { planner, arguments, cib, options, report, printed: false, outcome: Outcome::default(), second: None }
 }
 
 impl Session<'_> {
@@ -214,7 +233,15 @@ impl Session<'_> {
         if !self.arguments.process() {
             return Ok(exit::OK);
         }
-        let graph = self.schedule(&mut model);
+        let graph = match self.planner {
+            Planner::Pacemaker => model.decide_compact(),
+            Planner::Coordinator => {
+                let plan = plan(&mut self.cib, &self.options)?;
+                model = plan.model;
+                plan.graph
+            }
+        };
+        self.show_plan(&mut model, &graph);
         let mut status = exit::OK;
         if self.arguments.simulate {
             status = self.simulate(&model, &graph)?;
@@ -273,11 +300,10 @@ impl Session<'_> {
             .map_err(|error| (exit::SOFTWARE, error.to_string()))
     }
 
-    /// Runs the scheduler, and prints scores and the summary.
-    fn schedule(&mut self, model: &mut Model) -> CompactGraph {
+    /// Prints scores and the summary, and writes the graphs.
+    fn show_plan(&mut self, model: &mut Model, graph: &CompactGraph) {
         let (scores, utilization) = (self.arguments.scores, self.arguments.utilization);
-        let listed = scores || utilization;
-        if listed {
+        if scores || utilization {
             self.separate();
             let (element, title) = match (scores, utilization) {
                 (true, true) => ("allocations_utilizations", "Assignment Scores and Utilization Information"),
@@ -285,9 +311,6 @@ impl Session<'_> {
                 _ => ("utilizations", "Utilization Information"),
             };
             self.report.open_as(element, title);
-        }
-        let graph = model.decide_compact();
-        if listed {
             if self.arguments.live && utilization && !self.arguments.xml {
                 // hawk looks for lines that begin with `Remaining:` [SM-3.3].
                 self.report.close();
@@ -298,20 +321,19 @@ impl Session<'_> {
             }
             self.printed = true;
         }
-        write_graphs(self.arguments, model, &graph, &mut self.outcome);
+        write_graphs(self.arguments, model, graph, &mut self.outcome);
         if let Some((arguments, outcome)) = &mut self.second {
             if !arguments.injections.is_empty() {
                 outcome.report.blank();
             }
             report::scores(model, &mut outcome.report);
-            write_graphs(arguments, model, &graph, outcome);
+            write_graphs(arguments, model, graph, outcome);
         }
         if !self.quiet() {
             self.separate();
             report::changes::summary(model, &mut self.report);
             self.printed = true;
         }
-        graph
     }
 
     fn simulate(&mut self, model: &Model, graph: &CompactGraph) -> Result<u8, (u8, String)> {
@@ -341,6 +363,12 @@ impl Session<'_> {
         report::status(&mut revised, &self.cib, display, "Revised Cluster Status", &mut self.report);
         Ok(if complete { exit::OK } else { exit::ERROR })
     }
+}
+
+/// The coordinator's plan for a prepared CIB, which may be a saved input.
+pub(super) fn plan(cib: &mut Document, options: &Options) -> Result<TransitionPlan, (u8, String)> {
+    let context = SavedInput::take_context(cib);
+    plan_transition(cib, &context, options).map_err(|error| (exit::DATA, error.to_string()))
 }
 
 /// Writes the graph in the requested forms.
@@ -373,15 +401,14 @@ pub fn explain_at(
     local: DateTime,
 ) -> Result<String, (u8, String)> {
     let mut report = Report::new();
-    let cib = load(text, &mut report).map_err(|exit| (exit, "the CIB cannot be used".to_owned()))?;
+    let mut cib = load(text, &mut report).map_err(|exit| (exit, "the CIB cannot be used".to_owned()))?;
     let options = Options {
         now: datetime.and_then(|text| DateTime::parse(&text, &local).ok()),
         utc_offset: local.offset(),
         clock: local.epoch_seconds(),
         wants: Wants { trace: true, ..Wants::default() },
     };
-    let schedule = policy_core::schedule(&cib, &options).map_err(|error| (exit::DATA, error.to_string()))?;
-    schedule.explain(resource).ok_or_else(|| (exit::NOSUCH, format!("no resource named '{resource}'")))
+    plan(&mut cib, &options)?.explain(resource).ok_or_else(|| (exit::NOSUCH, format!("no resource named '{resource}'")))
 }
 
 /// How long it takes to schedule a file `repeat` times, without loading it; `None` if it cannot be scheduled.

@@ -1,7 +1,7 @@
 //! `metronome why`: explains why a resource runs where it does, in the running cluster, a saved state, or at a time in
 //! the past.
 
-use super::run::exit;
+use super::run::{exit, plan};
 use crate::cib_tools::tool::Surroundings;
 use crate::failure::Failure;
 use crate::source::Source;
@@ -13,7 +13,7 @@ use harness_client::history::recent;
 use harness_tool::packing::Packing;
 use policy_core::display::report::printable;
 use policy_core::scheduler::model::Wants;
-use policy_core::{Options, prepare, schedule};
+use policy_core::{Options, prepare};
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
@@ -115,16 +115,16 @@ fn decided(folder: &Path, at: &str) -> Result<(String, String), (u8, String)> {
 
 /// The explanation. For a saved state, the document has the time.
 pub fn sentences(cib: Document, resource: &str, node: Option<&str>, local: DateTime) -> Result<String, (u8, String)> {
-    let cib = prepare(cib).map_err(|error| (exit::DATA, error.to_string()))?;
+    let mut cib = prepare(cib).map_err(|error| (exit::DATA, error.to_string()))?;
     let options = Options {
         now: None,
         utc_offset: local.offset(),
         clock: local.epoch_seconds(),
         wants: Wants { trace: true, ..Wants::default() },
     };
-    let schedule = schedule(&cib, &options).map_err(|error| (exit::DATA, error.to_string()))?;
-    if let Some(node) = node.filter(|node| schedule.model.node(node).is_none()) {
+    let plan = plan(&mut cib, &options)?;
+    if let Some(node) = node.filter(|node| plan.model.node(node).is_none()) {
         return Err((exit::NOSUCH, format!("no node is called '{node}'")));
     }
-    schedule.why(resource, node).ok_or_else(|| (exit::NOSUCH, format!("no resource is called '{resource}'")))
+    plan.why(resource, node).ok_or_else(|| (exit::NOSUCH, format!("no resource is called '{resource}'")))
 }

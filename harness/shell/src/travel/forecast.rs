@@ -1,7 +1,9 @@
-//! Predicts the scheduler's actions with `crm_simulate`.
+//! Predicts the coordinator's actions.
 
 use super::TravelError;
 use crate::scheduler::{arguments, clock, run};
+use cib_core::xml::{Document, Limits};
+use harness_client::forecast::complete_pending;
 use harness_drive::calendar::utc_offset;
 
 /// The maximum number of transitions. A cluster that needs more is assumed never to settle.
@@ -22,7 +24,7 @@ pub(super) struct Done {
 pub(super) fn changed(document: &str, changes: &[String]) -> Result<Done, TravelError> {
     let words = ["-x", "-", "-S", "-O", "-"].map(str::to_owned);
     let arguments = arguments::try_parse(&[&words[..], changes].concat())?;
-    let outcome = run::run_in(&arguments, document, clock(), utc_offset);
+    let outcome = run::preview(&arguments, document, clock(), utc_offset);
     let told = outcome.report.merged();
     let after = outcome.result.filter(|_| outcome.exit == run::exit::OK);
     let message = told.lines().last().unwrap_or_default().trim_start_matches("crm_simulate: ");
@@ -44,9 +46,13 @@ pub(super) fn next(document: &str) -> Result<Done, TravelError> {
 /// # Errors
 /// The state cannot be read, or the changes do not fit it.
 pub(super) fn to_the_end(document: &str, changes: &[String]) -> Result<Done, TravelError> {
-    let mut done = changed(document, changes)?;
+    let mut cib = Document::parse_with(document, &Limits::file())?;
+    complete_pending(&mut cib);
+    let mut done = changed(&cib.write(), changes)?;
     for _ in 1..PLANS {
-        let more = next(&done.after)?;
+        let mut more = next(&done.after)?;
+        // A blocked action is in every plan.
+        more.actions.retain(|line| !(is_blocked(line) && done.actions.contains(line)));
         if more.actions.is_empty() {
             break;
         }
@@ -54,4 +60,9 @@ pub(super) fn to_the_end(document: &str, changes: &[String]) -> Result<Done, Tra
         done.after = more.after;
     }
     Ok(done)
+}
+
+/// Whether a line of the transition summary is about a blocked action.
+fn is_blocked(line: &str) -> bool {
+    line.ends_with(" blocked\n") || line.ends_with(" (blocked)\n")
 }

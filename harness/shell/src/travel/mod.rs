@@ -1,7 +1,7 @@
 //! `metronome travel`: steps through a past run, and shows what a change at any point would have led to.
 //!
 //! A run consists of the saved scheduler inputs of real nodes (`saved`), or of a replayed scenario (`replay`). Either
-//! way each moment has the coordinator's CIB, from which `crm_simulate` computes the state and the plan.
+//! way each moment has the coordinator's CIB, from which the state and the plan are computed.
 
 mod error;
 mod forecast;

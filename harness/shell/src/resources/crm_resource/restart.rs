@@ -1,15 +1,17 @@
 //! Restarts a resource with everything that depends on it [TR-9].
 
-use super::super::state::Reading;
+use super::super::state::{Reading, plan};
 use super::locate::is_running;
 use super::wait::{PAUSE, pending, timeout};
 use super::{Call, Subject, find, parameters};
 use crate::failure::{Failure, TOO_LATE};
 use cib_core::cib::moves::Order;
 use cib_core::cib::pairs;
+use cib_core::xml::Document;
 use harness_client::clock::local_now;
+use harness_client::forecast::complete_pending;
 use policy_core::display::report::Report;
-use policy_core::display::simulate::{Copy, execute};
+use policy_core::display::simulate::{Copy, execute_compact};
 use policy_core::scheduler::actions::{find_op, op_meta};
 use policy_core::scheduler::model::{Kind, Model, NodeIx, ResourceFlags, ResourceIx, Task, sym};
 use std::collections::BTreeMap;
@@ -36,6 +38,14 @@ fn running(m: &Model, id: &str) -> usize {
 
 fn without(list: &[String], gone: &[String]) -> Vec<String> {
     list.iter().filter(|id| !gone.contains(id)).cloned().collect()
+}
+
+/// The state after the pending operations and the next transition, if nothing fails.
+fn predicted(mut document: Document) -> Result<Model, Failure> {
+    complete_pending(&mut document);
+    let (plan, clock) = (plan(&document)?, local_now().epoch_seconds());
+    execute_compact(&mut Copy::new(&mut document, clock, false), &plan.model, &plan.graph, &[], &mut Report::new());
+    Ok(Reading::from(document)?.model)
 }
 
 /// How the resource is stopped.
@@ -141,11 +151,7 @@ impl Restart<'_, '_> {
 
     /// The resources that run after the cluster has reacted to the change, if nothing fails.
     fn predict(&self) -> Result<Vec<String>, Failure> {
-        let Reading { mut document, mut model, .. } = Reading::of(&self.call.source)?;
-        let graph = model.decide();
-        let clock = local_now().epoch_seconds();
-        execute(&mut Copy::new(&mut document, clock, false), &model, &graph, &[], &mut Report::new());
-        let after = Reading::from(document)?.model;
+        let after = predicted(Reading::of(&self.call.source)?.document)?;
         Ok(active(&after, self.place(&after)))
     }
 
@@ -161,7 +167,7 @@ impl Restart<'_, '_> {
             for _ in 0..self.polls(&left, if stops { Task::Stop } else { Task::Start })? {
                 harness_client::clock::Timer::start().sleep(PAUSE);
                 // A cluster that has nothing left to do will not start what is missing after that.
-                let at_rest = !stops && pending(Reading::of(&self.call.source)?).is_empty();
+                let at_rest = !stops && pending(&Reading::of(&self.call.source)?)?.is_empty();
                 left = self.left(list, stops).map_err(|error| self.give_up(what, error))?;
                 if left.is_empty() || at_rest {
                     break;
@@ -212,6 +218,17 @@ impl Restart<'_, '_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_stop_is_predicted_while_it_waits_for_a_pending_operation() {
+        let mut cib = super::super::tests::cluster();
+        cib_core::crmsh::configure(&mut cib, "location nowhere lone rule -inf: defined #uname").unwrap();
+        let start = cib.find_id(cib.root(), "lone_last_0").unwrap();
+        for (name, value) in [("rc-code", "193"), ("op-status", "-1"), ("call-id", "-1")] {
+            cib.set_attr(start, name, value);
+        }
+        assert_eq!(active(&predicted(cib).unwrap(), None), ["one", "two", "all"]);
+    }
 
     #[test]
     fn members_of_groups_count_by_themselves() {

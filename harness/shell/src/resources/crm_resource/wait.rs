@@ -1,11 +1,10 @@
 //! Waits until the cluster has nothing left to do [TR-9.7].
 
-use super::super::state::Reading;
+use super::super::state::{Reading, plan};
 use super::Call;
 use crate::failure::{Failure, TOO_LATE};
 use cib_core::rules::parse_milliseconds;
 use harness_client::clock::Timer;
-use policy_core::scheduler::graph::ElementKind;
 use policy_core::scheduler::model::Model;
 use std::time::Duration;
 
@@ -24,7 +23,7 @@ pub(super) fn wait(call: &mut Call<'_>) -> Result<(), Failure> {
     let (mut timer, limit) = (Timer::start(), timeout(call).unwrap_or(DEFAULT_TIMEOUT));
     loop {
         timer.sleep(PAUSE.min(limit.saturating_sub(timer.elapsed())));
-        let left = pending(Reading::of(&call.source)?);
+        let left = pending(&Reading::of(&call.source)?)?;
         // Operations that have just begun may not be in the CIB yet.
         let busy = call.source.node().and_then(|node| node.status().ok()).is_some_and(|report| !report.idle);
         if left.is_empty() && !busy {
@@ -39,18 +38,15 @@ pub(super) fn wait(call: &mut Call<'_>) -> Result<(), Failure> {
 }
 
 /// A line for everything that the cluster still has to do.
-pub(super) fn pending(reading: Reading) -> Vec<String> {
-    let Reading { document, mut model, .. } = reading;
-    let mut lines = unfinished(&model);
-    let graph = model.decide();
-    drop(document);
-    let actions = graph.synapses.iter().map(|synapse| &synapse.action.element);
-    let real = actions.filter(|action| action.kind != ElementKind::Pseudo && action.operation != "notify");
+pub(super) fn pending(reading: &Reading) -> Result<Vec<String>, Failure> {
+    let plan = plan(&reading.document)?;
+    let mut lines = unfinished(&reading.model);
+    let real = plan.outstanding(&reading.document).into_iter().filter(|action| action.operation != "notify");
     lines.extend(real.map(|action| {
         let place = action.node.as_ref().map(|node| format!("\ton {}", node.name)).unwrap_or_default();
         format!("Action {}: {}{place}", action.id, action.key)
     }));
-    lines
+    Ok(lines)
 }
 
 /// Operations that have begun and not ended, except for monitors that run again after a failure.
@@ -71,4 +67,55 @@ fn unfinished(m: &Model) -> Vec<String> {
         }
     }
     lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use cib_core::xml::Document;
+
+    /// `vm` has migrated from n1 to n2, where a cleanup has left only a probe with this result in its history.
+    fn migrated(probe_result: u8) -> Reading {
+        let entry = |id: &str, task: &str, call: u8, expected: u8, rc: u8| {
+            let key = format!("1:{call}:{expected}:00000000-0000-0000-0000-000000000000");
+            format!(
+                r#"<lrm_rsc_op id="vm_{id}_0" operation="{task}" operation_key="vm_{task}_0" transition-key="{key}"
+                   transition-magic="0:{rc};{key}" call-id="{call}" rc-code="{rc}" op-status="0" interval="0"
+                   last-rc-change="{call}" op-digest="f2317cad3d54cec5d7d7aa7d0bf35cf8"
+                   migrate_source="n1" migrate_target="n2"/>"#
+            )
+        };
+        let state = |id: u8, entries: String| {
+            format!(
+                r#"<node_state id="{id}" uname="n{id}" in_ccm="true" crmd="online" join="member" expected="member">
+                   <lrm id="{id}"><lrm_resources><lrm_resource id="vm" class="ocf" provider="pacemaker" type="Dummy">
+                   {entries}</lrm_resource></lrm_resources></lrm></node_state>"#
+            )
+        };
+        let source = state(1, entry("migrate_to", "migrate_to", 1, 0, 0) + &entry("last", "stop", 2, 0, 0));
+        let target = state(2, entry("last", "monitor", 3, 7, probe_result));
+        let mut cib = Document::parse(&format!(
+            r#"<cib have-quorum="1" validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0">
+               <configuration><crm_config/><nodes><node id="1" uname="n1"/><node id="2" uname="n2"/></nodes>
+               <resources/><constraints/></configuration><status>{source}{target}</status></cib>"#
+        ))
+        .unwrap();
+        let text = "primitive vm ocf:pacemaker:Dummy meta allow-migrate=true\nlocation moved vm inf: n2\n\
+            property stonith-enabled=false";
+        cib_core::crmsh::configure(&mut cib, text).unwrap();
+        Reading::from(cib).unwrap()
+    }
+
+    #[test]
+    fn nothing_is_pending_after_a_migration_and_a_cleanup() {
+        let mut reading = migrated(0);
+        assert_eq!(pending(&reading).unwrap(), [""; 0]);
+        assert!(!reading.model.decide_compact().steps.is_empty(), "Pacemaker's plan has actions here");
+    }
+
+    #[test]
+    fn a_planned_start_is_pending() {
+        let lines = pending(&migrated(7)).unwrap();
+        assert!(matches!(&lines[..], [line] if line.ends_with("vm_start_0\ton n2")), "{lines:?}");
+    }
 }
