@@ -1,5 +1,5 @@
-//! Any document that parses: scheduling it gives a schedule or an error, and the schedule can be written and carried
-//! out.
+//! Any document that parses: both Pacemaker's scheduler and the planner give a plan or an error, and the plan can be
+//! written and carried out.
 #![no_main]
 
 use cib_core::xml::{Document, Limits};
@@ -7,24 +7,33 @@ use libfuzzer_sys::fuzz_target;
 use policy_core::display::report::{self, Display, Report};
 use policy_core::display::simulate;
 use policy_core::scheduler::graph;
-use policy_core::scheduler::model::Wants;
-use policy_core::{Options, schedule};
+use policy_core::scheduler::model::{Model, Wants};
+use policy_core::{Options, PlanContext, plan_transition, schedule};
 
 fuzz_target!(|data: &[u8]| {
     let Ok(text) = std::str::from_utf8(data) else { return };
-    let Ok(mut cib) = Document::parse_with(text, &Limits::file()) else { return };
+    let Ok(cib) = Document::parse_with(text, &Limits::file()) else { return };
     let wants = Wants { scores: true, utilization: true, trace: true, location_only: false };
     let options = Options { wants, ..Options::at(1_700_000_000) };
-    let Ok(mut made) = schedule(&cib, &options) else { return };
-    let _ = made.graph.write();
-    let _ = graph::dot(&made.model, graph::DotOptions { all_actions: true, verbose: true });
+    if let Ok(made) = schedule(&cib, &options) {
+        carry_out(cib.clone(), made.model, &made.graph, &options);
+    }
+    if let Ok(plan) = plan_transition(&cib, &PlanContext::default(), &options) {
+        let _ = plan.outstanding(&cib);
+        carry_out(cib, plan.model, &plan.graph.into(), &options);
+    }
+});
+
+fn carry_out(mut cib: Document, mut model: Model, graph: &graph::Graph, options: &Options) {
+    let _ = graph.write();
+    let _ = graph::dot(&model, graph::DotOptions { all_actions: true, verbose: true });
     let mut report = Report::new();
-    report::scores(&made.model, &mut report);
-    report::changes::summary(&mut made.model, &mut report);
+    report::scores(&model, &mut report);
+    report::changes::summary(&mut model, &mut report);
     let mut copy = simulate::Copy::new(&mut cib, 1_700_000_000, false);
-    simulate::execute(&mut copy, &made.model, &made.graph, &[], &mut report);
-    if let Ok(mut after) = policy_core::scheduler::model::Model::read(&cib, &options) {
+    simulate::execute(&mut copy, &model, graph, &[], &mut report);
+    if let Ok(mut after) = Model::read(&cib, options) {
         let display = Display { attributes: true, failcounts: true, ..Display::current() };
         report::status(&mut after, &cib, display, "Status", &mut report);
     }
-});
+}
