@@ -142,7 +142,7 @@ fn files_are_not_cleaned_up() {
 #[test]
 fn what_is_left_to_do_is_pending() {
     // The second member has not started yet.
-    let pending = wait::pending(Reading::from(cluster()).unwrap());
+    let pending = wait::pending(&Reading::from(cluster()).unwrap()).unwrap();
     assert!(pending.iter().any(|line| line.contains("two_start_0\ton n1")), "{pending:?}");
 }
 
