@@ -25,6 +25,8 @@ pub(crate) use revisions::Revision;
 pub(super) use revisions::{Revisions, freeze, revise_actions};
 pub use safeguards::Safeguards;
 
+mod outstanding;
+
 use super::graph::{Action, CompactGraph};
 use super::model::{ActionKey, Document, Model};
 use super::placement::pins::Placements;
