@@ -2,8 +2,9 @@
 //! colocation sets, are left out.
 
 use crate::execution::service;
-use cib_core::rules::{is_true, parse_boolean};
-use policy_core::scheduler::model::{Element, Kind, Model, ResourceFlags, ResourceIx, Role, Score};
+use cib_core::rules::{HealthScores, Score, is_true, parse_boolean};
+use policy_core::INFINITY;
+use policy_core::scheduler::model::{Element, Kind, Model, ResourceFlags, ResourceIx, Role};
 
 /// A resource in the role `Started` or `Promoted`.
 pub(crate) type Side = (ResourceIx, Role);
@@ -98,9 +99,10 @@ pub(crate) fn orderings(m: &Model) -> Vec<Ordering> {
 pub(crate) fn colocations(m: &Model) -> Vec<(Side, Side, bool)> {
     let read = |constraint| {
         let attr = |name| m.config.attr(constraint, name);
-        let score = m.parse_score(attr("score")?).filter(|it| it.is_mandatory() && attr("node-attribute").is_none())?;
+        let score = Score::parse(attr("score")?, &HealthScores::default()).ok()?.get();
+        (score.abs() == INFINITY && attr("node-attribute").is_none()).then_some(())?;
         let dependent = side(m, attr("rsc"), attr("rsc-role"))?;
-        Some((dependent, side(m, attr("with-rsc"), attr("with-rsc-role"))?, score > Score::ZERO))
+        Some((dependent, side(m, attr("with-rsc"), attr("with-rsc-role"))?, score > 0))
     };
     let groups = m.resources.iter().filter(|it| it.group().is_some_and(|group| group.colocated));
     let members = groups.flat_map(|group| group.children.windows(2));

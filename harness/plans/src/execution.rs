@@ -164,7 +164,8 @@ impl<'a> Execution<'a> {
     pub(crate) fn is_reachable(&self, node: NodeIx) -> bool {
         let it = &self.m[node];
         let connects = it.connection.is_some_and(|r| self.of(r, Role::Started).iter().any(|it| !it.begins.is_empty()));
-        ((it.online() && !it.unclean()) || connects)
+        let is_open = it.connection.is_none_or(|r| self.m[r].active.iter().any(|&member| self.m[member].online()));
+        ((it.online() && !it.unclean() && is_open) || connects)
             && !it.is(NodeFlags::REMOTE_RESET)
             && !self.steps().any(|at| self.does(at, &["stonith"]) && self.fences(at) && self.node(at) == Some(node))
     }

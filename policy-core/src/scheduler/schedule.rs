@@ -103,6 +103,7 @@ impl Model {
         super::survivors::exclude_fenced_nodes(self);
         placement::health(self);
         config::constraints::unpack(self);
+        super::strict::fence_guests_with_hosts(self);
         placement::criteria(self);
         actions::implicit(self);
         actions::changes(self);

@@ -3,9 +3,9 @@
 //! [`plan_transition`](crate::plan_transition) sets it. A part of it can also be set by options in the CIB, which
 //! [`prepare_for`](crate::prepare_for), [`require_fencing`] and [`Model::revised_input`] write.
 
-use super::actions::mark_for_fencing;
+use super::actions::{can_be_fenced, launcher, mark_for_fencing};
 use super::graph::CompactGraph;
-use super::model::{Document, EntryIx, Model, NodeIx, ResourceIx, Symbol, Task};
+use super::model::{Document, EntryIx, Model, NodeFlags, NodeIx, NodeKind, ResourceIx, Symbol, Task};
 use super::placement::pins::Placements;
 use super::planner::{Dependency, Level, Revision, Revisions};
 use cib_core::cib::pairs;
@@ -124,6 +124,27 @@ pub(super) fn fence_unfinished_stops(m: &mut Model) {
     let was_stopping = |&n: &NodeIx| m[n].histories.iter().flat_map(|&h| m[h].entries()).any(is_pending_stop);
     for node in m.nodes_in_order().filter(is_lost).filter(was_stopping).collect::<Vec<_>>() {
         mark_for_fencing(m, node, "peer was lost during a stop", false);
+    }
+}
+
+/// A guest goes down when its host is fenced, so no action may be sent to it. Pacemaker knows that only of lost hosts.
+pub(super) fn fence_guests_with_hosts(m: &mut Model) {
+    if !m.strict.enabled || !m.has_remote_nodes {
+        return;
+    }
+    // A bundle's node may be inside a guest.
+    for kind in [NodeKind::Guest, NodeKind::Bundle] {
+        for node in m.nodes_in_order() {
+            let Some(launcher) = launcher(m, node).filter(|_| m[node].kind == kind && m[node].online()) else {
+                continue;
+            };
+            let is_fenced = |host: NodeIx| {
+                m[host].flags.any(NodeFlags::UNCLEAN | NodeFlags::REMOTE_RESET) && can_be_fenced(m, host)
+            };
+            if matches!(m[launcher].active[..], [host] if is_fenced(host)) {
+                mark_for_fencing(m, node, "its host is fenced", false);
+            }
+        }
     }
 }
 

@@ -141,9 +141,15 @@ impl Cluster {
             return;
         };
         let (interval, rc) = if m[r].role == Role::Promoted { (9000, 9) } else { (10_000, 1) };
-        let operations = vec![format!("{}_monitor_{interval}@{}={rc}", m.text(m.history_name(r)), m.node_name(node))];
-        let injections = Injections { operations, ..Injections::default() };
+        let (id, node) = (m.text(m.history_name(r)), m.node_name(node));
+        let (state, key) = (self.state(node), format!("{id}_monitor_{interval}"));
+        let Some(monitor) = self.cib.find_id(state, &key) else { return };
+        let digest = self.cib.attr(monitor, "op-digest").unwrap().to_owned();
+        let injections = Injections { operations: vec![format!("{key}@{node}={rc}")], ..Injections::default() };
         try_inject(&mut Copy::new(&mut self.cib, self.clock, false), &m, &injections, &mut Report::new()).unwrap();
+        // With another digest, the failure would be cleared as one of an older configuration.
+        let failure = self.cib.find_id(state, &format!("{id}_last_failure_0")).unwrap();
+        self.cib.set_attr(failure, "op-digest", &digest);
     }
 
     /// Applies an event. `cases/README.md` lists them.

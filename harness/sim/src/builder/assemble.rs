@@ -36,6 +36,7 @@ impl Builder {
             self.script.add_gray_failures(self.seed, kinds, &cib);
         }
         self.script.scenario.events.extend(self.drawn_for(self.seed, &cib));
+        simulation.check.plans.checks_graphs = self.script.detailed || self.script.refusals_fail;
         self.apply_settings(&mut simulation);
         self.schedule(&mut simulation);
         Ok(simulation)

@@ -78,7 +78,7 @@ pub(crate) struct Checker {
     overlaps: Overlaps,
     starts: Starts,
     joins: Joins,
-    plans: Plans,
+    pub(crate) plans: Plans,
     healthy_majority: HealthyMajority,
     pub(crate) protocol_checker: ProtocolChecker,
     /// Whether the cluster began with Pacemaker nodes.

@@ -1,8 +1,11 @@
 //! Invariant 9: a coordinator executes the plan that [`plan_transition`] makes from its input, and not over and over.
+//! In a scenario with `model detailed` or `refusals fail`, each plan also has to pass the plan checker.
 
 use crate::NodeIx;
 use crate::world::host::Host;
 use cib_core::xml::{Document, Limits, XmlNode};
+use harness_node::Plan;
+use harness_plans::{Scope, check};
 use policy_core::scheduler::graph::{CompactGraph, ElementKind};
 use policy_core::{Options, PlanContext, plan_transition, prepare};
 use rustc_hash::{FxHashMap, FxHasher};
@@ -24,6 +27,8 @@ pub(crate) struct Plans {
     /// For each node, its start and the number of its last plan.
     seen: FxHashMap<NodeIx, (u32, u32)>,
     repeats: Repeats,
+    /// Whether each plan goes through the plan checker.
+    pub(crate) checks_graphs: bool,
 }
 
 impl Plans {
@@ -43,12 +48,25 @@ impl Plans {
                 host.name
             ));
         }
+        if let Some(violation) = self.checks_graphs.then(|| violation(plan)).flatten() {
+            return Some(format!("{} makes a wrong plan for transition {}: {violation}", host.name, plan.number));
+        }
         if !plan.number.is_multiple_of(COMPARE_EVERY) {
             return None;
         }
         let difference = difference(&plan.input, &plan.context, &plan.graph, plan.utc_offset)?;
         Some(format!("{} plans transition {} differently from its replay: {difference}", host.name, plan.number))
     }
+}
+
+/// The first rule of the plan checker that a plan breaks.
+fn violation(plan: &Plan) -> Option<String> {
+    let Plan { input, graph, utc_offset, .. } = plan;
+    let has_pending = || input.descendants(input.root()).any(|entry| input.attr(entry, "op-status") == Some("-1"));
+    let is_empty = graph.steps.iter().all(|step| step.action.element.kind == ElementKind::Pseudo);
+    let scope =
+        if is_empty && plan.context.unfinished.is_empty() && !has_pending() { Scope::Rest } else { Scope::Transition };
+    check(input, graph, &Options { utc_offset: *utc_offset, ..Options::default() }, scope).into_iter().next()
 }
 
 /// The fingerprints of the last plans, with their times.

@@ -96,7 +96,10 @@ const NESTING: usize = 4;
 fn can_be_fenced_within(m: &Model, node: NodeIx, depth: usize) -> bool {
     if m[node].is_guest() {
         let hosts = launcher(m, node).map_or(&[][..], |launcher| &m[launcher].active);
-        return hosts.iter().all(|&host| m[host].online() || (depth > 0 && can_be_fenced_within(m, host, depth - 1)));
+        let is_usable = |&node: &NodeIx| m[node].online() || (depth > 0 && can_be_fenced_within(m, node, depth - 1));
+        // A host that is itself remote counts as online, even if the member with its connection is lost.
+        let connections = hosts.iter().filter_map(|&host| m[host].connection).filter(|_| m.strict.enabled);
+        return hosts.iter().chain(connections.flat_map(|connection| &m[connection].active)).all(is_usable);
     }
     if !m.options.fencing_enabled || !m.has_fence_device {
         return false;

@@ -42,7 +42,9 @@ fn primitive(m: &mut Model, r: ResourceIx) {
             order(m, on, (r, Task::Start), Kinds::SAME_NODE_IMPLIES | Kinds::ONLY_SAME_NODE);
         }
     }
-    if !m[r].utilization.is_empty() && m.options.placement != PlacementStrategy::Default {
+    // The needs of a removed resource are no longer known.
+    let may_use_capacity = !m[r].utilization.is_empty() || m.strict.enabled && m[r].is(ResourceFlags::REMOVED);
+    if may_use_capacity && m.options.placement != PlacementStrategy::Default {
         order_load(m, r);
     }
     if let Some(launcher) = m[r].launcher {

@@ -148,6 +148,8 @@ fn order_on_remote(m: &mut Model, a: ActionIx, task: Task, node: NodeIx, connect
                 after_start(m, connection, a, Kinds::NONE);
             }
         }
+        // A demotion or stop may wait for it, and has to run even if the connection cannot start again.
+        Task::Cancel if m.strict.enabled && matches!(state, Connection::Alive | Connection::Stopped) => {}
         _ if is_recurring(m, a) => after_start(m, connection, a, implied),
         _ => {
             if task == Task::Monitor && state == Connection::Failed {

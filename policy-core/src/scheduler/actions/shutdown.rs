@@ -201,7 +201,8 @@ fn imply_stops(m: &mut Model, r: ResourceIx, node: NodeIx, fencing: ActionIx) {
         }
     }
     for demote in find_loose(m, r, ActionKey::of(Task::Demote), Some(node)) {
-        if m[node].online() && !m[node].unclean() && !m[r].is(ResourceFlags::FAILED) {
+        let is_reset = m.strict.enabled && m[node].is(NodeFlags::REMOTE_RESET);
+        if m[node].online() && !m[node].unclean() && !is_reset && !m[r].is(ResourceFlags::FAILED) {
             continue;
         }
         m[demote].flags.insert(implied);

@@ -31,11 +31,15 @@ pub(super) fn prepare(m: &mut Model) {
     if has_capacities {
         m.strict.capacities = m.nodes.iter().map(|node| node.utilization.clone()).collect();
     }
-    for r in (0..m.resources.len()).map(ResourceIx::new) {
-        let Some(node) = home(m, r) else { continue };
-        m.strict.may_stay.push(r);
-        let is_wanted = m.strict.pins.contains(&placement(m, r, Level::Active, node));
-        if is_wanted && m.revised_ban(r, Level::Active, node).is_none() && (!has_capacities || fits(m, r, node)) {
+    let homes: Vec<_> = (0..m.resources.len()).map(ResourceIx::new).filter_map(|r| Some((r, home(m, r)?))).collect();
+    m.strict.may_stay = homes.iter().map(|it| it.0).collect();
+    // A pin holds a whole group.
+    let unit = |m: &Model, r: ResourceIx| m[r].parent.filter(|&parent| m[parent].group().is_some()).unwrap_or(r);
+    let named = homes.iter().filter(|&&(r, node)| m.strict.pins.contains(&placement(m, r, Level::Active, node)));
+    let units: BTreeSet<_> = named.map(|&(r, node)| (unit(m, r), node)).collect();
+    for (r, node) in homes {
+        let is_wanted = units.contains(&(unit(m, r), node)) && m.revised_ban(r, Level::Active, node).is_none();
+        if is_wanted && (!has_capacities || fits(m, r, node)) {
             charge(m, node, r, false);
             m.strict.pinned.insert(r, node);
         }

@@ -165,7 +165,8 @@ pub fn assign_to(m: &mut Model, r: ResourceIx, node: Option<NodeIx>, forced: boo
     if !forced && let Some(wanted) = node {
         let score = m[r].table.score(wanted).unwrap_or(Score::NEG_INFINITY);
         // Guests may come up in the same transition.
-        if score.is_negative() || (!m[wanted].available() && !m[wanted].is_guest()) {
+        let may_come_up = m[wanted].is_guest() && !(m.strict.enabled && m[wanted].is(NodeFlags::STANDBY));
+        if score.is_negative() || (!m[wanted].available() && !may_come_up) {
             if stop_if_fail {
                 m[r].next_role = Role::Stopped;
             }

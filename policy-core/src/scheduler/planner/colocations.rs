@@ -2,9 +2,10 @@
 //! ordering then keeps it from getting there.
 
 use super::dependencies::is_promotable;
-use super::presence::{Level, host, instances, members, presences};
+use super::presence::{Level, Presence, host, instances, members, presences};
 use super::revisions::{Revision, Revisions};
 use crate::scheduler::model::{Colocation, Model, NodeIx, QuorumPolicy, ResourceFlags, ResourceIx, Role};
+use crate::scheduler::placement::pins::placement;
 use crate::scheduler::placement::queries::attribute_for;
 use std::collections::BTreeSet;
 
@@ -48,6 +49,16 @@ fn bans_of(m: &Model, colocation: &Colocation) -> Option<Revisions> {
     (m.top_with_bundle(dependent) != m.top_with_bundle(primary)).then_some(())?;
     let (id, verb) = (m.text(colocation.id), if together { "will not be" } else { "will be" });
     let reason = format!("constraint {id}, and {} {verb} there", m.id(primary));
+    // A pinned dependent keeps its place against a primary that is only arriving.
+    let is_pinned = |it: &&Presence| it.before && m.strict.pins.contains(&placement(m, misplaced, own, it.node));
+    if let Some(kept) = presences(m, misplaced, own).iter().filter(|_| !together).find(is_pinned) {
+        let node = host(m, kept.node, true);
+        let arrives = |it: Presence| !it.before && host(m, it.node, true) == node;
+        if leaders.iter().flat_map(|&r| presences(m, r, needed)).any(arrives) {
+            let reason = format!("constraint {id}, and {} stays there", m.id(dependent));
+            return Some(Revisions::from([(Revision::Ban(primary, needed, node), reason)]));
+        }
+    }
     let wrong = m.nodes_in_order().filter(|&node| is_wrong(misplaced, node));
     Some(wrong.map(|node| (Revision::Ban(dependent, own, node), reason.clone())).collect())
 }

@@ -134,10 +134,10 @@ impl Planner<'_> {
             if new.is_empty() || attempts == MAX_ATTEMPTS || self.options.wants.location_only {
                 return Ok(Draft { model, graph, safeguards });
             }
-            let keeps_placement = new.keys().all(|it| it.is_about_actions());
+            let rank = new.keys().map(|it| it.rank()).min();
             let mut revisions = std::mem::take(&mut model.strict.revisions);
             revisions.extend(new);
-            revisions.retain(|it, _| keeps_placement || !it.is_about_actions());
+            revisions.retain(|it, _| Some(it.rank()) <= rank);
             model = self.read(cib, pins, revisions)?;
         }
     }

@@ -121,5 +121,12 @@ pub(super) fn host(m: &Model, node: NodeIx, after: bool) -> NodeIx {
 
 /// Whether what is active on a node can be relied on, and be told to stop.
 pub(super) fn is_reachable(m: &Model, node: NodeIx) -> bool {
-    m[node].online() && !m[node].flags.any(NodeFlags::UNCLEAN | NodeFlags::REMOTE_RESET)
+    m[node].online()
+        && !m[node].flags.any(NodeFlags::UNCLEAN | NodeFlags::REMOTE_RESET)
+        && m[node].connection.is_none_or(|connection| is_connected(m, connection))
+}
+
+/// Whether a member has this connection, or opens it in the plan.
+pub(super) fn is_connected(m: &Model, connection: ResourceIx) -> bool {
+    m[connection].active.iter().any(|&member| m[member].online()) || planned(m, connection, Task::Start, None).is_some()
 }

@@ -33,9 +33,13 @@ pub(crate) enum Revision {
 pub(crate) type Revisions = BTreeMap<Revision, String>;
 
 impl Revision {
-    /// Whether it only answers the actions of one placement, and is void for another.
-    pub(super) fn is_about_actions(self) -> bool {
-        matches!(self, Revision::Restart(..) | Revision::Hold(..) | Revision::SpareDependents(..))
+    /// A new revision voids those of higher ranks, which have only answered actions that it may change.
+    pub(super) fn rank(self) -> u8 {
+        match self {
+            Revision::Ban(..) | Revision::Freeze(_) | Revision::KeepFailure(_) | Revision::WithoutMigration(_) => 0,
+            Revision::SpareDependents(..) | Revision::Hold(..) => 1,
+            Revision::Restart(..) => 2,
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! The corrections of one graph, and the rules for single actions, most of which keep a service from running twice.
 
 use super::guests::{disconnected_guests, probed};
-use super::presence::{action_of, is_planned};
+use super::presence::{Level, action_of, is_connected, is_planned, presences};
 use super::revisions::{Revision, Revisions};
 use super::{correct_orderings, deadlocks};
 use crate::scheduler::actions::{first, is_discoverable, is_unfenced, launcher};
@@ -65,6 +65,7 @@ impl Model {
                 safeguards.stop_source_first(self, a);
                 safeguards.require_connection(self, a);
                 safeguards.require_migrate_to(self, a);
+                safeguards.require_connected_target(self, a);
                 safeguards.respect_standby(self, a);
                 safeguards.require_start(self, a, step.action.interval_ms());
                 safeguards.skip_failed_demotion(self, a);
@@ -198,10 +199,8 @@ impl Safeguards {
     /// Blocks an operation on a node to which no member is or will be connected.
     fn require_connection(&mut self, m: &Model, a: ActionIx) {
         let Some(connection) = m[a].node.and_then(|node| m[node].connection) else { return };
-        let is_open = m[connection].active.iter().any(|&member| m[member].online());
-        let opens = first(m, connection, Task::Start, None).is_some_and(|start| is_planned(m, start));
         // The coordinator ends these two itself.
-        if !is_open && !opens && !matches!(m[a].task, Task::Notify | Task::Cancel) {
+        if !is_connected(m, connection) && !matches!(m[a].task, Task::Notify | Task::Cancel) {
             let reason = format!("no node is connected to {}", m.id(connection));
             self.blocked.insert(a, reason);
         }
@@ -279,6 +278,21 @@ impl Safeguards {
             return self.order(migrate_to, a);
         }
         self.revise(Revision::WithoutMigration(r), a, format!("{} cannot run", m.key(migrate_to)));
+    }
+
+    /// The scheduler orders a migration like a stop, so it would not wait for the connection to its target.
+    fn require_connected_target(&mut self, m: &Model, a: ActionIx) {
+        let Some(r) = m[a].resource.filter(|_| matches!(m[a].task, Task::MigrateTo | Task::MigrateFrom)) else {
+            return;
+        };
+        let Some(connection) = m[r].assigned_node().and_then(|node| m[node].connection) else { return };
+        if !presences(m, connection, Level::Active).iter().any(|it| it.before && (it.end.is_none() || it.migrates)) {
+            self.revise(
+                Revision::WithoutMigration(r),
+                a,
+                format!("{} is not connected all the time", m.id(connection)),
+            );
+        }
     }
 
     /// A start or promotion waits for the stop of a guest that has not been probed, or is blocked if there is none.

@@ -50,8 +50,12 @@ impl Planner<'_> {
                 break;
             }
             match self.forecast(cib, &draft, &pins)? {
-                Forecast::Oscillates(varying) if varying.is_subset(&pins) => break,
-                Forecast::Oscillates(varying) => {
+                Forecast::Oscillates(mut varying) => {
+                    // One anonymous instance may replace another, which no state shows.
+                    varying.extend(given_up.intersection(&placements(&draft.model, true)));
+                    if varying.is_subset(&pins) {
+                        break;
+                    }
                     pins.extend(varying);
                     draft = self.draft(cib, &pins, None)?;
                 }
