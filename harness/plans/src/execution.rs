@@ -56,7 +56,10 @@ impl<'a> Execution<'a> {
     pub(crate) fn new(m: &'a Model, graph: &'a CompactGraph) -> Self {
         let mut this = Execution { m, graph, earlier: precedence(graph), copies: BTreeMap::new() };
         for (node, r) in m.nodes_in_order().flat_map(|node| m[node].active.iter().map(move |&r| (node, r))) {
-            this.copy(r, Role::Started, node).initial = true;
+            // The status can list the target of an old migration, although the resource is stopped.
+            if m[r].role > Role::Stopped {
+                this.copy(r, Role::Started, node).initial = true;
+            }
             if m[r].role == Role::Promoted {
                 this.copy(r, Role::Promoted, node).initial = true;
             }

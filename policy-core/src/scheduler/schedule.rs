@@ -116,6 +116,8 @@ impl Model {
         actions::removed_failcounts(self);
         actions::resources(self);
         actions::remote_orderings(self);
+        // That pass can find further remote hosts to fence.
+        super::strict::fence_guests_with_hosts(self);
         // This orders existing starts and stops after the fencing, so it must follow the passes that create them.
         actions::fencing_and_shutdown(self);
         if self.strict.enabled {

@@ -135,8 +135,8 @@ impl Run {
             || model.nodes.iter().any(|it| it.unclean() && !it.active.is_empty())
             || model.resources.iter().any(|it| !it.is(ResourceFlags::MANAGED));
         let is_stuck = |it: &&String| {
-            it.contains("cycle")
-                || (!has_cause && it.contains("cannot run") && !it.contains("_monitor_") && !it.contains("_notify_"))
+            let follows_start = ["_monitor_", "_notify_", "_promote_0 is"].iter().any(|key| it.contains(key));
+            it.contains("cycle") || (!has_cause && it.ends_with("cannot run") && !follows_start)
         };
         if let Some(reason) = self.blocked.iter().filter(|_| is_at_rest).find(is_stuck) {
             return Err(format!("finish: {reason}"));

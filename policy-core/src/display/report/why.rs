@@ -212,6 +212,9 @@ fn refusals(m: &Model, r: ResourceIx) -> Vec<Cause> {
 }
 
 fn unmanaged(m: &Model, r: ResourceIx) -> Cause {
+    if let Some(text) = m.revised_freeze(r).cloned() {
+        return Cause::Verbatim { text, resource: None };
+    }
     match () {
         () if m[r].is(ResourceFlags::BLOCKED) => Cause::Blocked,
         () if m[r].is(ResourceFlags::MAINTENANCE) => Cause::Maintenance,

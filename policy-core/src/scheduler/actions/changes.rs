@@ -62,8 +62,15 @@ fn check_resource(m: &mut Model, r: ResourceIx, node: NodeIx, history: HistoryIx
         return;
     }
     let sorted = crate::scheduler::status::order::sorted(m, history);
-    for &entry in active_range(m, &sorted) {
-        check_entry_of_active(m, r, node, entry);
+    let entries = active_range(m, &sorted);
+    // The failure of an unmanaged resource is never cleared, so its entry would restart the monitor in every plan.
+    let keeps_failures = m.strict.enabled && !m[r].flags.any(ResourceFlags::MANAGED | ResourceFlags::MAINTENANCE);
+    for (at, &entry) in entries.iter().enumerate() {
+        let repeats_it =
+            |&later: &EntryIx| (m[later].task, m[later].interval_ms) == (m[entry].task, m[entry].interval_ms);
+        if !(keeps_failures && m[entry].interval_ms > 0 && entries[at + 1..].iter().any(repeats_it)) {
+            check_entry_of_active(m, r, node, entry);
+        }
     }
 }
 

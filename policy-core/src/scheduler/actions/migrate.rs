@@ -1,14 +1,15 @@
 //! Live migration `[AC-12]`.
 
 use super::create::{create_op, set_meta};
-use crate::scheduler::model::{ActionFlags, Kinds, Model, NodeIx, ResourceFlags, ResourceIx, Task};
+use crate::scheduler::model::{ActionFlags, Kinds, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task};
 use crate::scheduler::ordering::order;
 use crate::scheduler::planner::{Level, Revision};
 
 /// Whether a moving resource may be migrated `[AC-12.1]`.
 pub(super) fn may_migrate(m: &Model, r: ResourceIx, from: Option<NodeIx>, to: Option<NodeIx>) -> bool {
     let resource = &m[r];
-    let clean = |node: Option<NodeIx>| node.is_some_and(|node| !m[node].unclean());
+    let is_reset = |node: NodeIx| m.strict.enabled && m[node].is(NodeFlags::REMOTE_RESET);
+    let clean = |node: Option<NodeIx>| node.is_some_and(|node| !m[node].unclean() && !is_reset(node));
     let is_occupied = || m.strict.enabled && to.is_some_and(|node| has_other_instance(m, r, node));
     resource.is(ResourceFlags::MIGRATABLE | ResourceFlags::MANAGED)
         && !resource.flags.any(ResourceFlags::FAILED | ResourceFlags::START_PENDING)

@@ -91,7 +91,7 @@ pub(crate) fn may_be_active(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
 /// group's members can count for different instances, and so would those of each further probe.
 fn is_known(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
     let is_in_group = || m[r].parent.is_some_and(|parent| m[parent].kind() == Kind::Group);
-    let shares_history = || m.strict.enabled && is_in_group() && m.history_name(r) != m[r].id;
+    let shares_history = || m.strict.enabled && is_in_group() && !m[r].is(ResourceFlags::UNIQUE);
     m[r].known.contains(node) || (shares_history() && instances(m, r).any(|other| m[other].known.contains(node)))
 }
 

@@ -14,6 +14,10 @@ pub(super) fn plan(m: &mut Model, r: ResourceIx) {
     if m[r].flags.any(ResourceFlags::BLOCKED | ResourceFlags::MAINTENANCE) {
         return;
     }
+    // An anonymous instance is on two nodes only in a migration. A monitor's result could count for another instance.
+    if m.strict.enabled && m[r].active.len() > 1 && !m[r].flags.any(ResourceFlags::MANAGED | ResourceFlags::UNIQUE) {
+        return;
+    }
     let wanted = m[r].next_role != Role::Stopped || !m[r].is(ResourceFlags::MANAGED);
     let node = m[r].assigned_node().filter(|&node| wanted && !m[node].is(NodeFlags::MAINTENANCE));
     let start = node.map(|node| create_op(m, r, Task::Start, Some(node), true));

@@ -133,7 +133,9 @@ impl Propagation<'_> {
             self.clear(ActionFlags::OPTIONAL, f, t);
         }
         self.pass_unmigratable(f, t);
-        if self.m[f].required() && !self.m[f].runnable() {
+        // Without quorum, the member of a group stops even if a later one is out of reach on another node.
+        let is_urgent = self.m.strict.enabled && !self.m.quorate && first != then && self.m[f].node != self.m[t].node;
+        if self.m[f].required() && !self.m[f].runnable() && !is_urgent {
             self.clear(ActionFlags::RUNNABLE, t, f);
         }
     }

@@ -211,6 +211,8 @@ fn adjust_actions(m: &mut Model, r: ResourceIx) {
         match m[action].task {
             Task::Stop => m[action].flags.remove(ActionFlags::OPTIONAL),
             Task::Start => m[action].flags.remove(ActionFlags::RUNNABLE),
+            // A demotion may wait for it.
+            Task::Cancel if m.strict.enabled => {}
             _ if recurring && !expects_stopped => m[action].flags.remove(ActionFlags::RUNNABLE),
             _ => {}
         }

@@ -66,10 +66,9 @@ pub fn instance_number(id: &str) -> i64 {
 /// The value of a node attribute, looked up on behalf of R [PL-12.3]: for some guest nodes that of their host.
 #[must_use]
 pub fn attribute_for(m: &Model, node: NodeIx, name: Symbol, r: ResourceIx) -> Option<&str> {
-    if m[node].is_guest() && asks_host(m, r, node) {
-        return m.attribute(host_of(m, node)?, name);
-    }
-    m.attribute(node, name)
+    let node = if m[node].is_guest() && asks_host(m, r, node) { host_of(m, node)? } else { node };
+    // A remote node has no attributes before it is first connected, so Pacemaker takes all such nodes for one.
+    m.attribute(node, name).or_else(|| (m.strict.enabled && name == sym::UNAME).then(|| m.node_name(node)))
 }
 
 /// Whether, for R, the attributes of this guest or bundle node are those of its host.

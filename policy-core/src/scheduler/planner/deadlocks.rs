@@ -4,7 +4,7 @@ use super::presence::{action_of, action_with_id, is_planned};
 use super::safeguards::Safeguards;
 use crate::scheduler::graph::sequence::Sequence;
 use crate::scheduler::graph::{CompactGraph, ElementKind};
-use crate::scheduler::model::{ActionIx, Model, ResourceFlags, ResourceIx, Task};
+use crate::scheduler::model::{ActionIx, Kind, Model, ResourceFlags, ResourceIx, Task};
 use crate::scheduler::ordering::subject;
 use std::collections::BTreeSet;
 
@@ -15,7 +15,12 @@ fn goes_down(m: &Model, a: ActionIx) -> bool {
 /// Whether an action can do without an input that will never run. The rule for dependencies still protects the
 /// resources that such an input stands for.
 fn is_dispensable(m: &Model, missing: ActionIx, a: ActionIx) -> bool {
-    let Some(r) = m[missing].resource.filter(|_| goes_down(m, missing) && goes_down(m, a)) else { return false };
+    let Some(r) = m[missing].resource else { return false };
+    if !(goes_down(m, missing) && goes_down(m, a)) {
+        // The other instances of a clone go on without an unmanaged one.
+        let is_own_clone = m[a].resource.is_some_and(|it| m[it].kind() == Kind::Clone && m.top(r) == it);
+        return is_own_clone && !m[r].is(ResourceFlags::MANAGED);
+    }
     // Without quorum a lost node cannot be fenced, and the rest has to stop all the same.
     let is_lost = !m.quorate && m[missing].node != m[a].node && m[r].is(ResourceFlags::MANAGED);
     !m[r].is_primitive() || is_lost

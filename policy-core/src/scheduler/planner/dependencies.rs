@@ -2,11 +2,13 @@
 //!
 //! The scheduler passes flags between pseudo-actions, which misses cases. These rules look at the primitives.
 
-use super::presence::{Level, Presence, host, instances, is_reachable, members, presences, primitives};
+use super::presence::{Level, Presence, host, instances, is_planned, is_reachable, members, presences, primitives};
 use super::revisions::Revision;
 use super::safeguards::Safeguards;
 use crate::scheduler::actions::launcher;
-use crate::scheduler::model::{ActionIx, Kind, Kinds, Model, NodeFlags, NodeIx, Order, ResourceFlags, ResourceIx};
+use crate::scheduler::model::{
+    ActionIx, Kind, Kinds, Model, NodeFlags, NodeIx, Order, ResourceFlags, ResourceIx, Task,
+};
 use crate::scheduler::ordering::is_interleaved;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -126,7 +128,25 @@ impl Safeguards {
                 }
             }
         }
+        changing.iter().for_each(|&top| self.order_members_by_node(m, top));
         self.keep_failures(m);
+    }
+
+    /// After an interrupted migration, the members of an anonymous group on one node can count for different instances.
+    fn order_members_by_node(&mut self, m: &Model, clone: ResourceIx) {
+        let is_anonymous_group =
+            |&&r: &&ResourceIx| !m[r].is(ResourceFlags::UNIQUE) && m[r].group().is_some_and(|it| it.ordered);
+        let mut stops = BTreeSet::new();
+        for (rank, &member) in
+            m[clone].children.iter().filter(is_anonymous_group).flat_map(|&r| m[r].children.iter().enumerate())
+        {
+            let real =
+                m[member].actions.iter().filter(|&&a| m[a].task == Task::Stop && is_planned(m, a) && !m[a].pseudo());
+            stops.extend(real.map(|&a| (m[a].node, rank, a)));
+        }
+        for (earlier, later) in stops.iter().zip(stops.iter().skip(1)).filter(|(a, b)| a.0 == b.0) {
+            self.order(later.2, earlier.2);
+        }
     }
 
     fn begin_after(&mut self, m: &Model, dependency: &Dependency, it: &Presence, support: &Support) {

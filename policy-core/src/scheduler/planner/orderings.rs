@@ -45,9 +45,12 @@ pub(crate) fn correct_orderings(graph: &mut CompactGraph) -> Sequence {
         for cycle in sequence.deadlocks.iter().map(|deadlock| &deadlock.cycle) {
             let mut edges = cycle.iter().cycle().skip(1).copied().zip(cycle.iter().copied());
             let action = |at: usize| &graph.steps[at].action;
-            let dispensable = edges.clone().find(|&(first, then)| is_dispensable(action(first), action(then)));
-            if let Some((first, then)) = dispensable.or_else(|| edges.find(|edge| added.contains(edge))) {
-                let id = action(first).element.id;
+            let mut dropped = Vec::from_iter(edges.clone().filter(|it| is_dispensable(action(it.0), action(it.1))));
+            if dropped.is_empty() {
+                dropped.extend(edges.find(|edge| added.contains(edge)));
+            }
+            for (first, then) in dropped {
+                let id = graph.steps[first].action.element.id;
                 graph.steps[then].inputs.retain(|&input| input != id);
                 has_changed = true;
             }

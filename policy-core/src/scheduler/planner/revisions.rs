@@ -48,6 +48,11 @@ impl Model {
         self.strict.revisions.contains_key(&revision)
     }
 
+    /// Why a primitive stays as it is, if a revision says so.
+    pub(crate) fn revised_freeze(&self, r: ResourceIx) -> Option<&String> {
+        self.strict.revisions.get(&Revision::Freeze(r))
+    }
+
     /// Why a revision keeps a resource from having a role on a node, if one does.
     pub(crate) fn revised_ban(&self, r: ResourceIx, level: Level, node: NodeIx) -> Option<&String> {
         let mut family = std::iter::successors(Some(r), |&r| self[r].parent);

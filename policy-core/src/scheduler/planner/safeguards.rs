@@ -1,7 +1,7 @@
 //! The corrections of one graph, and the rules for single actions, most of which keep a service from running twice.
 
 use super::guests::{disconnected_guests, probed};
-use super::presence::{Level, action_of, is_connected, is_planned, presences};
+use super::presence::{Level, action_of, is_connected, is_planned, planned, presences};
 use super::revisions::{Revision, Revisions};
 use super::{correct_orderings, deadlocks};
 use crate::scheduler::actions::{first, is_discoverable, is_unfenced, launcher};
@@ -199,6 +199,10 @@ impl Safeguards {
     /// Blocks an operation on a node to which no member is or will be connected.
     fn require_connection(&mut self, m: &Model, a: ActionIx) {
         let Some(connection) = m[a].node.and_then(|node| m[node].connection) else { return };
+        // The scheduler leaves this out if the start was meant to be a migration.
+        if let Some(opening) = planned(m, connection, Task::Start, None).filter(|_| m[a].task == Task::Start) {
+            self.order(opening, a);
+        }
         // The coordinator ends these two itself.
         if !is_connected(m, connection) && !matches!(m[a].task, Task::Notify | Task::Cancel) {
             let reason = format!("no node is connected to {}", m.id(connection));

@@ -15,7 +15,7 @@ use crate::scheduler::placement::pins::{Placements, placement};
 /// How many plans are simulated ahead.
 const HORIZON: i64 = 12;
 /// How often pins are added, because those so far make other resources oscillate.
-const MAX_ROUNDS: usize = 4;
+const MAX_ROUNDS: usize = 6;
 
 fn placements(m: &Model, after: bool) -> Placements {
     let configured = primitives(m).filter(|&r| !m[r].is(ResourceFlags::REMOVED) || m[r].parent.is_some());
@@ -51,8 +51,10 @@ impl Planner<'_> {
             }
             match self.forecast(cib, &draft, &pins)? {
                 Forecast::Oscillates(mut varying) => {
-                    // One anonymous instance may replace another, which no state shows.
-                    varying.extend(given_up.intersection(&placements(&draft.model, true)));
+                    // If their pins do not help, something that they depend on gives way. So pin all that remains.
+                    if varying.is_subset(&pins) {
+                        varying = placements(&draft.model, true);
+                    }
                     if varying.is_subset(&pins) {
                         break;
                     }

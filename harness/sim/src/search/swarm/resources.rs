@@ -82,20 +82,19 @@ pub(super) fn resource(draw: &mut Draw, cluster: &mut Cluster, number: usize) ->
     let meta = draw.some_of(35, &["notify=true", "interleave=true", "ordered=true"]);
     let clone = |of: &str, limits: String| format!("clone {id} {of} meta {limits}{meta}");
     let clone_max = format!("clone-max={}", draw.number(count.min(2)..=count + 1));
-    // Clones need no capacity. The scheduler, like Pacemaker's, may let them displace other resources in turn forever.
     let needs_capacity = cluster.has_utilization;
     let (kind, lines) = match draw.number(1..=20) {
         1..=6 => (Kind::Primitive, vec![primitive(draw, needs_capacity, &id)]),
         7..=9 => (Kind::Group, group(draw, needs_capacity, &id, [&a, &b])),
-        10 | 11 => (Kind::Clone, vec![primitive(draw, false, &a), clone(&a, clone_max)]),
+        10 | 11 => (Kind::Clone, vec![primitive(draw, needs_capacity, &a), clone(&a, clone_max)]),
         12 => {
             let inner = format!("group{number}");
-            (Kind::Clone, [group(draw, false, &inner, [&a, &b]), vec![clone(&inner, clone_max)]].concat())
+            (Kind::Clone, [group(draw, needs_capacity, &inner, [&a, &b]), vec![clone(&inner, clone_max)]].concat())
         }
         13 => {
             cluster.primitives.push(format!("{a}:0"));
             let limits = format!("globally-unique=true clone-max=3 clone-node-max={}", draw.number(1..=2));
-            (Kind::Clone, vec![primitive(draw, false, &a), clone(&a, limits)])
+            (Kind::Clone, vec![primitive(draw, needs_capacity, &a), clone(&a, limits)])
         }
         14..=18 => {
             let limits = format!("promotable=true promoted-max={}", draw.one_of(&[1, 1, 1, 2]));
@@ -157,10 +156,7 @@ fn constraints(draw: &mut Draw, cluster: &mut Cluster, Resource { id, kind, .. }
     let Resource { id: other, kind: other_kind, .. } = draw.one_of(&cluster.resources);
     let (role, action) = if other_kind == Kind::Promotable { (":Promoted", "promote") } else { ("", "start") };
     if *kind != Kind::Bundle && draw.chance(80) {
-        let is_single = |kind| matches!(kind, Kind::Primitive | Kind::Group);
-        // The scheduler, like Pacemaker's, may move a clone forever that has to avoid another one.
-        let apart = if is_single(*kind) || is_single(other_kind) { "-inf" } else { "inf" };
-        let score = draw.one_of(&["inf", "inf", "inf", "100", apart]);
+        let score = draw.one_of(&["inf", "inf", "inf", "100", "-inf"]);
         cluster.configure(format!("colocation with-{id} {score}: {id} {other}{role}"));
     }
     if draw.chance(80) {
