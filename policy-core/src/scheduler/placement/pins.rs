@@ -92,7 +92,9 @@ pub(super) fn correct_promotion(m: &mut Model, instance: ResourceIx, node: NodeI
     };
     if m.revised_ban(instance, Level::Promoted, host).is_some() {
         m[instance].promotion_priority = Score::NEG_INFINITY.value();
-    } else if m[instance].priority >= 0 && m.leaves(instance).iter().any(is_pinned) {
+    } else if m.leaves(instance).iter().any(is_pinned) {
+        // A later plan would promote it here, so only a colocation can have made its priority negative.
+        m.family(instance).into_iter().for_each(|r| m[r].priority = m[r].priority.max(0));
         m[instance].promotion_priority = Score::INFINITY.value();
     }
 }

@@ -178,7 +178,9 @@ pub(super) fn migrate_to_succeeded(m: &mut Model, case: &Case) {
     let is_vacated = m.strict.enabled && from.is_none() && not_running_after(m, case, source, case.entry);
     let source_newer = is_vacated || non_monitor_after(m, case, source, case.entry);
     let has_arrived = from.is_some() || (m.strict.enabled && is_found_running(m, case, target));
-    if (has_arrived && source_newer) || is_superseded(m, case, source) {
+    // Only the target itself opens a connection, so its own history says whether it has one.
+    let is_connection = m.strict.enabled && m[case.r].is(ResourceFlags::REMOTE_CONNECTION);
+    if ((has_arrived || is_connection) && source_newer) || is_superseded(m, case, source) {
         return;
     }
     if m.strict.enabled && is_anonymous(m, case) {
