@@ -109,3 +109,14 @@ pub(crate) fn colocations(m: &Model) -> Vec<(Side, Side, bool)> {
     let implied = members.map(|pair| ((pair[1], Role::Started), (pair[0], Role::Started), true));
     elements(m, "rsc_colocation").filter_map(read).chain(implied).collect()
 }
+
+/// The roles that have to end, because their tickets are not granted.
+pub(crate) fn without_ticket(m: &Model) -> Vec<Side> {
+    let read = |constraint| {
+        let attr = |name| m.config.attr(constraint, name);
+        let is_granted = m.tickets.iter().any(|it| it.granted && Some(m.text(it.id)) == attr("ticket"));
+        let ends = !is_granted && matches!(attr("loss-policy"), None | Some("stop" | "demote"));
+        side(m, attr("rsc"), attr("rsc-role")).filter(|_| ends)
+    };
+    elements(m, "rsc_ticket").filter_map(read).collect()
+}

@@ -2,7 +2,7 @@
 
 use crate::execution::{Copy, Execution};
 use policy_core::scheduler::model::{NodeIx, PlacementStrategy, ResourceFlags, Role, base_name};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// By the limit's name, its resource or attribute, and its node: its value, and its users with their amounts.
 type Limits<'e> = BTreeMap<(&'static str, &'e str, Option<NodeIx>), (i64, Vec<(&'e Copy, i64)>)>;
@@ -45,15 +45,20 @@ fn limits<'e>(x: &'e Execution<'_>) -> Limits<'e> {
     limits
 }
 
-pub(crate) fn check(x: &Execution<'_>, found: &mut Vec<String>) {
+pub(crate) fn check<'e>(x: &'e Execution<'_>, found: &mut Vec<String>) {
     for ((limit, of, node), (value, mut users)) in limits(x) {
         // In the whole cluster, a migration is one instance all the time. Its source stands for it.
         let is_whole = |copy: &Copy| node.is_none() && copy.migrates;
         users.retain(|(copy, _)| !is_whole(copy) || copy.begins.is_empty());
         // A restart in place makes nothing worse, but a single service must be gone elsewhere first.
         let arrivals = users.iter().filter(|(copy, need)| *need > 0 && (!copy.initial || limit == "one instance"));
-        for &at in arrivals.flat_map(|(copy, _)| &copy.begins) {
-            if users.iter().filter(|(it, _)| is_whole(it) || x.possibly(it, at)).map(|it| it.1).sum::<i64>() > value {
+        let gone = |at| BTreeSet::from_iter((0..users.len()).filter(|&user| !x.may_remain(users[user].0, at)));
+        let arrivals: BTreeMap<usize, _> = arrivals.flat_map(|it| &it.0.begins).map(|&at| (at, gone(at))).collect();
+        for (&at, gone) in &arrivals {
+            // If another arrival waits for these departures and more, the state with both is checked for that one.
+            let is_later = |it| arrivals.get(it).is_some_and(|more| more.len() > gone.len() && more.is_superset(gone));
+            let is_there = |it: &'e Copy| x.possibly(it, at) && (it.initial || !it.begins.iter().all(is_later));
+            if users.iter().filter(|(it, _)| is_whole(it) || is_there(it)).map(|it| it.1).sum::<i64>() > value {
                 found.push(format!("limit: {} can exceed {limit} of {of}", x.name(at)));
             }
         }

@@ -1,7 +1,8 @@
 //! No role begins before what it is ordered after, or ends under an active dependent.
 
-use crate::constraints::{Ordering, instances, orderings};
+use crate::constraints::{Ordering, instances, orderings, without_ticket};
 use crate::execution::{Copy, Execution};
+use crate::outcome::is_held;
 use policy_core::scheduler::model::{NodeFlags, NodeIx, ResourceFlags, Role};
 
 pub(crate) fn check(x: &Execution<'_>, found: &mut Vec<String>) {
@@ -73,13 +74,15 @@ fn check_end(x: &Execution<'_>, ordering: &Ordering, dependent: &Copy, found: &m
     {
         return;
     }
-    let cannot_stop =
-        dependent.ends.is_empty() && (!x.is_reachable(dependent.node) || crate::outcome::is_held(x, dependent));
+    let cannot_stop = dependent.ends.is_empty() && (!x.is_reachable(dependent.node) || is_held(x, dependent, true));
     let outlasts = |copy: &Copy| {
-        let is_urgent =
-            !m.quorate || m[copy.node].is(NodeFlags::SHUTDOWN) || m[copy.resource].is(ResourceFlags::FAILED);
+        let lacks_ticket = || without_ticket(m).iter().any(|it| m.leaves(it.0).contains(&copy.resource));
+        let host = &m[x.host(copy.node, false)];
+        let closes = |r| x.of(r, Role::Started).iter().all(|it| !it.ends.is_empty() && it.begins.is_empty());
+        let is_leaving = host.is(NodeFlags::SHUTDOWN) || host.connection.is_some_and(closes);
+        let is_urgent = || !m.quorate || is_leaving || m[copy.resource].is(ResourceFlags::FAILED) || lacks_ticket();
         let is_gone = |end| !x.may_remain(dependent, end) && (ordering.local || !dependent.migrates);
-        lasts(x, ordering, copy, |end| is_gone(end) || (cannot_stop && is_urgent) || is_inside(x, copy, dependent))
+        lasts(x, ordering, copy, |end| is_gone(end) || (cannot_stop && is_urgent()) || is_inside(x, copy, dependent))
     };
     let is_at_stake = is_supported(x, ordering, dependent, false, &|copy| lasts(x, ordering, copy, |_| true));
     let may_stay = || dependent.ends.is_empty() && is_void(x, ordering, dependent);

@@ -1,15 +1,18 @@
-//! The state in which planning comes to rest: mandatory colocations hold, and so does the `no-quorum-policy`.
+//! The state in which planning comes to rest: mandatory colocations hold, and so do tickets and the `no-quorum-policy`.
 
-use crate::constraints::{Side, colocations, instances, orderings};
+use crate::constraints::{Side, colocations, instances, orderings, without_ticket};
 use crate::execution::{Copy, Execution, service};
 use policy_core::scheduler::model::{QuorumPolicy, ResourceFlags, ResourceIx, Role};
 use std::collections::BTreeSet;
 
 /// Whether a copy is blocked, or has to wait for one that is: a dependent, or a resource on its guest or remote node.
-pub(crate) fn is_held(x: &Execution<'_>, copy: &Copy) -> bool {
+/// An unmanaged member holds the rest of its group, and with `beyond_group` also what that depends on.
+pub(crate) fn is_held(x: &Execution<'_>, copy: &Copy, beyond_group: bool) -> bool {
     let (m, orderings) = (x.m, orderings(x.m));
     let mut open: Vec<ResourceIx> = x.copies.values().flatten().map(|it| it.resource).collect();
-    open.retain(|&r| m[r].is(ResourceFlags::BLOCKED));
+    let is_member = |r: ResourceIx| m[r].parent.is_some_and(|it| m[it].group().is_some());
+    let holds = |r: ResourceIx| is_member(r) && (beyond_group || m.top(r) == m.top(copy.resource));
+    open.retain(|&r| m[r].is(ResourceFlags::BLOCKED) || (!m[r].is(ResourceFlags::MANAGED) && holds(r)));
     let mut held = BTreeSet::new();
     while let Some(r) = open.pop() {
         if held.insert(service(m, r)) {
@@ -23,8 +26,16 @@ pub(crate) fn is_held(x: &Execution<'_>, copy: &Copy) -> bool {
 
 pub(crate) fn check(x: &Execution<'_>, found: &mut Vec<String>) {
     let m = x.m;
-    let can_stop =
-        |copy: &Copy| m[copy.resource].is(ResourceFlags::MANAGED) && x.is_reachable(copy.node) && !is_held(x, copy);
+    let can_stop = |copy: &Copy| {
+        m[copy.resource].is(ResourceFlags::MANAGED) && x.is_reachable(copy.node) && !is_held(x, copy, m.quorate)
+    };
+    for (r, role) in without_ticket(m) {
+        let leaves = m.leaves(r);
+        let is_managed = leaves.iter().all(|&r| m[r].is(ResourceFlags::MANAGED));
+        for copy in leaves.iter().flat_map(|&r| x.of(r, role)).filter(|it| is_managed && x.is_reachable(it.node)) {
+            found.push(format!("ticket: {} stays {role}", x.describe(copy)));
+        }
+    }
     if m.quorate || m.options.no_quorum_policy == QuorumPolicy::Ignore {
         for (dependent, primary, together) in colocations(m) {
             let leader = |members: &Vec<ResourceIx>| if together { members.last() } else { members.first() }.copied();

@@ -43,6 +43,8 @@ pub(crate) struct Strict {
     /// The pinned primitives that are not yet assigned, with the nodes on which their capacity is reserved.
     pub(super) pinned: BTreeMap<ResourceIx, NodeIx>,
     pub(super) dependencies: Vec<Dependency>,
+    /// The revisions that the safeguards have asked for.
+    pub(super) requested: Revisions,
 }
 
 impl Strict {
@@ -167,7 +169,7 @@ impl Model {
     pub fn revised_input(&self, input: &Document, graph: &CompactGraph) -> Option<Document> {
         let mut revised = None;
         let (mut restarted, mut idle) = (self.strict.without_migration.clone(), self.strict.not_starting.clone());
-        for revision in self.next_revisions(graph, Revisions::new()).into_keys() {
+        for revision in self.next_revisions(graph).into_keys() {
             let (option, ids, r) = match revision {
                 Revision::WithoutMigration(r) => (WITHOUT_MIGRATION, &mut restarted, r),
                 Revision::SpareDependents(r, Level::Active) => (NOT_STARTING, &mut idle, r),

@@ -27,6 +27,7 @@ impl Cluster {
         cib_core::crmsh::configure(&mut cib, configuration).unwrap_or_else(|error| panic!("{error}\n{configuration}"));
         let mut cluster = Cluster { cib, clock: 1_800_000_000, failing: None };
         cluster.members().iter().for_each(|node| cluster.set_state(node, true, true));
+        cluster.apply("ticket true");
         cluster
     }
 
@@ -132,7 +133,7 @@ impl Cluster {
         true
     }
 
-    /// Makes the monitor of one active instance of a primitive fail: that on a node, or else the one in the highest role.
+    /// Makes the monitor of one instance of a primitive fail: that on a node, or else the one in the highest role.
     fn kill(&mut self, name: &str, node: Option<&str>) {
         let m = self.model();
         let nodes = m.nodes_in_order().filter(|&it| m[it].online() && node.is_none_or(|name| m.node_name(it) == name));
@@ -176,6 +177,12 @@ impl Cluster {
             ["kill", name] => self.kill(name, None),
             ["kill", name, node] => self.kill(name, Some(node)),
             ["fail", name, operation] => self.failing = Some((name.to_owned(), operation.to_owned())),
+            ["ticket", granted] => {
+                let status = self.cib.child(root, "status").unwrap();
+                let tickets = self.cib.child(status, "tickets").unwrap_or_else(|| self.cib.append(status, "tickets"));
+                let ticket = pairs::set(&mut self.cib, tickets, "ticket_state", "site");
+                self.cib.set_attr(ticket, "granted", granted);
+            }
             ["wait", seconds] => self.clock += seconds.parse::<i64>().unwrap(),
             [kind @ ("meta" | "instance"), id, name, value] => {
                 let owner =

@@ -204,6 +204,8 @@ impl Sample {
             let line = format!("location ID r{n} {}: {}", self.pick(&["50", "200", "-inf"]), self.member());
             lines.extend(self.random.random_ratio(1, 3).then_some(line));
         }
+        let role = if self.kinds[0].is_promotable() { self.pick(&["", ":Promoted"]) } else { "" };
+        lines.push(format!("rsc_ticket ID site: r0{role}"));
         let policy = self.pick(&["stop", "stop", "freeze", "demote"]);
         lines.push(format!("property placement-strategy={strategy} no-quorum-policy={policy}"));
         lines.push(format!("rsc_defaults resource-stickiness={}", self.pick(&[0, 1, 100])));
@@ -213,7 +215,7 @@ impl Sample {
     fn event(&mut self) -> String {
         let n = self.random.random_range(0..self.kinds.len());
         let (node, primitive) = (self.member(), self.kinds[n].primitive(n));
-        match self.random.random_range(0..16) {
+        match self.random.random_range(0..18) {
             0 => format!("lose {node}"),
             1 => format!("isolate {node}"),
             2 => format!("shutdown {node}"),
@@ -230,6 +232,8 @@ impl Sample {
             12 if !self.remote.is_empty() => format!("kill {}", if self.remote == "far" { "far" } else { "vm" }),
             13 => Vec::from_iter((1..=self.members).map(|n| format!("shutdown n{n}"))).join(", "),
             14 => format!("kill {primitive}, run 1000, wait 4000"),
+            15 => format!("kill {primitive}, run 1000, ticket false"),
+            16 if matches!(self.kinds[n], Group | ClonedGroup) => format!("meta b{n} is-managed false"),
             _ => format!("kill {primitive}"),
         }
     }

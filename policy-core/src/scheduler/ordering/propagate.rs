@@ -16,6 +16,7 @@ use super::{blocking, collective, probes};
 use crate::scheduler::actions;
 use crate::scheduler::model::{ActionFlags, ActionIx, Kind, Kinds, Model, NodeIx, ResourceFlags, ResourceIx, Task};
 use crate::scheduler::placement::compatible::Partners;
+use crate::scheduler::planner::has_lost_ticket;
 
 /// The stack space that must be free, and how much is allocated if there is less.
 const STACK: (usize, usize) = (128 * 1024, 4 * 1024 * 1024);
@@ -489,13 +490,19 @@ impl<'m> Propagation<'m> {
             && self.m[r].flags.has(ResourceFlags::BLOCKED)
             && !self.m[r].flags.has(ResourceFlags::MANAGED)
             && self.m[t].runnable()
-            // The instances of a clone would stop all the same, but none could start. The planner keeps one running.
-            && !(self.m.strict.enabled && then.is_some_and(|r| self.m[r].kind() >= Kind::Clone))
+            && !then.is_some_and(|then| self.is_left_to_planner(r, then))
         {
             self.clear_flag(t, ActionFlags::RUNNABLE);
             changed.then = true;
         }
         changed
+    }
+
+    /// Whether the planner decides if a resource goes down under a blocked one. Here, the instances of a clone would stop
+    /// all the same while none could start, and a resource would outlast its ticket.
+    fn is_left_to_planner(&self, blocked: ResourceIx, r: ResourceIx) -> bool {
+        let m = &*self.m;
+        m.strict.enabled && (m[r].kind() >= Kind::Clone || (m.top(blocked) != m.top(r) && has_lost_ticket(m, r)))
     }
 
     /// Applies one kind to a resource, depending on its variant `[OR-7.4]` `[CL-12]`.

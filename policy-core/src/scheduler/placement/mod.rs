@@ -36,7 +36,7 @@ pub use primitive::{assign_to, unassign, unassign_fully};
 pub use read_colocation::unpack_colocation;
 pub use read_location::unpack_location;
 pub(crate) use trace::explained;
-pub(super) use utilization::amount;
+pub(super) use utilization::{amount, fits};
 
 use crate::scheduler::model::{Effort, Kind, Model, NodeIx, PlacementStrategy, ResourceFlags, ResourceIx};
 

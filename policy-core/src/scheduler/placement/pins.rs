@@ -6,7 +6,7 @@ use super::utilization::{charge, fits};
 use crate::scheduler::model::{
     Cause, Model, NodeIx, NodeKind, PlacementStrategy, ResourceFlags, ResourceIx, Role, Score, Symbol,
 };
-use crate::scheduler::planner::Level;
+use crate::scheduler::planner::{Level, Revision};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Roles of primitives on nodes. They have no numbers of anonymous instances, which change from plan to plan.
@@ -31,11 +31,21 @@ pub(super) fn prepare(m: &mut Model) {
     if has_capacities {
         m.strict.capacities = m.nodes.iter().map(|node| node.utilization.clone()).collect();
     }
+    for revision in Vec::from_iter(m.strict.revisions.keys().copied()) {
+        if let Revision::Reserve(r) = revision
+            && let Some(node) = m.current_node(r).filter(|_| !m[r].is(ResourceFlags::MANAGED))
+        {
+            charge(m, node, r, false);
+            m.strict.pinned.insert(r, node);
+        }
+    }
     let homes: Vec<_> = (0..m.resources.len()).map(ResourceIx::new).filter_map(|r| Some((r, home(m, r)?))).collect();
     m.strict.may_stay = homes.iter().map(|it| it.0).collect();
     // A pin holds a whole group.
     let unit = |m: &Model, r: ResourceIx| m[r].parent.filter(|&parent| m[parent].group().is_some()).unwrap_or(r);
-    let named = homes.iter().filter(|&&(r, node)| m.strict.pins.contains(&placement(m, r, Level::Active, node)));
+    let named = homes.iter().filter(|&&(r, node)| {
+        m.strict.pins.contains(&placement(m, r, Level::Active, node)) || m.is_revised(Revision::Reserve(r))
+    });
     let units: BTreeSet<_> = named.map(|&(r, node)| (unit(m, r), node)).collect();
     for (r, node) in homes {
         let is_wanted = units.contains(&(unit(m, r), node)) && m.revised_ban(r, Level::Active, node).is_none();
@@ -60,7 +70,7 @@ pub(super) fn assign_pinned(m: &mut Model, r: ResourceIx) -> bool {
     if home(m, r).is_none() || implied.any(|primary| m[primary].assigned_node() != Some(node)) {
         return false;
     }
-    let text = "a later plan would bring it back here";
+    let text = "taking it from there would achieve nothing";
     m.reason(r, Some(node), Score::INFINITY, |_| Cause::Verbatim { text: text.to_owned(), resource: None });
     m.adjust(r, Some(node), Score::INFINITY);
     assign_to(m, r, Some(node), false, true);

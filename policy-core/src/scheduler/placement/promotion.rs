@@ -245,7 +245,9 @@ fn merge_promoted_dependents(m: &mut Model, clone: ResourceIx) {
 
 /// A lost ticket forbids promotion everywhere [CL-7.5] step 4.
 fn ban_without_ticket(m: &mut Model, clone: ResourceIx) {
-    let lost = m[clone].tickets.iter().any(|wanted| {
+    // Pacemaker's rules ignore the tickets of a bundle here, so that it would be promoted at every site.
+    let of_bundle = m[clone].parent.iter().filter(|_| m.strict.enabled).flat_map(|&bundle| &m[bundle].tickets);
+    let lost = m[clone].tickets.iter().chain(of_bundle).any(|wanted| {
         let ticket = &m[wanted.ticket];
         wanted.role == Some(Role::Promoted) && (!ticket.granted || ticket.standby)
     });

@@ -81,7 +81,7 @@ fn enough(node: &Node, need: &Need) -> bool {
 }
 
 /// Whether the node has enough free capacity for R alone.
-pub(super) fn fits(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
+pub(crate) fn fits(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
     enough(&m[node], &own_need(m, r))
 }
 

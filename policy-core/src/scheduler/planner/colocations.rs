@@ -14,7 +14,11 @@ pub(super) fn bans(m: &Model) -> Revisions {
     let mut bans = Revisions::new();
     // Without quorum nothing can follow its primary, and the policy decides what stops.
     if m.quorate || m.options.no_quorum_policy == QuorumPolicy::Ignore {
-        for colocation in m.colocations.iter().filter(|it| it.explicit && it.score.is_mandatory()) {
+        // In an ordered group, a member stops with the one before it anyway.
+        let is_unordered = |r: ResourceIx| m[r].parent.and_then(|it| m[it].group()).is_some_and(|it| !it.ordered);
+        let are_separate = |it: &Colocation| m.top_with_bundle(it.dependent) != m.top_with_bundle(it.primary);
+        let counts = |it: &&Colocation| if it.explicit { are_separate(it) } else { is_unordered(it.dependent) };
+        for colocation in m.colocations.iter().filter(|it| it.score.is_mandatory()).filter(counts) {
             bans.extend(bans_of(m, colocation).into_iter().flatten());
         }
     }
@@ -33,20 +37,26 @@ fn level(m: &Model, r: ResourceIx, role: Option<Role>) -> Option<Level> {
 
 fn bans_of(m: &Model, colocation: &Colocation) -> Option<Revisions> {
     let Colocation { dependent, primary, .. } = *colocation;
-    let (own, needed) = (level(m, dependent, colocation.dependent_role)?, level(m, primary, colocation.primary_role)?);
+    let is_unpromoted = colocation.primary_role == Some(Role::Unpromoted);
+    let needed = level(m, primary, colocation.primary_role.filter(|_| !is_unpromoted))?;
+    let own = level(m, dependent, colocation.dependent_role)?;
     let together = !colocation.score.is_negative();
     let value = |r, node| attribute_for(m, node, colocation.node_attribute, r).map(str::to_ascii_lowercase);
     let nodes = |r, level| presences(m, r, level).into_iter().filter(|it| it.after()).map(|it| host(m, it.node, true));
     // A group attracts only if it runs as a whole, and repels as soon as its first member runs [PL-12.5].
     let leader = |it: &ResourceIx| if together { members(m, it).last() } else { members(m, it).first() }.copied();
-    let leaders: Vec<_> = instances(m, primary, needed).iter().filter_map(leader).collect();
+    let mut leaders: Vec<_> = instances(m, primary, needed).iter().filter_map(leader).collect();
+    if is_unpromoted {
+        // The scheduler ignores this role of a bundle [CL-5.5].
+        leaders.iter().all(|&r| is_promotable(m, r)).then_some(())?;
+        leaders.retain(|&r| nodes(r, Level::Promoted).next().is_none());
+    }
     let taken: BTreeSet<_> = leaders.iter().flat_map(|&r| nodes(r, needed).map(move |node| value(r, node))).collect();
     let is_wrong = |r, node: NodeIx| taken.contains(&value(r, node)) != together;
 
     let all = instances(m, dependent, own);
     let mut managed = all.iter().flat_map(|it| members(m, it)).filter(|&&r| m[r].is(ResourceFlags::MANAGED));
     let &misplaced = managed.find(|&&r| nodes(r, own).any(|node| is_wrong(r, node)))?;
-    (m.top_with_bundle(dependent) != m.top_with_bundle(primary)).then_some(())?;
     let (id, verb) = (m.text(colocation.id), if together { "will not be" } else { "will be" });
     let reason = format!("constraint {id}, and {} {verb} there", m.id(primary));
     // A pinned dependent keeps its place against a primary that is only arriving.

@@ -2,9 +2,10 @@
 
 use super::presence::{action_of, action_with_id, is_planned};
 use super::safeguards::Safeguards;
+use super::urgency::must_end;
 use crate::scheduler::graph::sequence::Sequence;
 use crate::scheduler::graph::{CompactGraph, ElementKind};
-use crate::scheduler::model::{ActionIx, Kind, Model, ResourceFlags, ResourceIx, Task};
+use crate::scheduler::model::{ActionIx, Kind, Kinds, Model, ResourceFlags, ResourceIx, Task};
 use crate::scheduler::ordering::subject;
 use std::collections::BTreeSet;
 
@@ -19,30 +20,55 @@ fn is_dispensable(m: &Model, missing: ActionIx, a: ActionIx) -> bool {
     if !(goes_down(m, missing) && goes_down(m, a)) {
         // The other instances of a clone go on without an unmanaged one.
         let is_own_clone = m[a].resource.is_some_and(|it| m[it].kind() == Kind::Clone && m.top(r) == it);
-        return is_own_clone && !m[r].is(ResourceFlags::MANAGED);
+        let only_excludes = m.relations.get(&(missing, a)) == Some(&Kinds::SERIALIZE);
+        return only_excludes || (is_own_clone && !m[r].is(ResourceFlags::MANAGED));
     }
     // Without quorum a lost node cannot be fenced, and the rest has to stop all the same.
     let is_lost = !m.quorate && m[missing].node != m[a].node && m[r].is(ResourceFlags::MANAGED);
     !m[r].is_primitive() || is_lost
 }
 
-/// Replaces the dispensable inputs that the graph lacks by the stops and demotions that those wait for.
+/// Frees the steps that can or must go on from inputs that will never run.
 pub(super) fn bypass_missing_inputs(m: &Model, graph: &mut CompactGraph) {
     if graph.others.is_empty() {
         return;
     }
+    bypass(m, graph, |a| is_planned(m, a), |input, a| is_dispensable(m, input, a));
+    // What must end waits for other resources only if those can go down. That shows in the graph without such waits.
+    let is_optional = |input: ActionIx, a: ActionIx| {
+        let Some((other, r)) = m[input].resource.zip(m[a].resource) else { return false };
+        goes_down(m, input) && goes_down(m, a) && m.top_with_bundle(other) != m.top_with_bundle(r) && must_end(m, r)
+    };
+    let mut inputs = vec![vec![usize::MAX]; m.actions.len()];
+    for step in &graph.steps {
+        let needed = step.inputs.iter().map(|&id| action_with_id(id)).filter(|&it| !is_optional(it, action_of(step)));
+        inputs[action_of(step).index()] = needed.map(ActionIx::index).collect();
+    }
+    let deadlocks = Sequence::new(inputs).deadlocks.into_iter().filter(|it| it.cycle.is_empty());
+    let stuck: BTreeSet<usize> = deadlocks.flat_map(|it| it.stuck).collect();
+    bypass(m, graph, |a| !stuck.contains(&a.index()), is_optional);
+}
+
+/// Replaces each input that never runs and that a step can do without, by the stops and demotions that it waits for.
+fn bypass(
+    m: &Model,
+    graph: &mut CompactGraph,
+    runs: impl Fn(ActionIx) -> bool,
+    is_needless: impl Fn(ActionIx, ActionIx) -> bool,
+) {
     for step in &mut graph.steps {
         let a = action_of(step);
-        let is_bypassed =
-            |id: &mut u32| !is_planned(m, action_with_id(*id)) && is_dispensable(m, action_with_id(*id), a);
+        let is_bypassed = |&mut id: &mut u32| !runs(action_with_id(id)) && is_needless(action_with_id(id), a);
         let mut open: Vec<ActionIx> = step.inputs.extract_if(.., is_bypassed).map(action_with_id).collect();
         let mut seen = BTreeSet::from([a]);
         while let Some(missing) = open.pop() {
             let inputs = m[missing].before.iter().filter(|it| !it.kinds.is_empty()).map(|it| it.first);
             for input in inputs.filter(|&input| goes_down(m, input) && seen.insert(input)) {
-                if is_planned(m, input) { step.inputs.push(input.number()) } else { open.push(input) }
+                if runs(input) { step.inputs.push(input.number()) } else { open.push(input) }
             }
         }
+        step.inputs.sort_unstable();
+        step.inputs.dedup();
     }
 }
 

@@ -2,23 +2,23 @@
 //!
 //! The scheduler passes flags between pseudo-actions, which misses cases. These rules look at the primitives.
 
-use super::presence::{Level, Presence, host, instances, is_planned, is_reachable, members, presences, primitives};
+use super::blocked::{followers, is_held};
+use super::presence::{Level, Presence, host, instances, is_planned, is_reachable, members, presences};
 use super::revisions::Revision;
 use super::safeguards::Safeguards;
+use super::urgency::is_urgent;
 use crate::scheduler::actions::launcher;
-use crate::scheduler::model::{
-    ActionIx, Kind, Kinds, Model, NodeFlags, NodeIx, Order, ResourceFlags, ResourceIx, Task,
-};
+use crate::scheduler::model::{ActionIx, Kind, Kinds, Model, NodeIx, Order, ResourceFlags, ResourceIx, Task};
 use crate::scheduler::ordering::is_interleaved;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A mandatory ordering between two roles, from a constraint or a group.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Dependency {
-    first: (ResourceIx, Level),
-    then: (ResourceIx, Level),
+    pub(super) first: (ResourceIx, Level),
+    pub(super) then: (ResourceIx, Level),
     /// Whether the dependent also has to end first.
-    symmetric: bool,
+    pub(super) symmetric: bool,
 }
 
 pub(in crate::scheduler) fn dependencies(m: &Model) -> Vec<Dependency> {
@@ -88,6 +88,15 @@ impl Dependency {
         [self.first.0, self.then.0].iter().all(|&r| m[r].kind() >= Kind::Clone) && is_interleaved(m, self.then.0)
     }
 
+    /// A blocked dependent cannot follow a prerequisite that it is colocated with, so it needs the one on its node.
+    fn support_beside_blocked(&self, m: &Model, dependent: &Presence) -> Option<Support> {
+        let ((first, level), mut support) = (self.first, Support::default());
+        (is_held(m, dependent.resource) && followers(m, first).any(|r| r == dependent.resource)).then_some(())?;
+        let node = Some(host(m, dependent.node, false));
+        instances(m, first, level).into_iter().for_each(|instance| support.add(m, instance, level, node));
+        Some(support).filter(|it| !it.ends.is_empty())
+    }
+
     /// The support on each node if it is local, or else under the key `None`.
     fn supports(&self, m: &Model) -> BTreeMap<Option<NodeIx>, Support> {
         let (mut supports, (first, level)) = (BTreeMap::<_, Support>::new(), self.first);
@@ -105,11 +114,6 @@ impl Dependency {
     }
 }
 
-/// Whether a resource cannot go down until an administrator has cleaned up a failure.
-fn is_held(m: &Model, r: ResourceIx) -> bool {
-    m[r].is(ResourceFlags::BLOCKED | ResourceFlags::FAILED) || m.is_revised(Revision::Freeze(r))
-}
-
 impl Safeguards {
     /// `changing` are the top-level resources that have an action other than a monitor.
     pub(super) fn keep_dependencies(&mut self, m: &Model, changing: &BTreeSet<ResourceIx>) {
@@ -123,13 +127,15 @@ impl Safeguards {
                     let support = |after| supports.get(&is_local.then(|| host(m, it.node, after))).unwrap_or(&nothing);
                     self.begin_after(m, dependency, &it, support(true));
                     if dependency.symmetric && it.before {
-                        self.end_before(m, dependency, &it, support(false));
+                        let beside = dependency.support_beside_blocked(m, &it);
+                        self.end_before(m, dependency, &it, beside.as_ref().unwrap_or(support(false)));
                     }
                 }
             }
         }
         changing.iter().for_each(|&top| self.order_members_by_node(m, top));
         self.keep_failures(m);
+        self.freeze_companions(m);
     }
 
     /// After an interrupted migration, the members of an anonymous group on one node can count for different instances.
@@ -175,8 +181,6 @@ impl Safeguards {
         let reason = || format!("{} depends on it, and is still active on {}", m.id(dependent), m.node_name(it.node));
         for &end in support.ends.iter().filter(|&&end| !support.is_steady && !m[end].pseudo()) {
             let (Some(first), Some(node)) = (m[end].resource, m[end].node) else { continue };
-            // Waiting for an administrator would leave it broken, or running on a node that others may count as down.
-            let is_urgent = !m.quorate || m[node].is(NodeFlags::SHUTDOWN) || m[first].is(ResourceFlags::FAILED);
             let restart = Revision::Restart(dependent, it.level);
             match it.end {
                 _ if launcher(m, node) == Some(dependent) => {}
@@ -189,29 +193,8 @@ impl Safeguards {
                 None if !is_held(m, dependent) && is_reachable(m, it.node) && !m.is_revised(restart) => {
                     self.revise(restart, end, reason());
                 }
-                None if is_urgent => {}
+                None if is_urgent(m, first, node) => {}
                 None => self.revise(Revision::Freeze(first), end, reason()),
-            }
-        }
-    }
-
-    /// A dead service under a blocked one cannot be restarted. If its failure expired, it would count as running.
-    fn keep_failures(&mut self, m: &Model) {
-        if m.strict.expired_monitors.is_empty() {
-            return;
-        }
-        let mut prerequisites = BTreeMap::<ResourceIx, Vec<ResourceIx>>::new();
-        for dependency in m.strict.dependencies.iter().filter(|it| it.symmetric) {
-            prerequisites.entry(dependency.then.0).or_default().push(dependency.first.0);
-        }
-        let mut open: Vec<ResourceIx> = primitives(m).filter(|&r| is_held(m, r)).collect();
-        while let Some(r) = open.pop() {
-            open.extend(m[r].parent);
-            for first in prerequisites.remove(&r).into_iter().flatten().flat_map(|first| m.leaves(first)) {
-                open.push(first);
-                if m.strict.expired_monitors.contains(&first) {
-                    self.revisions.insert(Revision::KeepFailure(first), String::new());
-                }
             }
         }
     }

@@ -1,5 +1,6 @@
 //! Limits on instances, promotions and capacity hold at every moment of a plan, not only in its placement.
 
+use super::migrations::Pool;
 use super::presence::{Level, Presence, instances, presences, primitives};
 use super::revisions::Revision;
 use super::safeguards::Safeguards;
@@ -69,11 +70,15 @@ impl Safeguards {
         for ((node, name), users) in users {
             let mut capacities = m.strict.capacities.get(node.index()).into_iter().flatten();
             let capacity = capacities.find(|it| it.0 == name).map_or(0, |it| amount(&it.1));
+            // The scheduler counts an unmanaged resource only once it gets to it.
+            let unmanaged = users.iter().map(|it| it.0.resource).filter(|&r| !m[r].is(ResourceFlags::MANAGED));
+            let reservation =
+                unmanaged.map(Revision::Reserve).find(|&it| self.makes_all_revisions && !m.is_revised(it));
             self.share(&users, capacity, |it| {
                 let top = m.top(it.resource);
                 let banned = if m[top].active.contains(&node) { it.resource } else { top };
                 let reason = format!("resources that cannot leave {} use its {}", m.node_name(node), m.text(name));
-                (Revision::Ban(banned, Level::Active, node), reason)
+                (reservation.unwrap_or(Revision::Ban(banned, Level::Active, node)), reason)
             });
         }
     }
@@ -84,19 +89,26 @@ impl Safeguards {
         if users.iter().map(|it| it.1).sum::<i64>() <= limit {
             return;
         }
-        let departures: Vec<_> =
-            users.iter().filter(|it| !it.0.after() && it.1 > 0).filter_map(|it| it.0.end).collect();
+        let leaving = users.iter().filter(|(it, need)| !it.after() && *need > 0);
+        let departures: Vec<_> = leaving.filter_map(|(it, need)| Some((it.end?, *need))).collect();
         let staying = users.iter().filter(|(it, need)| it.after() && (it.before || *need < 0));
         let mut free = limit - staying.map(|it| it.1).sum::<i64>();
+        let free_at_first = free - departures.iter().map(|it| it.1).sum::<i64>();
+        let mut arrivals = Vec::new();
         for (it, need) in users.iter().filter(|(it, need)| !it.before && *need > 0) {
             let Some((begin, _)) = it.begin else { continue };
             if *need <= free {
                 free -= need;
-                departures.iter().for_each(|&end| self.order(end, begin));
+                arrivals.push((begin, *need));
             } else {
                 let (revision, reason) = refusal(it);
                 self.revise(revision, begin, reason);
             }
+        }
+        if users.iter().any(|(it, _)| it.migrates && !it.before) {
+            self.pools.push(Pool { free: free_at_first, arrivals, departures });
+        } else {
+            arrivals.iter().for_each(|&(begin, _)| departures.iter().for_each(|&(end, _)| self.order(end, begin)));
         }
     }
 }

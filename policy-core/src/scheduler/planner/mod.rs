@@ -5,16 +5,20 @@
 //! scheduler runs again. Then `settling` looks at the plans that would follow, and `withhold` leaves out what depends
 //! on unfinished actions.
 
+mod blocked;
 mod colocations;
 mod deadlocks;
 mod dependencies;
 mod guests;
 mod limits;
+mod migrations;
 mod orderings;
 mod presence;
+mod probes;
 mod revisions;
 mod safeguards;
 mod settling;
+mod urgency;
 mod withhold;
 
 pub(super) use dependencies::{Dependency, dependencies};
@@ -24,6 +28,7 @@ pub(crate) use presence::Level;
 pub(crate) use revisions::Revision;
 pub(super) use revisions::{Revisions, freeze, revise_actions};
 pub use safeguards::Safeguards;
+pub(super) use urgency::has_lost_ticket;
 
 mod outstanding;
 
@@ -128,8 +133,8 @@ impl Planner<'_> {
         let mut model = read.map_or_else(|| self.read(cib, pins, Revisions::new()), Ok)?;
         let mut attempts = 0;
         loop {
-            let (graph, mut safeguards) = model.decide_for_execution();
-            let new = model.next_revisions(&graph, std::mem::take(&mut safeguards.revisions));
+            let (graph, safeguards) = model.decide_with_safeguards(true);
+            let new = model.next_revisions(&graph);
             attempts += 1;
             if new.is_empty() || attempts == MAX_ATTEMPTS || self.options.wants.location_only {
                 return Ok(Draft { model, graph, safeguards });

@@ -1,4 +1,4 @@
-//! The corrections to orderings that need only the graph. So the controller can make them in any graph that it is given.
+//! The corrections to orderings that need only the graph. So the controller can make them in any graph.
 
 use crate::scheduler::graph::sequence::Sequence;
 use crate::scheduler::graph::{Action, CompactGraph, ElementKind};

@@ -1,6 +1,6 @@
 //! Decisions that the planner imposes on the scheduler's next attempt, because its last graph was wrong.
 
-use super::presence::{Level, action_of, is_planned, members, planned, primitives};
+use super::presence::{Level, action_of, is_planned, members, planned, presences, primitives};
 use super::withhold::uses_capacity;
 use super::{colocations, deadlocks};
 use crate::scheduler::actions::first;
@@ -9,6 +9,7 @@ use crate::scheduler::model::{
     ActionFlags, ActionIx, ActionKey, Cause, Kind, Kinds, Model, NodeIx, Order, PlacementStrategy, ResourceFlags,
     ResourceIx, Role, Score, Task,
 };
+use crate::scheduler::placement::fits;
 use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -17,6 +18,8 @@ pub(crate) enum Revision {
     Ban(ResourceIx, Level, NodeIx),
     /// The primitive stays as it is, like an unmanaged one.
     Freeze(ResourceIx),
+    /// The primitive keeps its node, and its capacity there is taken before anything is placed.
+    Reserve(ResourceIx),
     /// The failure of the primitive's monitor does not expire.
     KeepFailure(ResourceIx),
     /// The primitive moves by a stop and a start.
@@ -36,7 +39,8 @@ impl Revision {
     /// A new revision voids those of higher ranks, which have only answered actions that it may change.
     pub(super) fn rank(self) -> u8 {
         match self {
-            Revision::Ban(..) | Revision::Freeze(_) | Revision::KeepFailure(_) | Revision::WithoutMigration(_) => 0,
+            Revision::Ban(..) | Revision::Freeze(_) | Revision::Reserve(_) => 0,
+            Revision::KeepFailure(_) | Revision::WithoutMigration(_) => 0,
             Revision::SpareDependents(..) | Revision::Hold(..) => 1,
             Revision::Restart(..) => 2,
         }
@@ -59,15 +63,21 @@ impl Model {
         family.find_map(|r| self.strict.revisions.get(&Revision::Ban(r, level, node)))
     }
 
-    /// The new revisions that a graph calls for. `found` are those of its safeguards.
-    pub(in crate::scheduler) fn next_revisions(&self, graph: &CompactGraph, mut found: Revisions) -> Revisions {
+    /// The new revisions that a graph calls for.
+    pub(in crate::scheduler) fn next_revisions(&self, graph: &CompactGraph) -> Revisions {
+        let mut found = self.strict.requested.clone();
         let migrations = deadlocks::stuck_migrations(self, graph).into_iter().map(Revision::WithoutMigration);
         let silent = migrations.chain(idle_clones(self, graph)).chain(missing_promotions(self));
         found.extend(silent.map(|it| (it, String::new())).chain(blocked_arrivals(self)));
         found.retain(|&revision, _| !self.is_revised(revision));
+        // A restart can add the very start or promotion for lack of which another one would be held.
+        if found.keys().any(|it| matches!(it, Revision::Restart(..))) {
+            found.retain(|it, _| !matches!(it, Revision::Hold(..)));
+        }
         // Colocations are judged by the state that the plan ends in, so its actions have to be final.
         if found.is_empty() {
             found = colocations::bans(self);
+            found.extend(evicted_in_vain(self).into_iter().map(|r| (Revision::Reserve(r), String::new())));
             found.retain(|&revision, _| !self.is_revised(revision));
         }
         found
@@ -144,6 +154,20 @@ fn missing_promotions(m: &Model) -> impl Iterator<Item = Revision> {
             && first(m, r, Task::Promote, None).is_some_and(|a| m[a].optional() && m[a].runnable())
     };
     primitives(m).filter(is_left_out).map(|r| Revision::Restart(r, Level::Promoted))
+}
+
+/// The prerequisites that lose their capacity to a resource which then cannot run.
+fn evicted_in_vain(m: &Model) -> Vec<ResourceIx> {
+    let stopping = m.strict.may_stay.iter().copied().filter(|&r| m[r].assigned.is_none() && uses_capacity(m, r));
+    let mut evicted = Vec::from_iter(stopping.filter(|&r| m.quorate && !fits(m, r, m[r].active[0])));
+    if !evicted.is_empty() {
+        let is_idle =
+            |&r: &ResourceIx| uses_capacity(m, r) && !presences(m, r, Level::Active).iter().any(|it| it.after());
+        let wasted: BTreeSet<_> = primitives(m).filter(is_idle).filter_map(|r| m[r].assigned_node()).collect();
+        let needed: BTreeSet<_> = m.strict.dependencies.iter().map(|it| m.top_with_bundle(it.first.0)).collect();
+        evicted.retain(|&r| wasted.contains(&m[r].active[0]) && needed.contains(&m.top_with_bundle(r)));
+    }
+    evicted
 }
 
 /// The resources that cannot start on their new node, because they take the capacity of a prerequisite there.

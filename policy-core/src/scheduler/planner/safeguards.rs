@@ -1,6 +1,7 @@
 //! The corrections of one graph, and the rules for single actions, most of which keep a service from running twice.
 
 use super::guests::{disconnected_guests, probed};
+use super::migrations::Pool;
 use super::presence::{Level, action_of, is_connected, is_planned, planned, presences};
 use super::revisions::{Revision, Revisions};
 use super::{correct_orderings, deadlocks};
@@ -26,6 +27,10 @@ pub struct Safeguards {
     pub(super) reasons: Vec<String>,
     /// What would make a better plan than blocking does.
     pub(super) revisions: Revisions,
+    /// Whether the caller can also make those revisions that [`Model::revised_input`] cannot express.
+    pub(super) makes_all_revisions: bool,
+    /// The limits for which migrations compete.
+    pub(super) pools: Vec<Pool>,
     pub(super) cycles: Vec<Vec<Action>>,
     /// Actions that count as done without being executed.
     skipped: BTreeSet<u32>,
@@ -46,11 +51,15 @@ impl Model {
     /// Like [`Model::decide_compact`], with the orderings and safeguards that the execution of the graph needs. This is
     /// one step of [`plan_transition`](crate::plan_transition), which new programs should call instead.
     pub fn decide_for_execution(&mut self) -> (CompactGraph, Safeguards) {
+        self.decide_with_safeguards(false)
+    }
+
+    pub(super) fn decide_with_safeguards(&mut self, makes_all_revisions: bool) -> (CompactGraph, Safeguards) {
         let mut graph = self.decide_compact();
         let is_unprobed = |&n: &NodeIx| self[n].histories.is_empty() && self[n].is(NodeFlags::PROBES_ALLOWED);
         let unprobed: Vec<NodeIx> = disconnected_guests(self).filter(is_unprobed).collect();
         let uncertain = with_failed_probes(self);
-        let mut safeguards = Safeguards::default();
+        let mut safeguards = Safeguards { makes_all_revisions, ..Safeguards::default() };
         for step in &graph.steps {
             let a = action_of(step);
             safeguards.stop_after_notifications(self, a);
@@ -78,13 +87,17 @@ impl Model {
         safeguards.keep_dependencies(self, &changing);
         safeguards.keep_limits(self, &changing);
         safeguards.order_surplus_instances(self);
+        safeguards.stop_after_probes(self, &graph);
+        safeguards.add_inputs(&mut graph);
         deadlocks::bypass_missing_inputs(self, &mut graph);
-        for step in &mut graph.steps {
-            step.inputs.extend(safeguards.inputs.remove(&step.action.element.id).into_iter().flatten());
-            step.inputs.sort_unstable();
-            step.inputs.dedup();
+        let mut sequence = correct_orderings(&mut graph);
+        let pools = std::mem::take(&mut safeguards.pools);
+        if !pools.is_empty() {
+            safeguards.order_migrations(self, &mut graph, &pools);
+            safeguards.add_inputs(&mut graph);
+            sequence = correct_orderings(&mut graph);
         }
-        let sequence = correct_orderings(&mut graph);
+        self.strict.requested = std::mem::take(&mut safeguards.revisions);
         safeguards.remove_unreachable(self, &graph, &sequence);
         safeguards.blocked.keys().for_each(|&a| self[a].flags.remove(ActionFlags::IN_GRAPH));
         (graph, safeguards)
@@ -133,8 +146,18 @@ impl Safeguards {
 
     /// Asks for a revision, and blocks an action in case there is none, or it does not help.
     pub(super) fn revise(&mut self, revision: Revision, a: ActionIx, reason: String) {
-        self.revisions.insert(revision, reason.clone());
-        self.blocked.insert(a, reason);
+        if self.makes_all_revisions || !matches!(revision, Revision::Restart(..)) {
+            self.revisions.insert(revision, reason.clone());
+            self.blocked.insert(a, reason);
+        }
+    }
+
+    fn add_inputs(&mut self, graph: &mut CompactGraph) {
+        for step in &mut graph.steps {
+            step.inputs.extend(self.inputs.remove(&step.action.element.id).into_iter().flatten());
+            step.inputs.sort_unstable();
+            step.inputs.dedup();
+        }
     }
 
     pub(super) fn order(&mut self, first: ActionIx, then: ActionIx) {

@@ -32,8 +32,8 @@ fn given_up(m: &Model) -> Placements {
 
 enum Forecast {
     Rests(Placements),
-    /// These placements come and go.
-    Oscillates(Placements),
+    /// These states follow each other for ever.
+    Oscillates(Vec<Placements>),
 }
 
 fn varying(states: &[Placements]) -> Placements {
@@ -50,7 +50,8 @@ impl Planner<'_> {
                 break;
             }
             match self.forecast(cib, &draft, &pins)? {
-                Forecast::Oscillates(mut varying) => {
+                Forecast::Oscillates(states) => {
+                    let mut varying = varying(&states);
                     // If their pins do not help, something that they depend on gives way. So pin all that remains.
                     if varying.is_subset(&pins) {
                         varying = placements(&draft.model, true);
@@ -82,7 +83,7 @@ impl Planner<'_> {
             let state = placements(model, true);
             match states.iter().position(|earlier| *earlier == state) {
                 Some(at) if at + 1 == states.len() => return Ok(Forecast::Rests(state)),
-                Some(at) => return Ok(Forecast::Oscillates(varying(&states[at..]))),
+                Some(at) => return Ok(Forecast::Oscillates(states.split_off(at))),
                 None => states.push(state),
             }
             let mut graph = graph.clone();
@@ -91,6 +92,6 @@ impl Planner<'_> {
             execute_compact(&mut copy, model, &graph, &[], &mut Report::new());
             next = Some(self.draft(&cib, pins, None)?);
         }
-        Ok(Forecast::Oscillates(varying(&states[states.len() / 2..])))
+        Ok(Forecast::Oscillates(states.split_off(states.len() / 2)))
     }
 }
