@@ -110,13 +110,24 @@ pub(crate) fn colocations(m: &Model) -> Vec<(Side, Side, bool)> {
     elements(m, "rsc_colocation").filter_map(read).chain(implied).collect()
 }
 
-/// The roles that have to end, because their tickets are not granted.
-pub(crate) fn without_ticket(m: &Model) -> Vec<Side> {
+/// The roles that have to end, because a ticket is not granted: their own, or that of something that they need.
+/// The loss passes from a resource to its dependents if all its primitives pass the test `ends`.
+pub(crate) fn without_ticket(m: &Model, ends: impl Fn(ResourceIx) -> bool) -> Vec<Side> {
     let read = |constraint| {
         let attr = |name| m.config.attr(constraint, name);
         let is_granted = m.tickets.iter().any(|it| it.granted && Some(m.text(it.id)) == attr("ticket"));
-        let ends = !is_granted && matches!(attr("loss-policy"), None | Some("stop" | "demote"));
-        side(m, attr("rsc"), attr("rsc-role")).filter(|_| ends)
+        let is_revoked = !is_granted && matches!(attr("loss-policy"), None | Some("stop" | "demote"));
+        side(m, attr("rsc"), attr("rsc-role")).filter(|_| is_revoked)
     };
-    elements(m, "rsc_ticket").filter_map(read).collect()
+    let mut all = Vec::from_iter(elements(m, "rsc_ticket").filter_map(read));
+    let ordered = orderings(m).into_iter().filter(|it| it.symmetric && !(it.local && it.first.1 == Role::Promoted));
+    let colocated = colocations(m).into_iter().filter(|it| it.2).map(|(dependent, primary, _)| (primary, dependent));
+    let mut needs = Vec::from_iter(ordered.map(|it| (it.first, it.then)).chain(colocated));
+    let mut done = 0;
+    while let Some(&(r, role)) = all.get(done) {
+        let is_lost = |first: Side| role <= first.1 && m.leaves(first.0).iter().any(|it| m.leaves(r).contains(it));
+        all.extend(needs.extract_if(.., |it| is_lost(it.0) && m.leaves(r).into_iter().all(&ends)).map(|it| it.1));
+        done += 1;
+    }
+    all
 }

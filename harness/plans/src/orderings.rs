@@ -76,11 +76,16 @@ fn check_end(x: &Execution<'_>, ordering: &Ordering, dependent: &Copy, found: &m
     }
     let cannot_stop = dependent.ends.is_empty() && (!x.is_reachable(dependent.node) || is_held(x, dependent, true));
     let outlasts = |copy: &Copy| {
-        let lacks_ticket = || without_ticket(m).iter().any(|it| m.leaves(it.0).contains(&copy.resource));
+        let lacks_ticket = || without_ticket(m, |_| true).iter().any(|it| m.leaves(it.0).contains(&copy.resource));
         let host = &m[x.host(copy.node, false)];
         let closes = |r| x.of(r, Role::Started).iter().all(|it| !it.ends.is_empty() && it.begins.is_empty());
-        let is_leaving = host.is(NodeFlags::SHUTDOWN) || host.connection.is_some_and(closes);
-        let is_urgent = || !m.quorate || is_leaving || m[copy.resource].is(ResourceFlags::FAILED) || lacks_ticket();
+        let is_leaving =
+            (host.is(NodeFlags::SHUTDOWN) || host.connection.is_some_and(closes)) && copy.node != dependent.node;
+        let guests = || m[copy.resource].launched.iter().filter_map(|&connection| m[connection].remote_node);
+        let fences_guest = || x.steps().any(|at| x.fences(at) && guests().any(|guest| x.node(at) == Some(guest)));
+        let is_urgent = || {
+            !m.quorate || fences_guest() || is_leaving || m[copy.resource].is(ResourceFlags::FAILED) || lacks_ticket()
+        };
         let is_gone = |end| !x.may_remain(dependent, end) && (ordering.local || !dependent.migrates);
         lasts(x, ordering, copy, |end| is_gone(end) || (cannot_stop && is_urgent()) || is_inside(x, copy, dependent))
     };

@@ -29,10 +29,9 @@ pub(crate) fn check(x: &Execution<'_>, found: &mut Vec<String>) {
     let can_stop = |copy: &Copy| {
         m[copy.resource].is(ResourceFlags::MANAGED) && x.is_reachable(copy.node) && !is_held(x, copy, m.quorate)
     };
-    for (r, role) in without_ticket(m) {
-        let leaves = m.leaves(r);
-        let is_managed = leaves.iter().all(|&r| m[r].is(ResourceFlags::MANAGED));
-        for copy in leaves.iter().flat_map(|&r| x.of(r, role)).filter(|it| is_managed && x.is_reachable(it.node)) {
+    for (r, role) in without_ticket(m, |r| m[r].is(ResourceFlags::MANAGED)) {
+        let is_managed = |it: &&Copy| m[it.resource].is(ResourceFlags::MANAGED) && x.is_reachable(it.node);
+        for copy in m.leaves(r).into_iter().flat_map(|r| x.of(r, role)).filter(is_managed) {
             found.push(format!("ticket: {} stays {role}", x.describe(copy)));
         }
     }

@@ -122,6 +122,7 @@ impl Model {
         actions::fencing_and_shutdown(self);
         if self.strict.enabled {
             self.strict.dependencies = planner::dependencies(self);
+            self.strict.without_ticket = planner::without_ticket(self);
         }
         planner::revise_actions(self);
         ordering::apply(self);

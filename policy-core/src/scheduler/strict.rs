@@ -43,6 +43,8 @@ pub(crate) struct Strict {
     /// The pinned primitives that are not yet assigned, with the nodes on which their capacity is reserved.
     pub(super) pinned: BTreeMap<ResourceIx, NodeIx>,
     pub(super) dependencies: Vec<Dependency>,
+    /// The resources that have to go down because a ticket is not granted.
+    pub(super) without_ticket: BTreeSet<ResourceIx>,
     /// The revisions that the safeguards have asked for.
     pub(super) requested: Revisions,
 }

@@ -85,7 +85,8 @@ impl Cluster {
 
     fn set_attribute(&mut self, node: &str, name: &str, value: &str) {
         let state = self.state(node);
-        let owner = pairs::set(&mut self.cib, state, "transient_attributes", node);
+        let known = self.cib.child(state, "transient_attributes");
+        let owner = known.unwrap_or_else(|| pairs::set(&mut self.cib, state, "transient_attributes", node));
         pairs::put(&mut self.cib, owner, "instance_attributes", &format!("status-{node}"), name, value);
     }
 

@@ -133,8 +133,10 @@ impl Propagation<'_> {
             self.clear(ActionFlags::OPTIONAL, f, t);
         }
         self.pass_unmigratable(f, t);
-        // Without quorum, the member of a group stops even if a later one is out of reach on another node.
-        let is_urgent = self.m.strict.enabled && !self.m.quorate && first != then && self.m[f].node != self.m[t].node;
+        // The member of a group stops although a later one cannot: without its ticket, or without quorum if that one
+        // is on another node.
+        let is_cut_off = self.m.strict.enabled && !self.m.quorate && self.m[f].node != self.m[t].node;
+        let is_urgent = first != then && (is_cut_off || self.m.strict.without_ticket.contains(&then));
         if self.m[f].required() && !self.m[f].runnable() && !is_urgent {
             self.clear(ActionFlags::RUNNABLE, t, f);
         }

@@ -16,7 +16,7 @@ use super::{blocking, collective, probes};
 use crate::scheduler::actions;
 use crate::scheduler::model::{ActionFlags, ActionIx, Kind, Kinds, Model, NodeIx, ResourceFlags, ResourceIx, Task};
 use crate::scheduler::placement::compatible::Partners;
-use crate::scheduler::planner::has_lost_ticket;
+use crate::scheduler::planner::must_end_despite;
 
 /// The stack space that must be free, and how much is allocated if there is less.
 const STACK: (usize, usize) = (128 * 1024, 4 * 1024 * 1024);
@@ -498,11 +498,11 @@ impl<'m> Propagation<'m> {
         changed
     }
 
-    /// Whether the planner decides if a resource goes down under a blocked one. Here, the instances of a clone would stop
-    /// all the same while none could start, and a resource would outlast its ticket.
+    /// Whether the planner decides if a resource goes down under a blocked one. Here, the instances of a clone would
+    /// stop all the same while none could start, and a resource would outlast its ticket or quorum.
     fn is_left_to_planner(&self, blocked: ResourceIx, r: ResourceIx) -> bool {
         let m = &*self.m;
-        m.strict.enabled && (m[r].kind() >= Kind::Clone || (m.top(blocked) != m.top(r) && has_lost_ticket(m, r)))
+        m.strict.enabled && (m[r].kind() >= Kind::Clone || must_end_despite(m, r, blocked))
     }
 
     /// Applies one kind to a resource, depending on its variant `[OR-7.4]` `[CL-12]`.

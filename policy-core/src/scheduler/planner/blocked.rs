@@ -4,7 +4,7 @@ use super::presence::{Level, presences, primitives};
 use super::revisions::Revision;
 use super::safeguards::Safeguards;
 use super::urgency::is_urgent;
-use crate::scheduler::model::{Colocation, Model, ResourceFlags, ResourceIx, Role};
+use crate::scheduler::model::{ActionIx, Colocation, Model, ResourceFlags, ResourceIx, Role};
 use std::collections::BTreeMap;
 
 /// Whether a resource cannot go down until an administrator has cleaned up a failure.
@@ -19,6 +19,14 @@ pub(super) fn followers(m: &Model, r: ResourceIx) -> impl Iterator<Item = Resour
 }
 
 impl Safeguards {
+    /// A node would leave without waiting for a frozen primitive, as for an unmanaged one.
+    pub(super) fn stay_with_frozen(&mut self, m: &Model, shutdown: ActionIx) {
+        let mut active = m[shutdown].node.iter().flat_map(|&node| &m[node].active);
+        if let Some(&r) = active.find(|&&r| m.is_revised(Revision::Freeze(r))) {
+            self.blocked.insert(shutdown, format!("{} cannot stop", m.id(r)));
+        }
+    }
+
     /// A frozen primitive keeps the rest of its replica. On a node in standby it also keeps its followers, such as a
     /// primary's address, if they can run nowhere else.
     pub(super) fn freeze_companions(&mut self, m: &Model) {
@@ -30,7 +38,7 @@ impl Safeguards {
                 is_evicted && m[r].assigned.is_none() && m[r].target_role != Some(Role::Stopped)
             };
             for r in replica.into_iter().flat_map(|it| it.parts()).chain(followers(m, frozen).filter(is_stranded)) {
-                if presences(m, r, Level::Active).iter().any(|it| !it.after() && !is_urgent(m, r, it.node)) {
+                if presences(m, r, Level::Active).iter().any(|it| !it.after() && !is_urgent(m, r, it.node, it.node)) {
                     self.revisions.insert(Revision::Freeze(r), format!("it belongs to {}, which stays", m.id(frozen)));
                 }
             }

@@ -2,7 +2,7 @@
 
 use super::presence::{action_of, action_with_id, is_planned};
 use super::safeguards::Safeguards;
-use super::urgency::must_end;
+use super::urgency::must_end_despite;
 use crate::scheduler::graph::sequence::Sequence;
 use crate::scheduler::graph::{CompactGraph, ElementKind};
 use crate::scheduler::model::{ActionIx, Kind, Kinds, Model, ResourceFlags, ResourceIx, Task};
@@ -37,7 +37,7 @@ pub(super) fn bypass_missing_inputs(m: &Model, graph: &mut CompactGraph) {
     // What must end waits for other resources only if those can go down. That shows in the graph without such waits.
     let is_optional = |input: ActionIx, a: ActionIx| {
         let Some((other, r)) = m[input].resource.zip(m[a].resource) else { return false };
-        goes_down(m, input) && goes_down(m, a) && m.top_with_bundle(other) != m.top_with_bundle(r) && must_end(m, r)
+        goes_down(m, input) && goes_down(m, a) && must_end_despite(m, r, other)
     };
     let mut inputs = vec![vec![usize::MAX]; m.actions.len()];
     for step in &graph.steps {

@@ -193,7 +193,7 @@ impl Safeguards {
                 None if !is_held(m, dependent) && is_reachable(m, it.node) && !m.is_revised(restart) => {
                     self.revise(restart, end, reason());
                 }
-                None if is_urgent(m, first, node) => {}
+                None if is_urgent(m, first, node, it.node) => {}
                 None => self.revise(Revision::Freeze(first), end, reason()),
             }
         }

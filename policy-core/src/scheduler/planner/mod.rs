@@ -28,7 +28,7 @@ pub(crate) use presence::Level;
 pub(crate) use revisions::Revision;
 pub(super) use revisions::{Revisions, freeze, revise_actions};
 pub use safeguards::Safeguards;
-pub(super) use urgency::has_lost_ticket;
+pub(super) use urgency::{must_end_despite, without_ticket};
 
 mod outstanding;
 

@@ -1,5 +1,5 @@
-//! A healthy resource goes down only after the probes of all that it depends on. After a refresh, those count as stopped
-//! until their probes find them, which aborts the transition.
+//! A healthy resource goes down only after the probes of all that it depends on. After a refresh, those count as
+//! stopped until their probes find them, which aborts the transition.
 
 use super::guests::probed;
 use super::presence::action_of;

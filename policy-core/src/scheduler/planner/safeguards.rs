@@ -70,6 +70,7 @@ impl Model {
                 }
             } else if self[a].task == Task::DoShutdown {
                 safeguards.leave_after_probes(self, &graph, a);
+                safeguards.stay_with_frozen(self, a);
             } else if step.action.element.kind == ElementKind::Resource {
                 safeguards.stop_source_first(self, a);
                 safeguards.require_connection(self, a);
