@@ -5,7 +5,8 @@ use crate::execution::{Copy, Execution, service};
 use policy_core::scheduler::model::{QuorumPolicy, ResourceFlags, ResourceIx, Role};
 use std::collections::BTreeSet;
 
-/// Whether a copy is blocked, or has to wait for one that is: a dependent, or a resource on its guest or remote node.
+/// Whether a copy is blocked, or has to wait for one that is: a dependent, another instance of an ordered clone, or a
+/// resource on its guest or remote node.
 /// An unmanaged member holds the rest of its group, and with `beyond_group` also what that depends on.
 pub(crate) fn is_held(x: &Execution<'_>, copy: &Copy, beyond_group: bool) -> bool {
     let (m, orderings) = (x.m, orderings(x.m));
@@ -18,6 +19,9 @@ pub(crate) fn is_held(x: &Execution<'_>, copy: &Copy, beyond_group: bool) -> boo
         if held.insert(service(m, r)) {
             let has_it = |side: Side| m.leaves(side.0).iter().any(|&it| service(m, it) == service(m, r));
             open.extend(orderings.iter().filter(|it| has_it(it.then)).flat_map(|it| m.leaves(it.first.0)));
+            if m[m.top(r)].clone_state().is_some_and(|it| it.ordered) {
+                open.extend(m.leaves(m.top(r)));
+            }
             open.extend(x.of(r, Role::Started).iter().filter_map(|it| m[it.node].connection).chain(m[r].launcher));
         }
     }

@@ -8,6 +8,7 @@ use policy_core::{PlanContext, plan_transition};
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 use std::collections::BTreeSet;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
 const MAX_PLANS: usize = 16;
 
@@ -118,7 +119,7 @@ impl Run {
 
     /// Makes a plan, and executes it up to a failure or this many actions. Returns whether the cluster is at rest.
     fn transition(&mut self, limit: usize) -> Result<bool, String> {
-        let (model, graph) = self.plan();
+        let (model, graph) = catch_unwind(AssertUnwindSafe(|| self.plan())).map_err(|_| "panic: in the planner")?;
         let order = random_order(&graph, self.cluster.clock);
         // Like Pacemaker's, a plan repeats the cancellation of a failed monitor that is not started again.
         let is_at_rest = order.iter().all(|it| matches!(it.element.operation.as_str(), "cancel" | "notify"));

@@ -280,9 +280,13 @@ pub(super) fn interleaved_rules(
     let first_task = task_below(pass.m, f, first);
     for instance in instances(pass.m, then) {
         let Some(partner) = pass.partners(first, current).of(pass.m, instance) else {
-            if !current && kind.any(Kinds::BLOCKS | Kinds::FIRST_IMPLIES_THEN) && unassign_fully(pass.m, instance) {
-                pass.unassigned(instance);
-                changed.then = true;
+            if !current && kind.any(Kinds::BLOCKS | Kinds::FIRST_IMPLIES_THEN) {
+                if unassign_fully(pass.m, instance) {
+                    pass.unassigned();
+                    changed.then = true;
+                }
+                // That can change the flags of its actions even if it had no node.
+                pass.count_again(instance);
             }
             continue;
         };

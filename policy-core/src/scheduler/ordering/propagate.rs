@@ -173,11 +173,14 @@ impl<'m> Propagation<'m> {
         known.1.clone()
     }
 
-    /// Records that an instance has lost its node, on which everything may depend, and that flags of its actions have
-    /// changed.
-    pub(super) fn unassigned(&mut self, instance: ResourceIx) {
+    /// Records that an instance has lost its node, on which everything may depend.
+    pub(super) fn unassigned(&mut self) {
         self.clock.now += 1;
         self.clock.epoch = self.clock.now;
+    }
+
+    /// Counts the actions of a group's members again, after their flags were changed directly.
+    pub(super) fn count_again(&mut self, instance: ResourceIx) {
         let mut tallies: HashMap<_, Tally, rustc_hash::FxBuildHasher> = HashMap::default();
         let of_members = self.m[instance].children.iter().flat_map(|&member| &self.m[member].actions);
         for &a in of_members.filter(|a| self.clock.counted[a.index()]) {

@@ -1,6 +1,6 @@
 //! Every step of a graph can be reached: none waits for an action that the graph lacks, or for itself.
 
-use super::presence::{action_of, action_with_id, is_planned};
+use super::presence::{action_of, action_with_id, is_planned, planned, primitives};
 use super::safeguards::Safeguards;
 use super::urgency::must_end_despite;
 use crate::scheduler::graph::sequence::Sequence;
@@ -72,13 +72,18 @@ fn bypass(
     }
 }
 
-/// The resources whose migration is deadlocked, or cannot run although another action waits for it.
+/// The resources whose migration is deadlocked, half done and given up, or cannot run although another action
+/// waits for it.
 pub(super) fn stuck_migrations(m: &Model, graph: &CompactGraph) -> Vec<ResourceIx> {
     let migrated = |a: ActionIx| m[a].resource.filter(|_| matches!(m[a].task, Task::MigrateTo | Task::MigrateFrom));
     let of_step = |&at: &usize| migrated(action_of(&graph.steps[at]));
     let is_connection = |&r: &ResourceIx| m[r].is(ResourceFlags::REMOTE_CONNECTION);
+    let is_abandoned =
+        |r| planned(m, r, Task::MigrateFrom, None).is_none() && planned(m, r, Task::Stop, None).is_some();
     let missing = graph.others.iter().filter_map(|element| migrated(action_with_id(element.id)));
     let mut found: Vec<_> = missing.filter(|r| !is_connection(r)).collect();
+    // The scheduler does not stop a resource on the target of a migration that it means to complete.
+    found.extend(primitives(m).filter(|&r| m[r].partial_target.is_some() && is_abandoned(r)));
     if (0..graph.steps.len()).any(|at| of_step(&at).is_some()) {
         // One restart breaks a cycle. That of a connection is the last resort, because it affects a whole node.
         let cycles = Sequence::of(graph).deadlocks.into_iter().map(|deadlock| deadlock.cycle);

@@ -117,8 +117,11 @@ impl Dependency {
 impl Safeguards {
     /// `changing` are the top-level resources that have an action other than a monitor.
     pub(super) fn keep_dependencies(&mut self, m: &Model, changing: &BTreeSet<ResourceIx>) {
-        let changes =
-            |it: &&Dependency| [it.first.0, it.then.0].iter().any(|&r| changing.contains(&m.top_with_bundle(r)));
+        let changes = |it: &&Dependency| {
+            [it.first.0, it.then.0]
+                .iter()
+                .any(|&r| changing.contains(&m.top_with_bundle(r)) || m.strict.without_ticket.contains(&r))
+        };
         for dependency in m.strict.dependencies.iter().filter(changes) {
             let (supports, nothing, is_local) = (dependency.supports(m), Support::default(), dependency.is_local(m));
             let (then, level) = dependency.then;
@@ -179,6 +182,15 @@ impl Safeguards {
         let (dependent, is_local) = (it.resource, dependency.is_local(m));
         let may_stay = is_local && dependency.first.1 == Level::Promoted && support.begins.is_none();
         let reason = || format!("{} depends on it, and is still active on {}", m.id(dependent), m.node_name(it.node));
+        // A ticket may have ended the prerequisite while this one was blocked. The scheduler would leave it promoted.
+        let is_gone = !support.is_steady && support.begins.is_none() && !may_stay;
+        if is_gone
+            && it.end.is_none()
+            && m.strict.without_ticket.contains(&dependent)
+            && m[dependent].is(ResourceFlags::MANAGED)
+        {
+            self.revisions.insert(Revision::Restart(dependent, it.level), String::new());
+        }
         for &end in support.ends.iter().filter(|&&end| !support.is_steady && !m[end].pseudo()) {
             let (Some(first), Some(node)) = (m[end].resource, m[end].node) else { continue };
             let restart = Revision::Restart(dependent, it.level);
