@@ -51,6 +51,7 @@ mod event;
 mod fencing;
 #[doc(hidden)]
 pub mod hex;
+mod inventory;
 pub mod journal;
 mod ownership;
 #[doc(hidden)]
@@ -221,7 +222,7 @@ impl Node {
         let releases = config.releases(stored)?;
         let files = stored.cib_files(config.initial_cib.as_deref())?;
         let ring = RingMember::new(config.member(stored, now)?, stored.usable_sequence(), config.observed);
-        let mut node = Node { ring, services: Services::new(config, &files, releases, now) };
+        let mut node = Node { ring, services: Services::new(config, &files, stored, releases, now) };
         node.services.check_cluster_name()?;
         if node.services.config.lacks_member_of(node.services.cib()) {
             node.ring.member().with_votes(totem_core::quorum::VoteQuorum::doubt_node_list);
@@ -300,6 +301,7 @@ impl Node {
             self.ring.member.handle_timeout(now);
         }
         self.services.handle_ring_state(now, self.ring.is_settled());
+        self.services.handle_needed_votes(self.ring.needed_votes());
         if !self.services.is_due(now) {
             return self.pump_ring(now);
         }

@@ -3,10 +3,14 @@
 //!
 //! This is a sans-IO state machine without timers. It is a part of `harness-node`, and has no stable interface.
 
+#[doc(hidden)]
+pub mod inventory;
 mod operations;
 mod record;
 mod rules;
 mod table;
+#[doc(hidden)]
+pub mod watchdogs;
 
 #[doc(hidden)]
 pub use operations::{Limit, Operation, Outcome, Refusal, Task};

@@ -64,6 +64,8 @@ pub enum Outcome {
     Active(Role),
     /// `migrate_to` has succeeded.
     Migrated,
+    /// A probe lacks its agent, a program or a file. The inventory decides what that proves.
+    NotInstalled,
     /// Nothing.
     Unknown,
 }
@@ -77,6 +79,8 @@ pub enum Refusal {
     Owned(Vec<(Name, Name)>),
     /// The target of a migration is not a member.
     TargetAbsent(Name),
+    /// Quorum has ended or is about to, and the watchdog would reset a machine that runs a resource.
+    QuorumEnds,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -183,6 +187,34 @@ impl Record {
                 self.publish(Update::Claim { resource, claims, guests });
             }
         }
+    }
+
+    /// Refuses an operation that was allowed to run, but has not begun.
+    pub fn cancel(&mut self, resource: &str, machine: Name, call: u32, refusal: Refusal) {
+        self.with_queue(&(resource.into(), machine), |record, queue| {
+            if let Some(at) = queue.iter().position(|entry| entry.operation.call == call) {
+                record.refuse(queue.remove(at), refusal);
+            }
+        });
+    }
+
+    /// Ends the claims of a machine whose inventory no longer has this resource.
+    pub fn release_all(&mut self, resource: &str, machine: &str) {
+        let ids: Vec<Id> =
+            self.table.claims_on(resource).filter(|it| *it.1.machine == *machine).map(|it| it.0).collect();
+        if !ids.is_empty() {
+            self.publish(Update::Release { resource: resource.into(), ids });
+        }
+    }
+
+    /// Whether a machine has a claim as the target of a migration.
+    pub fn is_target(&self, resource: &str, machine: &str) -> bool {
+        self.table.claims_on(resource).any(|(_, claim)| *claim.machine == *machine && claim.source.is_some())
+    }
+
+    /// Whether the source of such a migration still has its claim, too.
+    pub fn has_source(&self, resource: &str, target: &str) -> bool {
+        self.migrations(resource, &[]).any(|(_, claim)| *claim.machine == *target)
     }
 
     /// This node has connected to a remote host or guest.

@@ -2,7 +2,7 @@
 
 use crate::operations::{Queues, Refusal};
 use crate::rules::{Rule, Rules};
-use crate::table::{Claim, Id, Name, Table, Update};
+use crate::table::{Claim, Id, Name, Role, Table, Update};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -204,6 +204,11 @@ impl Record {
         self.publish(Update::Down(machine));
     }
 
+    /// Tells all members that an absent node need not be fenced before claims are granted. Its own claims stay.
+    pub fn excuse(&mut self, node: Name) {
+        self.publish(Update::Leave(node));
+    }
+
     /// Whether [`Record::enter`] would send a request.
     pub fn may_enter(&self) -> bool {
         !self.is_in_sync && self.entering.is_none() && self.is_complete()
@@ -270,6 +275,13 @@ impl Record {
     /// The machines that have a claim on a resource, some perhaps more than once.
     pub fn owners(&self, resource: &str) -> impl Iterator<Item = &Name> {
         self.table.claims_on(resource).map(|(_, claim)| &claim.machine)
+    }
+
+    /// The machine and the resource of each claim on a role, among the resources that `selects` accepts.
+    pub fn claims(&self, role: Role, selects: impl Fn(&str) -> bool) -> BTreeSet<(Name, Name)> {
+        let all = self.table.claims.iter().filter(|(resource, _)| selects(resource));
+        let all = all.flat_map(|(resource, claims)| claims.values().map(move |claim| (claim, resource)));
+        all.filter(|it| it.0.role == role).map(|(claim, resource)| (claim.machine.clone(), resource.clone())).collect()
     }
 
     /// The VM or container that a guest with claims runs in.
@@ -364,6 +376,7 @@ fn merged(reports: &BTreeMap<Name, Report>, rules: Rules) -> Table {
         Knowledge::Local => (claim.source.is_some() || sources.contains(id)) && rules.has(Rule::InheritClaims),
         Knowledge::Complete => false,
     };
+    let launched: Vec<Name> = table.guests.keys().filter(|it| table.claims.contains_key(*it)).cloned().collect();
     table.retain_claims(|_, id, claim| reports.get(&claim.machine).is_none_or(|report| inherits(id, claim, report)));
     for (node, report) in reports {
         if report.knowledge == Knowledge::Complete || rules.has(Rule::AddOwnClaims) {
@@ -372,5 +385,7 @@ fn merged(reports: &BTreeMap<Name, Report>, rules: Rules) -> Table {
         table.confirmed.remove(node);
         *table.in_sync.entry(node.clone()).or_insert(true) &= report.is_in_sync;
     }
+    // The host of a guest may have rebooted.
+    launched.iter().for_each(|launcher| table.remove_guest_of(launcher));
     table
 }

@@ -33,6 +33,20 @@ pub(crate) enum Rule {
     AddOwnClaims,
     /// [OW-5.3]
     InheritClaims,
+    /// [OW-9.1]
+    RecordBeforeStart,
+    /// [OW-9.1]
+    RecordTarget,
+    /// [OW-9.2]
+    NeedEvidence,
+    /// [OW-10.1]
+    ExchangePromises,
+    /// [OW-10.2]
+    StayArmed,
+    /// [OW-10.2]
+    ReachEveryQuorum,
+    /// [OW-10.2]
+    StoreBeforeAcknowledging,
 }
 
 /// Whether a rule is in force. Only tests can remove one.

@@ -185,15 +185,21 @@ impl Table {
         held.iter().for_each(|resource| self.remove(resource, |_, claim| claim.machine == *machine));
     }
 
-    /// The claims of a guest end with the last one on its launcher ([OW-3.4]).
     fn remove(&mut self, resource: &Name, which: impl Fn(&Id, &Claim) -> bool) {
         let Some(claims) = self.claims.get_mut(resource) else { return };
         claims.retain(|id, claim| !which(id, claim));
         if claims.is_empty() {
             self.claims.remove(resource);
-            if let Some(guest) = self.guests.remove(resource) {
-                self.remove_machine(&guest);
-            }
+            self.remove_guest_of(resource);
+        }
+    }
+
+    /// The claims of a guest end with the last one on its launcher ([OW-3.4]).
+    pub(crate) fn remove_guest_of(&mut self, launcher: &Name) {
+        if !self.claims.contains_key(launcher)
+            && let Some(guest) = self.guests.remove(launcher)
+        {
+            self.remove_machine(&guest);
         }
     }
 

@@ -44,6 +44,8 @@ pub mod status;
 mod strict;
 mod survivors;
 
+#[doc(hidden)]
+pub use planner::reprobes::Reprobes;
 pub use planner::{PlanContext, TransitionPlan, plan_transition};
 pub use planner::{Safeguards, reconnect_guests};
 pub use prepare::{PrepareError, ScheduleRequest, exclude_newcomers, prepare, prepare_for};

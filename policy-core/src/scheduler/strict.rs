@@ -26,6 +26,7 @@ pub(crate) struct Strict {
     pub(super) revisions: Revisions,
     /// The placements to keep, where they exist and are allowed.
     pub(super) pins: Placements,
+    pub(super) reprobes: super::Reprobes,
     /// The ids in two options, which stand for revisions.
     without_migration: BTreeSet<String>,
     not_starting: BTreeSet<String>,

@@ -444,6 +444,7 @@ impl<'g> Driver<'g> {
                 }
             }
             self.node.handle_ring_state(self.clock.now(), self.ring.is_settled());
+            self.node.handle_needed_votes(Some(self.ring.needed_votes()));
             if self.node.poll_timeout().is_some_and(|at| at <= self.clock.now()) {
                 self.feed(|node, now| node.handle_timeout(now));
             }

@@ -30,7 +30,7 @@ use std::io;
 use std::ops::ControlFlow;
 use std::os::fd::{AsFd, BorrowedFd};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
 use std::sync::mpsc::TryRecvError;
 use std::thread;
 use std::time::Duration;
@@ -98,6 +98,8 @@ struct Shared {
     iterations: AtomicU64,
     /// [`RingMember::is_settled`] after the last of them.
     settled: AtomicBool,
+    /// The last known [`RingMember::needed_votes`].
+    needed_votes: AtomicU32,
 }
 
 /// A handle for threads that may block until the loop answers.
@@ -206,6 +208,10 @@ impl Ring {
 
     pub(super) fn is_settled(&self) -> bool {
         self.shared.settled.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn needed_votes(&self) -> u32 {
+        self.shared.needed_votes.load(Ordering::Relaxed)
     }
 
     /// Notes the length of an iteration of the services' loop.
@@ -367,6 +373,9 @@ impl Driver for RingLoop {
     }
 
     fn turned(&mut self) {
+        if let Some(votes) = self.member.needed_votes() {
+            self.shared.needed_votes.store(votes, Ordering::Relaxed);
+        }
         self.shared.settled.store(self.member.is_settled(), Ordering::Relaxed);
         if let Some(pause) = self.pauses.end(self.clock.now()) {
             self.desk.note_pause(self.clock.epoch() + pause.at, pause.span);

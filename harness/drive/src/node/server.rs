@@ -57,6 +57,11 @@ impl Listener {
         crate::supervisor::agents_directory(&self.path)
     }
 
+    /// What the last process with this socket has recorded.
+    pub(crate) fn record(&self) -> crate::supervisor::Record {
+        crate::supervisor::Record::read(&self.path, false)
+    }
+
     /// Also admits the users and groups in the `uidgid` sections of the configuration. They may use everything of the
     /// ring, and nothing of the cluster above it.
     ///

@@ -6,6 +6,7 @@ use crate::cluster::{Answer, Request};
 use crate::control::{self, About, Question, Reply, line};
 use crate::node::trace_events;
 use crate::node::{Clock, ControlServer, Listener, Sink, ToolRequest};
+use crate::supervisor::Record;
 use agents::process::{Places, Runner};
 use agents::standard::{Exit, RunId};
 use agents::transcript::Transcript;
@@ -91,6 +92,7 @@ enum ConnectionEvent {
 
 struct Host {
     executor: RemoteExecutor,
+    record: Option<Record>,
     clock: Clock,
     runner: Runner,
     ends: UnboundedReceiver<(RunId, Exit)>,
@@ -118,6 +120,7 @@ impl Host {
         let accepting = tokio::spawn(accept(TcpListener::from_std(io.listener)?, io.key, tell)).abort_handle();
         Ok(Host {
             executor: RemoteExecutor::new(io.clock.epoch(), io.clock.now()).with_start_state(io.start_state),
+            record: io.control.as_ref().map(Listener::record),
             clock: io.clock,
             transcripts: runner.report_transcripts(),
             runner,
@@ -146,7 +149,15 @@ impl Host {
         lines.into_iter().for_each(|line| self.note(line));
     }
 
+    fn write_record(&mut self, write: impl FnOnce(&mut Record) -> io::Result<()>) {
+        if let Some(Err(error)) = self.record.as_mut().map(write) {
+            self.note(format!("cannot record which resources are active: {error}"));
+        }
+    }
+
     async fn run(mut self) {
+        self.record.iter().for_each(|record| self.executor.inherit(record.state()));
+        self.write_record(|record| record.claim(None));
         self.adopt_orphans();
         self.note("waiting for a node of the cluster");
         loop {
@@ -267,6 +278,9 @@ impl Host {
         }
         while let Some(notice) = self.executor.poll_notice() {
             self.note(notice.to_string());
+        }
+        while let Some(change) = self.executor.poll_inventory() {
+            self.write_record(|record| record.note(&change));
         }
         while let Some(output) = self.executor.poll_output() {
             match output {

@@ -1,4 +1,4 @@
-//! What a node leaves for its next process on the same machine: which resources may be active, and whether the timer of
+//! What a node or remote host leaves for its next process on the same machine: its inventory, and whether the timer of
 //! its watchdog runs.
 //!
 //! The file is beside the control socket, so usually in memory. It counts only until the machine boots, and is not
@@ -102,12 +102,12 @@ impl Record {
         !self.header.incomplete
     }
 
-    pub(super) fn state(&self) -> &NodeState {
+    pub(crate) fn state(&self) -> &NodeState {
         &self.state
     }
 
     /// From here on it is the record of this process.
-    pub(super) fn claim(&mut self, watchdog: Option<(PathBuf, Duration)>) -> io::Result<()> {
+    pub(crate) fn claim(&mut self, watchdog: Option<(PathBuf, Duration)>) -> io::Result<()> {
         let (process, incomplete) = (std::process::id(), self.header.incomplete);
         self.header = Header { format: FORMAT, boot: boot_id(), process, watchdog, incomplete };
         self.rewrite()
@@ -120,7 +120,7 @@ impl Record {
         let _ = if self.state.resources().next().is_none() { fs::remove_file(&self.path) } else { self.claim(None) };
     }
 
-    pub(super) fn note(&mut self, message: &Message) -> io::Result<()> {
+    pub(crate) fn note(&mut self, message: &Message) -> io::Result<()> {
         if !message.is_recorded() {
             return Ok(());
         }

@@ -4,12 +4,15 @@ mod storage;
 
 pub use storage::MemoryStorage;
 
+use crate::inventory;
+use crate::storage::INVENTORY_FILE;
+use crate::supervisor::ExitReason;
 use crate::{Event, Node, NodeConfig, NodeError, Output, RemoteEvent, RemoteOutput, Reply, Request, RequestError};
 use agents::executor::KillScope;
 use agents::native::Registry;
 use agents::standard::{Call, Exit, RunId};
 use bytes::Bytes;
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::net::SocketAddr;
 use std::ops::Deref;
@@ -30,7 +33,8 @@ pub enum EmbeddedOutput {
         datagram: Bytes,
     },
     /// Replace the value of a key atomically, and call [`EmbeddedNode::handle_stored`] when it is durable. If that
-    /// fails, try again. The node continues meanwhile, and gives no other `Store`.
+    /// fails, try again. The node continues meanwhile, and gives no other `Store`. A start or promotion waits
+    /// until the node has stored that its resource may be active.
     Store {
         /// One of a few short names of lowercase letters.
         key: &'static str,
@@ -83,6 +87,8 @@ pub struct EmbeddedNode {
     node: Node,
     agents: Registry,
     native_runs: BTreeSet<RunId>,
+    /// Starts and promotions whose entries are not stored yet.
+    unrecorded: BTreeMap<RunId, Call>,
     values: Values,
     outputs: VecDeque<EmbeddedOutput>,
     /// The time of the last input.
@@ -105,11 +111,15 @@ impl EmbeddedNode {
     ) -> Result<Self, NodeError> {
         let mut values = Values::default();
         stored.into_iter().try_for_each(|(key, value)| values.load(key.as_ref(), value.as_ref()))?;
-        let mut node = Node::assemble(config, &values.stored(), now)?;
+        let stored = values.stored();
+        let entries: BTreeMap<_, _> =
+            stored.file(INVENTORY_FILE).map_err(|_| NodeError::UnreadableValue(storage::RING.to_owned()))?;
+        let mut node = Node::assemble(config, &stored, now)?;
+        node.services.inherit(entries, false);
         node.confirm_writes();
         node.services.name_directory("storage");
-        let (native_runs, outputs) = Default::default();
-        let mut embedded = EmbeddedNode { node, agents, native_runs, values, outputs, now, ended: false };
+        let (native_runs, unrecorded, outputs) = Default::default();
+        let mut embedded = EmbeddedNode { node, agents, native_runs, unrecorded, values, outputs, now, ended: false };
         embedded.input(now, |node| node.pump(now));
         Ok(embedded)
     }
@@ -199,13 +209,39 @@ impl EmbeddedNode {
         while let Some(output) = self.node.poll_output() {
             match output {
                 _ if self.ended => {}
-                Output::Run(call) if self.agents.begin(now, &call) => _ = self.native_runs.insert(call.run),
+                Output::Run(call) if call.changes_resource() && inventory::role_given_by(&call.action).is_some() => {
+                    self.unrecorded.insert(call.run, call);
+                }
+                Output::Run(call) => self.run(now, call),
+                Output::Kill { run, .. } if self.unrecorded.remove(&run).is_some() => {
+                    self.node.handle_exit(now, run, Exit::killed())
+                }
                 Output::Kill { run, .. } if self.native_runs.contains(&run) => self.agents.kill(now, run),
+                // No supervisor stops what was never probed.
+                Output::Exit { code: 0 } if self.node.services.exit_reason(0) != ExitReason::Left => {
+                    self.ended = true;
+                    self.outputs.push_back(EmbeddedOutput::Exit { code: 1 });
+                }
                 output => {
                     self.ended = matches!(output, Output::Exit { .. } | Output::Reset);
                     self.outputs.extend(for_driver(output));
                 }
             }
+        }
+        let services = &mut self.node.services;
+        if std::iter::from_fn(|| services.machines.own.inventory.poll_change().map(drop)).count() > 0 {
+            services.store_file(INVENTORY_FILE, &inventory::resources(&services.machines.own.inventory));
+        }
+        if services.durable.has_stored(INVENTORY_FILE) && !self.ended {
+            std::mem::take(&mut self.unrecorded).into_values().for_each(|call| self.run(now, call));
+        }
+    }
+
+    fn run(&mut self, now: Duration, call: Call) {
+        if self.agents.begin(now, &call) {
+            self.native_runs.insert(call.run);
+        } else {
+            self.outputs.push_back(EmbeddedOutput::Run(call));
         }
     }
 }

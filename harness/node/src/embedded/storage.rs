@@ -12,8 +12,8 @@ use twox_hash::XxHash3_128;
 const FORMAT: u8 = 1;
 /// The key of the configuration.
 const CIB: &str = "cib";
-/// The key of the ring sequence, the expected votes and the message format.
-const RING: &str = "ring";
+/// The key of the ring sequence, the expected votes, the message format, the inventory and the promises.
+pub(super) const RING: &str = "ring";
 
 type Files = BTreeMap<String, String>;
 

@@ -1,6 +1,7 @@
 //! Fencing and watchdogs. This file configures the fencer: devices, topology, node attributes.
 
 pub mod feeder;
+pub(crate) mod promises;
 pub(crate) mod requests;
 pub(crate) mod results;
 pub mod sbd;

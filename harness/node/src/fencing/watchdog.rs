@@ -2,30 +2,25 @@
 //!
 //! With `stonith-watchdog-timeout`, a lost node counts as reset by its own watchdog after that time. That is true only
 //! of nodes that feed a watchdog, know of the setting, and stop feeding when they have lost their cluster. So each such
-//! node promises it, by the attribute [`PROMISE`] in the configuration, and only nodes that have promised are assumed
-//! to be reset. The attribute is permanent, so that it still counts for a node that stays off after a power cut.
+//! node [promises](super::promises) it, and only nodes that have promised are assumed to be reset.
 
+use super::promises::Departures;
 use crate::ownership::configured_members;
 use crate::remote::{Later, ToRemote};
 use crate::services::Writer;
-use crate::services::routing::LEAVE_DELAY;
-use crate::supervisor::ExitReason;
 use crate::upgrade::STAY_DOWN;
 use crate::{Output, Services};
 use cib_core::rules::parse_milliseconds;
-use policy_core::scheduler::model::{Model, ResourceFlags};
-use std::collections::{BTreeMap, BTreeSet};
+use harness_ownership::watchdogs::Promise;
+use std::collections::BTreeSet;
 use std::time::Duration;
 use totem_core::ring::Notice;
 
-/// How long a node that ends waits for the withdrawal of its promise.
-const WITHDRAWAL: Duration = Duration::from_secs(5);
+/// The node attribute with a copy of a node's promise, in seconds. Release 0.5.0 and older ones have no other.
+const PROMISE: &str = "watchdog";
 
-/// The node attribute by which a node promises that it is reset within this many seconds of losing its cluster.
-pub(crate) const PROMISE: &str = "watchdog";
-
-/// Its value while the node is down with its watchdog stopped and resources running. That is no promise.
-pub(crate) const STOPPED: &str = "stopped";
+/// Its value while the promise is withdrawn.
+const STOPPED: &str = "stopped";
 
 /// The option's newer and older name.
 const OPTION: [&str; 2] = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"];
@@ -41,12 +36,9 @@ pub(crate) struct State {
     lost_member: bool,
     /// This node has lost its quorum that way, or its last process has died: the others may count it as reset.
     is_lost: bool,
-    /// It has had quorum, in this process or in one that has died, and so may have renewed its promise.
-    had_quorum: bool,
-    /// This copy of the configuration says that its promise is withdrawn.
-    is_withdrawn: bool,
-    /// It is about to end and leave resources running, so it withdraws its promise.
-    is_leaving: bool,
+    /// The seconds that it can promise under the present configuration.
+    pub(super) offer: Option<u64>,
+    pub(crate) departures: Departures,
     refusal: Option<String>,
     /// The promise that is being written, and the epoch then. A write may be lost, so it is repeated in the next epoch.
     promise: Option<(i64, Option<String>)>,
@@ -69,12 +61,16 @@ impl State {
 
     pub(crate) fn note_quorum_change(&mut self, quorate: bool) {
         self.is_lost = !quorate && self.lost_member;
-        self.had_quorum = true;
     }
 
     /// An earlier process has died while the cluster relied on watchdogs.
     pub(crate) fn note_crash(&mut self) {
-        (self.is_lost, self.had_quorum) = (true, true);
+        self.is_lost = true;
+    }
+
+    /// Whether the attribute has yet to reach the CIB.
+    pub(crate) fn is_writing(&self) -> bool {
+        self.promise.is_some()
     }
 }
 
@@ -153,17 +149,11 @@ impl Services {
     /// Tells the fencer which nodes count as reset and when, writes this node's own promise, and warns if the setting
     /// cannot work.
     pub(crate) fn rely_on_watchdogs(&mut self, now: Duration) {
-        // Only the cluster can say that it has stopped relying on them.
-        let relies = self.relies_on_watchdogs();
-        if relies || (self.quorate && self.cib_is_synchronized()) {
-            self.tracking.set_watchdog_fencing(relies);
-        }
         let (setting, text) = self.watchdog_setting();
         let alone = self.config.totem.quorum.two_node;
         let refusal = match (setting, self.own_promise()) {
             (Setting::Off, _) => None,
             _ if alone => Some("with `two_node` both nodes keep running in a split network".to_owned()),
-            _ if self.watchdogs.is_leaving => Some("it stops its watchdog, and leaves resources running".to_owned()),
             (_, None) => Some("this node has no active watchdog".to_owned()),
             (Setting::Wait(wait), Some(promise)) if wait < promise => {
                 Some(format!("the watchdog of this node needs at least {} s", promise.as_secs()))
@@ -184,12 +174,8 @@ impl Services {
             self.watchdogs.refusal.clone_from(&refusal);
         }
         let promise = self.own_promise().filter(|_| setting != Setting::Off && refusal.is_none());
-        let withdrawal = self.watchdogs.is_leaving.then(|| STOPPED.to_owned());
-        self.promise(now, withdrawal.or(promise.map(|promise| promise.as_secs().to_string())));
-        self.watchdogs.is_withdrawn = self.stored_promise().is_some_and(|value| value == STOPPED);
-        if self.watchdogs.is_leaving && self.watchdogs.is_withdrawn {
-            self.ends_at = self.ends_at.min(Some(now + LEAVE_DELAY));
-        }
+        self.watchdogs.offer = promise.map(|promise| promise.as_secs());
+        self.copy_promise(now);
         let promised = self.promised();
         let wait = match setting {
             Setting::Off => None,
@@ -213,6 +199,7 @@ impl Services {
     /// Tells the fencer whose promises count. A node that the list lacks may have quorum by a longer list, and so go on
     /// feeding its watchdog. One that an administrator has removed by a reload counts until this process ends.
     pub(crate) fn update_watchdog_nodes(&mut self) {
+        self.configure_votes();
         let current = BTreeSet::from_iter(self.config.whole_cluster());
         self.watchdogs.listed.extend(&current);
         if self.is_beside_pacemaker() {
@@ -237,7 +224,10 @@ impl Services {
     /// Pacemaker assumes that every lost node is reset, and records no promises. A node that cannot honour the setting
     /// leaves the cluster, and so does this one.
     fn rely_like_pacemaker(&mut self, now: Duration, setting: Setting, refusal: Option<String>) {
-        // A stored copy may have a setting that the cluster has given up.
+        // A stored copy may have a setting that the cluster has given up, or lack one.
+        if setting != Setting::Off || (self.quorate && self.cib_is_synchronized()) {
+            self.promises.set_bound(setting != Setting::Off);
+        }
         if let Some(why) = refusal.as_ref().filter(|_| self.cib_is_synchronized() && self.watchdogs.refusal.is_none()) {
             self.call_attention(format!(
                 "stonith-watchdog-timeout is set, so Pacemaker's nodes would take this one for reset if it \
@@ -273,23 +263,50 @@ impl Services {
 
     /// The nodes that have promised to be reset, with the time each needs.
     fn promised(&self) -> Vec<(String, Duration)> {
-        let doc = self.cib();
-        let promise = |(name, attributes): (String, BTreeMap<String, String>)| {
-            let seconds = attributes.get(PROMISE)?.parse().ok()?;
-            Some((name, Duration::from_secs(seconds)))
+        let attributes = crate::fencing::node_attributes(self.cib());
+        let listed =
+            self.names.iter().filter(|(_, name)| !attributes.contains_key(*name)).map(|(&id, name)| (id, &**name));
+        let promise = |(id, name): (u32, &str)| {
+            let copy = attributes.get(name).and_then(|all| all.get(PROMISE));
+            let seconds = match self.promises.promise_of(id) {
+                // It may have been downgraded while this node was away.
+                Some(Promise::Given(seconds)) if copy.is_none_or(|it| it != STOPPED) => seconds,
+                None | Some(Promise::InCib) => copy?.parse().ok()?,
+                Some(_) => return None,
+            };
+            Some((name.to_owned(), Duration::from_secs(seconds)))
         };
-        crate::fencing::node_attributes(doc).into_iter().filter_map(promise).collect()
+        configured_members(self.cib()).chain(listed).filter_map(promise).collect()
     }
 
-    /// Writes this node's promise if the configuration has another one.
-    fn promise(&mut self, now: Duration, promise: Option<String>) {
+    pub(crate) fn has_withdrawn(&self, id: u32) -> bool {
+        match self.promises.promise_of(id) {
+            None | Some(Promise::InCib) => self.promise_in_cib(&self.name_of(id)).is_some_and(|it| it == STOPPED),
+            Some(promise) => promise == Promise::Withdrawn,
+        }
+    }
+
+    /// At the start: an older release may have promised for this node.
+    pub(crate) fn assume_stored_promise(&mut self) {
+        let is_unknown = matches!(self.promises.promise_of(self.config.id), None | Some(Promise::InCib));
+        if is_unknown && self.promise_in_cib(&self.config.name).is_some() {
+            self.promises.set_bound(true);
+        }
+    }
+
+    /// Writes this node's promise to the CIB, if that has another one.
+    fn copy_promise(&mut self, now: Duration) {
+        let is_withdrawn = self.promises.promise_of(self.config.id) == Some(Promise::Withdrawn);
+        let promise =
+            self.watchdogs.offer.map(|seconds| if is_withdrawn { STOPPED.to_owned() } else { seconds.to_string() });
         if !self.quorate || !self.cib_is_synchronized() {
             self.watchdogs.promise = None;
             return;
         }
         let (_, epoch, _) = self.cib_version();
-        if self.stored_promise() == promise {
+        if self.promise_in_cib(&self.config.name) == promise {
             self.watchdogs.promise = None;
+            self.older_members().into_iter().for_each(|id| self.promises.note_holder(id));
         } else if self.watchdogs.promise != Some((epoch, promise.clone())) {
             let (id, name) = (self.config.id.to_string(), self.config.name.clone());
             let write = crate::request::node_attribute(&id, &name, false, PROMISE, promise.as_deref());
@@ -298,51 +315,8 @@ impl Services {
         }
     }
 
-    fn stored_promise(&self) -> Option<String> {
-        crate::fencing::node_attributes(self.cib()).remove(&self.config.name)?.remove(PROMISE)
-    }
-
-    fn has_promised(&self) -> bool {
-        self.stored_promise().is_some_and(|value| value != STOPPED)
-    }
-
-    /// `tracking` also has the resources that an earlier process started.
-    fn is_idle(&self) -> bool {
-        self.tracking.is_empty() && !self.executor.may_hold_something()
-    }
-
-    /// The node begins to shut down. With unmanaged resources it withdraws its promise now, because the other nodes may
-    /// be leaving too, and take the quorum with them.
-    pub(crate) fn prepare_watchdog_for_shutdown(&mut self, now: Duration) {
-        if self.has_promised() && self.runs_unmanaged_resource(now) {
-            self.withdraw_promise(now);
-        }
-    }
-
-    fn runs_unmanaged_resource(&self, now: Duration) -> bool {
-        let Ok(cib) = policy_core::prepare(self.cib().clone()) else { return false };
-        let Ok(model) = Model::read(&cib, &self.scheduling(now)) else { return false };
-        let mut active = model.node(&self.config.name).into_iter().flat_map(|node| &model[node].active);
-        active.any(|&it| !model[it].is(ResourceFlags::MANAGED) && !model[it].is(ResourceFlags::FENCE_DEVICE))
-    }
-
-    /// The node has shut down. Returns whether it has to withdraw its promise before it ends.
-    pub(crate) fn delay_exit_for_watchdog(&mut self, now: Duration) -> bool {
-        let waits = self.withdraw_promise(now);
-        if waits {
-            self.ends_at = Some(now + WITHDRAWAL);
-        }
-        waits
-    }
-
-    /// Withdraws the promise if resources are active. Returns whether that is under way.
-    fn withdraw_promise(&mut self, now: Duration) -> bool {
-        let withdraws = self.quorate && !self.is_idle() && self.has_promised() && !self.is_beside_pacemaker();
-        if withdraws {
-            self.watchdogs.is_leaving = true;
-            self.rely_on_watchdogs(now);
-        }
-        withdraws
+    fn promise_in_cib(&self, node: &str) -> Option<String> {
+        crate::fencing::node_attributes(self.cib()).remove(node)?.remove(PROMISE)
     }
 
     /// Whether to feed this machine's watchdog. False if the others may count it as reset.
@@ -351,18 +325,14 @@ impl Services {
     /// quorum, or the others have shut down. One that was cut off may still receive a live migration.
     #[doc(alias = "may_feed_watchdog")]
     pub fn may_go_on(&self) -> bool {
-        let State { is_withdrawn, is_leaving, had_quorum, .. } = self.watchdogs;
-        // `tracking` also knows a setting that never reached the disk.
-        !self.tracking.watchdog_fencing
-            || (is_withdrawn && (is_leaving || !had_quorum))
-            || if self.quorate { !self.watchdogs.quorum_expired } else { self.is_idle() && !self.watchdogs.is_lost }
+        let State { quorum_expired, is_lost, .. } = self.watchdogs;
+        (self.quorate && !quorum_expired)
+            || self.promises.may_leave(!self.quorate && !is_lost && self.machines.is_idle())
     }
 
     /// Whether a node that ends with this exit code may stop its watchdog.
     pub fn may_disarm_watchdog(&self, code: u8) -> bool {
-        // A clean exit is not enough: unmanaged resources, and inherited ones that were never probed, may be active.
-        let is_safe = || self.exit_reason(code) == ExitReason::Left && (self.is_idle() || !self.has_promised());
-        code == 0 && (!self.tracking.watchdog_fencing || (self.may_go_on() && is_safe()))
+        code == 0 && self.may_go_on() && self.may_leave()
     }
 
     /// If the driver only ends the node, its supervisor stops the resources, and its watchdog resets the machine.

@@ -21,14 +21,16 @@ const ONCE: Roles = Roles { started: Some(Limit::ONE), promoted: Some(Limit::ONE
 pub(super) struct Limits {
     /// By the id of the primitive.
     primitives: BTreeMap<String, Roles>,
+    /// The names under which nodes know the resources; `None` if the configuration cannot be read.
+    names: Option<BTreeSet<String>>,
     is_enforced: bool,
     /// Whether a partition without quorum keeps resources running, and restarts them.
     manages_without_quorum: bool,
     /// `startup-fencing`.
     pub(super) fences_unseen: bool,
     pub(super) has_unfencing: bool,
-    /// The members that are in maintenance, or were shut down with their watchdog stopped.
-    pub(super) start_nothing: BTreeSet<Name>,
+    /// The members that are in maintenance.
+    pub(super) in_maintenance: BTreeSet<Name>,
     /// The remote nodes, each with its launcher if it is a guest.
     pub(super) remotes: BTreeMap<Name, Option<Name>>,
     /// When a rule may change them, in seconds since 1970.
@@ -63,29 +65,37 @@ impl Limits {
     fn of(model: &Model) -> Limits {
         let options = &model.options;
         let primitives = model.resources.iter().filter(|resource| resource.is_primitive());
-        let (mut remotes, mut start_nothing) = (BTreeMap::new(), BTreeSet::new());
+        let (mut remotes, mut in_maintenance) = (BTreeMap::new(), BTreeSet::new());
         for node in &model.nodes {
             let is_set = |name: &str, is: fn(&str) -> bool| {
                 node.attributes.iter().any(|(key, value)| model.text(key) == name && is(model.text(value)))
             };
             if let Some(connection) = node.connection {
                 remotes.insert(model.text(node.name).into(), model[connection].launcher.map(|it| model.id(it).into()));
-            } else if is_set("maintenance", |it| cib_core::rules::is_true(Some(it)))
-                || is_set(crate::fencing::watchdog::PROMISE, |it| it == crate::fencing::watchdog::STOPPED)
-            {
-                start_nothing.extend(model.text(node.id).parse().ok().map(member));
+            } else if is_set("maintenance", |it| cib_core::rules::is_true(Some(it))) {
+                in_maintenance.extend(model.text(node.id).parse().ok().map(member));
             }
         }
+        let name =
+            |it: &Resource| if it.is(ResourceFlags::UNIQUE) { model.text(it.id) } else { primitive(model.text(it.id)) };
         Limits {
+            names: Some(
+                primitives.clone().filter(|it| !it.is(ResourceFlags::REMOVED)).map(|it| name(it).to_owned()).collect(),
+            ),
             primitives: primitives.map(|it| (primitive(model.text(it.id)).to_owned(), Roles::of(model, it))).collect(),
             is_enforced: options.fencing_enabled && options.enable_startup_probes,
             manages_without_quorum: matches!(options.no_quorum_policy, QuorumPolicy::Freeze | QuorumPolicy::Demote),
             fences_unseen: options.startup_fencing,
             has_unfencing: model.unfencing,
-            start_nothing,
+            in_maintenance,
             remotes,
             expires: model.next_expiry(),
         }
+    }
+
+    /// Whether the primitive of a resource or instance is configured.
+    pub(super) fn has_primitive(&self, resource: &str) -> bool {
+        self.primitives.contains_key(primitive(resource))
     }
 
     /// The limit of a role of a resource; `None` if the configuration leaves that to the coordinator.
@@ -99,6 +109,11 @@ impl Limits {
 }
 
 impl Services {
+    /// Whether the scheduler can probe a resource under this name.
+    pub(crate) fn is_configured(&mut self, now: Duration, resource: &str) -> bool {
+        self.limits(now).names.as_ref().is_none_or(|names| names.contains(resource))
+    }
+
     /// The limits of the current configuration. The coordinator starts nothing by one that cannot be read.
     pub(super) fn limits(&mut self, now: Duration) -> &Limits {
         let options = self.scheduling(now);

@@ -9,8 +9,8 @@ use self::limits::Limits;
 use self::refusals::{Dispute, Refusals};
 use crate::{Services, wire};
 use agents::fencer::{self, A_HUMAN, OperationState};
+use harness_ownership::watchdogs::Promise;
 use harness_ownership::{Name, Output, Record, View};
-pub(crate) use operations::outcome;
 use policy_core::coordinator::controller::{self, NodeId, State};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,8 +51,6 @@ pub(crate) struct Ownership {
     /// This node has left the in-sync replicas because it may have survived a fencing.
     may_be_fenced: bool,
     is_shutting_down: bool,
-    /// Whether the node ends as soon as its resignation is delivered.
-    pub(crate) exits_when_resigned: bool,
     /// A node of the type `ping` is never fenced, so it must not become an in-sync replica.
     is_ping: bool,
     /// Only a simulation sets this.
@@ -74,7 +72,6 @@ impl Ownership {
             is_taking_over: false,
             may_be_fenced: false,
             is_shutting_down: false,
-            exits_when_resigned: false,
             is_ping: false,
             is_disabled: false,
             waiting: BTreeMap::new(),
@@ -105,6 +102,29 @@ impl Ownership {
         self.record.leave();
         self.record.is_listed() && matches!(self.support, Support::All | Support::Unknown(_))
     }
+
+    pub(crate) fn has_resigned(&self) -> bool {
+        !self.record.is_listed()
+    }
+
+    /// Whether the other members get the claims of this node.
+    pub(crate) fn is_shared(&self) -> bool {
+        !matches!(self.support, Support::NotAll)
+    }
+
+    /// Whether the node `me`, or a remote one, has a claim as the target of a migration.
+    pub(crate) fn is_target(&self, me: NodeId, remote: Option<&str>, resource: &str) -> bool {
+        self.record.is_target(resource, &machine(me, remote))
+    }
+
+    /// Whether such a migration may be unfinished.
+    pub(crate) fn may_arrive(&self, me: NodeId, remote: Option<&str>, resource: &str) -> bool {
+        (self.is_shared() && !self.record.is_settled()) || self.record.has_source(resource, &machine(me, remote))
+    }
+}
+
+fn machine(me: NodeId, remote: Option<&str>) -> Name {
+    remote.map_or_else(|| member(me), Name::from)
 }
 
 /// The name of a member in the record. Its id is known before its name, and no remote node has such a name.
@@ -147,8 +167,7 @@ impl Services {
     /// The configuration has changed.
     pub(super) fn configure_ownership(&mut self, now: Duration) {
         self.ownership.limits = None;
-        let nodes = configured_members(self.cib()).map(|(id, _)| member(id)).collect();
-        self.ownership.record.set_nodes(nodes);
+        self.update_ownership_nodes();
         let (cib, id) = (self.cib(), self.config.id.to_string());
         let mut entries =
             cib.path(cib.root(), &["configuration", "nodes"]).into_iter().flat_map(|all| cib.children(all));
@@ -158,6 +177,24 @@ impl Services {
             self.ownership.record.leave();
         }
         self.update_ownership_quorum(now);
+    }
+
+    /// A listed node that has left resources running counts even if it was deleted from the CIB.
+    pub(super) fn update_ownership_nodes(&mut self) {
+        let withdrawn = self
+            .config
+            .whole_cluster()
+            .into_iter()
+            .filter(|&id| self.promises.promise_of(id) == Some(Promise::Withdrawn));
+        let nodes = configured_members(self.cib()).map(|(id, _)| id).chain(withdrawn).map(member).collect();
+        self.ownership.record.set_nodes(nodes);
+    }
+
+    /// Whether a member announces migrations and stores promises; `None` until its release is known.
+    pub(crate) fn has_inventory(&self, id: NodeId) -> Option<bool> {
+        let is_first_release =
+            !self.releases.supports_negotiation() || self.ownership.without_introduction.contains(&id);
+        if is_first_release || self.is_beside_pacemaker() { Some(false) } else { self.releases.has_inventory(id) }
     }
 
     pub(super) fn update_ownership_quorum(&mut self, now: Duration) {
@@ -209,6 +246,7 @@ impl Services {
 
     /// Call this when a member's release has become known.
     pub(super) fn update_ownership_support(&mut self) {
+        self.older_members().into_iter().for_each(|id| self.promises.note_older_release(id));
         let has_record = |id: &NodeId| {
             let is_first_release = self.ownership.without_introduction.contains(id).then_some(false);
             self.releases.has_ownership_record(*id).or(is_first_release)
@@ -225,6 +263,15 @@ impl Services {
                 Support::NotAll => self.ownership.support = Support::NotAll,
             }
         }
+    }
+
+    /// The other members that know promises only from the CIB.
+    pub(crate) fn older_members(&self) -> Vec<NodeId> {
+        self.in_group
+            .iter()
+            .copied()
+            .filter(|&id| id != self.config.id && self.has_inventory(id) == Some(false))
+            .collect()
     }
 
     /// Recognises a member of the first release by its part in a join.
@@ -256,9 +303,7 @@ impl Services {
                 self.update_ownership_support();
             }
         }
-        if self.ownership.exits_when_resigned && !self.ownership.record.is_listed() && self.ends_at.take().is_some() {
-            self.ending = Some(0);
-        }
+        self.machines.needs_review |= self.machines.migrations.is_incoming;
     }
 
     /// A message of a fencer is delivered.
@@ -280,6 +325,7 @@ impl Services {
             self.ownership.record.handle_confirmation(machine);
         }
         self.ownership.record.handle_fencing_ended(record.id.0.as_str().into(), succeeded);
+        self.machines.needs_review |= self.machines.migrations.is_incoming;
     }
 
     /// Carries out the outputs of the record. Returns whether there were any.
@@ -294,7 +340,7 @@ impl Services {
                 (Output::Broadcast(_), Support::NotAll) => {}
                 (Output::Run(machine, call), _) => {
                     if let Some(operation) = self.ownership.waiting.remove(&(machine, call)) {
-                        self.execute(now, &operation);
+                        self.run_allowed(now, operation);
                     }
                 }
                 (Output::Refuse(machine, call, refusal), _) => {
@@ -329,15 +375,17 @@ impl Services {
         }
     }
 
-    /// Declares the absent nodes down that the coordinator does not fence by configuration ([OW-6]).
+    /// Accounts for the absent nodes that the coordinator does not fence by configuration ([OW-6]).
     fn excuse_absent_nodes(&mut self, now: Duration) {
         let is_settled = self.ownership.record.is_settled();
         let unknown: Vec<Name> = self.ownership.record.unknown().cloned().collect();
         let Ownership { is_taking_over, may_be_fenced, .. } = self.ownership;
         for node in unknown.into_iter().filter(|_| is_settled) {
+            let has_withdrawn = member_id(&node).is_some_and(|id| self.has_withdrawn(id));
             let limits = self.limits(now);
-            if is_taking_over || !limits.fences_unseen || (may_be_fenced && limits.start_nothing.contains(&node)) {
-                self.ownership.record.declare_down(node);
+            let starts_nothing = has_withdrawn || limits.in_maintenance.contains(&node);
+            if is_taking_over || !limits.fences_unseen || (may_be_fenced && starts_nothing) {
+                self.ownership.record.excuse(node);
             }
         }
     }

@@ -1,45 +1,17 @@
 //! Translates operations and their results for the record.
 
 use super::limits::primitive;
-use super::{Support, member};
+use super::{Support, machine, member_id};
 use crate::Services;
-use crate::supervisor::shows_inactive;
-use harness_ownership::{Name, Operation, Outcome, Role, Task};
-use policy_core::coordinator::controller::{self, Report, op_status};
+use harness_ownership::{Limit, Name, Operation, Outcome, Refusal, Role, Task};
+use policy_core::coordinator::controller;
 use policy_core::scheduler::model::{self, Model};
 use std::time::Duration;
-
-/// The exit codes of a monitor for a promoted instance: running, failed and degraded.
-const PROMOTED: [i32; 3] = [8, 9, 191];
-/// Those for a running instance that is not promoted.
-const UNPROMOTED: [i32; 2] = [0, 190];
-
-/// What a result proves ([OW-3.1]).
-pub(crate) fn outcome(task: &str, interval_ms: u64, report: &Report, on_fail: Option<&str>) -> Outcome {
-    let ignores_failure = on_fail.is_some_and(|it| it.eq_ignore_ascii_case("ignore"));
-    let is_done = report.op_status == op_status::DONE;
-    let is_ok = is_done && report.rc == 0;
-    match task {
-        _ if report.op_status == op_status::CANCELLED => Outcome::Unknown,
-        // A recurring monitor ends no claim. If it finds too little, it has failed, and a stop or demotion follows.
-        "monitor" if interval_ms > 0 && is_done && UNPROMOTED.contains(&report.rc) => Outcome::Active(Role::Started),
-        _ if shows_inactive(task, interval_ms, report) && interval_ms == 0 => Outcome::Stopped,
-        "stop" if ignores_failure => Outcome::Stopped,
-        "demote" if is_ok || ignores_failure => Outcome::Demoted,
-        "migrate_to" if is_ok => Outcome::Migrated,
-        "start" | "migrate_from" if is_ok => Outcome::Active(Role::Started),
-        "monitor" if PROMOTED.contains(&report.rc) => Outcome::Active(Role::Promoted),
-        "monitor" if is_done && UNPROMOTED.contains(&report.rc) => Outcome::Unpromoted,
-        // The coordinator stops a resource whose probe has failed.
-        "monitor" if interval_ms == 0 && !ignores_failure => Outcome::Active(Role::Started),
-        _ => Outcome::Unknown,
-    }
-}
 
 impl Services {
     /// An operation that needs no claim, on this node or a remote one.
     fn operation_on(&mut self, now: Duration, remote: Option<&str>, resource: &str, call: u32) -> Operation {
-        let machine = remote.map_or_else(|| member(self.config.id), Name::from);
+        let machine = machine(self.config.id, remote);
         let guests = remote.and_then(|_| self.with_launcher(now, &machine)).into_iter().collect();
         Operation { call, machine, resource: resource.into(), task: Task::Other, guests }
     }
@@ -51,7 +23,7 @@ impl Services {
     /// Runs an operation of the controller once the record allows it.
     pub(crate) fn request_operation(&mut self, now: Duration, asked: controller::Operation) {
         if asked.interval_ms > 0 || asked.agent.class.as_deref() == Some("stonith") {
-            return self.execute(now, &asked);
+            return self.execute(now, asked);
         }
         let mut operation = self.operation_on(now, asked.remote.as_deref(), &asked.resource, asked.call);
         operation.task = match asked.task.as_str() {
@@ -65,10 +37,8 @@ impl Services {
             }
             _ => Task::Other,
         };
-        let is_off = matches!(self.ownership.support, Support::NotAll) || self.is_beside_pacemaker();
-        let (role, has_quorum) = (operation.role(), self.quorate);
-        let is_checked = operation.task != Task::Other && !is_off && !self.ownership.is_disabled;
-        let limit = is_checked.then(|| self.limits(now).of_role(&asked.resource, role, has_quorum)).flatten();
+        let limit =
+            (operation.task != Task::Other).then(|| self.limit(now, &asked.resource, operation.role())).flatten();
         if limit.is_some() {
             self.excuse_absent_nodes(now);
         }
@@ -76,18 +46,67 @@ impl Services {
         self.ownership.record.request(operation, limit);
     }
 
-    /// Tells the record of a result. Call this before the controller learns of it, so that the end of a claim is
+    fn limit(&mut self, now: Duration, resource: &str, role: Role) -> Option<Limit> {
+        let is_off = matches!(self.ownership.support, Support::NotAll) || self.is_beside_pacemaker();
+        let has_quorum = self.quorate;
+        (!is_off && !self.ownership.is_disabled).then(|| self.limits(now).of_role(resource, role, has_quorum))?
+    }
+
+    /// Runs an operation that the record has allowed, unless the inventories speak against it.
+    pub(super) fn run_allowed(&mut self, now: Duration, operation: controller::Operation) {
+        let former = self.claims_under_former_ids(now, &operation);
+        if !former.is_empty() {
+            self.cancel_operation(operation, Refusal::Owned(former));
+        } else if operation.task == "start" && operation.remote.is_none() && !self.may_activate() {
+            self.cancel_operation(operation, Refusal::QuorumEnds);
+        } else {
+            self.execute(now, operation);
+        }
+    }
+
+    /// The claims on deleted resources that may be the service of an operation, on machines that cannot be probed for
+    /// it ([OW-9.4]).
+    fn claims_under_former_ids(&mut self, now: Duration, operation: &controller::Operation) -> Vec<(Name, Name)> {
+        let role = crate::inventory::role_given_by(&operation.task).filter(|_| operation.task != "migrate_from");
+        let role = role.filter(|&role| self.limit(now, &operation.resource, role).is_some());
+        let Some((role, limits)) = role.zip(self.ownership.limits.as_ref()) else { return Vec::new() };
+        let is_reachable = |machine: &str| match member_id(machine) {
+            Some(id) => self.in_group.contains(&id),
+            None => self.controller.remotes().any(|it| it.member && it.name == machine),
+        };
+        let may_be_it = |(machine, former): &(Name, Name)| {
+            !is_reachable(machine) && !self.is_other_service(&self.name_of_machine(machine), former, operation)
+        };
+        self.ownership.record.claims(role, |name| !limits.has_primitive(name)).into_iter().filter(may_be_it).collect()
+    }
+
+    /// Refuses an operation that the record has allowed.
+    pub(crate) fn cancel_operation(&mut self, operation: controller::Operation, refusal: Refusal) {
+        let machine = machine(self.config.id, operation.remote.as_deref());
+        self.ownership.record.cancel(&operation.resource, machine.clone(), operation.call, refusal);
+        self.ownership.waiting.insert((machine, operation.call), operation);
+    }
+
+    pub(crate) fn has_claim(&self, remote: Option<&str>, resource: &str) -> bool {
+        let machine = machine(self.config.id, remote);
+        self.ownership.record.owners(resource).any(|owner| *owner == machine)
+    }
+
+    pub(crate) fn release_claims(&mut self, remote: Option<&str>, resource: &str) {
+        self.ownership.record.release_all(resource, &machine(self.config.id, remote));
+    }
+
+    /// Tells the record of a result. Drain it before the controller learns of it, so that the end of a claim is
     /// ordered before the next plan.
     pub(crate) fn note_result(&mut self, now: Duration, remote: Option<&str>, of: (&str, u32), outcome: Outcome) {
         let operation = self.operation_on(now, remote, of.0, of.1);
         self.ownership.record.handle_result(&operation, outcome);
-        self.drain_ownership(now);
     }
 
-    /// An earlier process has left a resource on this machine.
-    pub(crate) fn inherit_claim(&mut self, resource: &str, is_promoted: bool) {
-        let operation = self.operation_on(Duration::ZERO, None, resource, 0);
-        self.ownership.record.note_active(&operation, if is_promoted { Role::Promoted } else { Role::Started });
+    /// An earlier process or connection has left an entry.
+    pub(crate) fn claim_entry(&mut self, now: Duration, remote: Option<&str>, resource: &str, role: Role) {
+        let operation = self.operation_on(now, remote, resource, 0);
+        self.ownership.record.note_active(&operation, role);
     }
 
     /// Earlier processes have left nothing on this machine but what [`Services::supervise`] is told, if it is called.
@@ -102,6 +121,7 @@ impl Services {
     }
 
     pub(crate) fn note_remote_disconnected(&mut self, remote: &str) {
+        self.machines.disconnect(remote);
         self.ownership.waiting.retain(|(machine, _), _| &**machine != remote);
         self.ownership.record.handle_disconnected(remote);
     }

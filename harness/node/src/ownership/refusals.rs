@@ -56,7 +56,7 @@ impl Refusals {
 impl Services {
     pub(super) fn refuse(&mut self, now: Duration, operation: &Operation, refusal: Refusal) {
         let obstacles: Vec<Obstacle> = match &refusal {
-            Refusal::TargetAbsent(_) => Vec::new(),
+            Refusal::TargetAbsent(_) | Refusal::QuorumEnds => Vec::new(),
             Refusal::Unaccounted(nodes) => nodes.iter().map(|node| (node.clone(), None)).collect(),
             Refusal::Owned(claims) => claims.iter().map(|(by, on)| (by.clone(), Some(on.clone()))).collect(),
         };
@@ -65,6 +65,7 @@ impl Services {
         let reason = match &refusal {
             Refusal::TargetAbsent(target) => Membership(format!("{} is not a member", self.name_of_machine(target))),
             Refusal::Unaccounted(_) => Membership(format!("{} must be fenced first", names.join(", "))),
+            Refusal::QuorumEnds => Membership("this node is losing its quorum".to_owned()),
             Refusal::Owned(_) => Claims(names),
         };
         let Operation { resource, task, remote, .. } = operation.clone();
@@ -111,8 +112,7 @@ impl Services {
             let remote = self.remote_hosts().any(|(name, _)| name == &**machine).then_some(&**machine);
             if let Some(resource) = resource.as_ref().filter(|_| remote.is_some() || *machine == member(self.config.id))
             {
-                let agent = Primitive { id: resource.to_string(), ..dispute.agent.clone() };
-                self.controller.probe_again(now, remote, &agent);
+                self.probe_disputed(now, remote, resource, &dispute.agent);
             }
             if member_id(machine).is_none_or(|id| !self.in_group.contains(&id)) {
                 self.ownership.refusals.obstacles.entry(obstacle.clone()).or_insert((now, now)).1 = now;

@@ -1,10 +1,12 @@
 //! The cluster node's side of connections to remote hosts: turns requests of the controller into messages, and answers
 //! back.
 
+use crate::inventory::Observation;
 use crate::remote::{
     FromRemote, Introduction, Later, RemoteEvent, RemoteOutput, ToRemote, Unread, decode, encode, pacemaker,
 };
-use crate::{Output, Services, ownership};
+use crate::supervisor::Resource;
+use crate::{Output, Services};
 use policy_core::coordinator::controller::{AgentKey, RemoteCommand, RemoteInput};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,6 +21,8 @@ pub(crate) struct RemoteHosts(BTreeMap<String, RemoteHost>);
 #[derive(Clone, Debug, Default)]
 struct RemoteHost {
     introduction: Option<Introduction>,
+    /// Its inventory, until its welcome follows.
+    inventory: BTreeMap<String, Resource>,
     reported_unreadable: BTreeSet<Unread>,
 }
 
@@ -58,8 +62,9 @@ impl Services {
             }
             RemoteEvent::Message(bytes) => match decode(&bytes) {
                 Ok(FromRemote::Welcome { uptime, next_call, standby }) => {
-                    self.remote_hosts.0.insert(remote.to_owned(), RemoteHost::default());
+                    let before = self.remote_hosts.0.insert(remote.to_owned(), RemoteHost::default());
                     self.note_remote_connected(remote);
+                    self.inherit_remote(now, remote, before.unwrap_or_default().inventory);
                     Some(RemoteInput::Connected { uptime, next_call, standby })
                 }
                 Ok(FromRemote::Pong) => Some(RemoteInput::Pong),
@@ -68,10 +73,9 @@ impl Services {
                     Some(RemoteInput::TakenOver)
                 }
                 Ok(FromRemote::Report { operation, report }) => {
-                    let outcome =
-                        ownership::outcome(&operation.task, operation.interval_ms, &report, operation.meta("on_fail"));
-                    self.note_result(now, Some(remote), (&operation.resource, operation.call), outcome);
-                    Some(RemoteInput::Report { operation, report })
+                    let seen = Observation::of_remote(&operation, &report);
+                    let report = self.observe(now, (Some(remote), operation.call), &seen, report);
+                    report.map(|report| RemoteInput::Report { operation, report })
                 }
                 Ok(FromRemote::Agent(agent, meta)) => {
                     self.described_by.retain(|(_, asked)| *asked != agent);
@@ -93,7 +97,10 @@ impl Services {
                         Ok(Later::ToleratedTimeout(timeout)) => self.emit(crate::NodeEvent::tolerated(timeout, remote)),
                         // The driver logs it.
                         Ok(Later::Transcript(_)) => {}
-                        Ok(Later::CheckWatchdog(_)) => {}
+                        Ok(Later::Inventory(all)) => {
+                            self.remote_hosts.0.entry(remote.to_owned()).or_default().inventory = all
+                        }
+                        Ok(Later::CheckWatchdog(_) | Later::Entry(..)) => {}
                         Err(unread) => self.report_unreadable(remote, unread),
                     }
                     None

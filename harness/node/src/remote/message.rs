@@ -22,6 +22,7 @@
 //! **To change a kind**, append a new field to its struct, and read it with [`field`], which gives `None` if an older
 //! sender leaves it out. **To retire a kind**, stop sending it; its name is never used again.
 
+use crate::supervisor::Resource;
 use crate::wire::{MAX_NAME_LEN, encoded};
 use agents::executor::ToleratedTimeout;
 use agents::transcript::Transcript;
@@ -74,6 +75,10 @@ pub(crate) enum Later {
     ToleratedTimeout(ToleratedTimeout),
     /// To the client of `pacemaker-remoted` alone: the `stonith-watchdog-timeout` that its host must honour.
     CheckWatchdog(String),
+    /// From a host, before its welcome: its inventory, unless that is empty. The body is JSON.
+    Inventory(std::collections::BTreeMap<String, Resource>),
+    /// To a host: an entry of its inventory begins or ends without an operation there. The body is JSON.
+    Entry(String, Option<Resource>),
 }
 
 /// The program at one end of the connection between a cluster node and a remote host.
@@ -113,15 +118,11 @@ impl Later {
             Later::Introduction(Introduction { format, release, node }) => {
                 Named { kind: "introduction".to_owned(), body: encoded(&(format, release, node)) }
             }
-            Later::ToleratedTimeout(timeout) => Named {
-                kind: "tolerated-timeout".to_owned(),
-                body: serde_json::to_vec(timeout).expect("texts and numbers"),
-            },
             Later::CheckWatchdog(timeout) => Named { kind: "check-watchdog".to_owned(), body: encoded(timeout) },
-            Later::Transcript(transcript) => Named {
-                kind: "transcript".to_owned(),
-                body: serde_json::to_vec(transcript).expect("texts and numbers"),
-            },
+            Later::ToleratedTimeout(timeout) => json("tolerated-timeout", timeout),
+            Later::Transcript(transcript) => json("transcript", transcript),
+            Later::Inventory(resources) => json("inventory", resources),
+            Later::Entry(name, resource) => json("entry", &(name, resource)),
         }
     }
 
@@ -139,10 +140,16 @@ impl Later {
             }
             "transcript" => serde_json::from_slice(body).map(Later::Transcript).map_err(|_| Unread::Cut),
             "tolerated-timeout" => serde_json::from_slice(body).map(Later::ToleratedTimeout).map_err(|_| Unread::Cut),
+            "inventory" => serde_json::from_slice(body).map(Later::Inventory).map_err(|_| Unread::Cut),
+            "entry" => serde_json::from_slice(body).map(|(name, it)| Later::Entry(name, it)).map_err(|_| Unread::Cut),
             "check-watchdog" => field(&mut body)?.map(Later::CheckWatchdog).ok_or(Unread::Cut),
             kind => Err(Unread::Kind(kind.escape_debug().take(MAX_NAME_LEN).collect())),
         }
     }
+}
+
+fn json(kind: &str, body: &impl Serialize) -> Named {
+    Named { kind: kind.to_owned(), body: serde_json::to_vec(body).expect("texts and numbers") }
 }
 
 /// The next field of a body; `None` if the sender's release did not have it yet.

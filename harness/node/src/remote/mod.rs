@@ -7,13 +7,14 @@
 pub(crate) mod connections;
 mod message;
 pub mod pacemaker;
-mod surplus;
 
 pub use message::{FORMAT, Introduction};
 pub(super) use message::{FromRemote, Later, ToRemote, Unread, decode, encode};
 
+use crate::inventory::{self, Inventory, Observation};
 use crate::services::metadata_runs::MetadataRuns;
 use crate::services::translate;
+use crate::supervisor::{self, NodeState};
 use agents::executor::{self, Executor, KillScope, Orphan};
 use agents::standard::{Call, Exit, RunId};
 use agents::transcript::Transcript;
@@ -158,7 +159,7 @@ pub struct RemoteExecutor {
     serving: Option<ConnectionId>,
     next_call: u32,
     operations: BTreeMap<u32, Operation>,
-    instances: surplus::Instances,
+    inventory: Inventory,
     outputs: VecDeque<RemoteHostOutput>,
     /// The introduction of the node that is served.
     node: Option<Introduction>,
@@ -179,7 +180,7 @@ impl RemoteExecutor {
             serving: None,
             next_call: 1,
             operations: BTreeMap::new(),
-            instances: surplus::Instances::default(),
+            inventory: Inventory::default(),
             outputs: VecDeque::new(),
             node: None,
             notices: VecDeque::new(),
@@ -192,6 +193,18 @@ impl RemoteExecutor {
     #[must_use]
     pub fn with_start_state(self, standby: Option<bool>) -> Self {
         RemoteExecutor { standby, ..self }
+    }
+
+    /// Takes over the inventory that an earlier process has recorded since this host booted. Call this at the start.
+    #[doc(hidden)]
+    pub fn inherit(&mut self, recorded: &NodeState) {
+        recorded.resources().for_each(|(name, resource)| self.inventory.insert(&name, resource.inherited()));
+    }
+
+    /// The next change of the inventory. Record all of them before the next output is carried out.
+    #[doc(hidden)]
+    pub fn poll_inventory(&mut self) -> Option<supervisor::Message> {
+        inventory::poll_change(&mut self.inventory)
     }
 
     /// [Adopts](Executor::adopt) an agent that an earlier process has left on this host. Call this at the start.
@@ -218,6 +231,7 @@ impl RemoteExecutor {
                 let _ = self.executor.cancel(now, &resource, &task, interval_ms);
             }
             ToRemote::Unregister { resource } => {
+                self.inventory.set_state(&resource, harness_ownership::inventory::State::Unprobed);
                 self.executor.unregister(now, &resource);
             }
             ToRemote::Later(named) => match Later::decode(&named) {
@@ -225,7 +239,11 @@ impl RemoteExecutor {
                     self.notice(RemoteHostNotice::Served(node.clone()));
                     self.node = Some(node);
                 }
-                Ok(Later::Transcript(_) | Later::ToleratedTimeout(_) | Later::CheckWatchdog(_)) => {}
+                Ok(Later::Entry(name, Some(resource))) => self.inventory.insert(&name, resource.inherited()),
+                Ok(Later::Entry(name, None)) => self.inventory.remove(&name),
+                Ok(
+                    Later::Transcript(_) | Later::ToleratedTimeout(_) | Later::CheckWatchdog(_) | Later::Inventory(_),
+                ) => {}
                 Err(unread) => self.report_unreadable(unread),
             },
             ToRemote::Describe(agent) => {
@@ -250,6 +268,9 @@ impl RemoteExecutor {
             for operation in std::mem::take(&mut self.operations).into_values() {
                 let _ = self.executor.cancel(now, &operation.resource, &operation.task, operation.interval_ms);
             }
+        }
+        if !self.inventory.entries().is_empty() {
+            self.send(&FromRemote::Later(Later::Inventory(inventory::resources(&self.inventory)).encode()));
         }
         let uptime = now.saturating_sub(self.started);
         self.send(&FromRemote::Welcome { uptime, next_call: self.next_call, standby: self.standby });
@@ -283,9 +304,6 @@ impl RemoteExecutor {
 
     fn execute(&mut self, now: Duration, operation: Operation) {
         self.cancel_replaced(now, &operation);
-        for (start, report) in self.instances.surplus(&operation).unwrap_or_default() {
-            self.send(&FromRemote::Report { operation: Box::new(start), report });
-        }
         let request = translate::operation(&operation);
         self.next_call = self.next_call.max(operation.call.saturating_add(1));
         match self.executor.request(now, request) {
@@ -362,7 +380,10 @@ impl RemoteExecutor {
         }
         while let Some(output) = self.executor.poll_output() {
             match output {
-                executor::Output::Spawn(call) => self.outputs.push_back(RemoteHostOutput::Run(call)),
+                executor::Output::Spawn(call) => {
+                    inventory::record_call(&mut self.inventory, &call);
+                    self.outputs.push_back(RemoteHostOutput::Run(call));
+                }
                 executor::Output::Kill { run, scope } => self.outputs.push_back(RemoteHostOutput::Kill { run, scope }),
                 executor::Output::Finished(report) => self.finished(&report),
                 // Fence devices run on cluster nodes only. The others are mere warnings.
@@ -375,11 +396,11 @@ impl RemoteExecutor {
     }
 
     fn finished(&mut self, report: &executor::Report) {
+        Observation::of(report).iter().for_each(|seen| seen.record_in(&mut self.inventory, false));
         let Some((call, report)) = translate::report(report) else { return };
         let Entry::Occupied(known) = self.operations.entry(call) else { return };
         let is_cancelled = report.op_status == policy_core::coordinator::controller::op_status::CANCELLED;
         let operation = if known.get().interval_ms == 0 || is_cancelled { known.remove() } else { known.get().clone() };
-        self.instances.note_result(&operation, &report);
         self.send(&FromRemote::Report { operation: Box::new(operation), report });
     }
 }

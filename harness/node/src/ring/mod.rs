@@ -171,6 +171,16 @@ impl RingMember {
         status.ring.state == totem_core::ring::State::Operational && !status.synchronising
     }
 
+    /// How many votes of members make a quorum, beside those that a device casts. `None` while that may be changing.
+    #[doc(hidden)]
+    pub fn needed_votes(&self) -> Option<u32> {
+        let votes = self.member.status().votes.filter(|_| self.is_settled())?;
+        let info = votes.info(totem_core::wire::NodeId(0)).ok()?;
+        let device = if info.flags.has(totem_core::quorum::Flags::CAST_VOTE) { info.device_votes } else { 0 };
+        let tie = u32::from(info.auto_tie_breaker && info.highest_expected % 2 == 0);
+        Some(if info.allow_downscale { 0 } else { info.quorum.saturating_sub(device).saturating_sub(tie) })
+    }
+
     /// How many messages of the services the ring has not taken yet.
     pub fn unsent(&self) -> usize {
         self.unsent.len()

@@ -2,6 +2,7 @@
 
 pub(crate) mod saved_inputs;
 
+use crate::fencing::promises::Quorum;
 use crate::schedule::saved_inputs::{Series, record_context};
 use crate::services::work::Task;
 use crate::{Services, Snapshot};
@@ -9,7 +10,8 @@ use cib_core::rules::DateTime;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::ScheduleRequest;
 use policy_core::display::report::{Display, Report};
-use policy_core::scheduler::graph::CompactGraph;
+use policy_core::scheduler::Reprobes;
+use policy_core::scheduler::graph::{CompactGraph, Step};
 use policy_core::scheduler::model::{Level, Model};
 use policy_core::{Options, PlanContext, TransitionPlan, plan_transition, prepare};
 use std::collections::BTreeSet;
@@ -38,6 +40,7 @@ pub struct Plan {
     pub(crate) series: Series,
     /// What the scheduler finds wrong in the configuration, and which actions are blocked.
     complaints: BTreeSet<String>,
+    reprobes: Reprobes,
 }
 
 /// What a node keeps from one plan to the next.
@@ -76,14 +79,45 @@ pub(crate) fn prepare_and_plan(
     Ok((input, plan))
 }
 
+/// A machine with a watchdog is reset if it loses quorum while it runs resources. So if the nodes that a plan lets go
+/// would take the `quorum` along, `no-quorum-policy` applies first, and they wait for its stops ([OW-10.3]).
+fn plan_before_departures(
+    stored: Document,
+    request: &ScheduleRequest,
+    context: &PlanContext,
+    options: &Options,
+    quorum: &Quorum,
+) -> Result<(Document, TransitionPlan), PlanError> {
+    let does = |step: &Step, tasks: &[&str]| tasks.contains(&&*step.action.element.operation);
+    let (input, plan) = prepare_and_plan(stored.clone(), request, context, options)?;
+    let shutdowns = plan.graph.steps.iter().filter(|step| does(step, &["do_shutdown"]));
+    let leaving = shutdowns.filter_map(|step| step.action.element.node.as_ref()?.uuid.parse().ok()).collect();
+    if !quorum.ends_without(&leaving) {
+        return Ok((input, plan));
+    }
+    let request = ScheduleRequest { have_quorum: false, ..request.clone() };
+    let (input, mut plan) = prepare_and_plan(stored, &request, context, options)?;
+    let steps = &mut plan.graph.steps;
+    let stops: Vec<u32> = steps.iter().filter(|step| does(step, &["stop"])).map(|it| it.action.element.id).collect();
+    for shutdown in steps.iter_mut().filter(|step| does(step, &["do_shutdown"])) {
+        shutdown.inputs = BTreeSet::from_iter(shutdown.inputs.iter().chain(&stops).copied()).into_iter().collect();
+    }
+    Ok((input, plan))
+}
+
 /// Makes the plan for a transition, with what the coordinator logs and saves about it.
 pub(crate) fn plan(
     stored: Document,
     request: &ScheduleRequest,
     context: PlanContext,
     options: &Options,
+    quorum: Option<&Quorum>,
 ) -> Result<Plan, PlanError> {
-    let (mut input, plan) = prepare_and_plan(stored, request, &context, options)?;
+    let (mut input, plan) = match quorum {
+        Some(quorum) => plan_before_departures(stored, request, &context, options, quorum)?,
+        None => prepare_and_plan(stored, request, &context, options)?,
+    };
+    let reprobes = plan.reprobes();
     let TransitionPlan { model, mut graph, blocked, .. } = plan;
     graph.header.transition_id = request.transition;
     record_context(&mut input, &context);
@@ -104,6 +138,7 @@ pub(crate) fn plan(
         utc_offset: options.utc_offset,
         clock: options.clock,
         series,
+        reprobes,
         complaints: wrong.map(|message| message.text).chain(blocked).chain(warning).collect(),
     })
 }
@@ -117,7 +152,8 @@ impl Services {
         context.required_fencing = self.required_fencing(now, &mut stored);
         context.newcomers = self.controller.joined_without_quorum().collect();
         context.unfinished = self.controller.unfinished_actions();
-        self.offload(now, Task::Schedule { request: Box::new(request), stored, context, options });
+        let quorum = self.quorum_for_watchdogs().filter(|_| !request.leaving.is_empty());
+        self.offload(now, Task::Schedule { request: Box::new(request), stored, context, options, quorum });
     }
 
     /// Where two partitions may act at once, a listed node that the CIB lacks may be in the other one. With an entry,
@@ -151,6 +187,12 @@ impl Services {
                 let known = std::mem::take(&mut self.planning.complaints);
                 plan.complaints.difference(&known).for_each(|text| self.call_attention(text));
                 self.planning.complaints = std::mem::take(&mut plan.complaints);
+                // An older release would record such a probe, and so hide a change of parameters.
+                let mut reprobes = std::mem::take(&mut plan.reprobes);
+                if self.in_group.iter().any(|&id| self.has_inventory(id) == Some(false)) {
+                    reprobes.forget_later();
+                }
+                self.controller.handle_reprobes(request.reference, reprobes);
                 let mut graph = if self.config.observed {
                     let graph = plan.graph.clone();
                     self.planning.last = Some(plan);

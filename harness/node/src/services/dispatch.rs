@@ -1,18 +1,25 @@
 //! Passes the controller's requests to the executor, to executors of remote hosts and to the fencer, and their results
 //! back.
 
+use crate::inventory::{self, Observation};
 use crate::remote::ToRemote;
 use crate::services::translate;
 use crate::wire::Envelope;
-use crate::{Output, Reply, Services, ownership, request};
-use agents::standard::Standard;
+use crate::{Output, Reply, Services, request};
 use agents::{executor, fencer};
 use harness_ownership::Outcome;
 use policy_core::coordinator::controller;
 use std::time::Duration;
 
 impl Services {
-    pub(crate) fn execute(&mut self, now: Duration, operation: &controller::Operation) {
+    pub(crate) fn execute(&mut self, now: Duration, operation: controller::Operation) {
+        if let Some(mut operation) = self.announce_migration(operation) {
+            self.prepare_operation(&mut operation);
+            self.send_to_executor(now, &operation);
+        }
+    }
+
+    pub(crate) fn send_to_executor(&mut self, now: Duration, operation: &controller::Operation) {
         if let Some(remote) = &operation.remote {
             self.join_times.mark_remote_used(now, remote, self.config.id);
             return self.send_to_remote(remote, &ToRemote::Execute(Box::new(operation.clone())));
@@ -27,30 +34,36 @@ impl Services {
         match output {
             executor::Output::Spawn(call) => {
                 // Record the resource before its agent runs, so that a crash in between errs towards "active".
-                self.tracking.begins(&call);
+                inventory::record_call(&mut self.machines.own.inventory, &call);
                 self.output(Output::Run(call));
             }
             executor::Output::Device(call) => self.fencer.handle_device_call(now, call),
             executor::Output::Kill { run, scope } => self.output(Output::Kill { run, scope }),
-            executor::Output::Finished(report) => {
-                self.tracking.ended(&report);
-                if let Some((call, mut result)) = translate::report(&report) {
-                    if report.agent.standard != Standard::Stonith {
-                        let on_fail = report.parameters.get("CRM_meta_on_fail").map(String::as_str);
-                        let outcome = ownership::outcome(&report.action, report.interval_ms, &result, on_fail);
-                        self.note_result(now, None, (&report.resource, call), outcome);
-                    }
-                    if report.action == "monitor" && report.interval_ms == 0 {
-                        self.reject_guest_probe(&report.resource, &mut result);
-                    }
-                    self.controller.handle_report(now, call, result);
-                }
-            }
+            executor::Output::Finished(report) => self.finished(now, &report),
             executor::Output::WillNotDie { key, .. } => self.warn(format!("{key} will not die")),
             executor::Output::Alerted(report) if report.is_ok() => {}
             executor::Output::Alerted(report) => self.call_attention(report),
             executor::Output::Merged { .. } => {}
         }
+    }
+
+    fn finished(&mut self, now: Duration, report: &executor::Report) {
+        let Some((call, mut result)) = translate::report(report) else { return };
+        if let Some(seen) = Observation::of(report) {
+            if self.shutdown.take_report(report) {
+                seen.record_in(&mut self.machines.own.inventory, false);
+                if seen.outcome() == Outcome::Stopped {
+                    self.release_claims(None, &report.resource);
+                }
+                return;
+            }
+            let Some(judged) = self.observe(now, (None, call), &seen, result) else { return };
+            result = judged;
+        }
+        if report.action == "monitor" && report.interval_ms == 0 {
+            self.reject_guest_probe(&report.resource, &mut result);
+        }
+        self.controller.handle_report(now, call, result);
     }
 
     pub(crate) fn on_fencer(&mut self, now: Duration, output: fencer::Output) {

@@ -4,11 +4,13 @@ mod dispatch;
 pub(crate) mod metadata_runs;
 pub(crate) mod outputs;
 pub(crate) mod routing;
+mod shutdown;
 pub(crate) mod translate;
 pub(crate) mod work;
 
 use crate::fencing::results::JoinTimes;
 use crate::fencing::watchdog;
+use crate::inventory::Machines;
 use crate::ownership::Ownership;
 use crate::peers::{Neighbours, Peers};
 use crate::remote::connections;
@@ -18,7 +20,7 @@ use crate::schedule::Planning;
 use crate::schedule::saved_inputs::{Inputs, SavedInput};
 use crate::services::metadata_runs::MetadataRuns;
 use crate::storage::durable::Durable;
-use crate::supervisor::{Notices, Tracking};
+use crate::supervisor::{Link, Notices};
 use crate::{
     Asker, CibNews, Event, EventOr, FencingReply, NodeConfig, NodeEvent, Output, Status, Wish, Work, fencing, storage,
     upgrade,
@@ -30,6 +32,7 @@ use cib_core::patch::Patch;
 use cib_core::replica::store::Stored as CibFile;
 use cib_core::replica::{self, MemberId, Replica};
 use cib_core::xml::Document;
+use harness_ownership::watchdogs::Watchdogs;
 use policy_core::coordinator::attributes::{Attribute, Attributes};
 use policy_core::coordinator::controller::{self, AgentKey, Controller, State};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -109,8 +112,7 @@ pub struct Services {
     /// Agents that were asked for their meta-data over a connection.
     pub(crate) described_by: Vec<(String, AgentKey)>,
     pub(crate) ending: Option<u8>,
-    /// When a node that has withdrawn its votes ends.
-    pub(crate) ends_at: Option<Duration>,
+    pub(crate) shutdown: shutdown::Shutdown,
     /// The earliest deadline, as of the last iteration.
     pub(crate) wake: Option<Duration>,
     /// The number of iterations.
@@ -126,10 +128,11 @@ pub struct Services {
     pub(crate) alert_sentences: crate::journal::AlertSentences,
     pub(crate) join_times: JoinTimes,
     pub(crate) watchdogs: watchdog::State,
-    /// What may be active on this machine.
-    pub(crate) tracking: Tracking,
+    pub(crate) promises: Watchdogs,
+    pub(crate) machines: Machines,
+    pub(crate) supervisor: Link,
     pub(crate) ownership: Ownership,
-    /// What supervisors say may be active on theirs.
+    /// What supervisors say may be active on their machines.
     pub(crate) notices: Notices,
     /// The releases of the members, and the message formats they understand.
     pub(crate) releases: upgrade::Members,
@@ -167,7 +170,13 @@ impl fmt::Debug for Services {
 
 impl Services {
     /// Starts the services from the files on disk.
-    pub(crate) fn new(config: NodeConfig, files: &[CibFile], releases: upgrade::Members, now: Duration) -> Services {
+    pub(crate) fn new(
+        config: NodeConfig,
+        files: &[CibFile],
+        stored: &storage::Stored,
+        releases: upgrade::Members,
+        now: Duration,
+    ) -> Services {
         let names = config.names();
         let replica_config = replica::Config::new(MemberId(config.id), &config.name)
             .with_incarnation(config.life)
@@ -184,6 +193,7 @@ impl Services {
         let options = executor::Options { epoch_at_origin: epoch.as_secs(), ..executor::Options::default() };
         let fencing =
             fencer::Options { epoch_at_origin: epoch.as_secs(), ..fencer::Options::new(&config.name, config.seed) };
+        let promises = stored.file(storage::PROMISES_FILE);
         let mut services = Services {
             controller: Controller::new(config.identity(), now),
             attributes: Attributes::new(config.id, &config.name, Duration::ZERO, now),
@@ -216,7 +226,7 @@ impl Services {
             cib_changes: 0,
             last_patch: None,
             ending: None,
-            ends_at: None,
+            shutdown: Default::default(),
             wake: None,
             iterations: 0,
             caller: Asker::default(),
@@ -227,7 +237,9 @@ impl Services {
             alert_sentences: Default::default(),
             join_times: JoinTimes::of(now),
             watchdogs: watchdog::State::default(),
-            tracking: Tracking::default(),
+            promises: Watchdogs::new(config.id, promises.clone().unwrap_or_default()),
+            machines: Machines::default(),
+            supervisor: Link::default(),
             ownership: Ownership::new(config.id, config.seed),
             notices: Notices::default(),
             releases,
@@ -255,6 +267,7 @@ impl Services {
         services.controller.set_nodes(services.config.whole_cluster());
         services.planning.unseen = services.config.whole_cluster();
         services.replica.set_voters(services.config.voters());
+        promises.err().into_iter().for_each(|error| services.call_attention(error));
         for finding in findings {
             services.emit(storage::event_of(&finding));
         }
@@ -264,6 +277,7 @@ impl Services {
             services.call_attention(text);
         }
         services.controller.handle_cib(now, services.replica.cib().document(), &[], None);
+        services.assume_stored_promise();
         services.configure_fencer(now);
         services.configure_ownership(now);
         services.update_ownership_support();
@@ -279,7 +293,7 @@ impl Services {
         } else if run.0 > 1 << 63 {
             self.fencer.handle_exit(now, run, exit);
         } else {
-            self.tracking.exited(run);
+            self.supervisor.exited(run);
             self.executor.handle_exit(now, run, exit);
         }
     }
@@ -291,9 +305,6 @@ impl Services {
 
     pub(crate) fn take_timeout(&mut self, now: Duration) {
         let due = |at: Option<Duration>| at.is_some_and(|at| at <= now);
-        if due(self.ends_at) {
-            (self.ends_at, self.ending) = (None, Some(0));
-        }
         if due(self.replica.poll_timeout()) {
             self.replica.handle_timeout(now);
         }
@@ -319,16 +330,6 @@ impl Services {
             self.output(Output::Kill { run, scope: KillScope::Group });
             self.controller.handle_agent(now, agent, None);
         }
-    }
-
-    pub(crate) fn take_shutdown(&mut self, now: Duration) {
-        if (self.held || self.replica.conflict().is_some()) && !self.executor.may_hold_something() {
-            // No coordinator can give its permission, and there is nothing to stop.
-            self.ending.get_or_insert(0);
-            return;
-        }
-        self.prepare_watchdog_for_shutdown(now);
-        self.controller.shutdown(now);
     }
 
     /// Lets a simulation call the controller directly.
@@ -371,7 +372,7 @@ impl Services {
             self.ownership.poll_timeout(),
             self.durable.poll_timeout(),
             self.peers.as_deref().and_then(Peers::poll_timeout),
-            self.ends_at,
+            self.shutdown.poll_timeout(),
         ]
         .into_iter()
         .flatten()
@@ -455,6 +456,11 @@ impl Services {
     pub fn cib_is_synchronized(&self) -> bool {
         // Between a change of the ring and the group's new view, the copy still uses the old view.
         self.pending_ring.is_none() && self.replica.phase() == replica::Phase::Synchronized
+    }
+
+    /// Whether this node has joined a coordinator, and has the cluster's configuration.
+    pub(crate) fn has_coordinator(&self) -> bool {
+        self.cib_is_synchronized() && matches!(self.state(), State::NotDc | State::TransitionEngine | State::Idle)
     }
 
     /// The digest of the local CIB.

@@ -24,11 +24,6 @@ use totem_core::member;
 use totem_core::ring::{ConfigurationChange, ConfigurationKind};
 use totem_core::wire::RingId;
 
-/// How long a node stays in the ring after withdrawing its votes, so that the others learn of it [QG-2.10].
-pub(crate) const LEAVE_DELAY: Duration = Duration::from_millis(500);
-/// How long it waits at most for the delivery of its resignation from the in-sync replicas.
-const RESIGNATION_TIMEOUT: Duration = Duration::from_secs(5);
-
 impl Services {
     /// Handles the next output of the ring member, other than datagrams.
     pub fn handle_ring(&mut self, now: Duration, output: member::Output) {
@@ -128,7 +123,9 @@ impl Services {
             busy = true;
             self.answer_transition(now, &verdict);
         }
-        busy
+        busy |= self.review_entries(now);
+        busy |= self.update_promises(now);
+        busy | self.advance_shutdown(now)
     }
 
     /// Ends an iteration, after all components are drained. If one has requested an exit, the node leaves the ring
@@ -187,6 +184,7 @@ impl Services {
             member::Output::Configuration(change) => self.configuration(now, &change),
             member::Output::Synchronized(_) => {
                 self.pending_ring = None;
+                self.forget_departed();
                 self.returned(now);
                 self.resume_ownership();
                 self.quorum_of_cib(now);
@@ -242,6 +240,11 @@ impl Services {
                 self.note_release_of(from, &message);
                 if let controller::Message::RemoteState(RemoteNode { name, member: true, .. }) = &message {
                     self.note_connection(now, name, from);
+                }
+                if let controller::Message::DeleteHistory(deletion) = &message
+                    && [Receiver::Node(self.config.id), Receiver::All].contains(&to)
+                {
+                    self.note_refresh(now, deletion);
                 }
                 self.controller.handle_message(now, from, to, message);
             }
@@ -302,6 +305,7 @@ impl Services {
         }
         let changed = self.quorate != quorate;
         self.quorate = quorate;
+        self.forget_departed();
         // A node that fences without quorum would otherwise void each result when its target boots.
         if changed && quorate && !self.controller.options().ignores_quorum {
             self.join_times.note_quorum(now);
@@ -430,6 +434,8 @@ impl Services {
 
     /// Tells all components of a change of the group.
     pub(crate) fn notify_group_change(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
+        self.exchange_promises(now, joined, left);
+        self.cancel_announcements(now, left);
         self.note_join_times(now, joined, left);
         self.ownership.note_departures(left.iter().copied());
         self.compare_copies(now);
@@ -556,7 +562,8 @@ impl Services {
         }
         self.note_change(&changed, trusted);
         if changed.configuration {
-            self.tracking.sent_configuration = false;
+            self.supervisor.has_configuration = false;
+            self.machines.needs_review = true;
             self.configure_fencer(now);
             self.configure_ownership(now);
             self.quorum_of_cib(now);
@@ -622,9 +629,11 @@ impl Services {
                 }
             }
             controller::Output::Unregister { remote: Some(remote), resource } => {
+                self.note_deleted_history(Some(&remote), &resource);
                 self.send_to_remote(&remote, &ToRemote::Unregister { resource });
             }
             controller::Output::Unregister { remote: None, resource } => {
+                self.note_deleted_history(None, &resource);
                 self.executor.unregister(now, &resource);
             }
             controller::Output::AskAgent { agent, remote } => self.ask_agent(now, agent, remote),
@@ -655,24 +664,6 @@ impl Services {
             controller::Output::Exit { code: 0 } => self.exit_cleanly(now),
             controller::Output::Exit { code } => self.ending = Some(code),
             controller::Output::Panic => self.reset_machine(),
-        }
-    }
-
-    /// Ends the node, once the others have been told what they need to go on without it.
-    fn exit_cleanly(&mut self, now: Duration) {
-        let has_resigned = self.ownership.resign();
-        if self.delay_exit_for_watchdog(now) {
-            return;
-        }
-        if self.config.totem.quorum.allow_downscale {
-            self.drain_ownership(now);
-            self.ring_commands.push_back(Wish::WithdrawVotes);
-            self.ends_at = Some(now + LEAVE_DELAY);
-        } else if has_resigned {
-            self.ownership.exits_when_resigned = true;
-            self.ends_at = Some(now + RESIGNATION_TIMEOUT);
-        } else {
-            self.ending = Some(0);
         }
     }
 

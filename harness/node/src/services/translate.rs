@@ -10,19 +10,17 @@ use policy_core::coordinator::controller::{
 use std::sync::Arc;
 use std::time::Duration;
 
+pub(crate) fn agent(of: &policy_core::scheduler::graph::Primitive) -> AgentName {
+    AgentName::new(of.class.as_deref().unwrap_or("ocf"), of.provider.as_deref(), of.agent.as_deref().unwrap_or(""))
+}
+
 /// An operation of the controller for the executor. Its token holds the controller's number.
 pub(crate) fn operation(operation: &Operation) -> executor::Operation {
-    let agent = &operation.agent;
-    let name = AgentName::new(
-        agent.class.as_deref().unwrap_or("ocf"),
-        agent.provider.as_deref(),
-        agent.agent.as_deref().unwrap_or(""),
-    );
     let mut parameters: Parameters = operation.parameters.iter().cloned().collect();
     parameters.insert("crm_feature_set".to_owned(), operation.feature_set.clone());
     executor::Operation {
         resource: operation.resource.clone(),
-        agent: Some(name),
+        agent: Some(agent(&operation.agent)),
         action: operation.task.clone(),
         interval_ms: operation.interval_ms,
         timeout_ms: operation.timeout_ms,

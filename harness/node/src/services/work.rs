@@ -1,5 +1,6 @@
 //! Long computations on a snapshot. A driver can run them in another thread while everything else continues.
 
+use crate::fencing::promises::Quorum;
 use crate::schedule::{Plan, PlanError, plan};
 use crate::services::Services;
 use crate::{Output, Reply};
@@ -19,7 +20,13 @@ pub struct Work(Task);
 #[expect(clippy::large_enum_variant, reason = "few at a time, and their documents are far larger")]
 pub(crate) enum Task {
     /// Run the scheduler.
-    Schedule { request: Box<ScheduleRequest>, stored: Document, context: PlanContext, options: Options },
+    Schedule {
+        request: Box<ScheduleRequest>,
+        stored: Document,
+        context: PlanContext,
+        options: Options,
+        quorum: Option<Quorum>,
+    },
     /// A CIB query.
     Query { number: u64, cib: Arc<Cib>, request: Box<Request> },
 }
@@ -79,8 +86,8 @@ impl Work {
     /// Runs the computation. The same work always gives the same result.
     pub fn perform(self) -> Done {
         Done(match self.0 {
-            Task::Schedule { request, stored, context, options } => {
-                let plan = Box::new(plan(stored, &request, context, &options));
+            Task::Schedule { request, stored, context, options, quorum } => {
+                let plan = Box::new(plan(stored, &request, context, &options, quorum.as_ref()));
                 Outcome::Schedule { request, plan }
             }
             Task::Query { number, cib, request } => {

@@ -6,7 +6,7 @@ use crate::storage::disk_health::DiskHealth;
 use crate::{Persist, storage};
 use cib_core::cib::Code;
 use cib_core::replica;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 /// How long to wait before a write that has failed is tried again.
@@ -28,6 +28,8 @@ pub(crate) struct Durable {
     open: Vec<Persist>,
     document: Vec<Persist>,
     numbers: Numbers,
+    /// The contents of other files that wait to be written, by name.
+    files: BTreeMap<&'static str, String>,
     /// Number of documents to write so far.
     requested: u64,
     in_flight: Option<InFlight>,
@@ -66,6 +68,7 @@ struct Numbers {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Kind {
     Numbers,
+    File,
     Document,
 }
 
@@ -74,6 +77,11 @@ enum Kind {
 enum InFlight {
     Numbers {
         numbers: Numbers,
+        since: Duration,
+    },
+    File {
+        name: &'static str,
+        content: String,
         since: Duration,
     },
     /// A document, and the number of the newest one that it contains.
@@ -87,7 +95,7 @@ enum InFlight {
 impl InFlight {
     fn since(&self) -> Duration {
         match self {
-            InFlight::Numbers { since, .. } | InFlight::Document { since, .. } => *since,
+            InFlight::Numbers { since, .. } | InFlight::File { since, .. } | InFlight::Document { since, .. } => *since,
         }
     }
 }
@@ -126,7 +134,12 @@ impl Durable {
 
     /// Whether nothing waits to be written.
     fn is_idle(&self) -> bool {
-        self.open.is_empty() && self.document.is_empty() && self.numbers == Numbers::default()
+        self.open.is_empty() && self.document.is_empty() && self.numbers == Numbers::default() && self.files.is_empty()
+    }
+
+    /// Whether the latest content of a file is durable.
+    pub(crate) fn has_stored(&self, file: &str) -> bool {
+        !self.files.contains_key(file) && !matches!(self.in_flight, Some(InFlight::File { name, .. }) if name == file)
     }
 
     /// Whether writes of this kind may be tried now.
@@ -145,6 +158,11 @@ impl Durable {
             let numbers = std::mem::take(&mut self.numbers);
             self.in_flight = Some(InFlight::Numbers { numbers, since });
             Some(numbers.steps())
+        } else if self.may_try(Kind::File)
+            && let Some((name, content)) = self.files.pop_first()
+        {
+            self.in_flight = Some(InFlight::File { name, content: content.clone(), since });
+            Some(storage::file_steps(name, content).into())
         } else if !self.document.is_empty() && self.may_try(Kind::Document) {
             let steps = std::mem::take(&mut self.document);
             self.in_flight = Some(InFlight::Document { number: self.requested, steps: steps.clone(), since });
@@ -161,6 +179,10 @@ impl Durable {
             Some(InFlight::Numbers { numbers, .. }) => {
                 self.numbers = self.numbers.or(numbers);
                 Kind::Numbers
+            }
+            Some(InFlight::File { name, content, .. }) => {
+                self.files.entry(name).or_insert(content);
+                Kind::File
             }
             Some(InFlight::Document { steps, .. }) => {
                 // Each document is complete, so a newer one already contains the changes of the failed write.
@@ -236,6 +258,10 @@ impl Services {
     pub(crate) fn take_stored(&mut self, now: Duration) -> Option<u64> {
         let (kind, sequence) = match self.durable.in_flight.take()? {
             InFlight::Numbers { numbers, .. } => (Kind::Numbers, numbers.sequence),
+            InFlight::File { name, content, .. } => {
+                self.note_stored_file(name, &content);
+                (Kind::File, None)
+            }
             InFlight::Document { number, .. } => {
                 // Not `requested`: documents queued since this write began are not on disk yet.
                 self.durable.stored = number;
@@ -334,6 +360,24 @@ impl Services {
             self.durable.numbers.votes = Some(votes);
         } else {
             self.outputs.extend(storage::tracking_steps(votes).map(crate::Output::Persist).map(crate::EventOr::Output));
+        }
+    }
+
+    /// Replaces a file that holds JSON.
+    pub(crate) fn store_file(&mut self, name: &'static str, value: &impl serde::Serialize) {
+        let content = serde_json::to_string(value).expect("texts and numbers");
+        if self.durable.confirmed {
+            self.durable.files.insert(name, content);
+        } else {
+            self.note_stored_file(name, &content);
+            self.outputs
+                .extend(storage::file_steps(name, content).map(crate::Output::Persist).map(crate::EventOr::Output));
+        }
+    }
+
+    fn note_stored_file(&mut self, name: &str, content: &str) {
+        if name == storage::PROMISES_FILE {
+            self.promises.handle_stored(serde_json::from_str(content).expect("written by `store_file`"));
         }
     }
 

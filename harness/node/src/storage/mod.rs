@@ -17,6 +17,11 @@ const RING_FILE: &str = "ringid";
 const TRACKING_FILE: &str = "ev_tracking";
 /// Name of the file that holds the message format that the cluster was confirmed for.
 const FORMAT_FILE: &str = "format";
+/// Name of the file that holds the promises of all watchdogs, in JSON. Every release ignores unknown files with the
+/// prefix of [`RING_FILE`], and would take any other for a CIB.
+pub(crate) const PROMISES_FILE: &str = "ringid.watchdogs";
+/// The same for the inventory of an embedded node.
+pub(crate) const INVENTORY_FILE: &str = "ringid.inventory";
 
 /// The files found on disk when a node starts.
 #[derive(Clone, Debug, Default)]
@@ -27,6 +32,7 @@ pub struct Stored {
     tracked_votes: u32,
     format: Option<u32>,
     files: Vec<CibFile>,
+    json: std::collections::BTreeMap<String, Vec<u8>>,
 }
 
 impl Stored {
@@ -42,11 +48,20 @@ impl Stored {
                 stored.tracked_votes = u32::try_from(number()).unwrap_or(0);
             } else if name == FORMAT_FILE {
                 stored.format = Some(u32::try_from(number()).unwrap_or(u32::MAX));
+            } else if [PROMISES_FILE, INVENTORY_FILE].contains(&name) {
+                stored.json.insert(name.to_owned(), content);
             } else if !holds_number(name) {
                 stored.files.push(CibFile { name: name.to_owned(), content, changed });
             }
         }
         stored
+    }
+
+    /// The content of a file in JSON, or a message for the administrator.
+    pub(crate) fn file<T: serde::de::DeserializeOwned + Default>(&self, name: &str) -> Result<T, String> {
+        let Some(content) = self.json.get(name) else { return Ok(T::default()) };
+        serde_json::from_slice(content)
+            .map_err(|error| format!("{name} in the state directory is damaged and was not read: {error}"))
     }
 
     /// The last ring sequence that was stored.
@@ -152,9 +167,13 @@ pub(crate) fn holds_number(name: &str) -> bool {
 }
 
 fn number_steps(name: &str, number: u64) -> [Persist; 4] {
+    file_steps(name, format!("{number}\n"))
+}
+
+fn file_steps(name: &str, content: String) -> [Persist; 4] {
     let temporary = format!("{name}.new");
     [
-        Persist::Write { name: temporary.clone(), content: format!("{number}\n") },
+        Persist::Write { name: temporary.clone(), content },
         // Sync before the rename, or a crash could leave the final name on an empty file.
         Persist::Sync(temporary.clone()),
         Persist::Rename { from: temporary, to: name.to_owned() },

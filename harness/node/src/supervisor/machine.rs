@@ -2,10 +2,11 @@
 
 use super::notice::INTERVAL;
 use super::stop::StopPlan;
-use super::tracking::is_inactive;
 use super::{ExitReason, Message, NodeState, Notice};
+use crate::inventory::{Observation, timeout_ms};
 use agents::executor::{self, Executor, KillScope, Operation, Report};
 use agents::standard::{Call, Exit, RunId};
+use harness_ownership::Outcome;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
@@ -70,6 +71,8 @@ pub struct Supervisor {
     epoch: Duration,
     node: NodeState,
     phase: Phase,
+    /// When the last node that has served ended.
+    orphaned_at: Duration,
     start_at: Option<Duration>,
     attempts: u32,
     given_up: bool,
@@ -94,6 +97,7 @@ impl Supervisor {
             epoch,
             node: NodeState::default(),
             phase: Phase::Managed(now),
+            orphaned_at: now,
             start_at: None,
             attempts: 0,
             given_up: false,
@@ -127,6 +131,9 @@ impl Supervisor {
             self.orphans.insert(process, now.saturating_add(Duration::from_millis(timeout_ms)));
         }
         self.node.joined = false;
+        if matches!(self.phase, Phase::Managed(_)) {
+            self.orphaned_at = now;
+        }
         match self.node.exit_reason {
             Some(ExitReason::Left) => {
                 self.node.resources.clear();
@@ -172,11 +179,11 @@ impl Supervisor {
         self.outputs.extend(late.map(|(process, _)| Output::KillOrphan(*process)));
         self.orphans.retain(|_, deadline| *deadline > now);
         self.executor.handle_timeout(now);
-        self.drain_executor();
+        self.drain_executor(now);
         // Before the restart below: stops that begin here hold it back, or the new node would probe resources that are
         // about to stop.
         self.advance(now);
-        self.drain_executor();
+        self.drain_executor(now);
         if self.start_due().is_some_and(|at| at <= now) {
             self.start_at = None;
             self.outputs.push_back(Output::StartNode);
@@ -256,7 +263,7 @@ impl Supervisor {
         self.phase = Phase::Watching(now + PROBE_INTERVAL);
         let left = self.node.resources.keys().cloned().collect::<Vec<_>>().join(", ");
         if !left.is_empty() {
-            self.log(format!("still active here, because unmanaged or blocked: {left}"));
+            self.log(format!("still active here, because unmanaged, blocked or migrating: {left}"));
         }
         // Closed ports let the others recover at once, so they stay open while resources are active and the node may
         // return. The notices continue in either case.
@@ -291,23 +298,33 @@ impl Supervisor {
         accepted
     }
 
-    fn drain_executor(&mut self) {
+    fn drain_executor(&mut self, now: Duration) {
         while let Some(output) = self.executor.poll_output() {
             match output {
                 executor::Output::Spawn(call) => self.outputs.push_back(Output::Run(call)),
                 executor::Output::Kill { run, scope } => self.outputs.push_back(Output::Kill(run, scope)),
                 executor::Output::WillNotDie { key, .. } => self.log(format!("{key} will not die")),
-                executor::Output::Finished(report) => self.finished(&report),
+                executor::Output::Finished(report) => self.finished(now, &report),
                 _ => {}
             }
         }
     }
 
-    fn finished(&mut self, report: &Report) {
+    fn finished(&mut self, now: Duration, report: &Report) {
         let is_probe = report.action == "monitor";
         let count = if is_probe { &mut self.probes } else { &mut self.changes };
         *count = count.saturating_sub(1);
-        let inactive = is_inactive(report);
+        let Some(seen) = Observation::of(report) else { return };
+        let incoming = self.node.resources.get_mut(&report.resource).filter(|it| it.incoming);
+        // A migration can arrive until its timeout, even after a stop.
+        let limit = incoming.as_ref().map(|it| timeout_ms(&it.parameters).saturating_add(report.exec_time_ms));
+        let may_arrive = limit.is_some_and(|ms| now.saturating_sub(self.orphaned_at) < Duration::from_millis(ms));
+        if let Some(arrived) =
+            incoming.filter(|_| seen.finds_it_running() && !matches!(self.phase, Phase::Managed(_) | Phase::Draining))
+        {
+            (arrived.incoming, self.phase) = (false, Phase::Orphaned(now));
+        }
+        let inactive = seen.outcome() == Outcome::Stopped && !may_arrive;
         if inactive {
             self.log(format!("{} stopped", report.resource));
         } else if !is_probe {

@@ -8,11 +8,14 @@ use std::collections::BTreeMap;
 /// A resource that may be active on this machine.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Resource {
-    pub(super) agent: AgentName,
+    pub(crate) agent: AgentName,
     /// Those with which it was started or found.
-    pub(super) parameters: Parameters,
+    pub(crate) parameters: Parameters,
     /// Whether it may be promoted.
-    pub(super) promoted: bool,
+    pub(crate) promoted: bool,
+    /// Whether a live migration may still bring it here. Then the parameters are those of `migrate_to`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) incoming: bool,
 }
 
 /// What the scheduler needs to plan a shutdown of this node.
@@ -49,7 +52,7 @@ pub enum Message {
     Joined,
     /// The configuration has changed.
     Configured(Configuration),
-    /// Whether the cluster relies on watchdogs. The stored CIB may be too old to tell, if the disk is full.
+    /// Whether other nodes may rely on this machine's watchdog. The disk may be too full to tell.
     WatchdogFencing(bool),
     /// This resource may be active.
     Active(String, Resource),

@@ -7,17 +7,18 @@
 //! [`Supervisor`] makes these decisions without I/O, from the [`Message`]s of its node. A machine and the simulator
 //! both carry them out.
 
+mod link;
 mod machine;
 mod message;
 mod notice;
 mod stop;
 #[cfg(test)]
 mod tests;
-mod tracking;
 
+pub(crate) use link::Link;
+pub use link::changes_resource;
 pub use machine::{Output, Supervisor};
 pub use message::{Configuration, ExitReason, Message, NodeState, Resource};
 pub use notice::Notice;
 pub(crate) use notice::Notices;
-pub use tracking::changes_resource;
-pub(crate) use tracking::{Tracking, shows_inactive};
+pub(crate) use stop::StopPlan;

@@ -16,19 +16,17 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 const META: &str = "CRM_meta_";
-const TIMEOUT: &str = "CRM_meta_timeout";
-const DEFAULT_TIMEOUT_MS: u64 = 20_000;
 
 /// What is left of the plan.
 #[derive(Clone, Debug, Default)]
-pub(super) struct StopPlan {
+pub(crate) struct StopPlan {
     waiting: Vec<Step>,
     done: BTreeSet<u32>,
 }
 
 impl StopPlan {
     /// `None` if the scheduler cannot use the configuration. `calendar` is the time since 1970.
-    pub(super) fn new(
+    pub(crate) fn new(
         configuration: &Configuration,
         resources: &BTreeMap<String, Resource>,
         calendar: Duration,
@@ -53,7 +51,7 @@ impl StopPlan {
     }
 
     /// The operations that can begin. All actions but stops and demotions count as done at once.
-    pub(super) fn ready(&mut self, resources: &BTreeMap<String, Resource>) -> Vec<Operation> {
+    pub(crate) fn ready(&mut self, resources: &BTreeMap<String, Resource>) -> Vec<Operation> {
         let mut operations = Vec::new();
         loop {
             let before = self.waiting.len();
@@ -74,7 +72,7 @@ impl StopPlan {
     }
 
     /// A failed stop blocks what is ordered after it. A failed demotion is recovered by the stop.
-    pub(super) fn ended(&mut self, report: &Report) {
+    pub(crate) fn ended(&mut self, report: &Report) {
         if let Ok(action) = report.token.parse()
             && (report.is_ok() || report.action == "demote")
         {
@@ -100,8 +98,24 @@ fn operation(action: &Action, resources: &BTreeMap<String, Resource>) -> Option<
 
 impl Resource {
     pub(super) fn operation(self, name: &str, action: &str) -> Operation {
-        let timeout = self.parameters.get(TIMEOUT).and_then(|ms| ms.parse().ok()).unwrap_or(DEFAULT_TIMEOUT_MS);
+        let timeout = crate::inventory::timeout_ms(&self.parameters);
         Operation::new(name, self.agent, action).parameters(self.parameters).timeout_ms(timeout)
+    }
+}
+
+impl Configuration {
+    /// The same with all resources managed.
+    pub(crate) fn without_maintenance(self) -> Option<Configuration> {
+        const SETTINGS: [&str; 5] =
+            ["maintenance", "maintenance-mode", "is-managed", "stop-orphan-resources", "stop-removed-resources"];
+        let mut cib = Document::parse_with(&self.cib, &Limits::file()).ok()?;
+        let is_setting = |&it: &XmlNode| {
+            cib.name(it) == "nvpair" && cib.attr(it, "name").is_some_and(|name| SETTINGS.contains(&name))
+        };
+        for pair in cib.descendants(cib.root()).filter(is_setting).collect::<Vec<_>>() {
+            cib.remove(pair);
+        }
+        Some(Configuration { cib: cib.write(), ..self })
     }
 }
 

@@ -36,6 +36,9 @@ pub struct Introduction {
     /// Whether it keeps an ownership record. This is the fourth field.
     #[serde(skip)]
     pub(crate) ownership: bool,
+    /// Whether it announces migrations, stores promises, and probes at the end of maintenance. This is the fifth field.
+    #[serde(skip)]
+    pub(crate) inventory: bool,
 }
 
 /// An administrator has confirmed the upgrade: the cluster gives up older formats.
@@ -120,6 +123,7 @@ impl Members {
             reads_bulk: true,
             concurrent_transitions: true,
             ownership: true,
+            inventory: true,
         })
     }
 
@@ -167,6 +171,11 @@ impl Members {
     /// Whether a member keeps an ownership record; `None` until it has introduced itself.
     pub(crate) fn has_ownership_record(&self, id: u32) -> Option<bool> {
         self.known.get(&id).filter(|known| known.is_current).map(|known| known.introduction.ownership)
+    }
+
+    /// The same for [`Introduction::inventory`].
+    pub(crate) fn has_inventory(&self, id: u32) -> Option<bool> {
+        self.known.get(&id).filter(|known| known.is_current).map(|known| known.introduction.inventory)
     }
 
     /// The newest format that all members of the group speak.

@@ -137,6 +137,14 @@ impl Services {
                 self.receive_ownership(now, from, message);
                 None
             }
+            Ok(Message::Migration(message)) => {
+                self.receive_migration(now, from, message);
+                None
+            }
+            Ok(Message::Watchdogs(message)) => {
+                self.receive_promises(now, from, message);
+                None
+            }
             Err(unread) => {
                 self.log_unreadable(from, unread);
                 None

@@ -35,6 +35,7 @@ fn introduction(newest: u32, confirmed: u32) -> Introduction {
         reads_bulk: true,
         concurrent_transitions: true,
         ownership: true,
+        inventory: true,
     }
 }
 

@@ -286,6 +286,7 @@ fn written(format: u32) -> Vec<String> {
         reads_bulk: false,
         concurrent_transitions: false,
         ownership: false,
+        inventory: false,
     };
     let later = Introduction { reads_bulk: true, ..introduction.clone() };
     let newest = Introduction { concurrent_transitions: true, ownership: true, ..later.clone() };
@@ -300,10 +301,15 @@ fn written(format: u32) -> Vec<String> {
         ("finding-none".to_owned(), Message::Finding(Finding { to: 1, number: (300, 7), found: Err("no".into()) })),
         ("introduction-orders".to_owned(), Message::Introduction(later)),
         ("orders".to_owned(), Message::Orders(orders())),
-        ("introduction-ownership".to_owned(), Message::Introduction(newest)),
+        ("introduction-ownership".to_owned(), Message::Introduction(newest.clone())),
     ];
     let ownership = crate::ownership::samples().into_iter().map(|it| ("ownership".to_owned(), Message::Ownership(it)));
-    let all = first.chain(newer.into_iter().chain(ownership).filter(|_| format > 1));
+    let inventory =
+        [("introduction-inventory".to_owned(), Message::Introduction(Introduction { inventory: true, ..newest }))];
+    let migration = crate::inventory::migrations::samples().map(|it| ("migration".to_owned(), Message::Migration(it)));
+    let watchdogs = crate::fencing::promises::samples().map(|it| ("watchdogs".to_owned(), Message::Watchdogs(it)));
+    let newer = newer.into_iter().chain(ownership).chain(inventory).chain(migration).chain(watchdogs);
+    let all = first.chain(newer.filter(|_| format > 1));
     let hex = |bytes: Vec<u8>| bytes.iter().map(|b| format!("{b:02x}")).collect::<String>();
     all.map(|(kind, message)| format!("{kind} {}", hex(message.encode(STAMP, format)))).collect()
 }

@@ -58,7 +58,6 @@ const INVOKE: u32 = 11;
 
 /// One message of the cluster's group.
 #[derive(Clone, Debug, PartialEq)]
-#[expect(clippy::large_enum_variant, reason = "one at a time, and nearly all are of the largest kind")]
 pub enum Message {
     /// A message that Metronome 0.1.0 knows, too.
     First(Envelope),
@@ -74,6 +73,10 @@ pub enum Message {
     Orders(Orders),
     /// Between ownership records.
     Ownership(ownership::Message),
+    /// Between the two ends of a live migration.
+    Migration(crate::inventory::migrations::Message),
+    /// About the promises of watchdogs.
+    Watchdogs(crate::fencing::promises::Message),
 }
 
 /// The kinds of format 1. This enum is closed: its numbers are on the wire.
@@ -185,22 +188,21 @@ impl Message {
             Message::First(Envelope::Attributes(message)) => framed(stamp, "attributes", message),
             Message::First(Envelope::Fencer(to, message)) => framed(stamp, "fencer", &(to, message)),
             Message::First(Envelope::Cib(bytes)) => frame(stamp, "cib", bytes),
-            Message::Introduction(introduction) if introduction.ownership => {
-                let (bulk, concurrent) = (introduction.reads_bulk, introduction.concurrent_transitions);
-                framed(stamp, "introduction", &(introduction, bulk, concurrent, true))
+            Message::Introduction(introduction) => {
+                let Introduction { reads_bulk, concurrent_transitions, ownership, inventory, .. } = *introduction;
+                let flags = [reads_bulk, concurrent_transitions, ownership, inventory];
+                let count = flags.iter().rposition(|&flag| flag).map_or(0, |last| last + 1);
+                let mut body = encoded(introduction);
+                body.extend(flags[..count].iter().flat_map(encoded));
+                frame(stamp, "introduction", &body)
             }
-            Message::Introduction(introduction) if introduction.concurrent_transitions => {
-                framed(stamp, "introduction", &(introduction, introduction.reads_bulk, true))
-            }
-            Message::Introduction(introduction) if introduction.reads_bulk => {
-                framed(stamp, "introduction", &(introduction, true))
-            }
-            Message::Introduction(introduction) => framed(stamp, "introduction", introduction),
             Message::Confirmation(confirmation) => framed(stamp, "confirmation", confirmation),
             Message::Inquiry(inquiry) => framed(stamp, "inquiry", inquiry),
             Message::Finding(finding) => framed(stamp, "finding", finding),
             Message::Orders(orders) => framed(stamp, "orders", orders),
             Message::Ownership(message) => framed(stamp, "ownership", message),
+            Message::Migration(message) => framed(stamp, "migration", message),
+            Message::Watchdogs(message) => framed(stamp, "watchdogs", message),
         }
     }
 
@@ -269,13 +271,22 @@ impl Message {
                 let reads_bulk = fields.next()?.unwrap_or(false);
                 let concurrent_transitions = fields.next()?.unwrap_or(false);
                 let ownership = fields.next()?.unwrap_or(false);
-                Ok(Message::Introduction(Introduction { reads_bulk, concurrent_transitions, ownership, ..first }))
+                let inventory = fields.next()?.unwrap_or(false);
+                Ok(Message::Introduction(Introduction {
+                    reads_bulk,
+                    concurrent_transitions,
+                    ownership,
+                    inventory,
+                    ..first
+                }))
             }),
             "confirmation" => fields.first().map(Message::Confirmation),
             "inquiry" => fields.first().map(Message::Inquiry),
             "finding" => fields.first().map(Message::Finding),
             "orders" => fields.first().map(Message::Orders),
             "ownership" => fields.first().map(Message::Ownership),
+            "migration" => fields.first().map(Message::Migration),
+            "watchdogs" => fields.first().map(Message::Watchdogs),
             // Only one level of compression, which bounds recursion and expansion.
             packed::KIND if layer == Layer::Outer => {
                 let inner = fields.first().ok().and_then(|packed: Packed<'_>| packed.unpack());

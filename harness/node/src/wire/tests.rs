@@ -16,6 +16,7 @@ fn introduction() -> Introduction {
         reads_bulk: true,
         concurrent_transitions: true,
         ownership: true,
+        inventory: true,
     }
 }
 

@@ -160,6 +160,7 @@ impl Simulation {
         }
         let is_settled = ring.is_settled();
         services.handle_ring_state(local, is_settled);
+        services.handle_needed_votes(ring.needed_votes());
         if self.bug != Some(Bug::IgnoreTimers) {
             services.handle_timeout(local);
         }

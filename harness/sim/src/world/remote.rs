@@ -289,8 +289,10 @@ impl Simulation {
     /// Gives a remote executor an input and executes all its outputs.
     pub(crate) fn with_remote(&mut self, at: RemoteIx, input: impl FnOnce(&mut RemoteExecutor, Duration)) {
         let now = self.now;
-        let Some(executor) = self.remotes[at].executor.as_mut() else { return };
+        let host = &mut self.remotes[at];
+        let Some(executor) = host.executor.as_mut() else { return };
         input(executor, now);
+        std::iter::from_fn(|| executor.poll_inventory()).for_each(|change| host.processes.node_state.apply(change));
         while let Some(output) = self.remotes[at].executor.as_mut().and_then(|e| e.poll_output()) {
             self.carry_out_remote(at, output);
         }
@@ -368,6 +370,7 @@ impl Simulation {
         self.executor_gone(at);
         self.remotes[at].power = Power::Off;
         self.remotes[at].open.clear();
+        self.remotes[at].processes.power_off();
         self.world.node_down(self.now, &name);
         self.oracles.iter_mut().for_each(|oracles| oracles.machine_stops(&name));
         self.watch_resources();

@@ -50,7 +50,7 @@ pub(crate) struct Processes {
     supervised: bool,
     pub(crate) starts_fail: bool,
     /// The state that the current or last node has reported since the machine booted.
-    node_state: NodeState,
+    pub(super) node_state: NodeState,
     /// Each with the time for which its timer is scheduled. One that was replaced stays until its agents have ended.
     supervisors: BTreeMap<Pid, (Supervisor, Option<Duration>)>,
     /// The supervisor of the node that runs.
@@ -366,6 +366,7 @@ impl Simulation {
     pub(crate) fn adopt_remote_agents(&mut self, at: RemoteIx) {
         let host = &mut self.remotes[at];
         let Some(executor) = &mut host.executor else { return };
+        executor.inherit(&host.processes.node_state);
         host.processes.adopt(&self.world, &host.name, |orphan| executor.adopt(self.now, orphan));
         self.expect_delays(&self.remotes[at].name.clone());
         self.with_remote(at, |_, _| {});

@@ -17,6 +17,8 @@ const BACKOFF_AFTER: u32 = 10;
 /// The same if failures were counted. Each count brings a resource nearer to its `migration-threshold`, so these plans
 /// make progress.
 const COUNTED_BACKOFF_AFTER: u32 = 30;
+/// The same if a node has refused an action. The probes that follow each refusal make further plans.
+const REFUSED_BACKOFF_AFTER: u32 = 5;
 /// After this many equal plans, the next one is no longer interrupted by attributes that agents write.
 const MAX_INTERRUPTIONS: u32 = 5;
 /// The longest pause; the first is a second, and each is twice as long as the one before.
@@ -68,6 +70,8 @@ pub(super) struct Repetitions {
     failed: Option<String>,
     /// Failures were counted.
     counted: bool,
+    /// An action was refused.
+    refused: bool,
     /// The backoff is logged only once.
     wait_logged: bool,
     news: Option<Repetition>,
@@ -96,6 +100,10 @@ impl Repetitions {
         self.counted = true;
     }
 
+    pub(super) fn note_refusal(&mut self) {
+        self.refused = true;
+    }
+
     pub(super) fn poll(&mut self) -> Option<Repetition> {
         self.news.take()
     }
@@ -120,7 +128,11 @@ impl Repetitions {
         if self.plans.len() >= MAX_PLANS {
             self.plans.clear();
         }
-        let at_once = if self.counted { COUNTED_BACKOFF_AFTER } else { BACKOFF_AFTER };
+        let at_once = match (self.counted, self.refused) {
+            (true, _) => COUNTED_BACKOFF_AFTER,
+            (false, true) => REFUSED_BACKOFF_AFTER,
+            (false, false) => BACKOFF_AFTER,
+        };
         let failed = self.failed.take();
         let times = self.plans.entry(plan).or_default();
         *times += 1;

@@ -119,9 +119,6 @@ impl Controller {
         if whole || !self.have_cib || touches("/nodes") || touches("/resources") {
             self.survivable_fencing.read(doc);
         }
-        if whole || !self.have_cib || touches("/resources") {
-            self.restore_orphans(doc);
-        }
         self.have_cib = true;
         self.follow_migrations(now, doc, patch);
         if patch.is_none() || changes.iter().any(may_help) {

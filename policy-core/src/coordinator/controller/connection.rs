@@ -3,6 +3,7 @@
 
 use super::record::op_status;
 use super::{Controller, Operation, Output, Report, WriteEnd, status};
+use crate::scheduler::graph::Primitive;
 use std::time::Duration;
 
 use std::collections::BTreeMap;
@@ -108,6 +109,8 @@ pub(super) struct Connection {
     counts_as_up: bool,
     /// The node is in maintenance, so a broken connection is ignored.
     pub(super) in_maintenance: bool,
+    /// What may be active on the host that is being connected.
+    pub(super) inherited: Vec<Primitive>,
 }
 
 impl Connection {

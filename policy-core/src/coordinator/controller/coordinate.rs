@@ -58,6 +58,10 @@ impl Scheduling {
         self.expected = None;
     }
 
+    pub(super) fn expects(&self, reference: u64) -> bool {
+        self.expected == Some(reference)
+    }
+
     pub(super) fn is_awaited(&self) -> bool {
         self.expected.is_some()
     }
@@ -78,6 +82,7 @@ impl Controller {
         self.schedule.forget();
         self.reprobe_migration_targets();
         self.expect_absent_nodes();
+        self.write_reprobes();
         if !self.writing.is_empty() || self.counts.hold_plans() {
             // Its own writes must be in the CIB before that is scheduled [CT-5.1].
             self.start_timer(Timer::ScheduleRetry, now, Duration::from_secs(1));
@@ -146,7 +151,7 @@ impl Controller {
 
     /// Like [`Self::handle_graph`], with a graph that contains each action only once.
     pub fn handle_compact_graph(&mut self, now: Duration, reference: u64, graph: CompactGraph, source: &str) {
-        if self.schedule.expected == Some(reference) {
+        if self.schedule.expects(reference) {
             self.timers.remove(&Timer::SchedulerReply);
             self.schedule.graph = Some((reference, graph, source.to_owned()));
             self.append(Input::PeSuccess);
@@ -163,7 +168,7 @@ impl Controller {
             return;
         }
         // Checked again, because an abort may have come while the graph was queued.
-        if self.schedule.expected != Some(reference) {
+        if !self.schedule.expects(reference) {
             self.abort(now, Abort::restart("Transition redundant"));
             return;
         }
@@ -239,6 +244,7 @@ impl Controller {
 
     /// There is nothing to start. Tools wait for the idle state, so that begins only when all actions have ended.
     fn become_idle(&mut self, now: Duration) {
+        self.write_reprobes();
         match self.transitions.are_complete() {
             true => self.append(Input::TeSuccess),
             false => self.start_recheck(now),

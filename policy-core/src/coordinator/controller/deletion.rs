@@ -15,7 +15,31 @@ impl Controller {
     /// Names a resource that an earlier process may have left active on this node. It gets an empty history, so that
     /// the coordinator probes it here whatever `resource-discovery` says. Call this before the first join.
     pub fn inherit(&mut self, resource: &Primitive) {
-        self.own.resource(&resource.id, resource).may_be_active = true;
+        self.own.resource(&resource.id, resource);
+    }
+
+    /// The same for a remote node. Call this before [`RemoteInput::Connected`](super::RemoteInput::Connected).
+    #[doc(hidden)]
+    pub fn inherit_remote(&mut self, remote: &str, resources: Vec<Primitive>) {
+        if let Some(connection) = self.connections.get_mut(remote) {
+            connection.inherited = resources;
+        }
+    }
+
+    /// The write that gives resources an empty history, unless they have one.
+    pub(super) fn empty_histories(&self, place: &Place, resources: &[Primitive]) -> CibWrite {
+        CibWrite::merge("status", |doc, root| {
+            let all = self.append_history(doc, root, place);
+            resources.iter().for_each(|it| _ = ResourceHistory::write_resource(it, &it.id, None, doc, all));
+        })
+    }
+
+    /// Deletes the history of a resource that the cluster no longer manages under this name.
+    #[doc(hidden)]
+    pub fn forget_resource(&mut self, now: Duration, remote: Option<&str>, resource: &str) {
+        let (resource, place) = (Some(resource.to_owned()), Some(self.place_of(remote)));
+        self.delete_history(now, None, Deletion { resource, place, key: None, cib_only: false });
+        self.run(now);
     }
 
     /// The writes that clear the history of a node that joins or is connected. `state` is the path of its `node_state`.
@@ -37,7 +61,8 @@ impl Controller {
         if self.lrm(remote).and_then(|lrm| lrm.operations.remove(&operation.call)).is_some() {
             let exit_reason = reason.to_owned();
             self.reply(operation, Report { rc: 1, op_status: op_status::INVALID, exit_reason, ..Report::default() });
-            self.clear_for_probe(now, remote, &operation.agent);
+            self.clear_for_probe(remote, &operation.agent);
+            self.run(now);
         }
     }
 
@@ -46,35 +71,38 @@ impl Controller {
     pub fn probe_again(&mut self, now: Duration, remote: Option<&str>, resource: &Primitive) {
         let failure = self.lrm(remote).and_then(|lrm| lrm.remembered.get(&resource.id)?.last_failure.as_ref());
         if failure.is_none_or(|it| it.operation.is_probe() || it.operation.meta("on_fail") != Some("block")) {
-            self.clear_for_probe(now, remote, resource);
+            self.clear_for_probe(remote, resource);
+            self.run(now);
         }
     }
 
-    fn clear_for_probe(&mut self, now: Duration, remote: Option<&str>, resource: &Primitive) {
+    /// Empties a history, as soon as no operation of its resource is running.
+    pub(super) fn clear_for_probe(&mut self, remote: Option<&str>, resource: &Primitive) {
         let Some(lrm) = self.lrm(remote) else { return };
-        lrm.resource(&resource.id, resource).may_be_active = true;
+        lrm.resource(&resource.id, resource);
         let place = lrm.place.clone();
         // The status may have no history of it, which the deletion would leave empty.
-        let empty = CibWrite::merge("status", |doc, root| {
-            let resources = self.append_history(doc, root, &place);
-            ResourceHistory::write_resource(resource, &resource.id, None, doc, resources);
-        });
-        self.write(vec![empty], WriteEnd::Nothing);
-        let (resource, place) = (Some(resource.id.clone()), Some(place));
-        self.delete_history(now, None, Deletion { resource, place, key: None, cib_only: false });
-        self.run(now);
+        self.write(vec![self.empty_histories(&place, std::slice::from_ref(resource))], WriteEnd::Nothing);
+        let deletion = Deletion { resource: Some(resource.id.clone()), place: Some(place), key: None, cib_only: false };
+        if !self.defers(None, &deletion) {
+            self.erase(&deletion, true);
+        }
     }
 
     /// Deletes a history now; or, if an operation is running, after its end, which would otherwise never be reported.
     /// `from` is the node that has asked for it, unless this one needs it.
     pub(super) fn delete_history(&mut self, now: Duration, from: Option<NodeId>, deletion: Deletion) {
-        if self.is_busy(&deletion) {
-            if !self.deleting.contains(&(from, deletion.clone())) {
-                self.deleting.push((from, deletion));
-            }
-        } else {
+        if !self.defers(from, &deletion) {
             self.delete_now(now, from, &deletion);
         }
+    }
+
+    fn defers(&mut self, from: Option<NodeId>, deletion: &Deletion) -> bool {
+        let is_busy = self.is_busy(deletion);
+        if is_busy && !self.deleting.contains(&(from, deletion.clone())) {
+            self.deleting.push((from, deletion.clone()));
+        }
+        is_busy
     }
 
     /// Carries out deletions whose operation has ended.
@@ -109,20 +137,21 @@ impl Controller {
         !deletion.cib_only && lrm.is_some_and(runs)
     }
 
-    fn delete_now(&mut self, now: Duration, from: Option<NodeId>, deletion: &Deletion) {
+    /// With `leaves_empty`, an empty history remains even if the resource is stopped.
+    fn erase(&mut self, deletion: &Deletion, leaves_empty: bool) {
         let (place, remote) = self.place_of_deletion(deletion);
         let mut places = vec![place.uuid.clone()];
         // An active resource keeps an empty history, or else it might not be probed again, or only after an unfencing.
-        let keeps_track = self.limits_discovery || self.survivable_fencing.by_storage || from.is_none();
+        let keeps_track = self.limits_discovery || self.survivable_fencing.by_storage || leaves_empty;
         let name = deletion.resource.as_ref().filter(|_| keeps_track && !deletion.cib_only);
         let history = name.and_then(|name| self.lrm(remote.as_deref())?.remembered.get(name));
-        let kept = history.filter(|history| history.may_be_active).map(|history| history.agent.clone());
+        let kept = history.filter(|it| leaves_empty || !it.shows_stopped()).map(|it| it.agent.clone());
         // Only the CIB knows what an earlier holder of a connection has started.
         let keeps = kept.is_some() || (name.is_some() && remote.is_some() && history.is_none());
         if !deletion.cib_only {
             self.forget_resources(remote.as_deref(), deletion.resource.as_deref());
             if let Some((agent, lrm)) = kept.as_ref().zip(self.lrm(remote.as_deref())) {
-                lrm.resource(&agent.id, agent).may_be_active = true;
+                lrm.resource(&agent.id, agent);
             }
             if deletion.resource.is_none() && deletion.place.is_none() {
                 // Without an explicit target all remote nodes connected here, too ([CT-6.9]).
@@ -145,8 +174,13 @@ impl Controller {
             };
             self.delete_in_history(&uuid, xpath);
         }
+    }
+
+    fn delete_now(&mut self, now: Duration, from: Option<NodeId>, deletion: &Deletion) {
+        self.erase(deletion, from.is_none());
         let Some(from) = from else { return };
         if let Some(key) = deletion.key.clone() {
+            let (place, _) = self.place_of_deletion(deletion);
             let resource = deletion.resource.clone().unwrap_or_default();
             let operation_key = format!("{resource}_delete_0");
             let message = Message::Result { place, resource, key, operation_key, report: Report::default() };
@@ -169,9 +203,7 @@ impl Controller {
             let connection = self.connections.get(&name).is_some();
             let Some(lrm) = self.lrm(remote) else { return };
             lrm.operations.retain(|_, r| r.operation.resource != name);
-            if let Some(history) = lrm.remembered.remove(&name) {
-                self.keep_until_probed(remote, &name, history);
-            }
+            lrm.remembered.remove(&name);
             // Connections stay registered ([CT-6.7]).
             if !connection {
                 self.outputs.push_back(Output::Unregister { remote: remote.map(str::to_owned), resource: name });

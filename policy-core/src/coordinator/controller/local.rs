@@ -104,6 +104,19 @@ impl Controller {
         self.begin(now, operation);
     }
 
+    /// Probes a resource that the scheduler cannot probe, because it has left the configuration. Does nothing while
+    /// another operation of it is about to give a result.
+    #[doc(hidden)]
+    pub fn probe_orphan(&mut self, now: Duration, mut probe: Operation) {
+        let is_other = |it: &Record| it.operation.resource != probe.resource || !it.awaits_result();
+        let is_free = self.lrm(probe.remote.as_deref()).is_some_and(|lrm| lrm.operations.values().all(is_other));
+        if is_free && self.missing_connection(probe.remote.as_deref()).is_none() {
+            probe.feature_set = self.me.feature_set.to_string();
+            self.begin(now, probe);
+            self.run(now);
+        }
+    }
+
     /// Gives an operation its number, cancels the one that it replaces, records it as pending and has it executed.
     fn begin(&mut self, now: Duration, mut operation: Operation) {
         self.note_use_of_quorum();
@@ -131,7 +144,7 @@ impl Controller {
         if operation.interval_ms > 0 {
             self.cancel_same(&operation);
         }
-        if !self.defers_pending(now, &operation) {
+        if !operation.is_reprobe() && !self.defers_pending(now, &operation) {
             self.write_pending(now, &operation);
         }
         self.log(Event::Executing {
@@ -257,7 +270,10 @@ impl Controller {
     pub(super) fn in_flight(&self, resource: &str) -> Option<Record> {
         let of = |r: &&Record| {
             let operation = &r.operation;
-            operation.resource == resource && operation.interval_ms == 0 && Record::is_recordable(&operation.task)
+            operation.resource == resource
+                && operation.interval_ms == 0
+                && Record::is_recordable(&operation.task)
+                && !operation.is_reprobe()
         };
         self.own.operations.values().rev().find(of).map(|record| Record { call_id: -1, ..record.clone() })
     }
@@ -334,7 +350,11 @@ impl Controller {
     pub(super) fn take_report(&mut self, remote: Option<&str>, call: u32, mut report: Report) {
         let Some(known) = self.lrm(remote).and_then(|lrm| lrm.operations.get(&call)) else { return };
         let removal_asked = known.is_awaited();
-        let operation = Arc::clone(&known.operation);
+        let mut operation = Arc::clone(&known.operation);
+        // No plan has expected a certain role from the probe of an orphan, so none is a failure.
+        if operation.key.is_none() && operation.is_probe() && matches!(report.rc, 0 | 7 | 8) {
+            Arc::make_mut(&mut operation).target_rc = report.rc;
+        }
         // The scheduler orders the results of one call by their times. Two may fall into one second, and the clock may
         // have been set back.
         let is_tie = report.changed > 0 && report.changed == known.report.changed && !known.awaits_result();
@@ -357,11 +377,11 @@ impl Controller {
             self.note_last_result(remote, call, &record.report);
         }
         self.announce(&record);
+        if record.operation.is_reprobe() && record.report.op_status != op_status::NOT_CONNECTED {
+            return self.end_reprobe(&record);
+        }
         self.settle(&record, cancelled, removal_asked);
         let Some(lrm) = self.lrm(remote) else { return };
-        if record.operation.interval_ms == 0 && record.operation.task != "notify" {
-            lrm.unprobed.remove(&record.operation.resource);
-        }
         if let Some(remembered) = lrm.remembered.get_mut(&record.operation.resource) {
             remembered.remember(&record);
         }

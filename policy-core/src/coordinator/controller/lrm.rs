@@ -16,8 +16,6 @@ pub(super) struct Lrm {
     pub(super) operations: BTreeMap<u32, Record>,
     pub(super) next_call: u32,
     pub(super) remembered: BTreeMap<String, ResourceHistory>,
-    /// The last results of active resources whose history was deleted, until they have a new one.
-    pub(super) unprobed: BTreeMap<String, ResourceHistory>,
 }
 
 impl Lrm {
@@ -27,7 +25,6 @@ impl Lrm {
             operations: BTreeMap::new(),
             next_call: 1,
             remembered: BTreeMap::new(),
-            unprobed: BTreeMap::new(),
         }
     }
 

@@ -6,6 +6,7 @@ use super::{ActionEnd, ActionRef, Controller, Event, Operation, Report};
 use crate::coordinator::attributes::{self, Update};
 use crate::coordinator::transition::{Completion, INFINITY, TransitionKey};
 use crate::scheduler::graph::{Action, Place};
+use crate::scheduler::planner::reprobes::REPROBE;
 use cib_core::xml::{Document, XmlNode};
 use std::sync::Arc;
 use std::time::Duration;
@@ -138,13 +139,20 @@ impl Controller {
             return;
         }
         // A refused operation has not run, so what depends on it must not go on.
-        let ignored = action.meta("on_fail") == Some("ignore") && status != op_status::INVALID;
+        let is_refused = status == op_status::INVALID;
+        let reprobed = action.meta(REPROBE).map(str::to_owned);
+        let ignored = action.meta("on_fail") == Some("ignore") && !is_refused && reprobed.is_none();
         let failure = rc != key.target_rc && !ignored;
         let is_probe = action.is_probe();
         // The plan may lack the probes of a node that it connects, and not every connection changes the status enough.
         let connects =
             action.element.operation == "start" && action.primitive.as_ref().is_some_and(|it| it.is_connection());
         let priority = transition.priority(id);
+        if is_refused {
+            self.repetitions.note_refusal();
+        } else if let Some(resource) = reprobed {
+            self.note_reprobe(&place.uuid, &resource);
+        }
         self.end_action(ActionRef { transition: key.transition, id }, ActionEnd::Confirmed, failure);
         if countable {
             self.count_failure(now, place, operation_key, false, ignored);

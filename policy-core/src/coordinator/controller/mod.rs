@@ -56,7 +56,6 @@ mod matching;
 mod message;
 mod migration;
 mod options;
-mod orphans;
 mod output;
 mod pacemaker;
 mod peers;
@@ -69,6 +68,7 @@ mod rejoin;
 mod remote;
 mod remote_failcounts;
 mod remote_history;
+mod reprobes;
 mod routing;
 mod status;
 mod throttle;
@@ -207,7 +207,8 @@ pub struct Controller {
     concurrent_transitions: bool,
     /// Whether a constraint keeps some resource from being probed somewhere.
     limits_discovery: bool,
-    configured: orphans::Configured,
+    /// As coordinator: the histories that may be outdated by maintenance.
+    reprobes: crate::scheduler::Reprobes,
     survivable_fencing: rejoin::SurvivableFencing,
     schedule: coordinate::Scheduling,
     repetitions: backoff::Repetitions,
@@ -297,7 +298,7 @@ impl Controller {
             allows_concurrency: false,
             concurrent_transitions: true,
             limits_discovery: false,
-            configured: orphans::Configured::default(),
+            reprobes: Default::default(),
             survivable_fencing: Default::default(),
             schedule: coordinate::Scheduling::default(),
             repetitions: backoff::Repetitions::default(),

@@ -55,6 +55,7 @@ impl Controller {
             Act::ReleaseFirst => {
                 self.is_dc = false;
                 self.leaving.clear();
+                self.reprobes = Default::default();
                 self.schedule.forget();
             }
             Act::ReleaseSecond => self.release(now),

@@ -172,6 +172,15 @@ impl Record {
                 && self.report.rc != self.operation.target_rc)
     }
 
+    /// Whether it is a successful stop, or a probe that the scheduler reads as "not running" ([ST-10.7]).
+    pub(super) fn shows_stopped(&self) -> bool {
+        match (self.report.op_status, self.report.rc) {
+            (op_status::DONE, 0) => self.operation.task == "stop",
+            (op_status::DONE, 2 | 5 | 7) | (op_status::NOT_INSTALLED, _) => self.operation.is_probe(),
+            _ => false,
+        }
+    }
+
     /// Whether it is active and a transition waits for its cancellation ([CT-6.5]).
     pub(super) fn is_awaited(&self) -> bool {
         self.report.op_status == op_status::CANCELLED
@@ -334,8 +343,6 @@ pub(crate) struct ResourceHistory {
     /// Newest first.
     pub(crate) recurring: Vec<Record>,
     pub(crate) last_call: i64,
-    /// It was started or found running, and no stop or probe has shown it inactive since.
-    pub(super) may_be_active: bool,
     /// Parameters of the last start, reload or monitor, which a stop uses.
     pub(crate) stop_parameters: Vec<(String, String)>,
 }
@@ -349,7 +356,6 @@ impl ResourceHistory {
             last_failure: None,
             recurring: Vec::new(),
             last_call: 0,
-            may_be_active: false,
             stop_parameters: Vec::new(),
         }
     }
@@ -365,13 +371,6 @@ impl ResourceHistory {
         if operation.interval_ms > 0 && record.report.op_status == op_status::CANCELLED {
             return self.forget_recurring(operation);
         }
-        self.may_be_active = match (operation.task.as_str(), record.report.rc) {
-            ("start" | "promote" | "migrate_from", _) | ("monitor", 0 | 8 | 9 | 190 | 191) => true,
-            ("stop", 0) => false,
-            // Not running, or unable to run here ([ST-10.7]).
-            ("monitor", 2 | 5 | 7) if operation.is_probe() => false,
-            _ => self.may_be_active,
-        };
         if record.is_failed() {
             self.last_failure = Some(Box::new(record.clone()));
         } else if operation.interval_ms == 0 {
@@ -387,6 +386,13 @@ impl ResourceHistory {
         } else if operation.task != "monitor" {
             self.recurring.clear();
         }
+    }
+
+    /// Whether its newest result shows the resource as stopped.
+    pub(super) fn shows_stopped(&self) -> bool {
+        let others = self.recurring.iter().filter(|it| it.operation.target_rc == 7 && !it.is_failed());
+        let last = [&self.last, &self.last_failure].into_iter().flatten().map(Box::as_ref);
+        last.filter(|it| it.shows_stopped()).chain(others).any(|it| it.call_id == self.last_call)
     }
 
     pub(crate) fn forget_recurring(&mut self, operation: &Operation) {

@@ -59,7 +59,7 @@ impl Controller {
         let Some(lrm) = self.remote_lrms.get_mut(name) else { return };
         let call = operation.call;
         if !lrm.operations.contains_key(&call) {
-            // An executor reports the starts of instances beyond `clone-max` again, since nobody probes for those.
+            // A host of release 0.5.0 has no inventory, and reports the starts of instances beyond `clone-max` again.
             let is_surplus = operation.task == "start"
                 && operation.resource.contains(':')
                 && !lrm.remembered.contains_key(&operation.resource);
@@ -108,6 +108,7 @@ impl Controller {
     pub(super) fn remote_up(&mut self, now: Duration, name: &str, uptime: Duration, fresh: bool) {
         let epoch = self.epoch_seconds(now).max(2);
         let before = self.remotes.get(name).cloned();
+        let inherited = self.connections.get_mut(name).map(|it| std::mem::take(&mut it.inherited)).unwrap_or_default();
         if fresh {
             let probed = attributes::Update { remote: true, ..attributes::Update::new("probe_complete", None, name) };
             self.outputs.push_back(Output::Attribute(attributes::Request::Update(vec![probed])));
@@ -115,6 +116,8 @@ impl Controller {
                 self.purge_attributes(name);
             }
             let mut writes = self.clear_history(&format!("/cib/status/node_state[@id='{name}']"));
+            writes
+                .extend((!inherited.is_empty()).then(|| self.empty_histories(&self.place_of(Some(name)), &inherited)));
             writes.push(self.remote_state(name, &[("in_ccm", epoch), ("node_fenced", 0)], "remote_node_up"));
             self.write(writes, WriteEnd::Nothing);
         }

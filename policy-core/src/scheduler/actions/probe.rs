@@ -10,6 +10,7 @@ use crate::scheduler::model::{
     Role, Task,
 };
 use crate::scheduler::ordering::order;
+use crate::scheduler::planner::reprobes;
 use crate::scheduler::survivors::{instances, may_have_survived};
 
 /// Probes of all resources, node by node `[AC-9.1]`.
@@ -18,7 +19,7 @@ pub fn probes(m: &mut Model) {
         // The plan has to have the unfencing, to say why it is blocked.
         unfence::trigger(m, None, node, None);
     }
-    if !m.options.enable_startup_probes {
+    if !(m.options.enable_startup_probes || m.strict.enabled) {
         return;
     }
     for node in m.nodes_in_order() {
@@ -27,18 +28,23 @@ pub fn probes(m: &mut Model) {
                 m[node].is_remote() && m[node].connection.is_some_and(|c| connection_state(m, c) == Connection::Failed);
             // Each fencing aborts the transition, so that the member with the connection would never be fenced.
             let is_fenced = m.strict.enabled && m[node].is(NodeFlags::REMOTE_FENCED) && m[node].active.is_empty();
-            if failed && !is_fenced {
+            if failed && !is_fenced && m.options.enable_startup_probes {
                 mark_for_fencing(m, node, "the connection is unrecoverable", false);
             }
             continue;
         }
-        if m[node].unclean() || !m[node].is(NodeFlags::PROBES_ALLOWED) {
+        let has_lost_track = || m.strict.enabled && m[node].histories.iter().any(|&h| m[h].entries.is_empty());
+        if m[node].unclean() || !(allows_probes(m, node) || has_lost_track()) {
             continue;
         }
         for r in m.top.clone() {
             probe(m, r, node);
         }
     }
+}
+
+fn allows_probes(m: &Model, node: NodeIx) -> bool {
+    m.options.enable_startup_probes && m[node].is(NodeFlags::PROBES_ALLOWED)
 }
 
 /// Probes a resource, or the parts of a collective, on a node. Returns whether there is any probe `[AC-9.2]`.
@@ -96,7 +102,12 @@ fn is_known(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
 }
 
 fn probe_primitive(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
-    if is_known(m, r, node) || !is_discoverable(m, r, node) || waits_for_guest(m, r, node) {
+    let is_known = is_known(m, r, node);
+    if (is_known && !reprobes::is_due(m, r, node))
+        || (m.strict.enabled && !allows_probes(m, node) && !may_be_active(m, r, node))
+        || !is_discoverable(m, r, node)
+        || waits_for_guest(m, r, node)
+    {
         return false;
     }
     let may_have_survived = may_have_survived(m, r, node);
@@ -107,6 +118,9 @@ fn probe_primitive(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
     let probe = create_op(m, r, Task::Monitor, Some(node), false);
     // Unmanaged resources are probed, too.
     m[probe].flags.remove(ActionFlags::OPTIONAL);
+    if is_known {
+        reprobes::note_probe(m, probe, r, node);
+    }
     if may_have_survived {
         // If the probe finds it, the next plan stops it before the unfencing.
         let on = unfence::on_action(m, node);

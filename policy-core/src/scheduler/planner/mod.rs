@@ -15,6 +15,8 @@ mod migrations;
 mod orderings;
 mod presence;
 mod probes;
+mod renames;
+pub(crate) mod reprobes;
 mod revisions;
 mod safeguards;
 mod settling;
@@ -125,6 +127,7 @@ impl Planner<'_> {
             strict.fencing.extend(self.context.required_fencing.iter().cloned());
             strict.pins.clone_from(pins);
             strict.revisions = revisions;
+            strict.reprobes = reprobes::Reprobes::read(cib);
         })
     }
 

@@ -1,15 +1,32 @@
-//! A healthy resource goes down only after the probes of all that it depends on. After a refresh, those count as
-//! stopped until their probes find them, which aborts the transition.
+//! Actions that wait for probes, because an unexpected result aborts the transition.
 
 use super::guests::probed;
 use super::presence::action_of;
+use super::reprobes::REPROBE;
 use super::safeguards::Safeguards;
 use super::urgency::must_end;
 use crate::scheduler::graph::CompactGraph;
-use crate::scheduler::model::{ActionIx, Model, ResourceIx, Task};
+use crate::scheduler::model::{ActionIx, Kind, Model, ResourceIx, Task};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Safeguards {
+    /// Nothing is done to a resource while its history is in doubt.
+    pub(super) fn act_after_reprobes(&mut self, m: &Model, graph: &CompactGraph) {
+        if m.strict.reprobes.planned.is_empty() {
+            return;
+        }
+        let primitive = |a: ActionIx| Some(m[m[a].resource.filter(|_| !m[a].pseudo())?].xml_id);
+        let mut probes = BTreeMap::<_, Vec<ActionIx>>::new();
+        for step in graph.steps.iter().filter(|step| step.inputs.is_empty() && step.action.meta(REPROBE).is_some()) {
+            probes.entry(primitive(action_of(step))).or_default().push(action_of(step));
+        }
+        for a in graph.steps.iter().filter(|step| probed(step).is_none()).map(action_of) {
+            probes.get(&primitive(a)).into_iter().flatten().for_each(|&probe| self.order(probe, a));
+        }
+    }
+
+    /// A healthy resource goes down only after the probes of its group, and of all that it depends on. After a refresh,
+    /// those count as stopped until their probes find them.
     pub(super) fn stop_after_probes(&mut self, m: &Model, graph: &CompactGraph) {
         let [mut probes, mut ends] = [(); 2].map(|()| BTreeMap::<ResourceIx, Vec<ActionIx>>::new());
         for (step, a) in graph.steps.iter().map(|step| (step, action_of(step))) {
@@ -31,6 +48,9 @@ impl Safeguards {
             needs.entry(m.top_with_bundle(then)).or_default().insert(m.top_with_bundle(first));
         }
         for (top, ends) in ends {
+            for &probe in probes.get(&top).into_iter().flatten().filter(|_| m[top].kind() == Kind::Group) {
+                ends.iter().for_each(|&end| self.order(probe, end));
+            }
             let (mut seen, mut open) = (BTreeSet::from([top]), vec![top]);
             while let Some(r) = open.pop() {
                 for &needed in needs.get(&r).into_iter().flatten().filter(|&&needed| seen.insert(needed)) {

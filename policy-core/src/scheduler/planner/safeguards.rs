@@ -88,6 +88,8 @@ impl Model {
         safeguards.keep_dependencies(self, &changing);
         safeguards.keep_limits(self, &changing);
         safeguards.order_surplus_instances(self);
+        safeguards.order_renamed(self);
+        safeguards.act_after_reprobes(self, &graph);
         safeguards.stop_after_probes(self, &graph);
         safeguards.add_inputs(&mut graph);
         deadlocks::bypass_missing_inputs(self, &mut graph);

@@ -285,6 +285,10 @@ fn put(disk: &Disk, about: About) -> Result<Restored, RestoreError> {
             write(&unpacked.join(name), &format!("{}\n", number.kept)).map_err(failed)?;
         }
     }
+    // Another node may have stopped its watchdog because this disk knows of that.
+    if let Ok(promises) = fs::read_to_string(directory.join(super::numbers::PROMISES)) {
+        write(&unpacked.join(super::numbers::PROMISES), &promises).map_err(failed)?;
+    }
     let new = files(&unpacked).map_err(failed)?;
     keep(directory, &present).map_err(failed)?;
     let format = restored.about.format;

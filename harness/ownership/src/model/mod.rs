@@ -1,7 +1,12 @@
-//! Model checking of [`Record`] with `stateright` ([OW-7]): three nodes, one resource, and a coordinator that orders
-//! anything. Only the surroundings are a model: the ring, the executor, the agent and the fence device.
+//! Model checking of [`Record`], [`Inventory`] and [`Watchdogs`] with `stateright` ([OW-7]): three nodes, one resource,
+//! and a coordinator that orders anything. Only the surroundings are a model: the ring, the disk, the executor, the
+//! agent and the fence device.
 
+mod watchdogs;
+
+use crate::inventory::{Entry, Inventory, State};
 use crate::rules::Rule;
+use crate::watchdogs::{Promise, Promises, Watchdogs};
 use crate::{Limit, Message, Name, Operation, Outcome, Output, Record, Role, Task, View};
 use stateright::{Checker, HasDiscoveries, Model, Property};
 use std::collections::VecDeque;
@@ -33,6 +38,7 @@ enum Order {
     Promote,
     Demote,
     Probe,
+    ProbeWithoutAgent,
     MigrateTo(usize),
     MigrateFrom,
 }
@@ -62,6 +68,25 @@ enum Action {
     Reset,
     /// The result of the fencing is delivered.
     Fenced,
+    /// The node withdraws the promise of its watchdog.
+    Withdraw(usize),
+    /// Its promises become durable.
+    Store(usize),
+}
+
+/// How lost nodes are fenced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+enum Fencer {
+    Device,
+    Watchdogs,
+    /// The third vote is not that of a node.
+    WatchdogsWithArbiter,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+enum Packet {
+    Record(Message),
+    Watchdogs(crate::watchdogs::Message),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -76,6 +101,7 @@ enum Forming {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 enum Part {
     Messages,
+    /// With its disk.
     Agents,
 }
 
@@ -93,15 +119,17 @@ struct Node {
     record: Record,
     /// The number and the members of its ring.
     ring: Option<(u8, Set)>,
-    outbox: VecDeque<Message>,
+    outbox: VecDeque<Packet>,
     /// Unfinished operations by their numbers.
     orders: Vec<(u32, Order)>,
     /// Those that the executor has, oldest first.
     running: VecDeque<u32>,
     /// What the oldest of them saw when it began.
     seen: Option<Role>,
-    /// What the supervisor has recorded.
-    recorded: Option<Role>,
+    inventory: Inventory<()>,
+    watchdogs: Watchdogs,
+    disk: Promises,
+    unstored: Option<Promises>,
     /// Running migrations whose target has been reset. They do not reach its next boot.
     broken: Vec<u32>,
     /// Whether the oldest operation is one of an earlier process. All others wait for it.
@@ -122,6 +150,7 @@ struct World {
     nodes: [Arc<Node>; NODES],
     /// The truth about the resource.
     roles: [Option<Role>; NODES],
+    fencer: Fencer,
     fencing: Option<Fencing>,
     left: Bounds,
     /// Nodes that differ only in their names, because no action has told them apart yet.
@@ -140,7 +169,7 @@ fn operation(node: usize, call: u32, order: Order) -> Operation {
         Order::Promote => Task::Promote,
         Order::MigrateTo(target) => Task::MigrateTo(name(target)),
         Order::MigrateFrom => Task::MigrateFrom,
-        Order::Stop | Order::Demote | Order::Probe => Task::Other,
+        Order::Stop | Order::Demote | Order::Probe | Order::ProbeWithoutAgent => Task::Other,
     };
     Operation { call, machine: name(node), resource: name(SERVICE), task, guests: Vec::new() }
 }
@@ -154,11 +183,15 @@ fn finding(role: Option<Role>) -> Outcome {
 }
 
 impl Node {
-    fn new(node: usize, boot: u8, recorded: Option<Role>, without: Option<Rule>) -> Arc<Node> {
+    fn new(node: usize, boot: u8, disk: Promises, fencer: Fencer, without: Option<Rule>) -> Arc<Node> {
         let mut record = Record::new(name(node), u64::from(boot) * NODES as u64 + node as u64);
         record.rules.without = without;
-        record.set_nodes((0..NODES).map(name).collect());
-        recorded.into_iter().for_each(|role| record.note_active(&operation(node, 0, Order::Probe), role));
+        record.set_nodes((0..fencer.nodes()).map(name).collect());
+        let (mut inventory, mut watchdogs) = (Inventory::default(), Watchdogs::new(node as u32, disk.clone()));
+        (inventory.rules, watchdogs.rules) = (record.rules, record.rules);
+        if fencer != Fencer::Device {
+            watchdogs.set_votes(fencer.votes());
+        }
         record.note_inheritance_complete();
         let (outbox, orders, running, broken) = Default::default();
         Arc::new(Node {
@@ -168,11 +201,27 @@ impl Node {
             orders,
             running,
             seen: None,
-            recorded,
+            inventory,
+            watchdogs,
+            disk,
+            unstored: None,
             broken,
             has_orphan: false,
             is_leaving: false,
         })
+    }
+
+    /// Takes over from an earlier process of the same boot.
+    fn inherit(&mut self, at: usize, earlier: &Node) {
+        for (name, entry) in earlier.inventory.entries() {
+            self.inventory.insert(name, Entry { state: State::Known, has_run: true, ..*entry });
+            self.record.note_active(&operation(at, 0, Order::Probe), entry.role);
+        }
+        self.watchdogs.inherit(earlier.watchdogs.is_bound(), !self.inventory.entries().is_empty());
+    }
+
+    fn expect_migration(&mut self) {
+        self.inventory.expect(&name(SERVICE), ());
     }
 
     fn oldest(&self) -> Option<(u32, Order)> {
@@ -181,13 +230,14 @@ impl Node {
 }
 
 impl World {
-    fn new(without: Option<Rule>) -> World {
+    fn new(fencer: Fencer, without: Option<Rule>) -> World {
         World {
-            nodes: std::array::from_fn(|node| Node::new(node, 0, None, without)),
+            nodes: std::array::from_fn(|node| Node::new(node, 0, Promises::default(), fencer, without)),
+            fencer,
             roles: [None; NODES],
             fencing: None,
-            left: Bounds { orders: u8::MAX, faults: u8::MAX, views: u8::MAX, slow: 0 },
-            alike: 0b111,
+            left: Bounds { orders: u8::MAX, faults: u8::MAX, views: u8::MAX, slow: u8::MAX },
+            alike: (1 << fencer.nodes()) - 1,
             slow: [0; 2],
             rings: 0,
             boots: [0; NODES],
@@ -203,12 +253,15 @@ impl World {
         if !node.is_leaving && self.fencing.is_none_or(|it| it.target != at || it.has_reset) {
             node.record.enter();
         }
+        node.drain_watchdogs();
+        let mut targets: Set = 0;
         while let Some(output) = node.record.poll_output() {
             match output {
-                Output::Broadcast(message) => node.outbox.push_back(message),
+                Output::Broadcast(message) => node.outbox.push_back(Packet::Record(message)),
                 Output::Run(_, call) => {
                     node.running.push_back(call);
-                    if node.orders.iter().any(|it| it.0 == call && matches!(it.1, Order::MigrateTo(_))) {
+                    if let Some((_, Order::MigrateTo(target))) = node.orders.iter().find(|it| it.0 == call) {
+                        targets |= 1 << target;
                         self.restarted.get_or_insert(0);
                     }
                 }
@@ -218,10 +271,15 @@ impl World {
         if node.running.front().copied() != oldest {
             node.seen = self.roles[at].filter(|_| node.oldest().is_some());
             match node.oldest() {
-                Some((_, Order::Start | Order::MigrateFrom)) => node.recorded = node.recorded.max(Some(Role::Started)),
-                Some((_, Order::Promote)) => node.recorded = Some(Role::Promoted),
+                Some((_, Order::Start | Order::MigrateFrom)) => node.inventory.begin(&name(SERVICE), Role::Started, ()),
+                Some((_, Order::Promote)) => node.inventory.begin(&name(SERVICE), Role::Promoted, ()),
                 _ => {}
             }
+        }
+        while node.inventory.poll_change().is_some() {}
+        // A source runs its agent only after the target has answered.
+        for target in nodes_of(targets & self.with_ring_of(at)) {
+            self.with(target, Node::expect_migration);
         }
     }
 
@@ -239,7 +297,10 @@ impl World {
     fn deliver(&mut self, from: usize, to: Set) {
         if let Some(message) = Arc::make_mut(&mut self.nodes[from]).outbox.pop_front() {
             for at in nodes_of(to) {
-                self.with(at, |node| node.record.handle_message(&name(from), message.clone()));
+                self.with(at, |node| match &message {
+                    Packet::Record(message) => node.record.handle_message(&name(from), message.clone()),
+                    Packet::Watchdogs(message) => node.watchdogs.handle_message(from as u32, message),
+                });
             }
         }
     }
@@ -252,6 +313,8 @@ impl World {
                 self.deliver(from, self.with_ring_of(from));
             } else if let Some(at) = agents.clone().find(|&node| self.nodes[node].oldest().is_some()) {
                 self.finish(at, true);
+            } else if let Some(at) = agents.clone().find(|&node| self.nodes[node].unstored.is_some()) {
+                self.with(at, Node::store);
             } else {
                 return;
             }
@@ -265,13 +328,20 @@ impl World {
             (0..self.nodes[from].outbox.len()).for_each(|_| self.deliver(from, stayed[from]));
         }
         self.rings += 1;
+        let (has_quorum, has_watchdogs) = (self.fencer.is_quorum(members), self.fencer != Fencer::Device);
         let (ring, names) = (self.rings, |set| nodes_of(set).map(name).collect());
         for at in nodes_of(members) {
             let view =
                 View { id: ring.into(), sequence: ring.into(), members: names(members), stayed: names(stayed[at]) };
             self.with(at, |node| {
                 node.ring = Some((ring, members));
-                node.record.handle_quorum(members.count_ones() >= 2);
+                if has_watchdogs && stayed[at] != members {
+                    node.watchdogs.handle_join(ring.into());
+                }
+                if has_watchdogs && has_quorum {
+                    node.watchdogs.declare(Promise::Given(10));
+                }
+                node.record.handle_quorum(has_quorum);
                 node.record.handle_view(view);
             });
         }
@@ -301,6 +371,8 @@ impl World {
         let outcome = match order {
             _ if is_orphan => Outcome::Unknown,
             Order::Probe => finding(self.nodes[at].seen),
+            Order::ProbeWithoutAgent => Outcome::NotInstalled,
+            Order::Start | Order::MigrateFrom => Outcome::Active(Role::Started),
             Order::Stop => Outcome::Stopped,
             Order::Demote => Outcome::Demoted,
             Order::MigrateTo(_) if ok && before.is_some() && self.roles[at].is_none() => Outcome::Migrated,
@@ -314,19 +386,21 @@ impl World {
             node.orders.retain(|order| order.0 != call);
             node.running.retain(|&running| running != call);
             node.broken.retain(|&broken| broken != call);
-            node.recorded = match outcome {
-                Outcome::Stopped if call > 0 || node.running.is_empty() => None,
-                Outcome::Unpromoted => node.recorded.max(Some(Role::Started)),
-                Outcome::Active(role) => Some(role),
-                _ => node.recorded,
-            };
-            node.record.handle_result(&operation(at, call, order), outcome);
+            let service = name(SERVICE);
+            node.record.handle_result(&operation(at, call, order), node.inventory.judge(&service, outcome));
+            // A recurring monitor ends no entry.
+            if call > 0 || matches!(outcome, Outcome::Active(_)) {
+                node.inventory.handle_result(&service, outcome, node.record.is_target(&service, &name(at)), || ());
+            }
+            if matches!(outcome, Outcome::Active(_) | Outcome::Unpromoted) {
+                node.inventory.note_run(&service);
+            }
         });
     }
 
     /// Some node has to remember a migration.
     fn may_restart(&self, at: usize) -> bool {
-        self.restarted.is_none_or(|set| set | 1 << at != 0b111)
+        self.restarted.is_none_or(|set| set | 1 << at != (1 << self.fencer.nodes()) - 1)
     }
 
     fn restart(&mut self, at: usize, loses_power: bool) {
@@ -341,9 +415,12 @@ impl World {
         }
         let orphan = self.nodes[at].oldest().filter(|_| !loses_power);
         let broken = self.nodes[at].broken.clone();
-        let Node { recorded, ref record, .. } = *self.nodes[at];
+        let earlier = self.nodes[at].clone();
         self.boots[at] += 1;
-        self.nodes[at] = Node::new(at, self.boots[at], recorded.filter(|_| !loses_power), record.rules.without);
+        self.nodes[at] = Node::new(at, self.boots[at], earlier.disk.clone(), self.fencer, earlier.record.rules.without);
+        if !loses_power {
+            Arc::make_mut(&mut self.nodes[at]).inherit(at, &earlier);
+        }
         if let Some((call, order)) = orphan {
             let node = Arc::make_mut(&mut self.nodes[at]);
             (node.orders, node.running, node.has_orphan) = (vec![(call, order)], [call].into(), true);
@@ -364,6 +441,7 @@ impl World {
             Action::Order(at, Order::MigrateTo(other)) | Action::Fence(at, other) => vec![at, other],
             Action::Order(at, _) | Action::Finish(at, _) | Action::Monitor(at) | Action::Deliver(at) => vec![at],
             Action::Reboot(at) | Action::Restart(at) | Action::Leave(at) | Action::Slow(at, _) => vec![at],
+            Action::Withdraw(at) | Action::Store(at) => vec![at],
             Action::Reset | Action::Fenced => Vec::new(),
         };
         let is_lowest = |alike: Set, at: usize| alike >> at & 1 == 0 || alike.trailing_zeros() as usize == at;
@@ -376,7 +454,9 @@ impl World {
             Action::Order(..) | Action::Monitor(_) => *orders -= 1,
             Action::Form(..) => *views -= 1,
             Action::Slow(..) => *slow -= 1,
-            Action::Reboot(_) | Action::Restart(_) | Action::Leave(_) | Action::Fence(..) => *faults -= 1,
+            Action::Reboot(_) | Action::Restart(_) | Action::Leave(_) | Action::Fence(..) | Action::Withdraw(_) => {
+                *faults -= 1
+            }
             _ => {}
         }
         match action {
@@ -398,6 +478,9 @@ impl World {
                 node.is_leaving = true;
                 node.record.leave();
             }),
+            Action::Withdraw(at) => self.with(at, |node| node.watchdogs.declare(Promise::Withdrawn)),
+            Action::Store(at) => self.with(at, Node::store),
+            Action::Fence(by, target) if self.fencer != Fencer::Device => self.await_watchdog(by, target),
             Action::Fence(by, target) => {
                 let id = self.left.faults;
                 self.fencing = Some(Fencing { by, target, id, has_reset: false });
@@ -453,6 +536,7 @@ struct Cluster {
     without: Option<Rule>,
     /// Whether the resource is a clone that runs on all nodes. Then only promotions are ordered and limited.
     is_clone: bool,
+    fencer: Fencer,
 }
 
 impl Model for Cluster {
@@ -461,7 +545,7 @@ impl Model for Cluster {
 
     fn init_states(&self) -> Vec<World> {
         let begin = |actions: &&[Action]| {
-            let mut world = World::new(self.without).after(actions);
+            let mut world = World::new(self.fencer, self.without).after(actions);
             if self.is_clone {
                 world.roles = world.roles.map(|role| role.max(Some(Role::Started)));
             }
@@ -478,13 +562,13 @@ impl Model for Cluster {
                 parts.flat_map(|part| nodes_of(!world.slow[part as usize]).map(move |at| Action::Slow(at, part)));
             return actions.extend(fast);
         }
-        let activates = |order| !matches!(order, Order::Stop | Order::Demote | Order::Probe);
+        let activates = |order| !matches!(order, Order::Stop | Order::Demote | Order::Probe | Order::ProbeWithoutAgent);
         let is_activating = world.nodes.iter().any(|node| node.orders.iter().any(|order| activates(order.1)));
         if orders == 0 && !is_activating {
             return;
         }
         for (at, node) in world.nodes.iter().enumerate() {
-            let others = (0..NODES).filter(move |&other| other != at);
+            let others = (0..self.fencer.nodes()).filter(move |&other| other != at);
             if orders > 0 && node.ring.is_some() {
                 let order = |order| Action::Order(at, order);
                 if self.is_clone {
@@ -498,6 +582,8 @@ impl Model for Cluster {
                     && (orders > 1 || is_activating)
                 {
                     actions.extend([Order::Stop, Order::Probe].map(order));
+                    actions
+                        .extend((!self.is_clone && world.roles[at].is_some()).then(|| order(Order::ProbeWithoutAgent)));
                     actions.extend((!node.has_orphan).then_some(Action::Monitor(at)));
                 }
                 let migrates = !self.is_clone && world.roles[at].is_some();
@@ -509,12 +595,18 @@ impl Model for Cluster {
                 actions.extend(matches!(order, Order::MigrateTo(_)).then_some(Action::Finish(at, false)));
             }
             actions.extend(world.can_deliver(at).then_some(Action::Deliver(at)));
+            actions.extend(node.unstored.is_some().then_some(Action::Store(at)));
             if faults > 0 && node.ring.is_some() {
                 if world.may_restart(at) {
                     actions.extend([Action::Reboot(at), Action::Restart(at)]);
                 }
                 actions.extend(node.record.is_in_sync().then_some(Action::Leave(at)));
-                actions.extend(others.filter(|_| world.fencing.is_none()).map(|target| Action::Fence(at, target)));
+                actions.extend(node.watchdogs.is_bound().then_some(Action::Withdraw(at)));
+                let may_fence = |&target: &usize| match self.fencer {
+                    Fencer::Device => world.fencing.is_none(),
+                    _ => world.may_await_watchdog(at, target),
+                };
+                actions.extend(others.filter(may_fence).map(|target| Action::Fence(at, target)));
             }
         }
         match world.fencing {
@@ -522,7 +614,7 @@ impl Model for Cluster {
             Some(Fencing { target, .. }) if world.may_restart(target) => actions.push(Action::Reset),
             _ => {}
         }
-        for members in (1..=0b111).filter(|_| views > 0) {
+        for members in (1..1 << self.fencer.nodes()).filter(|_| views > 0) {
             let has_messages = nodes_of(members).any(|at| !world.nodes[at].outbox.is_empty());
             let is_intact =
                 |at: usize| world.nodes[at].ring.is_some_and(|it| it.1 == members) && world.with_ring_of(at) == members;
@@ -557,8 +649,11 @@ impl Model for Cluster {
 fn explore(cluster: Cluster) -> Option<Vec<Action>> {
     let checker = cluster.checker().finish_when(HasDiscoveries::AnyFailures).spawn_dfs().join();
     let found = checker.discoveries().into_values().next().map(stateright::Path::into_actions);
-    let Cluster { bounds, without, is_clone, .. } = cluster;
-    println!("{bounds:?}, clone: {is_clone}, without {without:?}: {} states, {found:?}", checker.unique_state_count());
+    let Cluster { bounds, without, is_clone, fencer, .. } = cluster;
+    println!(
+        "{bounds:?}, {fencer:?}, clone: {is_clone}, without {without:?}: {} states, {found:?}",
+        checker.unique_state_count()
+    );
     found
 }
 
@@ -570,7 +665,10 @@ fn assert_safe(is_clone: bool, all: &[[u8; 4]]) {
     let beginnings: Beginnings =
         if is_clone { &[COLD, IDLE, PROMOTED, ONE_DOWN] } else { &[COLD, IDLE, RUNNING, MIGRATED, ONE_DOWN] };
     for &limits in all {
-        assert_eq!(explore(Cluster { beginnings, bounds: bounds(limits), without: None, is_clone }), None);
+        assert_eq!(
+            explore(Cluster { beginnings, bounds: bounds(limits), without: None, is_clone, fencer: Fencer::Device }),
+            None
+        );
     }
 }
 
@@ -595,6 +693,7 @@ const FULL: &[[u8; 4]] = &[[5, 0, 0, 6], [3, 1, 0, 6], [2, 1, 1, 1], [3, 1, 1, 0
 
 #[test]
 fn each_rule_is_needed() {
+    const MIGRATING: &[Action] = &[ALL, START, Action::Slow(0, Part::Agents), Action::Order(0, Order::MigrateTo(1))];
     const LEAVING: &[Action] = &[ALL, START, Action::Leave(2)];
     const ALL_LEAVING: &[Action] = &[ALL, Action::Leave(0), Action::Leave(1), Action::Leave(2)];
     const ONE_ALONE: &[Action] = &[
@@ -605,7 +704,7 @@ fn each_rule_is_needed() {
         Action::Form(0b001, Forming::Direct),
         Action::Fence(0, 1),
     ];
-    let cases: [(Rule, Beginnings, [u8; 4]); 15] = [
+    let cases: [(Rule, Beginnings, [u8; 4]); 16] = [
         (Rule::Limit, &[RUNNING], [1, 0, 0, 0]),
         (Rule::AccountForAbsent, &[RUNNING], [1, 2, 1, 0]),
         (Rule::DecideAtDelivery, &[IDLE], [2, 0, 0, 1]),
@@ -618,12 +717,19 @@ fn each_rule_is_needed() {
         (Rule::AwaitArrival, &[RUNNING], [2, 0, 0, 1]),
         (Rule::ForgetAfterDeparture, &[ALL_LEAVING], [2, 0, 2, 0]),
         (Rule::FenceWithQuorum, &[ONE_ALONE], [2, 1, 1, 0]),
-        (Rule::PreferInSync, &[MIGRATED], [2, 1, 1, 0]),
+        (Rule::PreferInSync, &[RUNNING], [1, 2, 1, 0]),
         (Rule::AddOwnClaims, &[RUNNING], [1, 3, 1, 0]),
-        (Rule::InheritClaims, &[MIGRATED], [2, 1, 1, 0]),
+        (Rule::InheritClaims, &[MIGRATING], [3, 1, 1, 0]),
+        (Rule::NeedEvidence, &[RUNNING], [2, 0, 0, 0]),
     ];
     for (rule, beginnings, limits) in cases {
-        let cluster = Cluster { beginnings, bounds: bounds(limits), without: Some(rule), is_clone: false };
+        let cluster = Cluster {
+            beginnings,
+            bounds: bounds(limits),
+            without: Some(rule),
+            is_clone: false,
+            fencer: Fencer::Device,
+        };
         assert!(explore(cluster).is_some(), "{rule:?} is not needed");
         if is_full() {
             assert_eq!(explore(Cluster { without: None, ..cluster }), None);

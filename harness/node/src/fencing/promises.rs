@@ -1,0 +1,238 @@
+//! Gives and withdraws this node's promise that its watchdog resets it, and exchanges all promises ([OW-10]).
+
+use crate::storage::PROMISES_FILE;
+use crate::{Services, wire};
+use harness_ownership::watchdogs::{self, Output, Promise, Votes};
+use policy_core::coordinator::controller::NodeId;
+use policy_core::scheduler::model::{Model, NodeFlags, ResourceFlags, base_name};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+/// A message about watchdogs.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Message(Content);
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+enum Content {
+    Promises(watchdogs::Message),
+    /// The sender is about to leave, and to take its votes along.
+    Leaving,
+    /// The sender is not reset if this node leaves, or cannot prevent that.
+    Ready(NodeId),
+}
+
+/// The members that are about to leave.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Departures {
+    announced: BTreeSet<NodeId>,
+    /// Those of them that wait for this node.
+    unanswered: BTreeSet<NodeId>,
+    /// The members for which this node waits.
+    pub(crate) awaited: BTreeSet<NodeId>,
+    /// How many votes of members make a quorum.
+    needed_votes: u32,
+    /// Whether this machine runs an unmanaged resource, as of this number of changes of the CIB.
+    unmanaged: Option<(u64, bool)>,
+}
+
+/// What decides whether the members keep their quorum when some of them leave.
+#[derive(Clone, Debug)]
+pub(crate) struct Quorum {
+    votes: Votes,
+    members: BTreeSet<NodeId>,
+    needed: u32,
+}
+
+impl Quorum {
+    pub(crate) fn ends_without(&self, leaving: &BTreeSet<NodeId>) -> bool {
+        !leaving.is_empty() && self.votes.of(&(&self.members - leaving)) < self.needed.into()
+    }
+}
+
+impl Services {
+    /// Takes [`RingMember::needed_votes`](crate::RingMember::needed_votes), along with [`Self::handle_ring_state`].
+    #[doc(hidden)]
+    pub fn handle_needed_votes(&mut self, votes: Option<u32>) {
+        let known = &mut self.watchdogs.departures.needed_votes;
+        *known = votes.unwrap_or(*known);
+    }
+
+    pub(super) fn configure_votes(&mut self) {
+        let totem = &self.config.totem;
+        let default = u32::try_from(totem.nodes.len().saturating_sub(1)).unwrap_or(u32::MAX);
+        let device = totem.quorum.device.as_ref().map_or(0, |device| device.votes.unwrap_or(default));
+        let nodes = totem.nodes.iter().map(|node| (node.id, node.votes)).collect();
+        self.promises.set_votes(Votes { nodes, device, expected: totem.quorum.expected_votes });
+    }
+
+    /// The present quorum, if its loss would reset machines.
+    pub(crate) fn quorum_for_watchdogs(&self) -> Option<Quorum> {
+        (self.quorate && self.promises.are_in_use()).then(|| Quorum {
+            votes: self.promises.votes().clone(),
+            members: self.members.iter().copied().collect(),
+            needed: self.watchdogs.departures.needed_votes,
+        })
+    }
+
+    /// Whether this node has quorum, also after the announced departures.
+    fn keeps_quorum(&self) -> bool {
+        let leaving = &self.watchdogs.departures.announced;
+        self.quorate && (leaving.is_empty() || !self.quorum_for_watchdogs().is_some_and(|it| it.ends_without(leaving)))
+    }
+
+    /// Whether this machine may get another entry. It must not if it would be reset for that.
+    pub(crate) fn may_activate(&self) -> bool {
+        let is_armed = self.promises.is_bound() && self.config.watchdog.is_some();
+        !self.shutdown.is_leaving() && (!is_armed || self.keeps_quorum())
+    }
+
+    /// Whether this machine can go on without the cluster, and not be reset.
+    pub(crate) fn may_leave(&self) -> bool {
+        self.promises.may_leave(self.machines.is_idle()) || self.config.watchdog.is_none() || self.is_beside_pacemaker()
+    }
+
+    /// Whether enough nodes are present for a withdrawal.
+    pub(crate) fn can_withdraw(&self) -> bool {
+        self.promises.votes().are_in_every_quorum(&self.in_group.iter().copied().collect())
+    }
+
+    /// Whether the cluster would leave a resource running on this machine when its node shuts down.
+    pub(crate) fn runs_unmanaged_resource(&mut self, now: Duration) -> bool {
+        let known = self.watchdogs.departures.unmanaged.filter(|it| it.0 == self.cib_changes);
+        let read = || {
+            let model = Model::read(&policy_core::prepare(self.cib().clone()).ok()?, &self.scheduling(now)).ok()?;
+            let node = model.node(&self.config.name)?;
+            let entries = self.machines.own.inventory.entries();
+            let unmanaged = model.resources.iter().filter(|it| !it.is(ResourceFlags::MANAGED));
+            let mut names =
+                unmanaged.filter(|it| it.active.is_empty() || it.active.contains(&node)).map(|it| model.text(it.id));
+            let has_entry = |name| entries.contains_key(name) || entries.contains_key(base_name(name));
+            Some(model.options.maintenance_mode || model[node].is(NodeFlags::MAINTENANCE) || names.any(has_entry))
+        };
+        let runs = known.map_or_else(|| read().unwrap_or(false), |it| it.1);
+        self.watchdogs.departures.unmanaged = Some((self.cib_changes, runs));
+        runs
+    }
+
+    /// Whether resources of this machine are about to outlast its node or its quorum.
+    fn needs_withdrawal(&mut self, now: Duration) -> bool {
+        let (is_bound, leaving) = (self.promises.is_bound(), &self.watchdogs.departures.announced);
+        let is_steady = is_bound && leaving.is_empty() && !self.shutdown.is_requested();
+        if is_steady || self.machines.is_idle() || (is_bound && !self.can_withdraw()) {
+            return false;
+        }
+        let staying = self.in_group.iter().filter(|id| !leaving.contains(id)).copied().collect();
+        // In maintenance this node may be the next to stop, when too few are left to store its withdrawal.
+        let is_last_chance = self.shutdown.is_requested() || !self.promises.votes().are_in_every_quorum(&staying);
+        self.shutdown.is_leaving() || !self.keeps_quorum() || (is_last_chance && self.runs_unmanaged_resource(now))
+    }
+
+    /// The declaration that this node has to make now, if any.
+    fn due_promise(&mut self, now: Duration) -> Option<Promise> {
+        let current = self.promises.promise_of(self.config.id);
+        let (offer, is_bound) = (self.watchdogs.offer, self.promises.is_bound());
+        if self.in_group.is_empty() || (offer.is_none() && !is_bound && current.is_none_or(|it| it == Promise::Ended)) {
+            return None;
+        }
+        if self.needs_withdrawal(now) {
+            return Some(Promise::Withdrawn);
+        }
+        // Only the cluster's configuration counts, not a stored copy.
+        (self.quorate && self.cib_is_synchronized()).then_some(match offer {
+            Some(seconds) => Promise::Given(seconds),
+            None if is_bound => Promise::Withdrawn,
+            None => Promise::Ended,
+        })
+    }
+
+    /// Makes the declaration that is due, and carries out the outputs. Returns whether there were any.
+    pub(crate) fn update_promises(&mut self, now: Duration) -> bool {
+        if !self.is_beside_pacemaker()
+            && let Some(promise) = self.due_promise(now)
+        {
+            self.promises.declare(promise);
+        }
+        let mut busy = self.drain_promises(now);
+        let is_withdrawing =
+            self.promises.is_bound() && self.promises.promise_of(self.config.id) == Some(Promise::Withdrawn);
+        if !(is_withdrawing && self.can_withdraw()) {
+            for node in std::mem::take(&mut self.watchdogs.departures.unanswered) {
+                self.send_promises(Content::Ready(node));
+                busy = true;
+            }
+        }
+        busy
+    }
+
+    fn drain_promises(&mut self, now: Duration) -> bool {
+        let mut busy = false;
+        while let Some(output) = self.promises.poll_output() {
+            busy = true;
+            match output {
+                Output::Broadcast(message) => self.send_promises(Content::Promises(message)),
+                Output::Store(promises) => {
+                    self.store_file(PROMISES_FILE, &promises);
+                    self.rely_on_watchdogs(now);
+                    self.update_ownership_nodes();
+                }
+            }
+        }
+        busy
+    }
+
+    fn send_promises(&mut self, content: Content) {
+        if self.releases.supports_negotiation() && !self.is_beside_pacemaker() {
+            self.send_message(&wire::Message::Watchdogs(Message(content)));
+        }
+    }
+
+    pub(crate) fn receive_promises(&mut self, now: Duration, from: NodeId, message: Message) {
+        let departures = &mut self.watchdogs.departures;
+        match message.0 {
+            Content::Promises(message) => self.promises.handle_message(from, &message),
+            Content::Leaving => {
+                departures.announced.insert(from);
+                departures.unanswered.extend((from != self.config.id).then_some(from));
+            }
+            Content::Ready(node) => departures.awaited.retain(|&it| (node, it) != (self.config.id, from)),
+        }
+        self.drain_promises(now);
+    }
+
+    /// The group has changed. The promises go out before any answer to a fencer, so that every fencing operation has
+    /// seen those of a quorum.
+    pub(crate) fn exchange_promises(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
+        let Departures { announced, unanswered, awaited, .. } = &mut self.watchdogs.departures;
+        // A node leaves the group before its votes leave the ring.
+        announced.retain(|node| !joined.contains(node));
+        [unanswered, awaited].into_iter().for_each(|nodes| nodes.retain(|node| !left.contains(node)));
+        if !joined.is_empty() {
+            self.promises.handle_join(self.ring.map_or(0, |ring| ring.seq));
+            self.drain_promises(now);
+        }
+    }
+
+    /// The quorum of a ring is decided.
+    pub(crate) fn forget_departed(&mut self) {
+        self.watchdogs.departures.announced.retain(|node| self.members.contains(node));
+    }
+
+    /// Tells the members that this node is about to leave.
+    pub(crate) fn announce_departure(&mut self) {
+        if self.promises.are_in_use() && !self.in_group.is_empty() {
+            let answers = |&id: &NodeId| id != self.config.id && self.has_inventory(id) == Some(true);
+            self.watchdogs.departures.awaited = self.in_group.iter().copied().filter(answers).collect();
+            self.send_promises(Content::Leaving);
+        }
+    }
+}
+
+/// A message of each kind, for the test that pins their bytes.
+#[cfg(test)]
+pub(crate) fn samples() -> [Message; 4] {
+    let file = r#"{"1":[[8,1],{"Given":10}],"2":[[8,2],"Withdrawn"],"3":[[4,3],"Ended"],"4":[[4,2],"InCib"]}"#;
+    let known = watchdogs::Message::Known(serde_json::from_str(file).unwrap());
+    let [known, stored] = [known, watchdogs::Message::Stored(2, (8, 2))].map(Content::Promises);
+    [known, stored, Content::Leaving, Content::Ready(3)].map(Message)
+}

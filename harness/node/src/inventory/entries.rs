@@ -1,0 +1,235 @@
+//! Translates between an inventory, the operations of agents, and the messages in which its entries are recorded.
+
+use crate::services::translate;
+use crate::supervisor::{Message, Resource};
+use agents::executor;
+use agents::standard::{AgentName, Call, Parameters, Standard};
+use harness_ownership::inventory::{Entry, State};
+use harness_ownership::{Outcome, Role};
+use policy_core::coordinator::controller::{Operation, Report, op_status};
+use policy_core::scheduler::graph::Primitive;
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+
+const META: &str = "CRM_meta_";
+/// The exit codes of a monitor for a promoted instance: running, failed and degraded.
+const PROMOTED: [i32; 3] = [8, 9, 191];
+/// Those for a running instance that is not promoted.
+const UNPROMOTED: [i32; 2] = [0, 190];
+
+pub(crate) type Inventory = harness_ownership::inventory::Inventory<Definition>;
+
+/// An agent, with the parameters and meta-attributes of one of its operations.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Definition {
+    agent: AgentName,
+    parameters: Arc<Parameters>,
+}
+
+fn is_parameter(name: &str) -> bool {
+    !name.starts_with(META) && name != "crm_feature_set"
+}
+
+impl Definition {
+    pub(crate) fn of(operation: &Operation) -> Self {
+        Definition { agent: translate::agent(&operation.agent), parameters: translate::operation(operation).parameters }
+    }
+
+    fn parameters(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.parameters.iter().filter(|(name, _)| is_parameter(name))
+    }
+
+    pub(super) fn is_same_service(&self, other: &Definition) -> bool {
+        self.agent.same(&other.agent) && self.parameters().eq(other.parameters())
+    }
+
+    pub(crate) fn primitive(&self, id: &str) -> Primitive {
+        Primitive {
+            id: id.to_owned(),
+            class: Some(self.agent.standard.to_string()),
+            provider: self.agent.provider.clone(),
+            agent: Some(self.agent.type_name.clone()),
+            ..Primitive::default()
+        }
+    }
+
+    /// Gives an operation this agent and these parameters. It keeps its meta-attributes.
+    pub(super) fn apply_to(&self, operation: &mut Operation) {
+        operation.agent = self.primitive(&operation.agent.id);
+        operation.parameters.retain(|(name, _)| !is_parameter(name));
+        operation.parameters.extend(self.parameters().map(|(name, value)| (name.clone(), value.clone())));
+    }
+
+    /// A probe that no plan has asked for.
+    pub(super) fn probe(&self, remote: Option<&str>, resource: &str) -> Operation {
+        let mut parameters = (*self.parameters).clone();
+        parameters.retain(|it, _| !matches!(it.strip_prefix(META), Some("name" | "interval" | "on_fail" | "reprobe")));
+        parameters.extend(resource.split_once(':').map(|(_, number)| (format!("{META}clone"), number.to_owned())));
+        Operation {
+            call: 0,
+            remote: remote.map(str::to_owned),
+            agent: self.primitive(resource),
+            resource: resource.to_owned(),
+            task: "monitor".to_owned(),
+            interval_ms: 0,
+            timeout_ms: timeout_ms(&parameters),
+            start_delay_ms: 0,
+            parameters: parameters.into_iter().collect(),
+            target_rc: 7,
+            key: None,
+            feature_set: String::new(),
+            shutdown_lock: None,
+        }
+    }
+}
+
+/// The timeout of the operation that had these parameters.
+pub(crate) fn timeout_ms(parameters: &Parameters) -> u64 {
+    const DEFAULT: u64 = 20_000;
+    parameters.get("CRM_meta_timeout").and_then(|ms| ms.parse().ok()).unwrap_or(DEFAULT)
+}
+
+/// The result of an operation on a service.
+pub(crate) struct Observation<'a> {
+    pub(super) resource: &'a str,
+    task: &'a str,
+    interval_ms: u64,
+    rc: i32,
+    status: i32,
+    pub(super) definition: Definition,
+}
+
+impl<'a> Observation<'a> {
+    /// `None` for a fence device.
+    pub(crate) fn of(report: &'a executor::Report) -> Option<Self> {
+        (report.agent.standard != Standard::Stonith).then(|| Observation {
+            resource: &report.resource,
+            task: &report.action,
+            interval_ms: report.interval_ms,
+            rc: report.rc.0.into(),
+            status: report.status.code(),
+            definition: Definition { agent: report.agent.clone(), parameters: report.parameters.clone() },
+        })
+    }
+
+    pub(crate) fn of_remote(operation: &'a Operation, report: &Report) -> Self {
+        let (Operation { resource, task, .. }, definition) = (operation, Definition::of(operation));
+        Observation {
+            resource,
+            task,
+            interval_ms: operation.interval_ms,
+            rc: report.rc,
+            status: report.op_status,
+            definition,
+        }
+    }
+
+    pub(super) fn is_probe(&self) -> bool {
+        self.task == "monitor" && self.interval_ms == 0
+    }
+
+    fn has_code(&self, codes: &[i32]) -> bool {
+        self.status == op_status::DONE && codes.contains(&self.rc)
+    }
+
+    pub(crate) fn finds_it_running(&self) -> bool {
+        self.task == "monitor" && (self.has_code(&PROMOTED) || self.has_code(&UNPROMOTED))
+    }
+
+    /// The scheduler reads such a probe as "not running" ([ST-10.7]).
+    fn is_not_installed(&self) -> bool {
+        self.has_code(&[2, 5]) || self.status == op_status::NOT_INSTALLED
+    }
+
+    /// What it proves ([OW-3.1]).
+    pub(crate) fn outcome(&self) -> Outcome {
+        let on_fail = self.definition.parameters.get("CRM_meta_on_fail");
+        let (ignores_failure, is_ok) =
+            (on_fail.is_some_and(|it| it.eq_ignore_ascii_case("ignore")), self.has_code(&[0]));
+        match self.task {
+            _ if self.status == op_status::CANCELLED => Outcome::Unknown,
+            "stop" if is_ok || ignores_failure => Outcome::Stopped,
+            "demote" if is_ok || ignores_failure => Outcome::Demoted,
+            "migrate_to" if is_ok => Outcome::Migrated,
+            "promote" if is_ok => Outcome::Active(Role::Promoted),
+            "start" | "migrate_from" if is_ok => Outcome::Active(Role::Started),
+            "monitor" if PROMOTED.contains(&self.rc) => Outcome::Active(Role::Promoted),
+            // A recurring monitor ends nothing. If it finds too little, it has failed, and a stop or demotion follows.
+            "monitor" if !self.is_probe() && self.has_code(&UNPROMOTED) => Outcome::Active(Role::Started),
+            _ if !self.is_probe() => Outcome::Unknown,
+            _ if self.has_code(&[7]) => Outcome::Stopped,
+            _ if self.has_code(&UNPROMOTED) => Outcome::Unpromoted,
+            _ if self.is_not_installed() => Outcome::NotInstalled,
+            _ if ignores_failure => Outcome::Unknown,
+            // The coordinator stops a resource whose probe has failed.
+            _ => Outcome::Active(Role::Started),
+        }
+    }
+
+    /// Updates an inventory.
+    pub(crate) fn record_in(&self, inventory: &mut Inventory, is_target: bool) {
+        if self.status == op_status::CANCELLED || self.task == "notify" {
+            return;
+        }
+        if let Some(entry) = inventory.entries().get(self.resource) {
+            // After a refresh, the cluster takes a service that answers to new parameters to run with them.
+            let is_found = self.finds_it_running() && matches!(entry.state, State::Inherited | State::Unprobed);
+            let is_reloaded = self.task.starts_with("reload") && self.has_code(&[0]);
+            if (is_found || is_reloaded) && !entry.definition.is_same_service(&self.definition) {
+                inventory.insert(self.resource, Entry { definition: self.definition.clone(), ..*entry });
+            }
+        }
+        inventory.handle_result(self.resource, self.outcome(), is_target, || self.definition.clone());
+        if self.finds_it_running() || (role_given_by(self.task).is_some() && !self.is_not_installed()) {
+            inventory.note_run(self.resource);
+        }
+    }
+}
+
+/// The role that an action may give its resource on the machine that runs it.
+pub(crate) fn role_given_by(task: &str) -> Option<Role> {
+    match task {
+        "start" | "migrate_from" => Some(Role::Started),
+        "promote" => Some(Role::Promoted),
+        _ => None,
+    }
+}
+
+/// An agent is about to run.
+pub(crate) fn record_call(inventory: &mut Inventory, call: &Call) {
+    if let Some(role) = role_given_by(&call.action).filter(|_| call.changes_resource()) {
+        let definition = Definition { agent: call.agent.clone(), parameters: call.parameters.clone() };
+        inventory.begin(&call.resource, role, definition);
+    }
+}
+
+impl Resource {
+    pub(super) fn of(entry: &Entry<Definition>) -> Self {
+        Resource {
+            agent: entry.definition.agent.clone(),
+            parameters: (*entry.definition.parameters).clone(),
+            promoted: entry.role == Role::Promoted,
+            incoming: entry.state == State::Incoming,
+        }
+    }
+
+    /// The entry for a recorded resource.
+    pub(crate) fn inherited(self) -> Entry<Definition> {
+        let role = if self.promoted { Role::Promoted } else { Role::Started };
+        let definition = Definition { agent: self.agent, parameters: Arc::new(self.parameters) };
+        Entry { definition, role, state: if self.incoming { State::Incoming } else { State::Inherited }, has_run: true }
+    }
+}
+
+/// All entries, as they are recorded.
+pub(crate) fn resources(inventory: &Inventory) -> std::collections::BTreeMap<String, Resource> {
+    inventory.entries().iter().map(|(name, entry)| (name.to_string(), Resource::of(entry))).collect()
+}
+
+/// The next change to record.
+pub(crate) fn poll_change(inventory: &mut Inventory) -> Option<Message> {
+    Some(match inventory.poll_change()? {
+        (name, Some(entry)) => Message::Active(name.to_string(), Resource::of(entry)),
+        (name, None) => Message::Inactive(name.to_string()),
+    })
+}

@@ -1,0 +1,128 @@
+//! The target of a live migration gets its entry before `migrate_to` runs on the source ([OW-9.1]).
+
+use super::Definition;
+use crate::{Services, wire};
+use harness_ownership::Refusal;
+use policy_core::coordinator::controller::{NodeId, Operation};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The incarnation of the node that announces a migration, and its number for it.
+type Id = (u32, u64);
+
+/// A message between the two ends of a migration.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Message(Content);
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+enum Content {
+    /// To the target, or to the member that is connected to it.
+    Announcement {
+        to: NodeId,
+        id: Id,
+        remote: Option<String>,
+        resource: String,
+        definition: Definition,
+    },
+    Answer {
+        to: NodeId,
+        id: Id,
+        is_recorded: bool,
+    },
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Migrations {
+    announced: u64,
+    /// By number: the member that has to answer, the `migrate_to`, and the later operations of its resource.
+    waiting: BTreeMap<u64, (NodeId, Operation, Vec<Operation>)>,
+    /// Whether an entry waits for the end of a migration.
+    pub(crate) is_incoming: bool,
+}
+
+impl Migrations {
+    pub(super) fn disconnect(&mut self, remote: &str) {
+        self.waiting.retain(|_, (_, operation, _)| operation.remote.as_deref() != Some(remote));
+    }
+}
+
+impl Services {
+    /// Returns the operation, unless it has to wait for the target of a migration.
+    pub(crate) fn announce_migration(&mut self, operation: Operation) -> Option<Operation> {
+        let is_same = |it: &Operation| it.resource == operation.resource && it.remote == operation.remote;
+        if let Some((.., later)) = self.machines.migrations.waiting.values_mut().find(|it| is_same(&it.1)) {
+            later.push(operation);
+            return None;
+        }
+        let Some((to, remote)) = self.receiver_of_announcement(&operation) else { return Some(operation) };
+        self.machines.migrations.announced += 1;
+        let id = (self.config.life, self.machines.migrations.announced);
+        let (resource, definition) = (operation.resource.clone(), Definition::of(&operation));
+        self.send_migration(Content::Announcement { to, id, remote, resource, definition });
+        self.machines.migrations.waiting.insert(id.1, (to, operation, Vec::new()));
+        None
+    }
+
+    fn receiver_of_announcement(&self, operation: &Operation) -> Option<(NodeId, Option<String>)> {
+        let target = (operation.task == "migrate_to").then(|| operation.meta("migrate_target"))??;
+        let remote = self.controller.remotes().find(|it| it.name == target);
+        let member = remote.map_or_else(|| self.node_id(&self.canonical_name(target)).ok(), |it| it.host)?;
+        let understands = self.in_group.contains(&member) && self.has_inventory(member) == Some(true);
+        (understands && self.ownership.is_shared()).then(|| (member, remote.map(|it| it.name.clone())))
+    }
+
+    fn send_migration(&mut self, content: Content) {
+        self.send_message(&wire::Message::Migration(Message(content)));
+    }
+
+    pub(crate) fn receive_migration(&mut self, now: Duration, from: NodeId, message: Message) {
+        match message.0 {
+            Content::Announcement { to, id, remote, resource, definition } if to == self.config.id => {
+                let remote = remote.as_deref();
+                let accepts = remote.is_some() || self.may_activate();
+                let machine = self.machines.get(remote).filter(|_| accepts);
+                let is_recorded = machine.map(|it| it.inventory.expect(&resource, definition)).is_some();
+                self.machines.needs_review = true;
+                self.send_entry(remote, &resource);
+                self.send_migration(Content::Answer { to: from, id, is_recorded });
+            }
+            Content::Answer { to, id, is_recorded } if (to, id.0) == (self.config.id, self.config.life) => {
+                self.end_announcement(now, id.1, is_recorded);
+            }
+            _ => {}
+        }
+    }
+
+    /// These members have left, and will not answer.
+    pub(crate) fn cancel_announcements(&mut self, now: Duration, left: &[NodeId]) {
+        let unanswered = self.machines.migrations.waiting.iter().filter(|(_, it)| left.contains(&it.0));
+        for number in unanswered.map(|(&number, _)| number).collect::<Vec<_>>() {
+            self.end_announcement(now, number, false);
+        }
+    }
+
+    fn end_announcement(&mut self, now: Duration, number: u64, is_recorded: bool) {
+        let Some((_, operation, later)) = self.machines.migrations.waiting.remove(&number) else { return };
+        if is_recorded {
+            self.send_to_executor(now, &operation);
+        } else {
+            let target = operation.meta("migrate_target").unwrap_or_default().into();
+            self.cancel_operation(operation, Refusal::TargetAbsent(target));
+        }
+        later.into_iter().for_each(|operation| self.execute(now, operation));
+    }
+}
+
+/// A message of each kind, for the test that pins their bytes.
+#[cfg(test)]
+pub(crate) fn samples() -> [Message; 2] {
+    let agent = agents::standard::AgentName::ocf("heartbeat", "Xen");
+    let definition = serde_json::from_value(serde_json::json!({"agent": agent, "parameters": {"a": "b"}})).unwrap();
+    let (id, remote, resource) = ((300, 7), Some("far".to_owned()), "vm".to_owned());
+    [
+        Content::Announcement { to: 2, id, remote, resource, definition },
+        Content::Answer { to: 1, id, is_recorded: true },
+    ]
+    .map(Message)
+}

@@ -1,0 +1,190 @@
+//! What may be active on this machine, and on the remote nodes that are connected here ([OW-9]).
+//!
+//! Every operation and result passes the inventory of its machine, before the claims and the controller learn of it.
+
+mod entries;
+pub(crate) mod migrations;
+mod orphans;
+
+pub(crate) use entries::{
+    Definition, Inventory, Observation, poll_change, record_call, resources, role_given_by, timeout_ms,
+};
+
+use crate::Services;
+use crate::remote::{Later, ToRemote};
+use crate::supervisor::Resource;
+use harness_ownership::Outcome;
+use harness_ownership::inventory::{Entry, State};
+use policy_core::coordinator::controller::{Operation, Report, op_status};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// One machine, as the node that sends it operations knows it.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Machine {
+    pub(crate) inventory: Inventory,
+    /// The probes with other parameters than their entries have, by call. Each has its first result once it is repeated.
+    probes: BTreeMap<u32, (Operation, Option<Report>)>,
+    /// Ids that have left the configuration, and have a claim here but no entry.
+    disputed: BTreeSet<String>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Machines {
+    pub(crate) own: Machine,
+    /// Copies of the inventories of connected hosts. For `pacemaker-remoted`, there is only the copy.
+    remote: BTreeMap<String, Machine>,
+    /// An earlier process may have left resources on this machine that have no entry.
+    pub(crate) is_incomplete: bool,
+    /// Whether an entry may need a probe that no plan would have.
+    pub(crate) needs_review: bool,
+    pub(crate) migrations: migrations::Migrations,
+}
+
+impl Machines {
+    fn get(&mut self, remote: Option<&str>) -> Option<&mut Machine> {
+        remote.map_or(Some(&mut self.own), |name| self.remote.get_mut(name))
+    }
+
+    /// Whether nothing can be active on this machine.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.own.inventory.entries().is_empty() && !self.is_incomplete
+    }
+
+    /// The resources that an earlier process has left on this machine, until they are probed.
+    pub(crate) fn inherited(&self) -> impl Iterator<Item = &str> {
+        self.own.inventory.entries().iter().filter(|(_, it)| it.state == State::Inherited).map(|(name, _)| &**name)
+    }
+
+    pub(crate) fn disconnect(&mut self, remote: &str) {
+        self.remote.remove(remote);
+        self.migrations.disconnect(remote);
+    }
+}
+
+impl Services {
+    /// Takes over the entries of an earlier process. Unless they are `of_this_boot`, a reboot may have ended them.
+    pub(crate) fn inherit(&mut self, resources: impl IntoIterator<Item = (String, Resource)>, of_this_boot: bool) {
+        for (name, resource) in resources {
+            let entry = Entry { has_run: of_this_boot, ..resource.inherited() };
+            self.controller.inherit(&entry.definition.primitive(&name));
+            self.add_entry(Duration::ZERO, None, &name, entry);
+        }
+    }
+
+    /// A host with this inventory has accepted a connection.
+    pub(crate) fn inherit_remote(&mut self, now: Duration, remote: &str, resources: BTreeMap<String, Resource>) {
+        self.machines.remote.insert(remote.to_owned(), Machine::default());
+        let mut primitives = Vec::new();
+        for (name, resource) in resources {
+            let mut entry = resource.inherited();
+            // A connection that is handed over keeps its histories.
+            if self.taking_over.contains(remote) && entry.state == State::Inherited && self.has_history(remote, &name) {
+                entry.state = State::Known;
+            }
+            primitives.push(entry.definition.primitive(&name));
+            self.add_entry(now, Some(remote), &name, entry);
+        }
+        self.controller.inherit_remote(remote, primitives);
+    }
+
+    fn has_history(&self, node: &str, resource: &str) -> bool {
+        self.history_of(node, resource).is_some_and(|history| self.cib().children(history).next().is_some())
+    }
+
+    fn add_entry(&mut self, now: Duration, remote: Option<&str>, name: &str, entry: Entry<Definition>) {
+        self.claim_entry(now, remote, name, entry.role);
+        self.machines.needs_review = true;
+        if let Some(machine) = self.machines.get(remote) {
+            machine.inventory.insert(name, entry);
+        }
+    }
+
+    /// Tells a remote host of a change of its inventory that it cannot see itself.
+    fn send_entry(&mut self, remote: Option<&str>, name: &str) {
+        if let Some((remote, machine)) = remote.zip(self.machines.get(remote)) {
+            let resource = machine.inventory.entries().get(name).map(Resource::of);
+            self.send_to_remote(remote, &ToRemote::Later(Later::Entry(name.to_owned(), resource).encode()));
+        }
+    }
+
+    /// An operation is about to go to its executor.
+    pub(crate) fn prepare_operation(&mut self, operation: &mut Operation) {
+        let is_probe = operation.task == "monitor" && operation.interval_ms == 0;
+        if is_probe {
+            self.define_disputed(operation);
+        }
+        let Some(machine) = self.machines.get(operation.remote.as_deref()) else { return };
+        if let Some(role) = role_given_by(&operation.task).filter(|_| operation.remote.is_some()) {
+            return machine.inventory.begin(&operation.resource, role, Definition::of(operation));
+        }
+        // An operation with other parameters may be about another service ([OW-9.2]).
+        let ends_role = matches!(&*operation.task, "stop" | "demote");
+        let entry =
+            machine.inventory.entries().get(&*operation.resource).filter(|it| it.has_run && (is_probe || ends_role));
+        match entry.filter(|it| !it.definition.is_same_service(&Definition::of(operation))) {
+            Some(entry) if ends_role => entry.definition.apply_to(operation),
+            Some(entry) => {
+                let mut second = operation.clone();
+                entry.definition.apply_to(&mut second);
+                machine.probes.insert(operation.call, (second, None));
+            }
+            None => {}
+        }
+    }
+
+    /// An operation has ended. Returns its result for the controller; `None` if it is repeated.
+    pub(crate) fn observe(
+        &mut self,
+        now: Duration,
+        (remote, call): (Option<&str>, u32),
+        seen: &Observation<'_>,
+        mut report: Report,
+    ) -> Option<Report> {
+        let Some(machine) = self.machines.get(remote) else { return Some(report) };
+        let is_new = !machine.inventory.entries().contains_key(seen.resource);
+        let outcome = machine.inventory.judge(seen.resource, seen.outcome());
+        match machine.probes.remove(&call) {
+            Some((second, None)) if matches!(seen.outcome(), Outcome::Stopped | Outcome::NotInstalled) => {
+                machine.probes.insert(call, (second.clone(), Some(report)));
+                self.send_to_executor(now, &second);
+                return None;
+            }
+            // The earlier parameters may have been corrected because they do not work at all.
+            Some((second, Some(first))) if !seen.finds_it_running() => {
+                let first = if outcome == Outcome::Stopped { report } else { first };
+                let report = self.observe(now, (remote, call), &Observation::of_remote(&second, &first), first);
+                self.send_entry(remote, seen.resource);
+                return report;
+            }
+            // Without its old history, the scheduler would not know that it has to restart the resource.
+            Some((second, Some(_))) if !second.is_reprobe() => fail(&mut report, "It runs with earlier parameters"),
+            _ if seen.outcome() == Outcome::NotInstalled && outcome != Outcome::Stopped => {
+                fail(&mut report, "It may still be running, but its agent cannot check that");
+            }
+            _ => {}
+        }
+        let is_new = is_new && !self.has_claim(remote, seen.resource);
+        self.note_result(now, remote, (seen.resource, call), outcome);
+        let is_target = self.ownership.is_target(self.config.id, remote, seen.resource);
+        seen.record_in(&mut self.machines.get(remote)?.inventory, is_target);
+        if is_target && outcome == Outcome::Stopped {
+            self.machines.needs_review = true;
+            self.send_entry(remote, seen.resource);
+        } else if is_new && seen.is_probe() && seen.finds_it_running() {
+            self.transfer_entry(now, remote, seen);
+        }
+        // Only now, because this may start the next operation.
+        self.drain_ownership(now);
+        Some(report)
+    }
+}
+
+/// Turns the result of a probe into a failure, after which the scheduler stops the resource.
+fn fail(report: &mut Report, reason: &str) {
+    report.exit_reason = match report.exit_reason.as_str() {
+        "" => reason.to_owned(),
+        detail => format!("{reason}: {detail}"),
+    };
+    (report.rc, report.op_status) = (if matches!(report.rc, 8 | 9 | 191) { 9 } else { 1 }, op_status::DONE);
+}

@@ -1,0 +1,146 @@
+//! Entries that no plan would probe, above all those whose ids have left the configuration ([OW-9.3], [OW-9.4]).
+
+use super::{Definition, Observation};
+use crate::Services;
+use cib_core::xml::XmlNode;
+use harness_ownership::inventory::{Entry, State};
+use harness_ownership::{Name, Role};
+use policy_core::coordinator::controller::{Deletion, Operation, op_digest};
+use policy_core::scheduler::graph::Primitive;
+use policy_core::scheduler::model::base_name;
+use std::time::Duration;
+
+impl Services {
+    /// Starts the probes that are due. Returns whether there were any.
+    pub(crate) fn review_entries(&mut self, now: Duration) -> bool {
+        // A stored configuration may be outdated.
+        if !(self.machines.needs_review && self.has_coordinator()) {
+            return false;
+        }
+        let remotes = self.machines.remote.iter().map(|(name, machine)| (Some(name), machine));
+        let open = remotes.chain([(None, &self.machines.own)]).flat_map(|(remote, machine)| {
+            let open =
+                machine.inventory.entries().iter().filter(|it| !matches!(it.1.state, State::Known | State::Released));
+            open.map(move |(name, entry)| (remote.cloned(), name.clone(), entry.clone()))
+        });
+        let (open, mut any) = (open.collect::<Vec<_>>(), false);
+        self.machines.needs_review = false;
+        self.machines.migrations.is_incoming = false;
+        for (remote, name, entry) in open {
+            let remote = remote.as_deref();
+            if entry.state == State::Incoming {
+                if self.ownership.may_arrive(self.config.id, remote, &name) {
+                    self.machines.migrations.is_incoming = true;
+                    continue;
+                }
+                self.set_entry_state(remote, &name, State::Unprobed);
+            }
+            if !self.is_configured(now, &name) {
+                self.controller.probe_orphan(now, entry.definition.probe(remote, &name));
+                any = true;
+            } else if entry.state == State::Incoming {
+                self.controller.probe_again(now, remote, &entry.definition.primitive(&name));
+                any = true;
+            }
+        }
+        any
+    }
+
+    fn entry_state(&mut self, remote: Option<&str>, name: &str) -> Option<State> {
+        Some(self.machines.get(remote)?.inventory.entries().get(name)?.state)
+    }
+
+    fn set_entry_state(&mut self, remote: Option<&str>, name: &str, state: State) {
+        self.machines.get(remote).into_iter().for_each(|machine| machine.inventory.set_state(name, state));
+    }
+
+    /// The controller has deleted a history.
+    pub(crate) fn note_deleted_history(&mut self, remote: Option<&str>, name: &str) {
+        match self.entry_state(remote, name) {
+            Some(State::Released) => {
+                self.machines.get(remote).into_iter().for_each(|machine| machine.inventory.remove(name));
+                self.send_entry(remote, name);
+                self.release_claims(remote, name);
+            }
+            Some(State::Known) => {
+                self.set_entry_state(remote, name, State::Unprobed);
+                self.machines.needs_review = true;
+            }
+            _ => {}
+        }
+    }
+
+    /// This node is asked to delete a history. By refreshing a deleted resource, an administrator lets it go.
+    pub(crate) fn note_refresh(&mut self, now: Duration, deletion: &Deletion) {
+        let node = deletion.place.as_ref().map_or(&self.config.name, |place| &place.name).clone();
+        let remote = (node != self.config.name).then_some(&*node);
+        let is_refresh = deletion.key.is_none() && !deletion.cib_only;
+        let Some(machine) = self.machines.get(remote).filter(|_| is_refresh) else { return };
+        let all = || machine.inventory.entries().keys().cloned().collect();
+        for name in deletion.resource.as_deref().map_or_else(all, |name| vec![Name::from(name)]) {
+            if self.entry_state(remote, &name) == Some(State::Known) && !self.is_configured(now, &name) {
+                self.set_entry_state(remote, &name, State::Released);
+                self.warn(format!("{name} is no longer configured, and was refreshed: it is left running on {node}"));
+            }
+        }
+    }
+
+    /// A probe has found a service that the cluster has not started under this id. If a deleted resource has the same
+    /// agent and parameters, it was renamed, and must not be stopped under its old id.
+    pub(super) fn transfer_entry(&mut self, now: Duration, remote: Option<&str>, seen: &Observation<'_>) {
+        let Some(machine) = self.machines.get(remote) else { return };
+        let is_same =
+            |it: &Entry<Definition>| it.state != State::Released && it.definition.is_same_service(&seen.definition);
+        let same = machine.inventory.entries().iter().filter(|(name, it)| ***name != *seen.resource && is_same(it));
+        let same: Vec<Name> = same.map(|(name, _)| name.clone()).collect();
+        for old in same {
+            if !self.is_configured(now, &old) && self.is_configured(now, seen.resource) {
+                self.set_entry_state(remote, &old, State::Released);
+                self.warn(format!("the service of the deleted resource {old} now belongs to {}", seen.resource));
+                self.controller.forget_resource(now, remote, &old);
+            }
+        }
+    }
+
+    /// The claim of a machine on the id `claimed` is in the way of an operation on `refused`.
+    pub(crate) fn probe_disputed(&mut self, now: Duration, remote: Option<&str>, claimed: &str, refused: &Primitive) {
+        if self.entry_state(remote, claimed).is_some() || self.is_configured(now, claimed) {
+            self.controller.probe_again(now, remote, &Primitive { id: claimed.to_owned(), ..refused.clone() });
+        } else if let Some(machine) = self.machines.get(remote) {
+            machine.disputed.insert(claimed.to_owned());
+            self.controller.probe_again(now, remote, refused);
+        }
+    }
+
+    /// An instance that has no entry is probed with the parameters of another one.
+    pub(super) fn define_disputed(&mut self, probe: &Operation) {
+        let Some(machine) = self.machines.get(probe.remote.as_deref()) else { return };
+        let is_instance = |name: &String| base_name(name) == base_name(&probe.resource);
+        let (instances, others) = std::mem::take(&mut machine.disputed).into_iter().partition(is_instance);
+        machine.disputed = others;
+        for name in &instances {
+            let definition = Definition::of(probe);
+            machine
+                .inventory
+                .insert(name, Entry { definition, role: Role::Started, state: State::Unprobed, has_run: false });
+        }
+        self.machines.needs_review |= !instances.is_empty();
+    }
+
+    pub(super) fn history_of(&self, node: &str, resource: &str) -> Option<XmlNode> {
+        let cib = self.cib();
+        let state = cib.children(cib.child(cib.root(), "status")?).find(|&it| cib.attr(it, "uname") == Some(node))?;
+        cib.children(cib.path(state, &["lrm", "lrm_resources"])?).find(|&it| cib.id(it) == Some(resource))
+    }
+
+    /// Whether the history of a node shows a resource with another agent or other parameters than an operation has.
+    pub(crate) fn is_other_service(&self, node: &str, resource: &str, operation: &Operation) -> bool {
+        let (cib, digest) = (self.cib(), op_digest(&operation.parameters, 0));
+        self.history_of(node, resource).is_some_and(|history| {
+            let entries = cib.children(history).filter(|&entry| cib.attr(entry, "interval") == Some("0"));
+            let digests: Vec<&str> = entries.filter_map(|entry| cib.attr(entry, "op-digest")).collect();
+            cib.attr(history, "type") != operation.agent.agent.as_deref()
+                || !(digests.is_empty() || digests.contains(&&*digest))
+        })
+    }
+}

@@ -1,0 +1,184 @@
+//! The steps of a clean shutdown, before and after the controller's part in it ([OW-10.3]).
+
+use crate::supervisor::StopPlan;
+use crate::{Services, Wish, inventory};
+use agents::executor::Report;
+use policy_core::coordinator::controller::State;
+use std::time::Duration;
+
+/// How long a shutdown waits at most before it begins.
+const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long a node that has shut down waits at most for withdrawals: its own, and those of the other members.
+const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long a node stays in the ring after withdrawing its votes, so that the others learn of it [QG-2.10].
+const LEAVE_DELAY: Duration = Duration::from_millis(500);
+/// How long it waits at most for the delivery of its resignation from the in-sync replicas.
+const RESIGNATION_TIMEOUT: Duration = Duration::from_secs(5);
+
+#[derive(Clone, Debug, Default)]
+pub(crate) enum Shutdown {
+    #[default]
+    NotRequested,
+    /// It would leave resources running that it must not.
+    Waiting {
+        until: Duration,
+        is_logged: bool,
+    },
+    /// The coordinator moves the resources away.
+    Draining,
+    /// The controller has ended.
+    Withdrawing {
+        until: Duration,
+    },
+    /// The node stops its unmanaged resources, since its watchdog would otherwise reset the machine.
+    Stopping {
+        plan: StopPlan,
+        running: usize,
+    },
+    /// The node ends at this time, or, if `early`, once its resignation is delivered.
+    Resigning {
+        until: Duration,
+        early: bool,
+    },
+    Ended,
+}
+
+impl Shutdown {
+    pub(crate) fn is_requested(&self) -> bool {
+        !matches!(self, Shutdown::NotRequested)
+    }
+
+    /// Whether the cluster will stop nothing more on this node.
+    pub(crate) fn is_leaving(&self) -> bool {
+        !matches!(self, Shutdown::NotRequested | Shutdown::Waiting { .. } | Shutdown::Draining)
+    }
+
+    pub(crate) fn poll_timeout(&self) -> Option<Duration> {
+        match *self {
+            Shutdown::Waiting { until, .. } | Shutdown::Withdrawing { until } | Shutdown::Resigning { until, .. } => {
+                Some(until)
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns whether this is the result of an operation of [`Shutdown::Stopping`].
+    pub(super) fn take_report(&mut self, report: &Report) -> bool {
+        let (Shutdown::Stopping { plan, running }, "stop" | "demote") = (self, &*report.action) else { return false };
+        plan.ended(report);
+        *running = running.saturating_sub(1);
+        true
+    }
+}
+
+impl Services {
+    pub(crate) fn take_shutdown(&mut self, now: Duration) {
+        if (self.held || self.replica.conflict().is_some()) && !self.executor.may_hold_something() {
+            // No coordinator can give its permission, and this process has nothing to stop.
+            self.ending.get_or_insert(0);
+            return;
+        }
+        match &mut self.shutdown {
+            Shutdown::NotRequested => self.shutdown = Shutdown::Waiting { until: now + WAIT_TIMEOUT, is_logged: false },
+            Shutdown::Waiting { until, .. } => *until = now,
+            _ => self.controller.shutdown(now),
+        }
+        self.advance_shutdown(now);
+    }
+
+    /// The controller has ended without an error.
+    pub(super) fn exit_cleanly(&mut self, now: Duration) {
+        self.shutdown = Shutdown::Withdrawing { until: now + WITHDRAWAL_TIMEOUT };
+        self.announce_departure();
+    }
+
+    /// Takes the next step, if it can. Returns whether it has.
+    pub(super) fn advance_shutdown(&mut self, now: Duration) -> bool {
+        let is_overdue = self.shutdown.poll_timeout().is_some_and(|at| at <= now);
+        match self.shutdown {
+            Shutdown::Waiting { .. } => {
+                if !is_overdue && !self.may_begin_shutdown(now) {
+                    return false;
+                }
+                self.shutdown = Shutdown::Draining;
+                self.controller.shutdown(now);
+            }
+            Shutdown::Withdrawing { .. } if is_overdue || !self.awaits_withdrawals() => match self.may_leave() {
+                true => self.resign(now),
+                false => self.stop_unmanaged(now),
+            },
+            Shutdown::Stopping { .. } => return self.continue_stopping(now),
+            Shutdown::Resigning { early, .. } if is_overdue || (early && self.ownership.has_resigned()) => {
+                (self.shutdown, self.ending) = (Shutdown::Ended, Some(0));
+            }
+            _ => return false,
+        }
+        true
+    }
+
+    fn may_begin_shutdown(&mut self, now: Duration) -> bool {
+        // A controller that is starting would end at once, and a coordinator does not know of unprobed orphans.
+        let inherited: Vec<String> = self.machines.inherited().map(str::to_owned).collect();
+        if inherited.iter().any(|name| self.state() == State::Starting || !self.is_configured(now, name)) {
+            return false;
+        }
+        if self.may_leave() || !self.runs_unmanaged_resource(now) {
+            return true;
+        }
+        if let (false, Shutdown::Waiting { is_logged: is_logged @ false, .. }) =
+            (self.can_withdraw(), &mut self.shutdown)
+        {
+            *is_logged = true;
+            let absent = self.names.iter().filter(|(id, _)| !self.in_group.contains(id)).map(|(_, name)| &**name);
+            let (absent, seconds) = (absent.collect::<Vec<_>>().join(", "), WAIT_TIMEOUT.as_secs());
+            self.call_attention(format!(
+                "this node cannot shut down and leave its unmanaged resources running: {absent} would count it as \
+                reset by its watchdog, and start them again. Start the cluster there within {seconds} s. Otherwise this node \
+                stops its resources"
+            ));
+        }
+        false
+    }
+
+    fn awaits_withdrawals(&self) -> bool {
+        !self.watchdogs.departures.awaited.is_empty()
+            || self.watchdogs.is_writing()
+            || (!self.may_leave() && self.can_withdraw())
+    }
+
+    fn stop_unmanaged(&mut self, now: Duration) {
+        let resources = inventory::resources(&self.machines.own.inventory);
+        let names = resources.keys().cloned().collect::<Vec<_>>().join(", ");
+        self.call_attention(format!("stopping {names}, because the watchdog would otherwise reset this machine"));
+        let configuration = self.configuration_for_supervisor().without_maintenance();
+        let plan = configuration.and_then(|it| StopPlan::new(&it, &resources, self.config.epoch + now));
+        self.shutdown = Shutdown::Stopping { plan: plan.unwrap_or_default(), running: 0 };
+    }
+
+    fn continue_stopping(&mut self, now: Duration) -> bool {
+        let Shutdown::Stopping { plan, running } = &mut self.shutdown else { return false };
+        let ready = plan.ready(&inventory::resources(&self.machines.own.inventory));
+        let begun = ready.into_iter().filter_map(|operation| self.executor.request(now, operation).ok()).count();
+        *running += begun;
+        if *running > 0 {
+            return begun > 0;
+        }
+        if !self.may_leave() {
+            self.call_attention("resources may still be active, so the watchdog stays armed, and resets this machine");
+        }
+        self.resign(now);
+        true
+    }
+
+    /// Tells the others what they need to go on without this node.
+    fn resign(&mut self, now: Duration) {
+        let must_be_told = self.ownership.resign();
+        self.shutdown = if self.config.totem.quorum.allow_downscale {
+            self.drain_ownership(now);
+            self.ring_commands.push_back(Wish::WithdrawVotes);
+            Shutdown::Resigning { until: now + LEAVE_DELAY, early: false }
+        } else {
+            Shutdown::Resigning { until: if must_be_told { now + RESIGNATION_TIMEOUT } else { now }, early: true }
+        };
+    }
+}

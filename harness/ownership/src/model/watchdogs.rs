@@ -1,0 +1,104 @@
+//! Fencing by watchdogs in the model. Whether it is true follows from the target's inventory and promise.
+//!
+//! The model has no clock. It assumes that only the newest ring can have quorum by the end of a wait.
+
+use super::{ALL, Action, Beginnings, Cluster, Fencer, Forming, Node, Packet, Rule, START, World};
+use super::{Order, bounds, explore, is_full, name, nodes_of};
+use crate::watchdogs::{Output, Promise, Votes};
+
+impl Fencer {
+    pub(super) fn nodes(self) -> usize {
+        if self == Fencer::WatchdogsWithArbiter { 2 } else { 3 }
+    }
+
+    pub(super) fn votes(self) -> Votes {
+        Votes {
+            nodes: (0..).take(self.nodes()).map(|id| (id, 1)).collect(),
+            device: 3 - self.nodes() as u32,
+            expected: 0,
+        }
+    }
+
+    pub(super) fn is_quorum(self, members: u8) -> bool {
+        members.count_ones() >= 2 || self == Fencer::WatchdogsWithArbiter
+    }
+}
+
+impl Node {
+    pub(super) fn drain_watchdogs(&mut self) {
+        while let Some(output) = self.watchdogs.poll_output() {
+            match output {
+                Output::Broadcast(message) => self.outbox.push_back(Packet::Watchdogs(message)),
+                Output::Store(promises) => self.unstored = Some(promises),
+            }
+        }
+    }
+
+    pub(super) fn store(&mut self) {
+        if let Some(promises) = self.unstored.take() {
+            self.disk = promises.clone();
+            self.watchdogs.handle_stored(promises);
+        }
+    }
+}
+
+impl World {
+    /// Whether a node counts another one as reset if it waits. All members have answered its query.
+    pub(super) fn may_await_watchdog(&self, by: usize, target: usize) -> bool {
+        let members = self.with_ring_of(by);
+        self.nodes[by].ring == Some((self.rings, members))
+            && self.fencer.is_quorum(members)
+            && nodes_of(members).all(|at| at != target && self.nodes[at].outbox.is_empty())
+            && matches!(self.nodes[by].watchdogs.promise_of(target as u32), Some(Promise::Given(_)))
+            && self.may_restart(target)
+    }
+
+    /// The wait ends. A target that was allowed to stop its watchdog has done so, and has kept its service.
+    pub(super) fn await_watchdog(&mut self, by: usize, target: usize) {
+        let Node { watchdogs, inventory, .. } = &*self.nodes[target];
+        self.restart(target, !watchdogs.may_leave(inventory.entries().is_empty()));
+        for at in nodes_of(self.with_ring_of(by)) {
+            self.with(at, |node| {
+                node.record.handle_fencing_began(name(by), name(target));
+                node.record.handle_fencing_ended(name(by), true);
+            });
+        }
+    }
+}
+
+const BOTH: Action = Action::Form(0b011, Forming::Direct);
+const RUNNING: &[Action] = &[ALL, START];
+const MIGRATED: &[Action] = &[ALL, START, Action::Order(0, Order::MigrateTo(1))];
+const THIRD_DOWN: &[Action] = &[ALL, START, Action::Leave(2), Action::Restart(2), BOTH];
+const PAIR: &[Action] = &[BOTH, START];
+const PEER_DOWN: &[Action] = &[BOTH, START, Action::Leave(1), Action::Restart(1), Action::Form(0b001, Forming::Direct)];
+
+fn cluster(fencer: Fencer, beginnings: Beginnings, limits: [u8; 4], without: Option<Rule>) -> Cluster {
+    Cluster { beginnings, bounds: bounds(limits), without, is_clone: false, fencer }
+}
+
+#[test]
+fn a_resource_never_runs_twice_with_watchdogs() {
+    let all: &[[u8; 4]] =
+        if is_full() { &[[1, 3, 2, 0], [2, 2, 1, 0], [1, 3, 1, 1], [3, 1, 1, 0]] } else { &[[1, 2, 1, 0]] };
+    for &limits in all {
+        assert_eq!(explore(cluster(Fencer::Watchdogs, &[&[ALL], RUNNING, MIGRATED, THIRD_DOWN], limits, None)), None);
+        assert_eq!(explore(cluster(Fencer::WatchdogsWithArbiter, &[&[BOTH], PAIR, PEER_DOWN], limits, None)), None);
+    }
+}
+
+#[test]
+fn each_rule_of_watchdogs_is_needed() {
+    let cases: [(Rule, Fencer, Beginnings, [u8; 4]); 6] = [
+        (Rule::StayArmed, Fencer::Watchdogs, &[RUNNING], [1, 1, 1, 0]),
+        (Rule::RecordBeforeStart, Fencer::WatchdogsWithArbiter, &[&[BOTH]], [2, 1, 1, 1]),
+        (Rule::RecordTarget, Fencer::Watchdogs, &[MIGRATED], [1, 1, 1, 0]),
+        (Rule::ExchangePromises, Fencer::Watchdogs, &[THIRD_DOWN], [1, 2, 1, 0]),
+        (Rule::ReachEveryQuorum, Fencer::WatchdogsWithArbiter, &[PEER_DOWN], [1, 2, 1, 0]),
+        (Rule::StoreBeforeAcknowledging, Fencer::WatchdogsWithArbiter, &[PAIR], [1, 3, 1, 1]),
+    ];
+    for (rule, fencer, beginnings, limits) in cases {
+        assert!(explore(cluster(fencer, beginnings, limits, Some(rule))).is_some(), "{rule:?} is not needed");
+        assert_eq!(explore(cluster(fencer, beginnings, limits, None)), None);
+    }
+}

@@ -1,0 +1,71 @@
+//! Probes that check a history at the end of maintenance ([OW-11]).
+//!
+//! Their results are not recorded. They would replace the entry of the start, by which the scheduler knows that a
+//! parameter has changed since.
+
+use super::record::Record;
+use super::{CibWrite, Controller, Operation, Report, WriteEnd, op_status};
+use crate::scheduler::Reprobes;
+use crate::scheduler::planner::reprobes::REPROBE;
+use std::collections::BTreeSet;
+
+impl Operation {
+    /// Whether it is a probe that checks a history.
+    #[doc(hidden)]
+    pub fn is_reprobe(&self) -> bool {
+        self.is_probe() && self.meta(REPROBE).is_some()
+    }
+}
+
+impl Controller {
+    /// Records which histories may be outdated. Call it before the graph of that plan is passed on.
+    #[doc(hidden)]
+    pub fn handle_reprobes(&mut self, reference: u64, reprobes: Reprobes) {
+        if self.schedule.expects(reference) {
+            self.reprobes = reprobes;
+            self.write_reprobes();
+        }
+    }
+
+    /// As coordinator: a node has confirmed or deleted its history of a resource.
+    pub(super) fn note_reprobe(&mut self, node: &str, resource: &str) {
+        self.reprobes.planned.get_mut(node).map(|names| names.remove(resource));
+    }
+
+    /// Brings the lists in the CIB up to date.
+    pub(super) fn write_reprobes(&mut self) {
+        let mut lists = self.reprobes.later.clone();
+        for (node, names) in self.reprobes.planned.iter().filter(|(_, names)| !names.is_empty()) {
+            lists.entry(node.clone()).or_default().extend(names.iter().cloned());
+        }
+        let recorded = &self.reprobes.recorded;
+        if lists == *recorded {
+            return;
+        }
+        let changed = lists.keys().chain(recorded.keys()).filter(|&node| lists.get(node) != recorded.get(node));
+        let write = CibWrite::merge("status", |doc, root| {
+            for node in changed.collect::<BTreeSet<_>>() {
+                let names: Vec<&str> = lists.get(node).into_iter().flatten().map(String::as_str).collect();
+                doc.append_with(root, "node_state", &[("id", node), (REPROBE, &names.join(" "))]);
+            }
+        });
+        self.reprobes.recorded = lists;
+        self.write(vec![write], WriteEnd::Nothing);
+    }
+
+    /// Answers such a probe. A history that it contradicts is deleted, so that an ordinary probe follows.
+    pub(super) fn end_reprobe(&mut self, record: &Record) {
+        let Record { operation, report, .. } = record;
+        let rc = match report.rc {
+            _ if record.shows_stopped() => 7,
+            _ if report.op_status != op_status::DONE => 1,
+            190 => 0,
+            191 => 8,
+            rc => rc,
+        };
+        if rc != operation.target_rc {
+            self.clear_for_probe(operation.remote.as_deref(), &operation.agent);
+        }
+        self.reply(operation, Report { rc, ..Report::default() });
+    }
+}
