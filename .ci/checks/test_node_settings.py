@@ -28,3 +28,12 @@ class NodeSettings(unittest.TestCase):
             lab.write(1, "/etc/corosync/corosync.conf", lab.conf())
             lab.spawn(1, "env PCMK_node_start_state=standby metronome node")
             lab.until(lambda: "Node n1: standby" in lab.run(1, "crm_mon -1").stdout, 90, "n1 is in standby")
+
+    def test_a_watchdog_that_only_alarms_is_refused(self) -> None:
+        with Lab(1) as lab:
+            lab.write(1, "/etc/corosync/corosync.conf", lab.conf())
+            lab.must(1, "touch /run/dog && mount -t tmpfs none /sys/class")
+            lab.write(1, "/sys/class/watchdog/dog/options", "0x8580\n")
+            result = lab.run(1, "METRONOME_TEST_WATCHDOG=1 timeout 25 metronome node --watchdog /run/dog")
+            self.assertIn("only raises an alarm", result.stderr)
+            self.assertEqual(lab.must(1, "cat /run/dog"), "")

@@ -11,11 +11,14 @@
 //! | with "Magic Close" | stops it | leaves it running: the machine is reset |
 //! | without | stops it | stops it, too, so the other nodes cannot [rely](Watchdog::outlives_node) on it |
 //! | with `nowayout` | cannot stop it; another process feeds it from then on | leaves it running |
+//!
+//! A device whose expiry resets nothing is refused.
 
 use nix::sys::stat;
+use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions, TryLockError};
-use std::io::{self, ErrorKind, Write};
-use std::os::unix::fs::{FileTypeExt, MetadataExt};
+use std::io::{self, BufRead, BufReader, ErrorKind, Write};
+use std::os::unix::fs::{FileTypeExt, MetadataExt, OpenOptionsExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use watchdog_device::OptionFlags;
@@ -48,6 +51,18 @@ const STAND_IN: &str = "METRONOME_TEST_WATCHDOG";
 const FIRST: (u64, u64) = (10, 130);
 /// `WDIOF_MAGICCLOSE` in the options of a device.
 const MAGIC_CLOSE: u32 = 0x0100;
+/// `WDIOF_ALARMONLY`: the expiry raises an alarm instead of a reboot (linux/watchdog.h).
+const ALARM_ONLY: u32 = 0x0400;
+const ONLY_ALARMS: &str = "its driver only raises an alarm (WDIOF_ALARMONLY), so it resets nothing: use another device";
+/// Module parameters that turn the reset off: a part of the driver's identity in lower case, its module, the parameter,
+/// and the values with which it does end the machine (Documentation/watchdog/watchdog-parameters.rst).
+const RESET_PARAMETERS: [(&str, &str, &str, &[&str]); 5] = [
+    ("software watchdog", "softdog", "soft_noboot", &["0"]),
+    ("ipmi", "ipmi_watchdog", "action", &["reset", "power_cycle", "power_off"]),
+    ("it87 ", "it87_wdt", "testmode", &["0"]),
+    ("s3c2410", "s3c2410_wdt", "soft_noboot", &["0"]),
+    ("mpc8xxx", "mpc8xxx_wdt", "reset", &["1", "y", "Y"]),
+];
 /// The time that a machine has to shut down when nobody feeds its watchdog any more. Devices that cannot count so far
 /// get the first that they can.
 const LAST: [i32; 4] = [600, 240, 60, 30];
@@ -59,19 +74,23 @@ impl Watchdog {
     /// It must be a character device. Tests can use a file if the environment has `METRONOME_TEST_WATCHDOG=1`.
     ///
     /// # Errors
-    /// It cannot be opened, perhaps because another program feeds it, or it is no watchdog.
+    /// It cannot be opened, perhaps because another program feeds it, or it is no watchdog that resets the machine.
     pub fn open(path: &Path, timeout: Duration) -> io::Result<Watchdog> {
         Watchdog::check(path)?;
         Watchdog::open_with(Path::new("/sys"), path, timeout)
     }
 
-    /// Refuses what cannot be a watchdog, without opening it.
+    /// Refuses what cannot reset the machine, without opening it.
     pub(crate) fn check(path: &Path) -> io::Result<()> {
         let with_path =
             |error: io::Error| io::Error::new(error.kind(), format!("watchdog {}: {error}", path.display()));
-        let is_device = std::fs::metadata(path).map_err(with_path)?.file_type().is_char_device();
+        let metadata = std::fs::metadata(path).map_err(with_path)?;
+        let is_device = metadata.file_type().is_char_device();
         if is_device || std::env::var_os(STAND_IN).is_some_and(|value| value == "1") {
-            return Ok(());
+            let sys = Path::new("/sys");
+            let about =
+                if is_device { About::device(sys, numbers(&metadata)).ok() } else { Some(About::stand_in(sys, path)) };
+            return about.map_or(Ok(()), |about| about.check_reset(Path::new("/"))).map_err(with_path);
         }
         let text = "this is not a character device, so it resets nothing: remove it, and load the watchdog's driver";
         Err(with_path(io::Error::new(ErrorKind::InvalidInput, text)))
@@ -201,7 +220,7 @@ fn open(sys: &Path, path: &Path, timeout: Duration) -> io::Result<Watchdog> {
     let metadata = std::fs::metadata(path)?;
     let (about, device, timeout) = match metadata.file_type().is_char_device() {
         true => {
-            let numbers = (stat::major(metadata.rdev()), stat::minor(metadata.rdev()));
+            let numbers = numbers(&metadata);
             let about = About::device(sys, numbers)?;
             let device = match about.number() {
                 Some(number) if numbers != FIRST => watchdog_device::Watchdog::new_by_id(number)?,
@@ -228,7 +247,46 @@ fn open(sys: &Path, path: &Path, timeout: Duration) -> io::Result<Watchdog> {
     if timeout.is_zero() {
         return Err(io::Error::new(ErrorKind::InvalidData, "it does not report its timeout"));
     }
+    // Not all kernels show the options in sysfs.
+    if let Device::Kernel(device) = &watchdog.device
+        && device.is_option_supported(&OptionFlags::AlarmOnly).unwrap_or(false)
+    {
+        return Err(io::Error::new(ErrorKind::InvalidInput, ONLY_ALARMS));
+    }
     Ok(watchdog)
+}
+
+fn numbers(device: &std::fs::Metadata) -> (u64, u64) {
+    (stat::major(device.rdev()), stat::minor(device.rdev()))
+}
+
+/// The value of a kernel module's parameter. Most watchdog drivers hide theirs from sysfs. Then the last value that the
+/// driver has logged counts, as softdog does when it is loaded, or else the configured one.
+fn module_parameter(root: &Path, module: &str, name: &str) -> Option<String> {
+    if let Ok(value) = std::fs::read_to_string(root.join(format!("sys/module/{module}/parameters/{name}"))) {
+        return Some(value.trim().to_owned());
+    }
+    let last = |file: PathBuf, marker: &str, key: &str| {
+        // At its end, /dev/kmsg would wait for the next message.
+        let file = OpenOptions::new().read(true).custom_flags(nix::libc::O_NONBLOCK).open(file).ok()?;
+        let value = |line: String| {
+            let words: Vec<&str> = line.split('#').next()?.split([' ', '\t', ';']).collect();
+            let value = words.iter().rev().find_map(|word| word.strip_prefix(key)?.strip_prefix('='))?;
+            (marker.is_empty() || words.contains(&marker)).then(|| value.trim_matches('"').to_owned())
+        };
+        BufReader::new(file).lines().map_while(Result::ok).filter_map(value).last()
+    };
+    let configured = || {
+        let folders = ["lib", "run", "etc"].map(|top| std::fs::read_dir(root.join(top).join("modprobe.d")));
+        // A file replaces one with its name in an earlier directory (modprobe.d(5)).
+        let files: BTreeMap<_, _> =
+            folders.into_iter().flatten().flatten().flatten().map(|file| (file.file_name(), file.path())).collect();
+        let files = files.into_values().filter(|file| file.extension().is_some_and(|it| it == "conf"));
+        files.rev().find_map(|file| last(file, module, name))
+    };
+    last(root.join("dev/kmsg"), &format!("{module}:"), name)
+        .or_else(|| last(root.join("proc/cmdline"), "", &format!("{module}.{name}")))
+        .or_else(configured)
 }
 
 /// What the system says about a device (Documentation/ABI/testing/sysfs-class-watchdog).
@@ -279,9 +337,32 @@ impl About {
         set.any(|text| matches!(text.trim(), "1" | "Y"))
     }
 
+    /// Fails if its expiry is known to reset nothing. `root` is the root of the file system.
+    fn check_reset(&self, root: &Path) -> io::Result<()> {
+        if self.has_option(ALARM_ONLY) == Some(true) {
+            return Err(io::Error::new(ErrorKind::InvalidInput, ONLY_ALARMS));
+        }
+        let identity = self.attribute("identity").map(|text| text.to_lowercase());
+        for (driver, module, name, resetting) in RESET_PARAMETERS {
+            // A device without an identity may belong to any driver that is loaded.
+            let is_loaded = || root.join("sys/module").join(module).exists();
+            if identity.as_ref().map_or_else(is_loaded, |identity| identity.contains(driver))
+                && let Some(value) = module_parameter(root, module, name).filter(|it| !resetting.contains(&&**it))
+            {
+                let text = format!("{module} has {name}={value}, so it resets nothing: load the driver without that");
+                return Err(io::Error::new(ErrorKind::InvalidInput, text));
+            }
+        }
+        Ok(())
+    }
+
     fn has_magic_close(&self) -> Option<bool> {
+        self.has_option(MAGIC_CLOSE)
+    }
+
+    fn has_option(&self, flag: u32) -> Option<bool> {
         let options = u32::from_str_radix(self.attribute("options")?.trim_start_matches("0x"), 16).ok()?;
-        Some(options & MAGIC_CLOSE != 0)
+        Some(options & flag != 0)
     }
 }
 
@@ -343,6 +424,31 @@ mod tests {
         assert!(relied_on(&[("nowayout", "0"), ("options", "0x8180")]), "softdog");
         assert!(!relied_on(&[("nowayout", "0"), ("options", "0x8080")]), "without Magic Close");
         assert!(relied_on(&[("nowayout", "1"), ("options", "0x8080")]), "nothing stops it");
+    }
+
+    #[test]
+    fn a_device_that_resets_nothing_is_refused() {
+        let resets = |about: &[(&str, &str)], files: &[(&str, &str)]| {
+            let root = tempfile::tempdir().unwrap();
+            for (name, text) in files {
+                std::fs::create_dir_all(root.path().join(name).parent().unwrap()).unwrap();
+                std::fs::write(root.path().join(name), text).unwrap();
+            }
+            About::stand_in(root.path(), &described(root.path(), about)).check_reset(root.path()).is_ok()
+        };
+        assert!(resets(&[("options", "0x8180")], &[]));
+        assert!(!resets(&[("options", "0x8580"), ("nowayout", "1")], &[]));
+        let action = "sys/module/ipmi_watchdog/parameters/action";
+        assert!(resets(&[], &[(action, "power_cycle\n")]) && !resets(&[], &[(action, "none\n")]));
+        let softdog = [("identity", "Software Watchdog")];
+        let logged = |value| format!("6,1,2,-;softdog: initialized. soft_noboot={value} soft_margin=60 sec\n");
+        let configured = ("etc/modprobe.d/dog.conf", "options softdog soft_noboot=1\n");
+        for file in [configured, ("proc/cmdline", "ro softdog.soft_noboot=1\n"), ("dev/kmsg", &logged(1))] {
+            assert!(!resets(&softdog, &[file]), "{file:?}");
+            assert!(resets(&[("identity", "iTCO_wdt")], &[file]), "another driver");
+        }
+        assert!(resets(&softdog, &[configured, ("dev/kmsg", &(logged(1) + &logged(0)))]), "loaded anew");
+        assert!(resets(&softdog, &[(configured.0, "# options softdog soft_noboot=1\n")]));
     }
 
     #[test]
