@@ -19,12 +19,12 @@ struct Buffers {
 
 impl Capture {
     /// Reads to the end, and keeps what fits. The rest is read and thrown away, so that the agent does not block on a
-    /// full pipe.
-    pub(super) async fn fill(self, mut from: impl AsyncRead + Unpin) {
+    /// full pipe. Returns `false` if a read has failed.
+    pub(super) async fn fill(self, mut from: impl AsyncRead + Unpin) -> bool {
         let mut piece = [0; 8192];
         while let Ok(read) = from.read(&mut piece).await {
             if read == 0 {
-                return;
+                return true;
             }
             self.push(&piece[..read]);
             // An agent that prints without end must not hold up the other tasks of this thread.
@@ -32,6 +32,7 @@ impl Capture {
                 tokio::task::yield_now().await;
             }
         }
+        false
     }
 
     fn buffers(&self) -> MutexGuard<'_, Buffers> {

@@ -51,7 +51,7 @@ async fn execute(words: &[String], timeout: Duration, seen: &Observation) -> io:
     let mut command = Command::new(program);
     command.args(arguments).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).process_group(0);
     let mut process = command.spawn()?;
-    let readers = child::Readers::start(&mut process, seen);
+    let mut readers = child::Readers::start(&mut process, seen);
     let status = tokio::select! {
         biased;
         status = process.wait() => Some(status?),
@@ -63,6 +63,7 @@ async fn execute(words: &[String], timeout: Duration, seen: &Observation) -> io:
         seen.note_kill();
         process.wait().await?;
     }
-    readers.finish(DRAIN_TIMEOUT).await;
+    readers.wait(DRAIN_TIMEOUT).await;
+    readers.abort();
     Ok(status.map_or_else(Exit::killed, |status| child::exit_of(status, seen)))
 }

@@ -2,7 +2,8 @@
 
 use super::blocking::run_in_thread;
 use super::observe::Observation;
-use super::orphans::Record;
+use super::orphans::{self, Record};
+use super::sink::Pipes;
 use super::{ActiveRuns, Places, ProcessState, Tracking, descriptors, lock, record_pid};
 use crate::executor::KillScope;
 use crate::standard::call::{OsError, OsErrorKind};
@@ -11,13 +12,13 @@ use crate::standard::outcome::NEVER_RAN;
 use crate::standard::{Answer, Call, ExecutionStatus, Exit, ExitStatus, RunId, Standard};
 use nix::errno::Errno;
 use nix::unistd::{Uid, User};
-use std::io;
+use std::io::{self, PipeWriter};
 use std::os::unix::process::ExitStatusExt;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::AsyncWriteExt;
+use tokio::io::{AsyncRead, AsyncWriteExt};
 use tokio::process::{Child, Command};
 use tokio::task::JoinHandle;
 
@@ -64,7 +65,7 @@ pub(super) async fn run(
 
 /// Gives a process its input, and collects its output and exit status.
 async fn wait(
-    mut child: Child,
+    (mut child, pipes): (Child, Pipes),
     call: &Call,
     program: &Path,
     it: &Invocation,
@@ -84,10 +85,11 @@ async fn wait(
             let _ = stdin.write_all(text.as_bytes()).await;
         });
     }
-    let readers = Readers::start(&mut child, seen);
+    seen.note_start(child.id().unwrap_or(0));
+    let (readers, sink) = pipes.read(seen);
     let status = child.wait().await;
     lock(active).insert(call.run, ProcessState::Starting);
-    readers.finish(DRAIN_TIMEOUT).await;
+    sink.finish(readers, DRAIN_TIMEOUT).await;
     match status {
         Err(error) => not_started(call, program, &Invocation::default(), &error),
         Ok(status) => exit_of(status, seen),
@@ -95,24 +97,36 @@ async fn wait(
 }
 
 /// The tasks that read the output of a process.
-pub(super) struct Readers([Option<JoinHandle<()>>; 2]);
+pub(super) struct Readers([Option<JoinHandle<bool>>; 2]);
 
 impl Readers {
     pub(super) fn start(child: &mut Child, seen: &Observation) -> Self {
         seen.note_start(child.id().unwrap_or(0));
+        Self::of(child.stdout.take(), child.stderr.take(), seen)
+    }
+
+    pub(super) fn of(
+        stdout: Option<impl AsyncRead + Unpin + Send + 'static>,
+        stderr: Option<impl AsyncRead + Unpin + Send + 'static>,
+        seen: &Observation,
+    ) -> Self {
         Self([
-            child.stdout.take().map(|pipe| tokio::spawn(seen.stdout.clone().fill(pipe))),
-            child.stderr.take().map(|pipe| tokio::spawn(seen.stderr.clone().fill(pipe))),
+            stdout.map(|pipe| tokio::spawn(seen.stdout.clone().fill(pipe))),
+            stderr.map(|pipe| tokio::spawn(seen.stderr.clone().fill(pipe))),
         ])
     }
 
-    /// Waits a limited time for each pipe to reach end of file.
-    pub(super) async fn finish(self, limit: Duration) {
-        for mut task in self.0.into_iter().flatten() {
-            if tokio::time::timeout(limit, &mut task).await.is_err() {
-                task.abort();
-            }
+    /// Waits a limited time for each pipe to reach end of file, and returns whether both have. Call it only once.
+    pub(super) async fn wait(&mut self, limit: Duration) -> bool {
+        let mut is_closed = true;
+        for task in self.0.iter_mut().flatten() {
+            is_closed &= matches!(tokio::time::timeout(limit, task).await, Ok(Ok(true)));
         }
+        is_closed
+    }
+
+    pub(super) fn abort(self) {
+        self.0.iter().flatten().for_each(JoinHandle::abort);
     }
 }
 
@@ -125,7 +139,7 @@ pub(super) fn exit_of(status: std::process::ExitStatus, seen: &Observation) -> E
 }
 
 /// The outer error is the run's end where nothing was started.
-type Begun = Result<io::Result<(Child, Option<Record>)>, Exit>;
+type Begun = Result<io::Result<((Child, Pipes), Option<Record>)>, Exit>;
 
 /// Starts the program, in a thread of its own.
 async fn begin(
@@ -138,9 +152,14 @@ async fn begin(
     let (call, program, it, places) = (call.clone(), program.to_owned(), it.clone(), places.clone());
     let begin = move || {
         let user = user_of(&call, &places)?;
-        let mut record = records.and_then(|folder| Record::create(&folder, &call).ok());
+        let mut record = match records.map(|folder| (Record::create(&folder, &call), folder)) {
+            Some((Err(error), folder)) if orphans::needs_record(&call) => {
+                return if is_transient(&error) { Ok(Err(error)) } else { Err(unrecorded(&folder, &error)) };
+            }
+            created => created.and_then(|(record, _)| record.ok()),
+        };
         let child = start(&program, &it, &places, user.as_ref());
-        match child.as_ref().ok().and_then(Child::id) {
+        match child.as_ref().ok().and_then(|(child, _)| child.id()) {
             Some(process) => record.iter_mut().for_each(|record| record.set_process(process)),
             None => record.take().into_iter().for_each(Record::remove),
         }
@@ -148,7 +167,7 @@ async fn begin(
     };
     // The task that started it is gone by now, and others may run the same service.
     let stop = |begun: Begun| {
-        if let Ok(Ok((child, _))) = begun
+        if let Ok(Ok(((child, _), _))) = begun
             && let Some(pid) = child.id().and_then(|pid| i32::try_from(pid).ok())
         {
             ProcessState::Running(pid).kill(KillScope::Group);
@@ -160,6 +179,11 @@ async fn begin(
 /// The exit of a run whose agent could not be looked up for lack of system resources.
 pub(super) fn refused(error: &io::Error) -> Exit {
     Exit::NotStarted(OsError { kind: OsErrorKind::Other, file: String::new(), text: error.to_string() })
+}
+
+fn unrecorded(folder: &Path, error: &io::Error) -> Exit {
+    let reason = format!("the agent was not run, because it cannot be recorded in {}: {error}", folder.display());
+    Exit::Answered(Answer::failed(ExitStatus::GENERIC, ExecutionStatus::Error, reason))
 }
 
 /// Alert agents run as the cluster's user, if this process may choose [RA-7], [RA-2.5]; everything else runs as this
@@ -177,29 +201,46 @@ fn user_of(call: &Call, places: &Places) -> Result<Option<User>, Exit> {
     }
 }
 
-fn start(program: &Path, it: &Invocation, places: &Places, user: Option<&User>) -> io::Result<Child> {
-    let prepare = |mut command: Command| {
+fn start(program: &Path, it: &Invocation, places: &Places, user: Option<&User>) -> io::Result<(Child, Pipes)> {
+    let (pipes, output) = Pipes::open()?;
+    match spawn(program, it, places, user, &output) {
+        Ok(child) => Ok((child, pipes)),
+        Err(error) => {
+            pipes.close();
+            Err(error)
+        }
+    }
+}
+
+fn spawn(
+    program: &Path,
+    it: &Invocation,
+    places: &Places,
+    user: Option<&User>,
+    [stdout, stderr]: &[PipeWriter; 2],
+) -> io::Result<Child> {
+    let launch = |mut command: Command| {
         command
             .args(&it.arguments)
             .env_clear()
             .envs(&places.environment)
             .envs(&it.environment)
             .stdin(if it.stdin.is_some() { Stdio::piped() } else { Stdio::null() })
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
+            .stdout(stdout.try_clone()?)
+            .stderr(stderr.try_clone()?)
             .process_group(0);
         if let Some(user) = user {
             // Supplementary groups go with it.
             command.gid(user.gid.as_raw()).uid(user.uid.as_raw());
         }
-        command
+        command.spawn()
     };
-    match prepare(descriptors::command(program)).spawn() {
+    match launch(descriptors::command(program)) {
         // Like execvp(3), run a script without a shebang line with /bin/sh.
         Err(error) if error.raw_os_error() == Some(ENOEXEC) => {
             let mut command = Command::new("/bin/sh");
             command.arg(program);
-            prepare(command).spawn()
+            launch(command)
         }
         result => result,
     }
@@ -211,7 +252,7 @@ pub(super) fn may_retry(error: &io::Error, active: &ActiveRuns, run: RunId) -> b
 }
 
 /// Memory, processes or open files have run out for the moment, or the file is being written.
-fn is_transient(error: &io::Error) -> bool {
+pub(super) fn is_transient(error: &io::Error) -> bool {
     use Errno::{EAGAIN, EMFILE, ENFILE, ENOMEM, ETXTBSY};
     matches!(error.raw_os_error().map(Errno::from_raw), Some(EAGAIN | EMFILE | ENFILE | ENOMEM | ETXTBSY))
 }

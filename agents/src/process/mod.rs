@@ -4,6 +4,9 @@
 //! process group of their own, with an environment built from nothing, and with bounded capture of what they print. It
 //! works without root for agents that do not need it.
 //!
+//! Agents and their background jobs may go on printing after their run, or this process, has ended. Small processes
+//! (`/bin/sh` and `cat`) then discard the output, and end with the last writer.
+//!
 //! ```no_run
 //! use agents::process::{Places, Runner};
 //! use agents::standard::{AgentName, Call, RunId};
@@ -34,6 +37,7 @@ mod orphans;
 mod places;
 mod secrets;
 mod serve;
+mod sink;
 #[cfg(feature = "systemd")]
 pub mod systemd;
 mod tail;

@@ -3,11 +3,12 @@
 //! Each has an empty file named `1,BOOT,UNIQUE,TIMEOUT_MS,PID,START_TIME,RESOURCE`, where 1 is the format. A name needs
 //! no data block on a full disk, and changes atomically. The file is created before the agent, with the process id 0,
 //! and renamed once that is known. It counts only until the machine boots, so it is not synchronised.
+//! A resource id that does not fit into a file name is left out there, and is the content of the file.
 
 use super::{ActiveRuns, ProcessState, Runner, lock};
 use crate::executor::Orphan;
 use crate::standard::{Call, Exit, RunId};
-use std::fs::{self, DirBuilder, File};
+use std::fs::{self, DirBuilder};
 use std::hash::{BuildHasher, RandomState};
 use std::io;
 use std::os::unix::fs::DirBuilderExt;
@@ -15,6 +16,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 const FORMAT: &str = "1";
+/// File names have at most 255 bytes, and the other fields at most 113.
+const LONGEST_ID: usize = 142;
 /// How often to look at an orphan, which is no child of this process.
 const POLL: Duration = Duration::from_millis(100);
 
@@ -36,6 +39,12 @@ fn start_time(process: u32) -> io::Result<Option<u64>> {
     Ok((!fields.starts_with(['Z', 'X'])).then_some(time))
 }
 
+/// Whether a call must not run unrecorded: it could activate its resource after the next process has found it stopped.
+/// Refusing a stop or a demotion would only keep the resource active. Other systems than Linux never have records.
+pub(super) fn needs_record(call: &Call) -> bool {
+    cfg!(target_os = "linux") && !matches!(&*call.action, "stop" | "demote")
+}
+
 /// The file of one agent. It stays when this is dropped, as the agent does.
 #[derive(Debug)]
 pub(super) struct Record {
@@ -44,28 +53,38 @@ pub(super) struct Record {
     unique: u64,
     agent: Orphan,
     started: u64,
+    /// Whether the resource id is in the name of the file, rather than its content.
+    is_named: bool,
 }
 
 impl Record {
     pub(super) fn create(folder: &Path, call: &Call) -> io::Result<Record> {
         let (unique, agent) =
             (RandomState::new().hash_one(call.run.0), Orphan::new(&call.resource, call.timeout_ms, None));
-        let record = Record { folder: folder.to_owned(), boot: boot_id()?, unique, agent, started: 0 };
+        let is_named = call.resource.len() <= LONGEST_ID && !call.resource.contains('/');
+        let record = Record { folder: folder.to_owned(), boot: boot_id()?, unique, agent, started: 0, is_named };
         create_folder(folder)?;
-        File::create(record.path()).map(|_| record)
+        if let Err(error) = fs::write(record.path(), if is_named { "" } else { &call.resource }) {
+            record.remove();
+            return Err(error);
+        }
+        Ok(record)
     }
 
     fn parse(folder: &Path, name: &str) -> Option<Record> {
         let fields: Vec<&str> = name.splitn(7, ',').collect();
         let [FORMAT, boot, unique, timeout_ms, process, started, resource] = fields[..] else { return None };
         let process = Some(process.parse().ok()?).filter(|process| *process != 0);
-        let agent = Orphan::new(resource, timeout_ms.parse().ok()?, process);
+        let is_named = !resource.is_empty();
+        let resource = if is_named { resource.to_owned() } else { fs::read_to_string(folder.join(name)).ok()? };
+        let agent = Orphan::new(&resource, timeout_ms.parse().ok()?, process);
         let (unique, started) = (unique.parse().ok()?, started.parse().ok()?);
-        Some(Record { folder: folder.to_owned(), boot: boot.to_owned(), unique, agent, started })
+        Some(Record { folder: folder.to_owned(), boot: boot.to_owned(), unique, agent, started, is_named })
     }
 
     fn path(&self) -> PathBuf {
-        let Record { folder, boot, unique, agent: Orphan { resource, timeout_ms, process }, started } = self;
+        let Record { folder, boot, unique, agent: Orphan { resource, timeout_ms, process }, started, is_named } = self;
+        let resource = if *is_named { resource } else { "" };
         folder.join(format!("{FORMAT},{boot},{unique},{timeout_ms},{},{started},{resource}", process.unwrap_or(0)))
     }
 
@@ -112,7 +131,8 @@ fn create_folder(folder: &Path) -> io::Result<()> {
 
 impl Runner {
     /// From now on, agents that [change a resource](Call::changes_resource) are recorded in this directory while they
-    /// run. One that cannot be recorded runs all the same. Needs Linux's `/proc`.
+    /// run. A start, promotion or migration that cannot be recorded fails; a stop or demotion runs all the same.
+    /// Needs Linux's `/proc`.
     pub fn record_in(&mut self, folder: PathBuf) {
         self.records = Some(folder);
     }
@@ -153,6 +173,7 @@ mod tests {
     use super::*;
     use crate::executor::KillScope;
     use crate::process::Places;
+    use std::fs::File;
     use std::os::unix::process::CommandExt;
 
     #[tokio::test]

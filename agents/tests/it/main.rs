@@ -10,6 +10,8 @@ mod fencer;
 mod hostile_agents;
 #[cfg(feature = "process")]
 mod local;
+#[cfg(all(feature = "process", target_os = "linux"))]
+mod orphans;
 #[cfg(feature = "process")]
 mod own_agents;
 #[cfg(feature = "process")]
