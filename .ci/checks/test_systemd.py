@@ -17,6 +17,17 @@ NOT_INSTALLED = 5
 
 SLEEPER = "[Service]\nExecStart=/bin/sleep 3600\n"
 SLOW = SLEEPER + "ExecStartPre=/bin/sleep 2\nExecStop=/bin/sleep 2\n"
+EMPTY = "[Service]\nType=oneshot\nExecStart=/bin/true\nRemainAfterExit=yes\n"
+# Its start logs when it is told to, and its service logs all the time.
+LOGGER = """#!/bin/sh
+case $1 in
+meta-data) echo '<resource-agent name="logger"><version>1.1</version><parameters/><actions/></resource-agent>';;
+start) echo >>/run/starts; until [ -e /run/go ]; do sleep 0.1; done; echo starting >&2
+    while sleep 0.1 && seq 30000 && seq 30000 >&2; do touch /run/logged; done & echo $! >/run/logger;;
+monitor) [ -e /run/logger ] || exit 7;;
+stop) kill $(cat /run/logger); rm -f /run/logger;;
+esac
+"""
 # It records its limit on open files, and needs one of the cluster's tools to start.
 AGENT = """#!/bin/sh
 case $1 in
@@ -180,6 +191,48 @@ class Resources(OnSystemd):
             self.act("stop", unit)
         self.assertIn("sleep 3600", self.systemd.ctl(1, "status ssh").stdout)
 
+    def test_starts_and_stops_wait_for_the_jobs_that_they_cause(self) -> None:
+        # The dependencies of the resource's unit, and of the unit that runs its server.
+        kinds = {"part": ("", "PartOf=part.service\nBefore=part.service"), "bound": ("", "BindsTo=bound.service"),
+                 "needy": ("", "Requires=needy.service"), "told": ("PropagatesStopTo=told-server.service", ""),
+                 "deep": ("Wants=middle.target", "PartOf=middle.target"), "missed": ("", "PartOf=idle.target"),
+                 "unneeded": ("", "StopWhenUnneeded=yes")}
+        units = {"middle.target": "[Unit]\nPartOf=deep.service\n", "backup.service": SLEEPER + "Type=oneshot\n",
+                 "idle.target": "[Unit]\nPartOf=missed.service\n",
+                 "bystander.service": "[Unit]\nPartOf=idle.target\n" + SLEEPER}
+        for name, (outer, inner) in kinds.items():
+            units[f"{name}.service"] = f"[Unit]\nWants={name}-server.service backup.service\n{outer}\n{EMPTY}"
+            units[f"{name}-server.service"] = f"[Unit]\n{inner}\n{SLOW}"
+        self.boot(units)
+        self.ctl("start bystander")
+        for name in kinds:
+            for action, state in ("start", "active"), ("stop", "inactive"):
+                with self.subTest(f"{action} {name}"):
+                    self.act(action, name)
+                    self.assertEqual(self.show(f"{name}-server", "ActiveState"), state)
+
+    def test_a_unit_is_not_stopped_while_its_parts_run(self) -> None:
+        part = "[Unit]\nPartOf=db@%i.service\n"
+        self.boot({"db@.service": "[Unit]\nWants=server@%i.service\n" + EMPTY, "other@.service": part + SLEEPER,
+                   "server@.service": part + SLEEPER + "ExecStop=/bin/sleep 4\n",
+                   "server@deaf.service": part + SLEEPER + "KillMode=none\n"})
+        self.lab.load("rsc_defaults target-role=Stopped")
+        self.ctl("start db@stopping server@manual other@idle db@deaf")
+        self.ctl("stop --no-block db@stopping")
+        self.add("db@stopping")
+        self.result("monitor", "db@stopping", 7)
+        self.assertEqual(self.show("server@stopping", "ActiveState"), "inactive")
+        self.add("db@manual")
+        self.assertIn("server@manual", self.result("monitor", "db@manual", 1))
+        self.result("stop", "db@manual")
+        self.assertEqual(self.show("server@manual", "ActiveState"), "inactive")
+        # The resource does not start this one.
+        self.add("db@idle")
+        self.result("monitor", "db@idle", 7)
+        self.lab.load("op_defaults timeout=3s")
+        self.add("db@deaf")
+        self.assertIn("still runs", self.result("stop", "db@deaf", 1))
+
     def test_a_probe_waits_for_a_queued_start(self) -> None:
         self.boot({"disk.service": SLOW, "db.service": "[Unit]\nWants=disk.service\nAfter=disk.service\n" + SLEEPER})
         self.ctl("start --no-block db")
@@ -224,6 +277,22 @@ class Daemons(OnSystemd):
         self.lab.must(1, "ip address add 10.97.0.1/24 dev e0")
         self.becomes("metronome", "active")
         self.crash("metronome")
+
+    def test_an_agent_and_its_service_log_across_crashes(self) -> None:
+        self.boot(packaged("metronome"))
+        self.lab.agent("logger", LOGGER)
+        self.ctl("start metronome")
+        self.lab.until(self.lab.online, 60, "the node is online")
+        self.lab.load(NO_FENCING + "primitive logger ocf:lab:logger op start timeout=120s")
+        self.eventually("test -e /run/starts")
+        for _ in "during the start", "after it":
+            self.crash("metronome")
+            self.lab.must(1, "touch /run/go; sleep 1; rm -f /run/logged")
+            self.eventually("test -e /run/logged && crm_resource --locate -r logger | grep -q n1")
+        self.assertEqual(self.lab.must(1, "cat /run/starts"), "\n")
+        self.assertRegex(self.ctl("status metronome") + "\n", r"\d cat\n")
+        self.lab.must(1, "crm resource stop logger")
+        self.lab.until(lambda: not re.search(r"\d cat\n", self.ctl("status metronome") + "\n"), 30, "the sink ends")
 
     def test_the_supervisor_stops_units(self) -> None:
         self.boot({**packaged("metronome"), "db.service": SLOW + "Restart=always\n", "web@.service": SLEEPER},

@@ -81,6 +81,16 @@ pub(super) async fn within<T, E: Into<BusError>>(
     }
 }
 
+/// The state of a unit at one moment.
+pub(super) struct UnitStatus {
+    pub(super) name: String,
+    pub(super) path: OwnedObjectPath,
+    /// `ActiveState`.
+    pub(super) state: String,
+    /// The type of its queued or running job.
+    pub(super) job: Option<String>,
+}
+
 /// A connection, as one operation uses it.
 #[derive(Debug)]
 pub(super) struct Bus {
@@ -140,6 +150,47 @@ impl Bus {
     /// A unit's property that lists other units.
     pub(super) async fn names(&self, unit: &OwnedObjectPath, name: &str) -> Result<Vec<String>, BusError> {
         Ok(Vec::try_from(self.value(unit, UNIT, name).await?).unwrap_or_default())
+    }
+
+    /// The object of a unit that another one names; `None` if there can be no such unit.
+    pub(super) async fn load_related(&self, unit: &str) -> Result<Option<OwnedObjectPath>, BusError> {
+        match self.load(unit).await {
+            Err(error) if error.is_any(&["InvalidArgs", "InvalidName", "LoadFailed", "NoSuchUnit"]) => Ok(None),
+            path => path.map(Some),
+        }
+    }
+
+    /// The units that any of these properties list.
+    pub(super) async fn dependencies(&self, unit: &OwnedObjectPath, kinds: &[&str]) -> Result<Vec<String>, BusError> {
+        let mut found = Vec::new();
+        for kind in kinds {
+            match self.names(unit, kind).await {
+                // Older managers lack some kinds, and a unit that has stopped may be forgotten at once.
+                Err(error) if error.is_any(&["UnknownProperty", "UnknownObject"]) => {}
+                names => found.extend(names?),
+            }
+        }
+        Ok(found)
+    }
+
+    pub(super) async fn stops_when_unneeded(&self, unit: &OwnedObjectPath) -> Result<bool, BusError> {
+        Ok(bool::try_from(self.value(unit, UNIT, "StopWhenUnneeded").await?) == Ok(true))
+    }
+
+    /// The states of units, from a single call: between two, the end of one job could cause another unseen.
+    pub(super) async fn statuses(&self, units: Vec<&str>) -> Result<Vec<UnitStatus>, BusError> {
+        type Row = (String, String, String, String, String, String, OwnedObjectPath, u32, String, OwnedObjectPath);
+        if units.is_empty() {
+            return Ok(Vec::new());
+        }
+        let rows: Vec<Row> = self.manager("ListUnitsByNames", &(units,)).await?.body().deserialize()?;
+        let status = |(name, _, _, state, _, _, path, number, job, _): Row| UnitStatus {
+            name,
+            path,
+            state,
+            job: (number != 0).then_some(job),
+        };
+        Ok(rows.into_iter().map(status).collect())
     }
 
     /// Whether a job of the unit is queued or running.

@@ -3,11 +3,13 @@
 mod bus;
 mod ordering;
 mod overrides;
+mod related;
 
 use super::listing::unit_names;
 use crate::standard::templates::unit_name;
 use crate::standard::{Answer, Call, ExecutionStatus, Exit, ExitStatus};
 use bus::{Bus, BusError, Jobs};
+use related::{Event, Related};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -16,7 +18,8 @@ use zbus::{Connection, OwnedObjectPath, connection};
 
 /// How long after an operation's timeout its job is given up [RA-5.3].
 const GRACE: Duration = Duration::from_secs(5);
-/// The longest interval between polls of a unit's state.
+/// The first and the longest interval between polls of a unit's state.
+const FIRST_PAUSE: Duration = Duration::from_millis(50);
 const PAUSE: Duration = Duration::from_secs(1);
 /// The time between two attempts to reach a manager that has left the bus.
 const RETRY: Duration = Duration::from_millis(200);
@@ -173,7 +176,9 @@ impl Units {
                 _ => Err(error),
             },
             // Processes can outlive the file of their unit.
-            Err(error) if error.is_any(&["NoSuchUnit", "LoadFailed"]) => settled(bus, "stop", unit, path).await,
+            Err(error) if error.is_any(&["NoSuchUnit", "LoadFailed"]) => {
+                finished(bus, Event::FoundInactive, unit, path).await
+            }
             result => result,
         }
     }
@@ -187,30 +192,52 @@ async fn probe(bus: &Bus, name: &str, path: &OwnedObjectPath) -> Result<Answer, 
     Ok(if has_job && answer.rc != ExitStatus::OK { pending() } else { answer })
 }
 
-/// A unit whose processes have outlived it is failed, not stopped.
+/// A unit whose processes or parts have outlived it is failed, not stopped.
 async fn monitor(bus: &Bus, name: &str, path: &OwnedObjectPath) -> Result<Answer, BusError> {
     let (unit, state) = (unit_name(name, false), bus.property(path, "ActiveState").await?);
     let answer = of_state(name, &state);
-    if answer.rc == ExitStatus::NOT_RUNNING
-        && let Some(process) = bus.survivor(&unit, path, &state).await?
-    {
+    if answer.rc != ExitStatus::NOT_RUNNING {
+        return Ok(answer);
+    }
+    if let Some(process) = bus.survivor(&unit, path, &state).await? {
         return Ok(of_survivor(ExecutionStatus::Done, &unit, &state, process));
     }
-    Ok(answer)
+    Ok(match Related::find(bus, path, Event::FoundInactive).await?.unfinished(bus, &unit).await? {
+        Some(other) if other.is_changing => pending(),
+        Some(other) => Answer::failed(ExitStatus::GENERIC, ExecutionStatus::Done, other.reason),
+        None => answer,
+    })
 }
 
 /// Starts a job, waits for its end, and looks at the unit's state.
 async fn job(bus: &Bus, action: &str, method: &str, unit: &str, path: &OwnedObjectPath) -> Result<Answer, BusError> {
+    let event = if action == "start" { Event::Started } else { Event::Stopped };
     match Jobs::listen(bus).await?.result_of(bus, path, bus.job(method, unit)).await?.as_deref() {
-        Some("done") | None => settled(bus, action, unit, path).await,
+        Some("done") | None => finished(bus, event, unit, path).await,
         Some(result) => Ok(of_job(action, unit, result)),
     }
+}
+
+/// Waits for the jobs that a start or stop has caused, and then looks at the unit, which they may have changed.
+async fn finished(bus: &Bus, event: Event, unit: &str, path: &OwnedObjectPath) -> Result<Answer, BusError> {
+    let (related, mut pause) = (Related::find(bus, path, event).await?, FIRST_PAUSE);
+    if event == Event::Stopped {
+        related.stop_missed_parts(bus).await?;
+    }
+    while let Some(other) = related.unfinished(bus, unit).await? {
+        if bus.is_overdue() {
+            return Ok(Answer::failed(ExitStatus::GENERIC, ExecutionStatus::Timeout, other.reason));
+        }
+        tokio::time::sleep(pause).await;
+        pause = PAUSE.min(pause * 2);
+    }
+    settled(bus, if event == Event::Started { "start" } else { "stop" }, unit, path).await
 }
 
 /// The result of a job that was done, from the unit's state. Such a job may have started nothing, because a condition
 /// in the unit's file does not hold; and right after it the unit may have failed, or somebody else may have started it.
 async fn settled(bus: &Bus, action: &str, unit: &str, path: &OwnedObjectPath) -> Result<Answer, BusError> {
-    let mut pause = Duration::from_millis(50);
+    let mut pause = FIRST_PAUSE;
     loop {
         let state = match bus.property(path, "ActiveState").await {
             Ok(state) => state,
