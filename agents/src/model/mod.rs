@@ -42,6 +42,7 @@ mod fault;
 mod fence;
 mod heartbeat;
 mod ideal;
+mod identity;
 mod observers;
 mod pacemaker;
 mod replicas;
@@ -390,6 +391,7 @@ impl World {
     pub fn fail_instance(&mut self, now: Duration, node: &str, resource: &str) -> bool {
         let Some((_, call)) = self.state.node_mut(node).instances.remove(resource) else { return false };
         self.state.changes += 1;
+        self.state.update_aliases(node, &call, None);
         let call = Call { action: "stop".to_owned(), interval_ms: 0, ..call };
         // A crashed service cannot clear its scores and other attributes, so the effects are discarded.
         self.model(&call.agent).crash(&mut Context::new(now, node, &call, 0, &mut self.state));
@@ -399,6 +401,17 @@ impl World {
     /// All instances that are really active, with which tests prove that no resource ever runs twice.
     pub fn instances(&self) -> impl Iterator<Item = Instance<'_>> {
         self.state.instances()
+    }
+
+    /// The last call that found an instance active, or left it so.
+    pub fn last_call(&self, node: &str, resource: &str) -> Option<&Call> {
+        self.state.nodes.get(node)?.instances.get(resource).map(|(_, call)| call)
+    }
+
+    /// The agent and the parameters that identify the service of an active instance, such as an address or a unit;
+    /// `None` if only its id does. Until such a service stops, it is an instance under each id that has found it.
+    pub fn identity(&self, node: &str, resource: &str) -> Option<String> {
+        identity::of(self.last_call(node, resource)?, self.state.shared.has_ideal_agents)
     }
 
     /// Whether a resource is between `migrate_to` and `migrate_from`, and its agent shows it on neither node.

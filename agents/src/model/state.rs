@@ -1,5 +1,6 @@
 //! What agents act upon: per node, and shared.
 
+use super::identity;
 use crate::standard::Call;
 use core::time::Duration;
 
@@ -214,8 +215,23 @@ impl State {
         self.attributes.get(node)?.get(name).map(String::as_str)
     }
 
+    /// Gives the role to the instances that are the service of this call under another id.
+    pub(super) fn update_aliases(&mut self, node: &str, call: &Call, role: Option<Role>) {
+        let of = |call: &Call| identity::of(call, self.shared.has_ideal_agents);
+        let Some((node, service)) = self.nodes.get_mut(node).zip(of(call)) else { return };
+        node.instances.retain(|id, (old, last)| {
+            if *id == call.resource || Some(*old) == role || of(last).as_ref() != Some(&service) {
+                return true;
+            }
+            self.changes += 1;
+            *old = role.unwrap_or(*old);
+            role.is_some()
+        });
+    }
+
     /// Records the real role after a run.
     pub(super) fn observe(&mut self, node: &str, call: &Call, role: Option<Role>) {
+        self.update_aliases(node, call, role);
         let Node { instances, incoming, .. } = self.node_mut(node);
         let arrived = incoming.remove(&call.resource);
         let before = match role {
