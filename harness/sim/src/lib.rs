@@ -279,7 +279,7 @@ pub struct Simulation {
     /// An injected bug, unless the hosts inject it.
     bug: Option<Bug>,
     observer: world::observer::Observer,
-    /// Present with `model detailed`.
+    /// Present with `model detailed` or `oracles on`.
     oracles: Option<checkers::oracles::Oracles>,
     /// What waits on connections between a node and a remote host that are cut off from each other.
     stalled: BTreeMap<(NodeIx, world::remote::RemoteIx), Vec<SimEvent>>,
@@ -387,6 +387,7 @@ impl Simulation {
             #[cfg(feature = "programs")]
             Next::Program(node) => self.programs_wake(node, end),
         }
+        self.audit();
         if !self.builder.always.is_empty() {
             self.check_rules();
         }

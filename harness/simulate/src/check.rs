@@ -2,7 +2,7 @@
 
 use cib_core::xml::Document;
 use harness_node::empty_cib;
-use harness_sim::scenario::{Condition, Event, Scenario, ScenarioError, Script, Step};
+use harness_sim::scenario::{CibEdit, Condition, Event, Scenario, ScenarioError, Script, Step};
 use std::collections::BTreeSet;
 
 /// Checks the configuration, later changes of it, and that all resources in the scenario exist. After a command that
@@ -20,7 +20,7 @@ pub(super) fn check(text: &str, script: &Script) -> Result<(), ScenarioError> {
     } else {
         configure(&mut doc, &scenario.configuration, line)?;
     }
-    if script.steps.iter().any(|step| matches!(step.what, Step::Command(..))) {
+    if script.steps.iter().any(|step| matches!(step.what, Step::Command(..) | Step::Cib(CibEdit::Push))) {
         return Ok(());
     }
     for event in &scenario.events {

@@ -13,6 +13,7 @@ pub(super) struct Runs<'a> {
     /// `None`: each seed draws its own.
     pub(super) script: Option<Script>,
     pub(super) options: RunOptions,
+    draw: fn(u64) -> Script,
     mix: FaultMix,
     mutation: Option<&'a str>,
 }
@@ -33,11 +34,16 @@ impl<'a> Runs<'a> {
             until: (mix == FaultMix::Brief).then_some(Duration::from_secs(150)),
             ..RunOptions::default()
         };
-        Ok(Runs { source: path.unwrap_or("--swarm"), script, options, mix, mutation })
+        Ok(Runs { source: path.unwrap_or("--swarm"), script, options, draw: Script::swarm, mix, mutation })
+    }
+
+    /// Applies the option `--planned`.
+    pub(super) fn planned(self, is_set: bool) -> Self {
+        if is_set { Runs { source: "--swarm --planned", draw: Script::planned, ..self } } else { self }
     }
 
     pub(super) fn run(&self, seed: u64) -> Result<(Script, Outcome), BuildError> {
-        let mut script = self.mix.script(self.script.clone().unwrap_or_else(|| Script::swarm(seed)), seed)?;
+        let mut script = self.mix.script(self.script.clone().unwrap_or_else(|| (self.draw)(seed)), seed)?;
         if let Some(bug) = self.mutation.and_then(Bug::of_name) {
             script.inject(bug);
         }

@@ -21,6 +21,9 @@ pub struct Args {
     /// Draw the cluster, its operators and its faults from the seed, instead of reading a scenario
     #[arg(long, conflicts_with_all = ["scenario", "faults"])]
     swarm: bool,
+    /// With --swarm: draw a long sequence of planned operations on a common cluster, with few faults or none
+    #[arg(long, requires = "swarm", conflicts_with = "scenario")]
+    planned: bool,
     /// Seed of all random numbers; the same seed gives the same output [default: the scenario's, or 1]
     #[arg(long)]
     seed: Option<u64>,
@@ -62,6 +65,7 @@ pub fn simulate_with(args: &[String], launcher: Option<Launcher>) -> ExitCode {
 fn run(args: &[String], launcher: Option<Launcher>) -> Result<ExitCode, ExitCode> {
     let args: Args = harness_tool::options::read(args)?;
     let mut runs = Runs::new("simulate", args.scenario.as_deref(), args.faults, args.mutation.as_deref(), launcher)?;
+    runs = runs.planned(args.planned);
     runs.options.details = args.verbose;
     let seed = args.seed.or_else(|| runs.script.as_ref()?.scenario.seed).unwrap_or(1);
     let (script, outcome) = runs.run(seed).map_err(|error| {
@@ -110,6 +114,7 @@ fn verdict(args: &Args, runs: &Runs<'_>, script: &Script, outcome: &Outcome) -> 
         let settled =
             if scenario.settles || args.faults != FaultMix::None { ", and the cluster is stable" } else { "" };
         println!("\nAll {count} expectations held{settled}.");
+        outcome.simulation.known_defects().for_each(|name| println!("The run has met the known defect {name}."));
         return ExitCode::SUCCESS;
     };
     println!("\n{}", place(runs.source, broken));

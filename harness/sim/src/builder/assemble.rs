@@ -157,7 +157,7 @@ impl Builder {
             queue: testnet::Queue::default(),
             lines: Vec::new(),
             observer: Default::default(),
-            oracles: script.detailed.then(Default::default),
+            oracles: (script.detailed || script.with_oracles).then(Default::default),
             stalled: BTreeMap::new(),
             world_changes: 0,
             check: Checker::new(cib, &scenario.nodes),
@@ -172,6 +172,7 @@ impl Builder {
         for &(setting, link) in &script.scenario.network {
             simulation.network.set(setting, link);
         }
+        simulation.check.disruptions = script.disruptions_fail.then(Default::default);
         simulation.check.mixed = self.has_pacemaker_nodes();
         simulation.check.order.first_sequence = script.sequence;
         if let Some(spared) = &script.spared {

@@ -156,6 +156,8 @@ impl Names {
         match step {
             Step::Upgrade(node) | Step::Downgrade(node) | Step::Remove(node) | Step::Add(node) => self.node(node),
             Step::Pacemaker(node) | Step::Unreachable(node) | Step::Revert(node, _) => self.node(node),
+            Step::Mark => Ok(()),
+            Step::Relocate(id, node) | Step::Uninstall(id, node) => self.resource(id).and_then(|()| self.node(node)),
             Step::Process(node, _) => self.node(node),
             Step::Confirm(nodes) | Step::Suspend(nodes, _) => nodes.iter().try_for_each(|node| self.node(node)),
             Step::Arbiter(fault) => fault.node().map_or(Ok(()), |node| self.node(node)),

@@ -3,11 +3,13 @@
 //! A mark that most nodes have stored is kept whatever happens, if every quorum is a majority. With `two_node`, an
 //! arbiter or `last_man_standing`, or with full or erased disks, two quorums need not have a disk in common. Then a
 //! mark may be lost in one way only: apart from all that stored it, nodes that do not have it got as far with the
-//! configuration, or acknowledged a later mark that is kept [CB-14.12]. Two copies are never merged.
+//! configuration, or acknowledged a later mark that is kept [CB-14.12]. Two copies are never merged. Such a loss is
+//! reported as a known defect.
 
 use cib_core::xml::Document;
 use harness_node::Node;
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 /// `admin_epoch` and `epoch`: the version of a configuration.
 pub(crate) type Epoch = (i64, i64);
@@ -20,6 +22,7 @@ pub(crate) fn epoch(node: &Node) -> Epoch {
 /// An acknowledged mark.
 #[derive(Clone, Debug)]
 pub(crate) struct Mark {
+    pub(crate) time: Duration,
     pub(crate) epoch: Epoch,
     /// The ids of the nodes that have stored it.
     pub(crate) stored_by: Vec<u32>,
@@ -94,6 +97,20 @@ impl Marks {
         }
     }
 
+    pub(crate) fn is_empty(&self) -> bool {
+        self.acknowledged.is_empty()
+    }
+
+    /// The marks that a member of `group` had stored before a time, and that are not in its CIB: those that are
+    /// [lost](Self::lost), and those that another copy has outvoted.
+    pub(crate) fn missing(&self, cib: &Document, group: &[u32], before: Duration) -> (Vec<u64>, Vec<u64>) {
+        let kept = marks_in(cib);
+        let missing = self.acknowledged.iter().filter(|(number, mark)| {
+            mark.time < before && !kept.contains(number) && mark.stored_by.iter().any(|id| group.contains(id))
+        });
+        missing.map(|(number, _)| *number).partition(|number| self.lost(cib, group).contains(number))
+    }
+
     /// The marks that a stable `group` must have, and that are not in its CIB.
     pub(crate) fn lost(&self, cib: &Document, group: &[u32]) -> Vec<u64> {
         let kept = marks_in(cib);
@@ -133,7 +150,12 @@ mod tests {
     fn only_a_separate_quorum_may_outvote_a_mark() {
         let is_reported = |in_every_quorum, group: &[u32], epoch, has: &[u64]| {
             let mut marks = Marks::default();
-            marks.acknowledged(7, Mark { epoch: (0, 5), stored_by: vec![1, 2], in_every_quorum }, &cib(&[7]), &[1, 2]);
+            marks.acknowledged(
+                7,
+                Mark { time: Duration::ZERO, epoch: (0, 5), stored_by: vec![1, 2], in_every_quorum },
+                &cib(&[7]),
+                &[1, 2],
+            );
             marks.seen.push(Seen { epoch: (0, epoch), group: group.to_vec(), marks: has.iter().copied().collect() });
             marks.lost(&harness_node::empty_cib(), &[1, 2, 3]) == [7]
         };
@@ -148,8 +170,13 @@ mod tests {
     fn a_lower_epoch_outvotes_a_mark_only_with_a_later_one_that_is_kept() {
         let lost = |in_every_quorum, group: &[u32], had: &[u64], kept: &[u64]| {
             let mut marks = Marks::default();
-            marks.acknowledged(7, Mark { epoch: (0, 5), stored_by: vec![3], in_every_quorum }, &cib(&[7]), &[1, 3]);
-            let later = Mark { epoch: (0, 4), stored_by: vec![1, 2], in_every_quorum: true };
+            marks.acknowledged(
+                7,
+                Mark { time: Duration::ZERO, epoch: (0, 5), stored_by: vec![3], in_every_quorum },
+                &cib(&[7]),
+                &[1, 3],
+            );
+            let later = Mark { time: Duration::ZERO, epoch: (0, 4), stored_by: vec![1, 2], in_every_quorum: true };
             marks.acknowledged(8, later, &cib(had), group);
             marks.seen.push(Seen { epoch: (0, 4), group: vec![1], marks: [8].into() });
             marks.lost(&cib(kept), &[1, 2, 3])

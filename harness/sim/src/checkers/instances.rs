@@ -4,15 +4,20 @@
 //! instance that starts or is promoted can break them: when an operator lowers a limit, the cluster needs time to
 //! stop the surplus. Members, remote hosts and guests count alike. A live migration is no exception, because the
 //! source has given the resource up before the target has it.
+//!
+//! Where its agent and parameters identify a service, it also counts under the ids that have left the configuration.
 
-use agents::model::Role;
+use agents::model::{Role, World};
 use cib_core::xml::Document;
 use policy_core::scheduler::model::{Model, Resource, ResourceFlags, base_name};
 use policy_core::{Options, prepare};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// The role of everything that is active, by resource and node.
-pub(crate) type Active = BTreeMap<(String, String), Role>;
+/// The id of an instance, and its node.
+type Place = (String, String);
+
+/// The role of everything that is active.
+pub(crate) type Active = BTreeMap<Place, Role>;
 
 /// Whether an action makes a resource active on its node, or promotes it.
 pub(crate) fn activates(task: &str) -> bool {
@@ -77,6 +82,10 @@ pub(crate) struct Instances {
     limits: BTreeMap<String, Limits>,
     /// The limits of each when it was last told to become active. A slow start may outlast them.
     ordered_under: BTreeMap<String, Limits>,
+    /// The ids in the configuration that was read last.
+    configured: BTreeSet<String>,
+    /// The [identity](World::identity) that each instance had when it was last active.
+    identities: BTreeMap<Place, String>,
 }
 
 impl Instances {
@@ -90,6 +99,7 @@ impl Instances {
     /// Takes the limits from a CIB. One that the scheduler refuses changes nothing, as it starts nothing.
     pub(crate) fn configure(&mut self, cib: &Document, clock: i64) {
         let Some(model) = read_configuration(cib, clock) else { return };
+        self.configured = services(&model).map(|(id, _)| id.to_owned()).collect();
         for (id, primitive) in services(&model) {
             let is_protected =
                 model.options.fencing_enabled && (model.has_fence_device || primitive.is(ResourceFlags::NEEDS_FENCING));
@@ -99,6 +109,33 @@ impl Instances {
                 self.limits.remove(id);
             }
         }
+    }
+
+    /// Call this whenever instances have changed, before they are checked.
+    pub(crate) fn identify(&mut self, world: &World) {
+        for instance in world.instances() {
+            let place = (instance.resource.to_owned(), instance.node.to_owned());
+            match world.identity(instance.node, instance.resource) {
+                Some(identity) => self.identities.insert(place, identity),
+                None => self.identities.remove(&place),
+            };
+        }
+    }
+
+    fn is_same_service(&self, one: &Place, other: &Place) -> bool {
+        self.identities.get(one).is_some_and(|identity| self.identities.get(other) == Some(identity))
+    }
+
+    /// Whether two ids name one service on one machine. The instances of a unique clone never do.
+    pub(super) fn is_alias(&self, one: &Place, other: &Place) -> bool {
+        let are_siblings = || one.0.contains(':') && other.0.contains(':') && base_name(&one.0) == base_name(&other.0);
+        one.1 == other.1 && (one.0 == other.0 || (self.is_same_service(one, other) && !are_siblings()))
+    }
+
+    /// The nodes of these instances, once for each service.
+    fn nodes<'a>(&self, places: &[&'a Place]) -> Vec<&'a str> {
+        let is_first = |&(at, place): &(usize, &&Place)| !places[..at].iter().any(|it| self.is_alias(it, place));
+        places.iter().enumerate().filter(is_first).map(|(_, place)| place.1.as_str()).collect()
     }
 
     /// A coordinator orders an action that activates this primitive.
@@ -114,27 +151,38 @@ impl Instances {
     /// The resource that exceeds a limit, and how.
     pub(crate) fn excess<'a>(&self, before: &Active, now: &'a Active) -> Option<(&'a str, String)> {
         now.iter().find_map(|(place @ (instance, node), &role)| {
-            let was = before.get(place).copied();
+            let under_other_id = || before.iter().find(|(it, _)| self.is_alias(it, place)).map(|(_, role)| role);
+            let was = before.get(place).or_else(under_other_id).copied();
             if was >= Some(role) {
                 return None;
             }
             let resource = base_name(instance);
+            let is_configured = |it: &Place| self.configured.contains(base_name(&it.0));
+            // The limits of its current id apply.
+            if !is_configured(place) && now.keys().any(|it| is_configured(it) && self.is_alias(it, place)) {
+                return None;
+            }
             let limits = self.ordered_under.get(resource).unwrap_or(self.limits.get(resource)?);
-            let exceeded = |limit: Limit, counts: &dyn Fn(&str, Role) -> bool| {
-                let counted = now.iter().filter(|((id, _), role)| counts(id, **role));
-                limit.exceeded(&counted.map(|((_, node), _)| node.as_str()).collect::<Vec<_>>(), node)
+            let exceeded = |limit: Limit, counts: &dyn Fn(&Place, Role) -> bool| {
+                let counted = now.iter().filter(|(it, role)| counts(it, **role)).map(|(it, _)| it);
+                limit.exceeded(&self.nodes(&counted.collect::<Vec<_>>()), node)
+            };
+            // An administrator may configure one unit twice, for different nodes.
+            let is_copy = |it: &Place| {
+                base_name(&it.0) == resource
+                    || (self.is_same_service(it, place) && !(is_configured(it) && is_configured(place)))
             };
             if was.is_none() {
                 if limits.unique
-                    && let Some(text) = exceeded(Limit::ONE, &|id, _| id == instance)
+                    && let Some(text) = exceeded(Limit::ONE, &|(id, _), _| id == instance)
                 {
                     return Some((instance.as_str(), format!("runs {text}")));
                 }
-                if let Some(text) = exceeded(limits.active, &|id, _| base_name(id) == resource) {
+                if let Some(text) = exceeded(limits.active, &|it, _| is_copy(it)) {
                     return Some((resource, format!("runs {text}")));
                 }
             }
-            let text = exceeded(limits.promoted, &|id, role| base_name(id) == resource && role == Role::Promoted);
+            let text = exceeded(limits.promoted, &|it, role| is_copy(it) && role == Role::Promoted);
             text.filter(|_| role == Role::Promoted).map(|text| (resource, format!("is promoted {text}")))
         })
     }

@@ -1,5 +1,8 @@
 //! The safety invariants, read from public status only. `ARCHITECTURE.md` lists them.
 
+mod audit;
+pub(crate) mod configuration;
+mod disruptions;
 pub(crate) mod durability;
 mod equal_copies;
 pub mod evs;
@@ -7,13 +10,17 @@ mod healthy_majority;
 mod histories;
 pub(crate) mod instances;
 mod joins;
+mod known_defects;
 pub(crate) mod oracles;
+mod outages;
 mod overlaps;
 mod pending_actions;
 mod plans;
 mod refusals;
 mod settled;
 mod starts;
+#[cfg(test)]
+mod tests;
 pub(crate) mod tickets;
 mod total_order;
 
@@ -62,7 +69,22 @@ const RULES_OF_PLANS: [u8; 5] = [6, 9, 10, 13, 14];
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Checker {
     pub(crate) violations: Vec<Violation>,
-    instances: Instances,
+    known_defects: BTreeSet<known_defects::KnownDefect>,
+    pub(crate) instances: Instances,
+    /// Present with `disruptions fail`, until the first fault.
+    pub(crate) disruptions: Option<disruptions::Disruptions>,
+    outages: outages::Outages,
+    next_audit: Duration,
+    /// The resources and fence devices whose agents were made to fail, until `agents well`.
+    pub(crate) faulty_agents: BTreeSet<String>,
+    /// The members whose disks have ever had a fault.
+    pub(crate) faulty_disks: BTreeSet<String>,
+    /// The members that were asked to shut down, each with the number of that start of its software.
+    leaving: BTreeSet<(NodeIx, u32)>,
+    /// The members that have shut down with services running, until they join again.
+    left_services: BTreeSet<String>,
+    /// The instances whose history an operator has deleted while no resource had their id.
+    released: BTreeSet<(String, String)>,
     /// The coordinator and the version of the configuration that the limits of instances were read from.
     limits_from: Option<(NodeIx, Epoch)>,
     ring_since: Vec<Duration>,

@@ -6,6 +6,7 @@
 //!
 //! The constraints are read from the XML, independently of the scheduler.
 
+use super::configuration::top;
 use crate::NodeIx;
 use cib_core::cib::pairs;
 use cib_core::rules::is_true;
@@ -99,16 +100,6 @@ fn changing(plan: &harness_node::Plan) -> Option<BTreeSet<XmlNode>> {
     let is_real = |&a: &ActionIx| m[a].flags.has(ActionFlags::IN_GRAPH) && !m[a].flags.has(ActionFlags::PSEUDO);
     let resource = |a: ActionIx| top(&plan.input, changed(m[a].task.text(&m.symbols), &m.key(a))?);
     Some((0..m.actions.len()).map(ActionIx::new).filter(is_real).filter_map(resource).collect())
-}
-
-/// The top-level resource that contains the one with this id, or whose implied part it is.
-fn top(cib: &Document, id: &str) -> Option<XmlNode> {
-    let all = || cib.path(cib.root(), &["configuration", "resources"]).into_iter().flat_map(|it| cib.children(it));
-    let is_part = |&top: &XmlNode| {
-        let rest = cib.id(top).and_then(|bundle| id.strip_prefix(bundle));
-        cib.name(top) == "bundle" && rest.is_some_and(|rest| rest.starts_with('-'))
-    };
-    all().find(|&top| cib.id(top) == Some(id) || cib.find_id(top, id).is_some()).or_else(|| all().find(is_part))
 }
 
 fn has_independent_instances(cib: &Document, top: XmlNode) -> bool {

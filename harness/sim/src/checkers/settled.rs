@@ -119,16 +119,20 @@ impl Simulation {
         None
     }
 
-    /// A configured resource that runs on a node that is online, while the CIB has no history of it there, or says that
-    /// it is stopped. Nothing would keep the cluster from starting it a second time.
+    /// A service that runs on a node that is online, while the CIB has no history of it there under any id, or says
+    /// that it is stopped. Nothing would keep the cluster from starting it a second time.
     fn unnoticed_instance(&self, cib: &Document, is_known: &dyn Fn(&str) -> bool) -> Option<String> {
         let (histories, configured) = (histories(cib), instances::configured(cib, calendar(self.now)));
-        let unnoticed = self.world.instances().find(|i| {
-            histories.get(&(i.resource, i.node)).is_none_or(|entries| last_state(entries) == Some(false))
-                && configured.contains(base_name(i.resource))
-                && is_known(i.node)
-                && self.joined(i.node)
+        let all = Vec::from_iter(self.world.instances().map(|it| (it.resource.to_owned(), it.node.to_owned())));
+        let is_noticed = |(id, node): &(String, String)| {
+            histories.get(&(id.as_str(), node.as_str())).is_some_and(|entries| last_state(entries) != Some(false))
+        };
+        let (id, node) = all.iter().find(|&place @ (id, node)| {
+            !all.iter().any(|other| self.check.instances.is_alias(other, place) && is_noticed(other))
+                && (configured.contains(base_name(id)) || !self.check.released.contains(place))
+                && is_known(node)
+                && self.joined(node)
         })?;
-        Some(format!("{} is running on {}, but not according to the CIB", unnoticed.resource, unnoticed.node))
+        Some(format!("{id} is running on {node}, but not according to the CIB"))
     }
 }

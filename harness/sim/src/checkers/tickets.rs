@@ -4,8 +4,9 @@
 //! have the ticket, or if a coordinator that has gained quorum since starts a resource on the strength of it.
 
 use crate::checkers::durability::Mark;
+use crate::checkers::known_defects::KnownDefect;
 use crate::scenario::Step;
-use crate::{Kind, NodeIx, Simulation, Violation};
+use crate::{Kind, NodeIx, Simulation};
 use cib_core::cib::Operation;
 use cib_core::xml::Document;
 use harness_node::{Event, NodeEvent, Request};
@@ -111,6 +112,8 @@ struct Unanswered {
 struct Acknowledged {
     command: Command,
     time: Duration,
+    /// Whether every later quorum has a disk with it.
+    is_owed: bool,
     /// The nodes that have gained quorum since.
     quorate_since: BTreeSet<NodeIx>,
 }
@@ -127,7 +130,7 @@ pub(crate) struct Tickets {
 impl Tickets {
     /// A node has lost its disk, so a quorum need not have one that knows of the revocations.
     pub(crate) fn erased(&mut self) {
-        self.acknowledged.clear();
+        self.acknowledged.iter_mut().for_each(|it| it.is_owed = false);
     }
 }
 
@@ -176,10 +179,11 @@ impl Simulation {
             Event::Synchronized { .. } | Event::Controller(_) if !self.check.tickets.untracked => {
                 let lost = self.check.tickets.acknowledged.iter().position(|it| self.is_ticket_lost(it, at, event));
                 if let Some(lost) = lost {
-                    let Command { verb, ticket } = self.check.tickets.acknowledged.remove(lost).command;
+                    let Acknowledged { command: Command { verb, ticket }, is_owed, .. } =
+                        self.check.tickets.acknowledged.remove(lost);
                     let what = if verb == Verb::Revoke { "revocation" } else { "standby" };
                     let text = format!("the acknowledged {what} of ticket {ticket} is lost");
-                    self.check.violations.push(Violation { time: self.now, invariant: 2, text });
+                    self.report(2, text, (!is_owed).then_some(KnownDefect::STALE_NODE_KEEPS_TICKET));
                 }
             }
             _ => {}
@@ -194,14 +198,14 @@ impl Simulation {
         let Some((node, Mark { in_every_quorum, .. })) = self.hosts[at].node().zip(self.mark_of(at)) else { return };
         // Two quorums may lack a common disk, as with marks. A node without quorum has no such excuse.
         let is_owed = in_every_quorum || !(node.status().quorate || self.minority_may_write(node.cib()));
-        if ok && is_owed && !raced && matches!(command.verb, Verb::Revoke | Verb::Standby) {
-            let acknowledged = Acknowledged { command, time: self.now, quorate_since: BTreeSet::new() };
+        if ok && !raced && matches!(command.verb, Verb::Revoke | Verb::Standby) {
+            let acknowledged = Acknowledged { command, time: self.now, is_owed, quorate_since: BTreeSet::new() };
             self.check.tickets.acknowledged.push(acknowledged);
         }
     }
 
     fn is_ticket_lost(&self, acknowledged: &Acknowledged, at: NodeIx, event: &Event) -> bool {
-        let Acknowledged { command, time, quorate_since } = acknowledged;
+        let Acknowledged { command, time, quorate_since, .. } = acknowledged;
         let Some(node) = self.hosts[at].node().filter(|node| command.is_lost_in(node.cib())) else { return false };
         let starts = matches!(event, Event::Controller(ControllerEvent::Initiating { operation_key, .. })
             if command.forbids(node.cib(), operation_key));

@@ -1,5 +1,6 @@
 //! What an administrator does to a simulated cluster.
 
+mod by_hand;
 mod cibadmin;
 mod replacements;
 pub mod tools;

@@ -10,6 +10,9 @@ use harness_node::Request;
 use std::collections::VecDeque;
 use std::time::Duration;
 
+/// The marks of [`Step::Mark`] are numbered by their time, above those of `settles`.
+const FIRST_MARK: u64 = 1_000_000_000;
+
 impl Simulation {
     /// Executes a scenario event now.
     ///
@@ -43,6 +46,7 @@ impl Simulation {
     }
 
     pub(crate) fn execute(&mut self, action: Action) {
+        self.note_action(&action);
         match action {
             Action::Event(event) => {
                 #[cfg(feature = "programs")]
@@ -67,6 +71,16 @@ impl Simulation {
                 let at = node.and_then(|name| self.index(&name)).or_else(|| self.anyone()).unwrap_or(0);
                 self.note(Some(at), Kind::Fault, &line);
                 self.launch(at, &line);
+            }
+            Step::Mark => {
+                let number = FIRST_MARK + self.now.as_millis() as u64;
+                self.note(None, Kind::Fault, format!("{text} {number}"));
+                self.mark(number);
+            }
+            Step::Relocate(resource, name) => self.on_node(&name, &text, |s, at| s.relocate(&resource, at)),
+            Step::Uninstall(resource, name) => {
+                self.world.cue(Cue::new(Fault::Missing).resource(&resource).node(&name));
+                self.note(None, Kind::Fault, text);
             }
             Step::Cib(edit) => self.edit_cib(&edit),
             Step::Remove(name) => self.on_node(&name, &text, Self::remove_machine),

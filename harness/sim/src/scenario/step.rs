@@ -1,7 +1,7 @@
 //! Upgrades, gray failures and commands of operators.
 
 use super::event::VERBS;
-use super::parse::{node, nodes, nodes_before};
+use super::parse::{node, nodes, nodes_before, place};
 use super::words::Words;
 use super::write::span;
 use super::{ArbiterFault, CibEdit, ProcessFault, Scenario, ScenarioError};
@@ -47,6 +47,13 @@ pub enum Step {
     Cib(CibEdit),
     /// `[on NODE] COMMAND`: an administrator types one of the [commands](tools::NAMES), by default on the coordinator.
     Command(Option<String>, String),
+    /// `mark`: an administrator changes the configuration on any node. If that is acknowledged, it must be kept.
+    Mark,
+    /// `relocate RESOURCE to NODE`: an administrator stops a service by hand and starts it on this node, or moves its
+    /// promoted role there. Nothing happens unless it is unmanaged, and the whole cluster is up and idle.
+    Relocate(String, String),
+    /// `uninstall RESOURCE on NODE`: its agent is missing there until `agents well`. The service keeps running.
+    Uninstall(String, String),
 }
 
 impl fmt::Display for Step {
@@ -61,6 +68,9 @@ impl fmt::Display for Step {
             Step::Process(node, fault) => fault.write(node, f),
             Step::Command(Some(node), line) => write!(f, "on {node} {line}"),
             Step::Command(None, line) => f.write_str(line),
+            Step::Mark => f.write_str("mark"),
+            Step::Relocate(resource, node) => write!(f, "relocate {resource} to {node}"),
+            Step::Uninstall(resource, node) => write!(f, "uninstall {resource} on {node}"),
             Step::Cib(edit) => edit.fmt(f),
             Step::Remove(node) => write!(f, "remove {node}"),
             Step::Arbiter(fault) => write!(f, "arbiter {fault}"),
@@ -80,6 +90,9 @@ pub(super) fn step(verb: &str, s: &Scenario, words: &mut Words<'_>) -> Result<St
         "pacemaker" => Step::Pacemaker(node(s, words)?),
         "unreachable" => Step::Unreachable(node(s, words)?),
         "save" | "push" | "delete" | "modify" | "failcount" => Step::Cib(CibEdit::read(verb, s, words)?),
+        "mark" => Step::Mark,
+        "relocate" => Step::Relocate(words.next("a resource")?.to_owned(), node(s, words.after("to")?)?),
+        "uninstall" => Step::Uninstall(words.next("a resource")?.to_owned(), place(s, words.after("on")?)?),
         "remove" => Step::Remove(node(s, words)?),
         "add" => Step::Add(node(s, words)?),
         "arbiter" => Step::Arbiter(arbiter_fault(s, words)?),

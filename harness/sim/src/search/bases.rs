@@ -124,8 +124,18 @@ const HISTORIES: [(&str, &str); 4] = [
     ),
 ];
 
-/// The number of members, and the coordinator: the source, the target or a third node.
-const CLUSTERS: [(usize, usize); 7] = [(3, 3), (3, 1), (2, 1), (3, 2), (5, 3), (2, 2), (5, 1)];
+/// The number of members, the coordinator (the source, the target or a third node), and whether there is an arbiter.
+const CLUSTERS: [(usize, usize, bool); 9] = [
+    (3, 3, false),
+    (3, 1, false),
+    (2, 1, false),
+    (3, 2, false),
+    (5, 3, false),
+    (2, 2, false),
+    (5, 1, false),
+    (2, 1, true),
+    (2, 2, true),
+];
 
 const SWITCH: &str = "primitive switch stonith:fence_dummy params pcmk_host_list=HOSTS";
 /// Remote hosts have no watchdog.
@@ -154,7 +164,7 @@ fn pick<T: Copy>(choices: &[T], seed: u64) -> T {
 
 pub(super) fn script(seed: u64) -> Script {
     let (operation, resources, statements) = pick(&OPERATIONS, seed);
-    let ((history, earlier), (count, coordinator)) = (pick(&HISTORIES, seed), pick(&CLUSTERS, seed));
+    let ((history, earlier), (count, coordinator, has_arbiter)) = (pick(&HISTORIES, seed), pick(&CLUSTERS, seed));
     let resources = resources.join("\n");
     let (fencing, devices) = match pick(&FENCING, seed) {
         // Remote nodes could not be unfenced.
@@ -164,18 +174,22 @@ pub(super) fn script(seed: u64) -> Script {
     let devices = devices.concat();
     let members: Vec<String> = (1..=count).map(|id| format!("n{id}")).collect();
     let (names, has_watchdogs) = (members.join(" "), fencing == WATCHDOGS.0);
+    let arbiter = if has_arbiter { " and an arbiter" } else { "" };
     let mut lines = vec![
-        format!("title {operation}, {history}, {count} members, n{coordinator} coordinates, {fencing}"),
+        format!("title {operation}, {history}, {count} members{arbiter}, n{coordinator} coordinates, {fencing}"),
         format!("nodes {names}\nguardian {names}\nconfigure {{\nop_defaults timeout=40s\n{resources}"),
         devices.replace("HOSTS", "MEMBERS,far").replace("MEMBERS", &members.join(",")),
     ];
     lines.extend((resources.contains(FAR) && !devices.contains(SWITCH)).then(|| FOR_FAR.to_owned()));
     lines.push("}".to_owned());
     lines.extend(has_watchdogs.then(|| format!("watchdog 5s {names}")));
-    // Watchdogs need a quorum that only one side can have.
-    lines.extend(
-        (count == 2).then(|| format!("quorum {} 1", if has_watchdogs { "auto_tie_breaker" } else { "two_node" })),
-    );
+    if has_arbiter {
+        lines.push("quorum device.model net\nquorum device.votes 1\nquorum device.net.algorithm ffsplit".to_owned());
+    } else if count == 2 {
+        // Watchdogs need a quorum that only one side can have.
+        lines.push(format!("quorum {} 1", if has_watchdogs { "auto_tie_breaker" } else { "two_node" }));
+    }
+    lines.push("outages fail\nat 55s mark".to_owned());
     // The oldest node wins the election.
     for id in (1..=count).filter(|&id| id != coordinator) {
         lines.push(format!("at 0s starts n{id} fail\nat 4s starts n{id} work\nat 5s boot n{id}"));

@@ -9,16 +9,19 @@ enum Target {
     Member,
     AllMembers,
     Cluster,
+    Arbiter,
+    /// A member of a cluster with an arbiter.
+    ArbiterClient,
     RemoteHost,
     Primitive,
     FenceDevice,
     Ticket,
 }
 
-use Target::{AllMembers, Cluster, FenceDevice, Member, Primitive, RemoteHost, Ticket};
+use Target::{AllMembers, Arbiter, ArbiterClient, Cluster, FenceDevice, Member, Primitive, RemoteHost, Ticket};
 
-/// Name, target, and events with their delays in milliseconds; `$` is the target. Machines boot, and network and agents
-/// are repaired, without an event here.
+/// Name, target, and events with their delays in milliseconds; `$` is the target, and `%` each other member. Machines
+/// boot, and network and agents are repaired, without an event here.
 type Kind = (&'static str, Target, &'static [(u64, &'static str)]);
 
 /// In place of a delay: when the cluster is repaired, and accepts commands.
@@ -51,6 +54,18 @@ const KINDS: &[Kind] = &[
         Cluster,
         &[(0, "crm configure property maintenance-mode=true"), (LAST, "crm configure property maintenance-mode=false")],
     ),
+    // Each change causes a new plan, which could hide a stall. So the other kinds make none.
+    ("change-and-reset-all", Cluster, &[(0, "mark"), (50, "reset %")]),
+    ("change-during-cut", Member, &[(0, "cut $"), (1, "mark"), (12_000, "mark")]),
+    (
+        "stale-takeover",
+        Member,
+        &[(0, "crash $"), (10_000, "mark"), (11_000, "crash %"), (12_000, "boot $"), (45_000, "crm resource refresh")],
+    ),
+    ("arbiter-down", Arbiter, &[(0, "arbiter down"), (45_000, "arbiter up")]),
+    ("arbiter-restart", Arbiter, &[(0, "arbiter down"), (1000, "arbiter up")]),
+    ("arbiter-cut", ArbiterClient, &[(0, "arbiter cut $"), (45_000, "arbiter mend $")]),
+    ("isolation", ArbiterClient, &[(0, "cut $"), (0, "arbiter cut $"), (45_000, "arbiter mend $")]),
     ("remote-crash", RemoteHost, &[(0, "crash $")]),
     ("remote-restart", RemoteHost, &[(0, "stop $"), (1000, "boot $")]),
     ("remote-pause", RemoteHost, &[(0, "pause $ for 30s")]),
@@ -82,8 +97,9 @@ pub(super) fn all(script: &Script) -> Result<Vec<Fault>, BuildError> {
     let mut faults = Vec::new();
     for &(kind, target, events) in KINDS {
         let names = match target {
-            Member | AllMembers => scenario.nodes.clone(),
-            Cluster => vec![String::new()],
+            Arbiter | ArbiterClient if scenario.quorum.iter().all(|(key, _)| key != "device.model") => Vec::new(),
+            Member | AllMembers | ArbiterClient => scenario.nodes.clone(),
+            Cluster | Arbiter => vec![String::new()],
             RemoteHost => remotes.clone(),
             Primitive => checkers::primitives(&cib).into_iter().filter(|id| !remotes.contains(id)).collect(),
             FenceDevice => checkers::switches(&cib),
@@ -91,7 +107,12 @@ pub(super) fn all(script: &Script) -> Result<Vec<Fault>, BuildError> {
         };
         for names in names.chunks(if matches!(target, AllMembers) { names.len() } else { 1 }) {
             let events = names.iter().flat_map(|name| events.iter().map(|(delay, it)| (*delay, it.replace('$', name))));
-            let host = matches!(target, Member | RemoteHost).then(|| names[0].clone());
+            let others = || scenario.nodes.iter().filter(|it| !names.contains(it));
+            let events = events.flat_map(|(delay, event)| match event.contains('%') {
+                true => others().map(|other| (delay, event.replace('%', other))).collect(),
+                false => vec![(delay, event)],
+            });
+            let host = matches!(target, Member | ArbiterClient | RemoteHost).then(|| names[0].clone());
             faults.push(Fault { kind, host, events: events.collect() });
         }
     }

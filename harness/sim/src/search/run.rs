@@ -15,6 +15,8 @@ use std::time::Duration;
 
 /// From the last fault or event to the repair.
 const UNREPAIRED: Duration = Duration::from_secs(50);
+/// The same with `outages fail`, so that an outage can reach its limit.
+const LONG_UNREPAIRED: Duration = Duration::from_secs(140);
 /// From then to the last commands.
 const REPAIR: Duration = Duration::from_secs(45);
 /// A run ends early if it is settled twice at this distance.
@@ -32,6 +34,8 @@ pub(super) struct Base {
     from: Duration,
     /// What ownership records have refused, with the title of each run.
     pub(super) refusals: Mutex<BTreeSet<String>>,
+    /// The known defects that runs have met, once for each run.
+    pub(super) known_defects: Mutex<Vec<&'static str>>,
 }
 
 impl Base {
@@ -56,11 +60,12 @@ impl Base {
         scenario.expectations.retain(|it| {
             it.time > last && matches!(it.what, Condition::Started(_, None) | Condition::Promoted(_, None))
         });
-        Ok(Base { script, seed, from, refusals: Mutex::default() })
+        Ok(Base { script, seed, from, refusals: Mutex::default(), known_defects: Mutex::default() })
     }
 
     fn repair_time(&self, injections: &[Injection<'_>]) -> Duration {
-        injections.iter().map(|it| it.time).fold(last_event(&self.script, &[]), Duration::max) + UNREPAIRED
+        let unrepaired = if self.script.outages_fail { LONG_UNREPAIRED } else { UNREPAIRED };
+        injections.iter().map(|it| it.time).fold(last_event(&self.script, &[]), Duration::max) + unrepaired
     }
 
     fn with(&self, injections: &[Injection<'_>]) -> Script {
@@ -141,6 +146,7 @@ impl Base {
         let broken = judge(script, &mut simulation);
         let refusals = simulation.refusals().map(|refusal| format!("{}: {refusal}", script.scenario.title));
         self.refusals.lock().unwrap_or_else(PoisonError::into_inner).extend(refusals);
+        self.known_defects.lock().unwrap_or_else(PoisonError::into_inner).extend(simulation.known_defects());
         Ok(broken)
     }
 }

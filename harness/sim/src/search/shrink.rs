@@ -224,6 +224,7 @@ fn effect_of_event(event: &Event) -> Option<(Damage, bool)> {
 fn effect_of_step(script: &Script, step: &Step) -> Option<(Damage, bool)> {
     Some(match step {
         Step::List(node, listed) => (Damage::NodeList(node.clone()), *listed != script.scenario.nodes),
+        Step::Uninstall(..) => (Damage::Agents, true),
         Step::Arbiter(ArbiterFault::Down) => (Damage::ArbiterDown, true),
         Step::Arbiter(ArbiterFault::Up) => (Damage::ArbiterDown, false),
         Step::Arbiter(ArbiterFault::Cut(node)) => (Damage::ArbiterCut(node.clone()), true),

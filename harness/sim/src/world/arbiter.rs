@@ -90,6 +90,12 @@ pub(crate) struct ArbiterHost {
     timer: Option<Duration>,
 }
 
+impl ArbiterHost {
+    pub(crate) fn serves(&self, node: NodeIx) -> bool {
+        !self.is_down && self.routes.get(&node).is_none_or(|route| route.held.is_none())
+    }
+}
+
 /// The quorum device in a node's process. Its times are those of the node's clock.
 #[derive(Clone, Debug)]
 pub(crate) struct QuorumDevice {

@@ -14,7 +14,7 @@ const SHARED_DISK: &str = "/dev/shared";
 
 impl Simulation {
     pub(crate) fn is_detailed(&self) -> bool {
-        self.oracles.is_some()
+        self.builder.script.detailed
     }
 
     /// How long a machine takes from power on to the start of its cluster software.

@@ -231,7 +231,7 @@ impl Simulation {
     }
 
     /// Asks any node that is up to write a number into the configuration.
-    fn mark(&mut self, number: u64) {
+    pub(crate) fn mark(&mut self, number: u64) {
         let up: Vec<NodeIx> =
             (0..self.hosts.len()).filter(|&i| self.hosts[i].node.is_some() && self.hosts[i].paused.is_none()).collect();
         if let Some(&at) = up.choose(&mut self.rng) {

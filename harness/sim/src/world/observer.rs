@@ -51,6 +51,7 @@ impl Simulation {
                 from: State::Election,
                 to: State::Integration,
             })) => self.note_state(at, Lasting::Dc, true),
+            NodeEvent::Ended(_) => self.note_departure(at),
             NodeEvent::Refused(refusal) => self.hosts[at].waiting.refusals.push(refusal.clone()),
             _ => {}
         }
@@ -68,6 +69,7 @@ impl Simulation {
         if let Event::Controller(event) = event {
             self.check.on_event(self.now, at, &self.hosts[at], event);
             self.judge_event(at, event);
+            self.judge_fencing_request(at, event);
         }
         match event {
             // The order is checked in Metronome's own group, of which Pacemaker nodes are not members.
@@ -99,19 +101,22 @@ impl Simulation {
         }
     }
 
-    /// A node has acknowledged a write. Those in its group have stored it, unless they have told it that they cannot.
+    /// A node has acknowledged a write. Those in its group have stored it, unless they have rightly told it that they
+    /// cannot.
     pub(crate) fn mark_of(&self, at: NodeIx) -> Option<Mark> {
         let node = self.hosts[at].node().filter(|node| self.check.keeps_copies(node))?;
         let failures = node.attributes().get(DISK_FAILURE).map(|attribute| &attribute.values);
-        let fails =
-            |name: &str| failures.and_then(|of| of.get(&name.to_lowercase())).is_some_and(|v| v.value.is_some());
+        let fails = |name: &str| {
+            self.check.faulty_disks.contains(name)
+                && failures.and_then(|of| of.get(&name.to_lowercase())).is_some_and(|v| v.value.is_some())
+        };
         let storing = self.hosts.iter().filter(|host| node.group().contains(&host.config.id) && !fails(&host.name));
         // The attribute follows the refusal of the first write.
         let stored_by: Vec<u32> = storing.filter(|host| !host.disk.full).map(|host| host.config.id).collect();
         let epoch = durability::epoch(node);
         let reliable = stored_by.iter().filter(|id| !self.check.marks.has_forgotten(**id, epoch));
         let in_every_quorum = self.is_majority(reliable.copied().collect()) && !self.minority_may_write(node.cib());
-        Some(Mark { epoch, stored_by, in_every_quorum })
+        Some(Mark { time: self.now, epoch, stored_by, in_every_quorum })
     }
 
     /// Whether these are most nodes, and the others have no majority of the votes.
@@ -156,6 +161,7 @@ impl Simulation {
         self.watch_coordinator(at);
         self.judge_refusals(at);
         self.judge_quorum(at);
+        self.watch_quorum(at);
         let now = self.now;
         self.check.coordinators(now, &self.hosts, at);
         self.check.copies(now, &self.hosts, at);
@@ -229,7 +235,9 @@ impl Simulation {
             }
         }
         let now = self.now;
+        self.check.instances.identify(&self.world);
         self.check.instances(now, &before, &seen);
+        self.judge_stops(&before, &seen);
         self.observer.instances = seen;
         self.watch_guests();
     }

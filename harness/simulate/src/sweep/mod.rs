@@ -9,7 +9,7 @@ use harness_sim::scenario::Script;
 use harness_sim::tools::Launcher;
 use harness_sim::{Broken, Bug, RunOptions};
 use indicatif::{ProgressBar, ProgressStyle};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::num::NonZero;
 use std::panic::catch_unwind;
 use std::process::ExitCode;
@@ -32,6 +32,9 @@ pub struct Args {
     /// Draw the cluster, its operators and its faults from the seed, instead of reading a scenario
     #[arg(long, conflicts_with_all = ["scenario", "faults"])]
     swarm: bool,
+    /// With --swarm: draw a long sequence of planned operations on a common cluster, with few faults or none
+    #[arg(long, requires = "swarm", conflicts_with = "scenario")]
+    planned: bool,
     /// Try every fault at every step: of the scenario, or else of the built-in scenario that each seed selects
     #[arg(long, conflicts_with_all = ["swarm", "faults", "mutation"])]
     search: bool,
@@ -115,7 +118,7 @@ pub fn sweep_with(args: &[String], launcher: Option<Launcher>) -> ExitCode {
         Err(code) => return code,
     };
     let runs = match Runs::new("sweep", args.scenario.as_deref(), args.faults, args.mutation.as_deref(), launcher) {
-        Ok(runs) => runs,
+        Ok(runs) => runs.planned(args.planned),
         Err(code) => return code,
     };
     let build_only = RunOptions { until: Some(Duration::ZERO), ..RunOptions::default() };
@@ -157,6 +160,8 @@ struct Tally {
     failures: BTreeMap<u64, Broken>,
     /// What ownership records have refused, by seed.
     refusals: BTreeMap<u64, Vec<String>>,
+    /// The seeds that have met each known defect.
+    known_defects: BTreeMap<&'static str, BTreeSet<u64>>,
 }
 
 fn all(args: &Args, runs: &Runs<'_>, seeds: &[u64]) -> Tally {
@@ -176,6 +181,9 @@ fn all(args: &Args, runs: &Runs<'_>, seeds: &[u64]) -> Tally {
                 tally.deliveries += outcome.simulation.deliveries();
                 let refusals: Vec<String> = outcome.simulation.refusals().collect();
                 tally.refusals.extend((!refusals.is_empty()).then_some((seed, refusals)));
+                for name in outcome.simulation.known_defects() {
+                    tally.known_defects.entry(name).or_default().insert(seed);
+                }
                 outcome.broken.clone()
             }
             Ok(Err(error)) => unfinished(error.to_string()),
@@ -204,23 +212,34 @@ fn summary(tally: &Tally, real: Duration) {
         let count: usize = tally.refusals.values().map(Vec::len).sum();
         println!("The ownership record refused {count} operations in {} seeds", tally.refusals.len());
     }
+    for (name, seeds) in &tally.known_defects {
+        println!("Known defect {name}: seeds {}", abridged(seeds));
+    }
     if failures.len() > 1 {
         print_failing(failures);
     }
 }
 
-/// Prints the failing seeds, with one line for those that fail alike.
-fn print_failing(failures: &BTreeMap<u64, Broken>) {
+/// The first of these seeds, and the number of the others.
+fn abridged(seeds: &BTreeSet<u64>) -> String {
     const SHOWN: usize = 20;
-    let mut alike = BTreeMap::new();
+    let shown = Vec::from_iter(seeds.iter().take(SHOWN).map(u64::to_string)).join(", ");
+    if seeds.len() > SHOWN { format!("{shown} and {} more", seeds.len() - SHOWN) } else { shown }
+}
+
+/// Prints the failing seeds, with one line for those that fail alike, and how many break each rule.
+fn print_failing(failures: &BTreeMap<u64, Broken>) {
+    let (mut alike, mut rules) = (BTreeMap::new(), BTreeMap::new());
     for (seed, broken) in failures {
-        let (_, seeds) = alike.entry((broken.invariant, broken.signature())).or_insert((&broken.what, Vec::new()));
-        seeds.push(seed.to_string());
+        let (_, seeds) = alike.entry((broken.invariant, broken.signature())).or_insert((&broken.what, BTreeSet::new()));
+        seeds.insert(*seed);
+        broken.invariant.into_iter().for_each(|rule| *rules.entry(rule).or_insert(0) += 1);
     }
     for (what, seeds) in alike.values() {
-        let (shown, more) = seeds.split_at(seeds.len().min(SHOWN));
-        let more = if more.is_empty() { String::new() } else { format!(" and {} more", more.len()) };
-        println!("Failing seeds: {}{more}: {}", shown.join(", "), what.lines().next().unwrap_or_default());
+        println!("Failing seeds: {}: {}", abridged(seeds), what.lines().next().unwrap_or_default());
+    }
+    for (rule, count) in rules {
+        println!("Rule {rule}: {count} of the failing seeds");
     }
 }
 

@@ -3,6 +3,7 @@
 //! The constraints are read from the XML, independently of the scheduler: plain ones, sequential sets, and groups.
 //! Bundles and relations between sets are not judged.
 
+use crate::checkers::configuration::{entries, has_maintenance, node_is, primitives_in, related};
 use crate::checkers::section;
 use crate::{NodeIx, Simulation};
 use agents::model::Role;
@@ -96,15 +97,6 @@ fn colocations<'c>(cib: &'c Document, score: &'c str) -> impl Iterator<Item = [E
     all.flat_map(|it| pairs(cib, it, [["with-rsc", "with-rsc-role"], ["rsc", "rsc-role"]], "role"))
 }
 
-/// Whether the administrator keeps the cluster from moving some resource.
-fn leaves_resources_alone(cib: &Document) -> bool {
-    cib.descendants(cib.root()).any(|it| match cib.attr(it, "name") {
-        Some("maintenance" | "maintenance-mode") => is_true(cib.attr(it, "value")),
-        Some("is-managed") => !is_true(cib.attr(it, "value")),
-        _ => cib.attr(it, "on-fail") == Some("block") || cib.attr(it, "loss-policy") == Some("freeze"),
-    })
-}
-
 impl Simulation {
     /// The member whose controller runs the agents of a host.
     fn controller_of(&self, host: &str) -> Option<&Node> {
@@ -144,10 +136,27 @@ impl Simulation {
         })
     }
 
+    /// Whether the administrator keeps the cluster from moving a resource, or one that is tied to it.
+    fn is_left_alone(&self, cib: &Document, id: &str) -> bool {
+        let mut tied = related(cib, id);
+        // What runs on a remote host or guest also depends on its connection and container.
+        if !self.remotes.is_empty() {
+            tied.extend(entries(cib, "resources"));
+        }
+        let general = ["crm_config", "rsc_defaults", "op_defaults"].into_iter().flat_map(|name| entries(cib, name));
+        let blocks = |top| cib.descendants(top).any(|it| cib.attr(it, "on-fail") == Some("block"));
+        let is_tied = |id| tied.iter().flat_map(|&top| primitives_in(cib, top)).any(|it| cib.id(it) == Some(id));
+        let mut settings = general.chain(section(cib, "resources", "template")).chain(tied.iter().copied());
+        settings.any(|it| has_maintenance(cib, it) || blocks(it))
+            || entries(cib, "constraints").any(|it| cib.attr(it, "loss-policy") == Some("freeze"))
+            || (self.oracles.iter().flat_map(|it| it.reported.keys()).chain(self.active_instances().keys()))
+                .any(|(id, node)| is_tied(base_name(id)) && node_is(cib, node, "maintenance"))
+    }
+
     /// The colocation that a settled cluster with this coordinator breaks.
     pub(crate) fn judge_placement(&self, coordinator: &Node) -> Option<(u8, String)> {
         let cib = coordinator.cib();
-        if self.oracles.is_none() || !coordinator.status().quorate || leaves_resources_alone(cib) {
+        if self.oracles.is_none() || !coordinator.status().quorate {
             return None;
         }
         let instances = |end: End<'_>| -> Vec<_> {
@@ -157,10 +166,13 @@ impl Simulation {
         let together = colocations(cib, "INFINITY").chain(groups(cib)).map(|pair| (pair, true));
         together.chain(colocations(cib, "-INFINITY").map(|pair| (pair, false))).find_map(|(pair, together)| {
             let [primaries, dependents] = pair.map(instances);
-            let primary = primaries.first()?.resource;
+            // A primary that has crashed may have no monitor, so only one that the cluster has stopped counts.
+            let is_stopped = |id: &&str| self.oracles.as_ref().is_some_and(|it| !it.was_reported(id, pair[0].role));
+            let primary = primaries.first().map(|it| it.resource).or_else(|| pair[0].primitives().find(is_stopped))?;
             let wrong = dependents.iter().find(|it| primaries.iter().any(|other| other.node == it.node) != together)?;
             let word = if together { "without" } else { "beside" };
-            Some((14, format!("{} runs on {} {word} {primary}", wrong.resource, wrong.node)))
+            let text = format!("{} runs on {} {word} {primary}", wrong.resource, wrong.node);
+            (!self.is_left_alone(cib, wrong.resource)).then_some((14, text))
         })
     }
 }

@@ -56,7 +56,13 @@ impl Simulation {
     }
 
     fn allows_two_quorums(&self) -> bool {
-        self.corosync.script.scenario.quorum.iter().any(|(key, _)| matches!(&**key, "two_node" | "expected_votes"))
+        let script = &self.corosync.script;
+        let votes = |name| script.votes.iter().find(|(node, _)| node == name).map_or(1, |(_, votes)| *votes);
+        script.scenario.quorum.iter().any(|(key, value)| match &**key {
+            "two_node" => value != "0",
+            "expected_votes" => value.parse::<u32>().is_ok_and(|it| it < self.names().map(votes).sum()),
+            _ => false,
+        })
     }
 
     /// The members of a node's ring, if that works and has quorum by the whole node list.

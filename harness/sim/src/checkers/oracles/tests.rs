@@ -60,6 +60,21 @@ fn an_instance_elsewhere_breaks_a_colocation() {
 }
 
 #[test]
+fn a_dependent_needs_its_primary_unless_one_of_them_is_unmanaged() {
+    for (unmanaged, is_found) in [("b", false), ("unrelated", true)] {
+        let configuration = format!(
+            "{SWITCH}\nprimitive a Dummy meta target-role=Stopped\nprimitive b Dummy\ncolocation c inf: b a\n\
+            primitive unrelated Dummy"
+        );
+        let statements = format!("nodes n1 n2 n3\nat 20s crm resource unmanage {unmanaged}");
+        let mut simulation = after(30, &statements, &configuration);
+        let (_, call) = simulation.world.calls().iter().find(|(_, call)| call.resource == "b").unwrap().clone();
+        simulation.world.note("n2", &call, Some(agents::model::Role::Started));
+        assert_eq!(simulation.judge_placement(simulation.node("n1").unwrap()).is_some(), is_found, "{unmanaged}");
+    }
+}
+
+#[test]
 fn a_device_that_lies_about_an_idle_node_is_found() {
     let configuration = format!("{SWITCH}\nprimitive a Dummy\nlocation l a 100: n1");
     for (fault, rule) in [("lies", Some(15)), ("takes 1s", None)] {
@@ -72,7 +87,8 @@ fn a_device_that_lies_about_an_idle_node_is_found() {
 fn two_quorums_are_found_unless_they_are_configured() {
     let mut simulation = after(60, "nodes n1 n2\nquorum two_node 1\nat 20s cut n2", "property stonith-enabled=false");
     assert_eq!(broken_rule(&simulation), None);
-    simulation.corosync.script.scenario.quorum.clear();
+    simulation.corosync.script.scenario.quorum =
+        vec![("two_node".into(), "0".into()), ("expected_votes".into(), "2".into())];
     simulation.run_until(Duration::from_secs(70));
     assert_eq!(broken_rule(&simulation), Some(16));
 }

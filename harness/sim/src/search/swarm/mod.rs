@@ -6,6 +6,7 @@
 mod faults;
 mod fencing;
 mod operators;
+mod planned;
 mod rare;
 mod resources;
 mod ring;
@@ -51,7 +52,7 @@ impl Script {
         cluster.unblock();
         let text = cluster.write(seed);
         let script = Script::read(&text).unwrap_or_else(|error| panic!("a drawn scenario is wrong at {error}\n{text}"));
-        Script { refusals_fail: true, ..script }
+        Script { refusals_fail: true, with_oracles: true, ..script }
     }
 }
 

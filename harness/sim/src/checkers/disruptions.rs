@@ -1,0 +1,219 @@
+//! Safety rule 17: without a fault, nothing is fenced or reset, and nothing stops that no command concerns.
+//!
+//! A command concerns the resources that it names, those that groups and constraints tie to them, and the services of a
+//! node that it shuts down or puts in standby. Maintenance, refreshes and cleanups concern nothing. Maintenance and
+//! absent nodes delay the effects of a command, so it counts until the whole cluster is managed and idle.
+//!
+//! Resources must be sticky, or else any command could move them to balance the load.
+
+use super::configuration::{entries, has_maintenance, is_unmanaged, node_is, primitives_in, related};
+use super::instances::Active;
+use super::known_defects::KnownDefect;
+use crate::scenario::{Action, CibEdit, Event, ProcessFault, Step};
+use crate::{NodeIx, Simulation};
+use cib_core::xml::Document;
+use policy_core::coordinator::controller::Event as ControllerEvent;
+use policy_core::scheduler::model::base_name;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+/// How long a command may take to reach the coordinator.
+const DELIVERY: Duration = Duration::from_secs(3);
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Disruptions {
+    /// The resources and nodes that commands concern.
+    concerned: BTreeSet<String>,
+    /// The resources that a rename concerns, unless a refresh in maintenance follows.
+    renamed: BTreeSet<String>,
+    /// What loading the saved configuration would concern.
+    since_save: BTreeSet<String>,
+    last_command: Duration,
+    /// The members that have not joined since nobody had quorum. Startup fencing applies to them.
+    unseen: BTreeSet<String>,
+    /// The machines whose fencing was rightly requested.
+    to_fence: BTreeSet<String>,
+    /// The members that have had services since shutdowns took their quorum, each with the cause of its reset.
+    inquorate: BTreeMap<String, KnownDefect>,
+}
+
+/// These words, and the primitives that are tied to the resources and constraints among them.
+fn with_related<'w>(cib: &'w Document, words: impl IntoIterator<Item = &'w str>) -> BTreeSet<String> {
+    let of_word = |word: &'w str| {
+        let constraint = entries(cib, "constraints").find(|&it| cib.id(it) == Some(word));
+        let tied = related(cib, constraint.and_then(|it| cib.attr(it, "rsc")).unwrap_or(word));
+        tied.into_iter().flat_map(|top| primitives_in(cib, top)).filter_map(|it| cib.id(it)).chain([word])
+    };
+    words.into_iter().flat_map(of_word).map(str::to_owned).collect()
+}
+
+impl Disruptions {
+    fn concern(&mut self, names: BTreeSet<String>) {
+        self.since_save.extend(names.iter().cloned());
+        self.concerned.extend(names);
+    }
+
+    /// A node becomes available, so resources that prefer it may move there.
+    fn attract(&mut self, cib: &Document, node: &str) {
+        let locations = entries(cib, "constraints").filter(|&it| cib.attr(it, "node") == Some(node));
+        self.concern(with_related(cib, locations.filter_map(|it| cib.attr(it, "rsc"))));
+    }
+
+    /// Takes the arguments of `crm`, or any other command or configuration text.
+    fn command(&mut self, cib: &Document, line: &str) {
+        let words: Vec<&str> = line.strip_prefix("crm ").unwrap_or(line).split_whitespace().collect();
+        match words[..] {
+            ["resource", "refresh"] => self.renamed.retain(|id| !is_unmanaged(cib, id)),
+            ["resource", "refresh" | "cleanup" | "manage" | "unmanage" | "maintenance", ..] => {}
+            ["node", "maintenance" | "ready" | "delete", ..] => {}
+            ["node", "online", node] => {
+                self.since_save.insert(node.to_owned());
+                self.attract(cib, node);
+            }
+            ["resource", "move" | "ban", id, ..] => self.concern(with_related(cib, [id])),
+            ["configure", "rename", old, new] => {
+                self.concerned.extend(self.concerned.contains(old).then(|| new.to_owned()));
+                self.renamed.extend(with_related(cib, [old, new]));
+                self.since_save.extend(with_related(cib, [old, new]));
+            }
+            _ => self.concern(with_related(cib, words)),
+        }
+    }
+}
+
+impl Simulation {
+    fn is_fault(&self, action: &Action) -> bool {
+        match action {
+            // A machine may be switched off once it has left the cluster, and runs nothing.
+            Action::Event(Event::Crash(name))
+            | Action::Step(Step::Process(name, ProcessFault::Reset) | Step::Add(name) | Step::Remove(name)) => {
+                self.index(name).is_none_or(|at| self.hosts[at].node.is_some() || self.has_services(at))
+            }
+            // The simulated daemon of a remote host ends without notice.
+            Action::Event(Event::Stop(name)) => self.index(name).is_none(),
+            Action::Event(Event::Crm(line)) | Action::Step(Step::Command(_, line)) => {
+                line.split_whitespace().any(|word| matches!(word, "fence" | "fail" | "stonith_admin"))
+            }
+            Action::Event(Event::Boot(_) | Event::Standby(_) | Event::Online(_) | Event::Configure(..))
+            | Action::Event(Event::Heal | Event::Mend(_) | Event::AgentsWell)
+            | Action::Step(Step::Mark | Step::Relocate(..) | Step::Cib(CibEdit::Save | CibEdit::Push)) => false,
+            _ => true,
+        }
+    }
+
+    pub(super) fn note_concerns(&mut self, action: &Action) {
+        let Some(mut state) = self.check.disruptions.take().filter(|_| !self.is_fault(action)) else { return };
+        let empty = Document::new("cib");
+        let cib = self.anyone().and_then(|at| self.hosts[at].node()).map_or(&empty, |node| node.cib());
+        match action {
+            Action::Event(Event::Stop(node)) => _ = state.concerned.insert(node.clone()),
+            Action::Event(Event::Standby(node)) => state.command(cib, &format!("node standby {node}")),
+            Action::Event(Event::Online(node)) => state.command(cib, &format!("node online {node}")),
+            Action::Event(Event::Crm(line) | Event::Configure(line, _))
+            | Action::Step(Step::Command(_, line) | Step::Relocate(line, _)) => state.command(cib, line),
+            Action::Step(Step::Cib(CibEdit::Save)) if self.idle_coordinator().is_some() => {
+                state.since_save = &state.concerned | &state.renamed;
+            }
+            Action::Step(Step::Cib(CibEdit::Push)) => state.concern(state.since_save.clone()),
+            _ => {}
+        }
+        state.last_command = self.now;
+        self.check.disruptions = Some(state);
+    }
+
+    pub(super) fn expire_concerns(&mut self) {
+        let Some(mut state) = self.check.disruptions.take() else { return };
+        state.unseen.retain(|name| !self.is_back(name));
+        let is_managed = |cib: &Document| !has_maintenance(cib, cib.root());
+        if self.now >= state.last_command + DELIVERY
+            && !(state.concerned.is_empty() && state.renamed.is_empty())
+            && (0..self.hosts.len()).all(|at| self.check.has_settled(at, self.now))
+            && self.idle_coordinator().is_some_and(|node| is_managed(node.cib()))
+        {
+            state.concerned.clear();
+            state.renamed.clear();
+        }
+        self.check.disruptions = Some(state);
+    }
+
+    /// Call this after every input to a node. Without a fault, only shutdowns can have taken its quorum.
+    pub(crate) fn watch_quorum(&mut self, at: NodeIx) {
+        let host = &self.hosts[at];
+        let (Some(state), Some(node)) = (&mut self.check.disruptions, host.node()) else { return };
+        let has_quorum = |node: &harness_node::Node| node.member().status().quorate;
+        if has_quorum(node) {
+            state.inquorate.remove(&host.name);
+            return;
+        }
+        if self.hosts.iter().filter_map(|it| it.node()).any(has_quorum) {
+            return;
+        }
+        state.unseen.extend(self.hosts.iter().map(|it| it.name.clone()));
+        state.concerned.extend(self.remotes.iter().map(|it| it.name.clone()).chain([host.name.clone()]));
+        let cause = match self.world.instances().any(|it| is_in_maintenance(node.cib(), it.resource, it.node)) {
+            true => KnownDefect::MAINTENANCE_LOSES_QUORUM,
+            false => KnownDefect::CLUSTER_STOP_RESETS,
+        };
+        if self.has_services(at)
+            && let Some(state) = &mut self.check.disruptions
+        {
+            state.inquorate.insert(host.name.clone(), cause);
+        }
+    }
+
+    /// Only an absent member may be fenced: at startup, or when the services that it has left are managed again.
+    pub(crate) fn judge_fencing_request(&mut self, at: NodeIx, event: &ControllerEvent) {
+        let (Some(state), Some(node)) = (&mut self.check.disruptions, self.hosts[at].node()) else { return };
+        match event {
+            ControllerEvent::NodeState { node: name, .. } => state.attract(node.cib(), name),
+            ControllerEvent::FencingAsked { action, target } if action != "on" => {
+                let services = || self.world.instances().filter(|it| it.node == target);
+                let must_recover = self.check.left_services.contains(target)
+                    && services().any(|it| !is_in_maintenance(node.cib(), it.resource, target));
+                if must_recover || state.unseen.contains(target) {
+                    state.to_fence.insert(target.clone());
+                } else {
+                    self.report(17, format!("{target} is to be fenced, although nothing has failed"), None);
+                }
+            }
+            _ => {}
+        }
+    }
+
+    /// Judges the first machine that is reset, switched off or cut off from its disk. That is a fault for the others.
+    pub(super) fn judge_resets(&mut self) {
+        let Some(name) = self.check.fencings.first().map(|(_, name)| name).or(self.check.fenced.first()) else {
+            return;
+        };
+        if let Some(state) = self.check.disruptions.take().filter(|state| !state.to_fence.contains(name)) {
+            self.report(
+                17,
+                format!("{name} is reset, although nothing has failed"),
+                state.inquorate.get(name).copied(),
+            );
+        }
+    }
+
+    pub(crate) fn judge_stops(&mut self, before: &Active, now: &Active) {
+        self.judge_resets();
+        let Some(state) = &self.check.disruptions else { return };
+        let is_named = |name: &str| state.concerned.contains(name) || state.renamed.contains(name);
+        let is_concerned = |(id, node): &(String, String)| is_named(base_name(id)) || is_named(node);
+        let is_expected = |place: &(String, String)| {
+            let container = self.remote_index(&place.1).and_then(|at| self.remotes[at].container.as_ref());
+            let cibs = self.hosts.iter().filter_map(|it| it.node()).map(|node| node.cib());
+            let tied: BTreeSet<_> = cibs.flat_map(|cib| with_related(cib, [base_name(&place.0)])).collect();
+            let matters = |it: &&(String, String)| self.check.instances.is_alias(it, place) || Some(&it.0) == container;
+            before.keys().filter(matters).any(is_concerned) || tied.iter().any(|id| is_named(id))
+        };
+        let ended = before.iter().find(|&(place, role)| now.get(place) < Some(role) && !is_expected(place));
+        if let Some((place @ (id, node), _)) = ended {
+            let verb = if now.contains_key(place) { "demoted" } else { "stopped" };
+            self.report(17, format!("{id} is {verb} on {node}, although no command concerns it"), None);
+        }
+    }
+}
+
+fn is_in_maintenance(cib: &Document, id: &str, node: &str) -> bool {
+    is_unmanaged(cib, id) || node_is(cib, node, "maintenance")
+}

@@ -1,0 +1,155 @@
+//! Safety rule 18: a service that can run does, before anything is repaired.
+//!
+//! It can run if members that reach each other have quorum, the others can be fenced, and the configuration lets one of
+//! these members run it together with all that it is tied to. The scheduler is not asked. Resources with rules,
+//! tickets, utilization, anti-colocations or restricted discovery are not judged, nor are bundles.
+
+use super::configuration::{
+    attributes_of, constrained, entries, is_set, is_unmanaged, node_is, primitives_in, related, values,
+};
+use super::{durability, switches};
+use crate::scenario::{Action, Event, Step};
+use crate::{NodeIx, Simulation};
+use agents::model::Role;
+use agents::standard::Standard;
+use cib_core::xml::{Document, XmlNode};
+use harness_node::supervisor::changes_resource;
+use policy_core::scheduler::model::base_name;
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// The longest outage. With the default timeouts, watchdog fencing beside an arbiter takes about a minute.
+const LIMIT: Duration = Duration::from_secs(90);
+
+/// Since when each primitive could have had its role, but has not.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Outages(BTreeMap<(String, Role), Duration>);
+
+impl Outages {
+    /// A further fault, shutdown or start may make the recovery begin again.
+    pub(super) fn note(&mut self, action: &Action) {
+        if !matches!(action, Action::Event(Event::Crm(_) | Event::Online(_)) | Action::Step(Step::Mark)) {
+            self.0.clear();
+        }
+    }
+}
+
+/// Whether a constraint certainly lets its resources run on this node.
+fn allows(cib: &Document, constraint: XmlNode, node: &str) -> bool {
+    let attr = |name| cib.attr(constraint, name);
+    let is_positive = attr("score").is_some_and(|score| !score.starts_with('-'));
+    match cib.name(constraint) {
+        "rsc_order" => true,
+        "rsc_colocation" => is_positive,
+        "rsc_location" => {
+            attr("resource-discovery").is_none() && attr("node").is_some_and(|it| it != node || is_positive)
+        }
+        _ => false,
+    }
+}
+
+/// Whether a start or stop has failed on a node, which then waits for a cleanup.
+fn has_given_up(cib: &Document, node: &str) -> bool {
+    attributes_of(cib, node).flat_map(|it| cib.descendants(it)).any(|pair| {
+        cib.attr(pair, "name").is_some_and(|name| name.starts_with("fail-count-"))
+            && matches!(cib.attr(pair, "value"), Some("INFINITY" | "1000000"))
+    })
+}
+
+impl Simulation {
+    pub(super) fn judge_outages(&mut self) {
+        if !self.builder.script.outages_fail {
+            return;
+        }
+        let since = |it| (self.check.outages.0.get(&it).copied().unwrap_or(self.now), it);
+        self.check.outages.0 = self.outages().into_iter().map(since).map(|(since, it)| (it, since)).collect();
+        if let Some(((id, role), _)) = self.check.outages.0.iter().find(|(_, since)| self.now >= **since + LIMIT) {
+            let verb = if *role == Role::Promoted { "promoted" } else { "started" };
+            self.report(18, format!("{id} is not {verb} for {} s, although it could be", LIMIT.as_secs()), None);
+        }
+    }
+
+    /// The primitives that lack a role which they could have.
+    fn outages(&self) -> Vec<(String, Role)> {
+        let members = self.working_quorum();
+        let newest = members.iter().filter_map(|&at| self.hosts[at].node()).max_by_key(|node| durability::epoch(node));
+        let Some(cib) = newest.map(|node| node.cib()) else { return Vec::new() };
+        let mut outages = Vec::new();
+        for top in entries(cib, "resources") {
+            let role = if is_set(cib, top, "promotable") { Role::Promoted } else { Role::Started };
+            let is_service =
+                |&it: &XmlNode| cib.attr(it, "class") != Some("stonith") && cib.attr(it, "type") != Some("remote");
+            for id in primitives_in(cib, top).filter(is_service).filter_map(|it| cib.id(it)) {
+                if !self.effective_instances().any(|it| base_name(it.resource) == id && it.role >= role)
+                    && !self.recovery_must_wait(cib)
+                    && members.iter().any(|&at| self.can_run(cib, id, at))
+                {
+                    outages.push((id.to_owned(), role));
+                }
+            }
+        }
+        outages
+    }
+
+    /// Working members that all reach each other and are entitled to quorum, or none.
+    fn working_quorum(&self) -> Vec<NodeIx> {
+        let all = 0..self.hosts.len();
+        let works = |&at: &NodeIx| {
+            let host = &self.hosts[at];
+            host.node().is_some() && host.paused.is_none() && !host.disk.full && !self.corosync.removed.contains(&at)
+        };
+        let around = |first: NodeIx| {
+            let mut members = vec![first];
+            for at in all.clone().filter(works).filter(|&at| at != first) {
+                if members.iter().all(|&it| self.network.connects(it, at) && self.network.connects(at, it)) {
+                    members.push(at);
+                }
+            }
+            members
+        };
+        let mut entitled = all.clone().filter(works).map(around).filter(|members| self.is_entitled(members));
+        entitled.clone().find(|members| self.reports_quorum(members)).or_else(|| entitled.next()).unwrap_or_default()
+    }
+
+    fn reports_quorum(&self, members: &[NodeIx]) -> bool {
+        members.iter().all(|&at| self.hosts[at].node().is_some_and(|node| node.member().status().quorate))
+    }
+
+    /// The votes of plain majorities and of an arbiter are counted here. With other options, the nodes are believed.
+    fn is_entitled(&self, members: &[NodeIx]) -> bool {
+        let (script, options) = (&self.builder.script, &self.builder.script.scenario.quorum);
+        if !script.votes.is_empty() || options.iter().any(|(key, _)| !key.starts_with("device.")) {
+            return self.reports_quorum(members);
+        }
+        let has_arbiter = !options.is_empty() && members.iter().all(|&at| self.arbiter.serves(at));
+        members.len() * 2 + usize::from(has_arbiter) > self.hosts.len()
+    }
+
+    /// Whether an agent is still at work, or a machine cannot be fenced or is exempt from that.
+    fn recovery_must_wait(&self, cib: &Document) -> bool {
+        let mut machines = self.names().chain(self.remotes.iter().map(|it| it.name.as_str()));
+        let is_busy =
+            |name| self.world.runs_on(name).any(|it| it.agent.standard != Standard::Stonith && changes_resource(it));
+        let has_watchdog = |name: &String| self.builder.script.supervision.timeout(name).is_some();
+        machines.any(|name| is_busy(name) || node_is(cib, name, "maintenance"))
+            || self.check.left_services.iter().any(has_watchdog)
+            || switches(cib).iter().any(|id| self.check.faulty_agents.contains(id))
+    }
+
+    fn can_run(&self, cib: &Document, id: &str, at: NodeIx) -> bool {
+        let (node, tied) = (&self.hosts[at].name, related(cib, id));
+        let is_enabled = |&top: &XmlNode| {
+            let mut ids = primitives_in(cib, top).filter_map(|it| cib.id(it));
+            cib.name(top) != "bundle"
+                && ids.all(|id| !is_unmanaged(cib, id) && !self.check.faulty_agents.contains(id))
+                && values(cib, top, "target-role").all(|role| role == "Started")
+                && values(cib, top, "migration-threshold").next().is_none()
+                && cib.descendants(top).all(|it| cib.name(it) != "utilization" && cib.attr(it, "on-fail").is_none())
+        };
+        let mut constraints =
+            entries(cib, "constraints").filter(|&it| constrained(cib, it).any(|it| tied.contains(&it)));
+        !(self.is_leaving(at) || node_is(cib, node, "standby") || has_given_up(cib, node))
+            && tied.iter().all(is_enabled)
+            && constraints.all(|it| allows(cib, it, node))
+    }
+}
