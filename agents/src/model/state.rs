@@ -232,6 +232,12 @@ impl State {
     /// Records the real role after a run.
     pub(super) fn observe(&mut self, node: &str, call: &Call, role: Option<Role>) {
         self.update_aliases(node, call, role);
+        // A call with other parameters says nothing about the service that runs under its id.
+        let of = |call: &Call| identity::of(call, self.shared.has_ideal_agents);
+        let running = || of(&self.nodes.get(node)?.instances.get(&call.resource)?.1);
+        if role.is_none() && running().is_some_and(|service| Some(service) != of(call)) {
+            return;
+        }
         let Node { instances, incoming, .. } = self.node_mut(node);
         let arrived = incoming.remove(&call.resource);
         let before = match role {

@@ -37,7 +37,8 @@ impl Simulation {
             Action::Event(Event::AgentsWell) => self.check.faulty_agents.clear(),
             Action::Event(Event::Disk(name, _)) => _ = self.check.faulty_disks.insert(name.clone()),
             Action::Event(Event::Stop(name)) => {
-                self.check.leaving.extend(self.index(name).map(|at| (at, self.hosts[at].boot)));
+                let running = self.index(name).filter(|&at| self.hosts[at].node.is_some());
+                self.check.leaving.extend(running.map(|at| (at, self.hosts[at].boot)));
             }
             Action::Event(Event::Crm(line)) | Action::Step(Step::Command(_, line))
                 if ["refresh", "reprobe", "cleanup"].iter().any(|verb| line.contains(verb)) =>

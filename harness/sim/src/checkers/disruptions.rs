@@ -89,8 +89,8 @@ impl Simulation {
             | Action::Step(Step::Process(name, ProcessFault::Reset) | Step::Add(name) | Step::Remove(name)) => {
                 self.index(name).is_none_or(|at| self.hosts[at].node.is_some() || self.has_services(at))
             }
-            // The simulated daemon of a remote host ends without notice.
-            Action::Event(Event::Stop(name)) => self.index(name).is_none(),
+            // The simulated daemon of a remote host ends without notice, and so does a member that is asked twice.
+            Action::Event(Event::Stop(name)) => self.index(name).is_none_or(|at| self.is_leaving(at)),
             Action::Event(Event::Crm(line)) | Action::Step(Step::Command(_, line)) => {
                 line.split_whitespace().any(|word| matches!(word, "fence" | "fail" | "stonith_admin"))
             }
@@ -199,7 +199,14 @@ impl Simulation {
         let Some(state) = &self.check.disruptions else { return };
         let is_named = |name: &str| state.concerned.contains(name) || state.renamed.contains(name);
         let is_concerned = |(id, node): &(String, String)| is_named(base_name(id)) || is_named(node);
+        let can_hold_connections = |name: &str| {
+            let is_free = |cib| !node_is(cib, name, "standby") && !node_is(cib, name, "maintenance");
+            !is_named(name) && self.node(name).is_some_and(|node| is_free(node.cib()))
+        };
         let is_expected = |place: &(String, String)| {
+            if self.index(&place.1).is_none() && !self.names().any(can_hold_connections) {
+                return true;
+            }
             let container = self.remote_index(&place.1).and_then(|at| self.remotes[at].container.as_ref());
             let cibs = self.hosts.iter().filter_map(|it| it.node()).map(|node| node.cib());
             let tied: BTreeSet<_> = cibs.flat_map(|cib| with_related(cib, [base_name(&place.0)])).collect();

@@ -83,6 +83,8 @@ pub(crate) struct Checker {
     leaving: BTreeSet<(NodeIx, u32)>,
     /// The members that have shut down with services running, until they join again.
     left_services: BTreeSet<String>,
+    /// The instances that an operator has started by hand.
+    pub(crate) started_by_hand: BTreeSet<(String, String)>,
     /// The instances whose history an operator has deleted while no resource had their id.
     released: BTreeSet<(String, String)>,
     /// The coordinator and the version of the configuration that the limits of instances were read from.

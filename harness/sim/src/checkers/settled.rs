@@ -5,6 +5,7 @@
 use crate::NodeIx;
 use crate::Simulation;
 use crate::checkers::calendar;
+use crate::checkers::configuration::is_unmanaged;
 use crate::checkers::histories::{active_by_history, histories, last_state};
 use crate::checkers::instances;
 use crate::world::host::{Host, Power};
@@ -130,6 +131,7 @@ impl Simulation {
         let (id, node) = all.iter().find(|&place @ (id, node)| {
             !all.iter().any(|other| self.check.instances.is_alias(other, place) && is_noticed(other))
                 && (configured.contains(base_name(id)) || !self.check.released.contains(place))
+                && !(self.check.started_by_hand.contains(place) && is_unmanaged(cib, id))
                 && is_known(node)
                 && self.joined(node)
         })?;

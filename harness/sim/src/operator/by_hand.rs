@@ -14,6 +14,7 @@ impl Simulation {
         let Some((source, call, [end, begin])) = self.relocation(resource, target) else {
             return self.note(Some(target), Kind::Fault, format!("{resource} cannot be moved here by hand now"));
         };
+        self.check.started_by_hand.insert((resource.to_owned(), self.hosts[target].name.clone()));
         self.run_by_hand(source, &call, end);
         self.run_by_hand(target, &call, begin);
     }

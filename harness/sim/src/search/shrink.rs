@@ -76,9 +76,12 @@ impl Script {
         loop {
             let before = shrinker.best.write();
             shrinker.drop_lines(|line| line.starts_with("at "));
-            shrinker.drop_lines(is_optional);
-            shrinker.drop_nodes();
-            shrinker.drop_options();
+            // A cluster without its fencing, stickiness or remote hosts would break these rules anyway.
+            if !matches!(broken.invariant, Some(17 | 18)) {
+                shrinker.drop_lines(is_optional);
+                shrinker.drop_nodes();
+                shrinker.drop_options();
+            }
             if shrinker.runs == 0 || shrinker.best.write() == before {
                 return shrinker.best;
             }

@@ -6,7 +6,7 @@ mod quorum;
 
 use crate::Simulation;
 use agents::model::Role;
-use agents::standard::{Call, Exit, RunId};
+use agents::standard::{Call, Exit, ExitStatus, RunId};
 use harness_node::supervisor::changes_resource;
 use policy_core::scheduler::model::base_name;
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,14 +44,15 @@ impl Oracles {
     pub(crate) fn run_ends(&mut self, host: &str, run: RunId, exit: &Exit) -> Option<Call> {
         let call = self.running.remove(&(host.to_owned(), run))?;
         let place = (call.resource.clone(), host.to_owned());
-        match (&*call.action, exit) {
-            ("stop", Exit::Exited { code: 0, .. }) => self.reported.remove(&place),
-            ("promote", Exit::Exited { code: 0, .. }) | ("monitor", Exit::Exited { code: 8, .. }) => {
-                self.reported.insert(place, Role::Promoted)
-            }
-            ("start" | "demote" | "migrate_from" | "monitor", Exit::Exited { code: 0, .. }) => {
-                self.reported.insert(place, Role::Started)
-            }
+        let code = match exit {
+            Exit::Exited { code, .. } => Some(*code),
+            Exit::Answered(answer) if answer.rc == ExitStatus::OK => Some(0),
+            _ => None,
+        };
+        match (&*call.action, code) {
+            ("stop", Some(0)) => self.reported.remove(&place),
+            ("promote", Some(0)) | ("monitor", Some(8)) => self.reported.insert(place, Role::Promoted),
+            ("start" | "demote" | "migrate_from" | "monitor", Some(0)) => self.reported.insert(place, Role::Started),
             _ => None,
         };
         Some(call)

@@ -23,8 +23,17 @@ impl Script {
         let (cluster, service) = cluster::draw(&mut draw);
         let faults = if draw.chance(60) { 0 } else { draw.number(1..=3) };
         let (now, configured) = (Duration::from_secs(30), Configured::default());
-        let mut sequence =
-            Sequence { draw, cluster, service, now, faults, configured, saved: None, repairs: Vec::new() };
+        let mut sequence = Sequence {
+            draw,
+            cluster,
+            service,
+            now,
+            faults,
+            configured,
+            saved: None,
+            repairs: Vec::new(),
+            is_interrupted: false,
+        };
         sequence.draw_all();
         let text = sequence.cluster.write(seed);
         Script::read(&text).unwrap_or_else(|error| panic!("a drawn scenario is wrong at {error}\n{text}"))
@@ -40,6 +49,8 @@ struct Configured {
     parent: Option<&'static str>,
     /// The commands that are still to be given.
     undo: Vec<String>,
+    /// Those that were given while a machine was away, and may have been refused.
+    uncertain: Vec<String>,
 }
 
 struct Sequence {
@@ -53,6 +64,8 @@ struct Sequence {
     saved: Option<Configured>,
     /// The events that bring machines back, or repair something.
     repairs: Vec<String>,
+    /// Whether a machine has been away since everything was last undone.
+    is_interrupted: bool,
 }
 
 impl Sequence {
@@ -78,10 +91,13 @@ impl Sequence {
         if self.configured.name == 0 { "app".to_owned() } else { format!("app{}", self.configured.name) }
     }
 
+    fn top(&self) -> &'static str {
+        if self.service.is_promotable() { "set" } else { self.configured.parent.unwrap_or("APP") }
+    }
+
     /// Adds an event. `APP` is the current id of the main service, and `TOP` that of its top-level resource.
     fn give(&mut self, event: &str) {
-        let top = if self.service.is_promotable() { "set" } else { self.configured.parent.unwrap_or("APP") };
-        self.cluster.at(self.now, event.replace("TOP", top).replace("APP", &self.id()));
+        self.cluster.at(self.now, event.replace("TOP", self.top()).replace("APP", &self.id()));
         self.now += Duration::from_millis(1);
     }
 
@@ -101,14 +117,16 @@ impl Sequence {
 
     /// Changes the configuration until later.
     fn change(&mut self, command: &str, undo: &str) {
-        if !self.configured.undo.iter().any(|it| it == undo) {
-            self.configured.undo.push(undo.to_owned());
+        let undo = undo.replace("TOP", self.top());
+        if !self.configured.undo.contains(&undo) {
+            self.configured.undo.push(undo);
         }
         self.give(command);
     }
 
     /// Takes a machine or a part of the network away until later.
     fn interrupt(&mut self, event: &str, repair: String) {
+        self.is_interrupted = true;
         if !self.repairs.contains(&repair) {
             self.repairs.push(repair);
         }
@@ -122,6 +140,9 @@ impl Sequence {
         let Some(last) = open.len().checked_sub(1) else { return false };
         let event = open.remove(self.draw.number(0..=last));
         self.give(&event);
+        if !repairs && self.is_interrupted {
+            self.configured.uncertain.push(event);
+        }
         true
     }
 
@@ -129,11 +150,12 @@ impl Sequence {
         let repairs = std::mem::take(&mut self.repairs);
         repairs.iter().for_each(|event| self.give(event));
         // A shutdown or fencing may still have been under way.
-        for _ in 0..if repairs.is_empty() { 0 } else { 2 } {
+        for _ in 0..if std::mem::take(&mut self.is_interrupted) { 2 } else { 0 } {
             self.wait(25);
             self.cluster.members.clone().iter().for_each(|member| self.give(&format!("boot {member}")));
         }
         self.wait(5);
+        self.configured.undo.append(&mut self.configured.uncertain);
         while self.undo_one() {
             self.wait(2);
         }

@@ -65,6 +65,15 @@ impl Sequence {
         if self.draw.chance(60) { self.in_maintenance(refreshes, work) } else { work(self) }
     }
 
+    /// Stops or boots a member, unless that was the last thing done to it. A second stop would abort the shutdown.
+    fn switch(&mut self, verb: &str, member: &str) {
+        let [event, stop, boot, reset] = [verb, "stop", "boot", "reset"].map(|verb| format!("{verb} {member}"));
+        let mut earlier = self.cluster.events.iter().map(|(_, event)| event);
+        if earlier.rfind(|it| [&stop, &boot, &reset].contains(it)) != Some(&event) {
+            self.interrupt(&event, boot);
+        }
+    }
+
     fn stop(&mut self) {
         // Mostly one at a time, because little happens without quorum.
         if !self.repairs.is_empty() && self.draw.chance(60) {
@@ -73,13 +82,13 @@ impl Sequence {
             self.pause();
         }
         let member = self.member();
-        self.interrupt(&format!("stop {member}"), format!("boot {member}"));
+        self.switch("stop", &member);
     }
 
     /// Restarts the software of a member, or its machine.
     fn restart(&mut self) {
         let (member, verb) = (self.member(), self.draw.one_of(&["boot", "boot", "reset"]));
-        self.interrupt(&format!("stop {member}"), format!("boot {member}"));
+        self.switch("stop", &member);
         self.wait(20);
         self.give(&format!("{verb} {member}"));
     }
@@ -90,7 +99,7 @@ impl Sequence {
             members.shuffle(&mut self.draw.0);
             let gap = Duration::from_millis(self.draw.one_of(&[0, 100, 2000, 15_000]));
             for member in &members {
-                self.interrupt(&format!("{verb} {member}"), format!("boot {member}"));
+                self.switch(verb, member);
                 self.now += gap;
             }
             self.wait(20);
