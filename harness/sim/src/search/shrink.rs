@@ -76,9 +76,12 @@ impl Script {
         loop {
             let before = shrinker.best.write();
             shrinker.drop_lines(|line| line.starts_with("at "));
-            shrinker.drop_lines(is_optional);
-            shrinker.drop_nodes();
-            shrinker.drop_options();
+            // A cluster without its fencing, stickiness or remote hosts would break these rules anyway.
+            if !matches!(broken.invariant, Some(17 | 18)) {
+                shrinker.drop_lines(is_optional);
+                shrinker.drop_nodes();
+                shrinker.drop_options();
+            }
             if shrinker.runs == 0 || shrinker.best.write() == before {
                 return shrinker.best;
             }
@@ -224,6 +227,7 @@ fn effect_of_event(event: &Event) -> Option<(Damage, bool)> {
 fn effect_of_step(script: &Script, step: &Step) -> Option<(Damage, bool)> {
     Some(match step {
         Step::List(node, listed) => (Damage::NodeList(node.clone()), *listed != script.scenario.nodes),
+        Step::Uninstall(..) => (Damage::Agents, true),
         Step::Arbiter(ArbiterFault::Down) => (Damage::ArbiterDown, true),
         Step::Arbiter(ArbiterFault::Up) => (Damage::ArbiterDown, false),
         Step::Arbiter(ArbiterFault::Cut(node)) => (Damage::ArbiterCut(node.clone()), true),
