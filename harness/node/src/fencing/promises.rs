@@ -8,6 +8,7 @@ use policy_core::scheduler::model::{Model, NodeFlags, ResourceFlags, base_name};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::time::Duration;
+use totem_core::quorum::TieBreaker;
 
 /// A message about watchdogs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -42,11 +43,15 @@ pub(crate) struct Quorum {
     votes: Votes,
     members: BTreeSet<NodeId>,
     needed: u32,
+    /// The member with which half of the votes are a quorum.
+    tie_breaker: Option<NodeId>,
 }
 
 impl Quorum {
     pub(crate) fn ends_without(&self, leaving: &BTreeSet<NodeId>) -> bool {
-        !leaving.is_empty() && self.votes.of(&(&self.members - leaving)) < self.needed.into()
+        let staying = &self.members - leaving;
+        let tie = u64::from(self.tie_breaker.is_some_and(|node| staying.contains(&node)));
+        !leaving.is_empty() && self.votes.of(&staying) + tie < self.needed.into()
     }
 }
 
@@ -72,7 +77,20 @@ impl Services {
             votes: self.promises.votes().clone(),
             members: self.members.iter().copied().collect(),
             needed: self.watchdogs.departures.needed_votes,
+            tie_breaker: self.tie_breaker(),
         })
+    }
+
+    fn tie_breaker(&self) -> Option<NodeId> {
+        let (options, members) = (&self.config.totem.quorum, self.members.iter().copied());
+        let is_on =
+            options.auto_tie_breaker && self.config.totem.nodes.iter().filter(|it| it.votes % 2 == 1).count() % 2 == 0;
+        match TieBreaker::parse(options.auto_tie_breaker_node.as_deref().unwrap_or("lowest")).filter(|_| is_on)? {
+            TieBreaker::Off => None,
+            TieBreaker::Lowest => members.min(),
+            TieBreaker::Highest => members.max(),
+            TieBreaker::List(nodes) => nodes.iter().map(|node| node.0).find(|id| self.members.contains(id)),
+        }
     }
 
     /// Whether this node has quorum, also after the announced departures.
@@ -136,6 +154,13 @@ impl Services {
             return None;
         }
         if self.needs_withdrawal(now) {
+            if current != Some(Promise::Withdrawn) {
+                self.call_attention(
+                    "this node no longer counts as reset when it is absent: it stops its watchdog or loses quorum, and \
+                    leaves resources running. They can be recovered only after a fence device has switched it off, or \
+                    `stonith_admin --confirm`",
+                );
+            }
             return Some(Promise::Withdrawn);
         }
         // Only the cluster's configuration counts, not a stored copy.

@@ -133,12 +133,17 @@ impl Services {
     }
 
     /// The unreachable machines that have caused refusals, and still would. Members that `cib` lacks are added to it.
-    pub(crate) fn required_fencing(&self, now: Duration, cib: &mut Document) -> Vec<String> {
+    pub(crate) fn required_fencing(&mut self, now: Duration, cib: &mut Document) -> Vec<String> {
         let mut names = Vec::new();
+        if self.ownership.refusals.obstacles.is_empty() {
+            return names;
+        }
+        // What a node has left running in its maintenance is not to be recovered.
+        let spared = self.limits(now).in_maintenance.clone();
         for (obstacle, &(first, last)) in &self.ownership.refusals.obstacles {
             let id = member_id(&obstacle.0);
             let is_due = self.ownership.record.is_settled() && (id.is_some() || last >= first + CONNECT_TIME);
-            if is_due && self.persists(now, obstacle, last) {
+            if is_due && !(obstacle.1.is_some() && spared.contains(&obstacle.0)) && self.persists(now, obstacle, last) {
                 names.push(self.name_of_machine(&obstacle.0));
                 if let Some(id) = id.filter(|&id| configured_members(cib).all(|member| member.0 != id)) {
                     self.add_node(cib, id);

@@ -177,8 +177,7 @@ impl RingMember {
         let votes = self.member.status().votes.filter(|_| self.is_settled())?;
         let info = votes.info(totem_core::wire::NodeId(0)).ok()?;
         let device = if info.flags.has(totem_core::quorum::Flags::CAST_VOTE) { info.device_votes } else { 0 };
-        let tie = u32::from(info.auto_tie_breaker && info.highest_expected % 2 == 0);
-        Some(if info.allow_downscale { 0 } else { info.quorum.saturating_sub(device).saturating_sub(tie) })
+        Some(if info.allow_downscale { 0 } else { info.quorum.saturating_sub(device) })
     }
 
     /// How many messages of the services the ring has not taken yet.

@@ -11,8 +11,8 @@ use cib_core::xml::Document;
 use policy_core::coordinator::controller::ScheduleRequest;
 use policy_core::display::report::{Display, Report};
 use policy_core::scheduler::Reprobes;
-use policy_core::scheduler::graph::{CompactGraph, Step};
-use policy_core::scheduler::model::{Level, Model};
+use policy_core::scheduler::graph::CompactGraph;
+use policy_core::scheduler::model::{self, ActionFlags, Level, Model};
 use policy_core::{Options, PlanContext, TransitionPlan, plan_transition, prepare};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -88,21 +88,21 @@ fn plan_before_departures(
     options: &Options,
     quorum: &Quorum,
 ) -> Result<(Document, TransitionPlan), PlanError> {
-    let does = |step: &Step, tasks: &[&str]| tasks.contains(&&*step.action.element.operation);
     let (input, plan) = prepare_and_plan(stored.clone(), request, context, options)?;
-    let shutdowns = plan.graph.steps.iter().filter(|step| does(step, &["do_shutdown"]));
-    let leaving = shutdowns.filter_map(|step| step.action.element.node.as_ref()?.uuid.parse().ok()).collect();
+    let m = &plan.model;
+    // Unlike the graph, the model also has the shutdowns that wait for a pending action.
+    let shutdowns =
+        m.actions.iter().filter(|it| it.task == model::Task::DoShutdown && it.flags.has(ActionFlags::IN_GRAPH));
+    let leaving = shutdowns.filter_map(|it| m.text(m[it.node?].id).parse().ok()).collect();
     if !quorum.ends_without(&leaving) {
         return Ok((input, plan));
     }
-    let request = ScheduleRequest { have_quorum: false, ..request.clone() };
-    let (input, mut plan) = prepare_and_plan(stored, &request, context, options)?;
-    let steps = &mut plan.graph.steps;
-    let stops: Vec<u32> = steps.iter().filter(|step| does(step, &["stop"])).map(|it| it.action.element.id).collect();
-    for shutdown in steps.iter_mut().filter(|step| does(step, &["do_shutdown"])) {
-        shutdown.inputs = BTreeSet::from_iter(shutdown.inputs.iter().chain(&stops).copied()).into_iter().collect();
-    }
-    Ok((input, plan))
+    prepare_and_plan(
+        stored,
+        &ScheduleRequest { have_quorum: false, have_watchdog: true, ..request.clone() },
+        context,
+        options,
+    )
 }
 
 /// Makes the plan for a transition, with what the coordinator logs and saves about it.

@@ -176,8 +176,18 @@ impl Controller {
         }
     }
 
+    /// A plan deletes the history of an orphan whose probe is pending. That probe may have found it since.
+    fn has_found_orphan(&mut self, deletion: &Deletion) -> bool {
+        let (_, remote) = self.place_of_deletion(deletion);
+        let history = deletion.resource.as_ref().and_then(|name| self.lrm(remote.as_deref())?.remembered.get(name));
+        let results = history.filter(|it| !it.shows_stopped()).into_iter().flat_map(|it| [&it.last, &it.last_failure]);
+        results.flatten().any(|record| record.operation.key.is_none())
+    }
+
     fn delete_now(&mut self, now: Duration, from: Option<NodeId>, deletion: &Deletion) {
-        self.erase(deletion, from.is_none());
+        if !(deletion.key.is_some() && self.has_found_orphan(deletion)) {
+            self.erase(deletion, from.is_none());
+        }
         let Some(from) = from else { return };
         if let Some(key) = deletion.key.clone() {
             let (place, _) = self.place_of_deletion(deletion);

@@ -1,12 +1,13 @@
 //! Actions that wait for probes, because an unexpected result aborts the transition.
 
 use super::guests::probed;
-use super::presence::action_of;
+use super::presence::{action_of, action_with_id};
 use super::reprobes::REPROBE;
 use super::safeguards::Safeguards;
 use super::urgency::must_end;
-use crate::scheduler::graph::CompactGraph;
-use crate::scheduler::model::{ActionIx, Kind, Model, ResourceIx, Task};
+use crate::scheduler::actions::is_discoverable;
+use crate::scheduler::graph::{CompactGraph, Step};
+use crate::scheduler::model::{ActionIx, Kind, Model, NodeFlags, NodeIx, NodeKind, ResourceFlags, ResourceIx, Task};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Safeguards {
@@ -22,6 +23,33 @@ impl Safeguards {
         }
         for a in graph.steps.iter().filter(|step| probed(step).is_none()).map(action_of) {
             probes.get(&primitive(a)).into_iter().flatten().for_each(|&probe| self.order(probe, a));
+        }
+    }
+
+    /// A remote node that the status knows nothing of may run a resource that is not probed there. Its inventory comes
+    /// with its connection ([OW-9.3]). One that waits for other resources cannot come first.
+    pub(super) fn start_after_first_connections(&mut self, m: &Model, graph: &CompactGraph) {
+        let is_unknown = |&node: &NodeIx| {
+            matches!(m[node].kind, NodeKind::Remote | NodeKind::Guest)
+                && m[node].histories.is_empty()
+                && !m[node].is(NodeFlags::REMOTE_FENCED)
+        };
+        let connection = |step: &Step| {
+            let a = Some(action_of(step)).filter(|&a| m[a].task == Task::Start && step.action.connects())?;
+            let r = m[a].resource.filter(|&r| m[r].active.is_empty())?;
+            let is_free = step.inputs.iter().all(|&input| m[action_with_id(input)].task == Task::Monitor);
+            Some((a, m.node(m.id(r)).filter(|node| is_free && is_unknown(node))?))
+        };
+        let connections: Vec<(ActionIx, NodeIx)> = graph.steps.iter().filter_map(connection).collect();
+        for a in graph.steps.iter().map(action_of).filter(|&a| !connections.is_empty() && !m[a].pseudo()) {
+            let internal = ResourceFlags::FENCE_DEVICE | ResourceFlags::REMOTE_CONNECTION;
+            let is_service =
+                |&r: &ResourceIx| m[r].is(ResourceFlags::NEEDS_FENCING) && !m[r].flags.any(internal) && !m.in_bundle(r);
+            let Some(r) = m[a].resource.filter(is_service) else { continue };
+            if m[a].task == Task::Promote || (m[a].task == Task::Start && m[r].active.is_empty()) {
+                let unprobed = connections.iter().filter(|it| !is_discoverable(m, r, it.1));
+                unprobed.for_each(|&(connect, _)| self.order(connect, a));
+            }
         }
     }
 

@@ -70,6 +70,7 @@ impl Model {
                 }
             } else if self[a].task == Task::DoShutdown {
                 safeguards.leave_after_probes(self, &graph, a);
+                safeguards.leave_after_stops(self, &graph, a);
                 safeguards.stay_with_frozen(self, a);
             } else if step.action.element.kind == ElementKind::Resource {
                 safeguards.stop_source_first(self, a);
@@ -90,6 +91,7 @@ impl Model {
         safeguards.order_surplus_instances(self);
         safeguards.order_renamed(self);
         safeguards.act_after_reprobes(self, &graph);
+        safeguards.start_after_first_connections(self, &graph);
         safeguards.stop_after_probes(self, &graph);
         safeguards.add_inputs(&mut graph);
         deadlocks::bypass_missing_inputs(self, &mut graph);
@@ -209,6 +211,13 @@ impl Safeguards {
     fn leave_after_probes(&mut self, m: &Model, graph: &CompactGraph, shutdown: ActionIx) {
         let probes = graph.steps.iter().filter(|step| probed(step).is_some()).map(action_of);
         probes.filter(|&a| m[a].node == m[shutdown].node).for_each(|a| self.order(a, shutdown));
+    }
+
+    /// With watchdogs, a coordinator plans without quorum while the leaving nodes still provide it ([OW-10.3]).
+    fn leave_after_stops(&mut self, m: &Model, graph: &CompactGraph, shutdown: ActionIx) {
+        let actions = graph.steps.iter().map(action_of).filter(|_| m.options.have_watchdog && !m.quorate);
+        let is_stop = |&a: &ActionIx| m[a].task == Task::Stop && !m[a].pseudo() && m[a].runnable();
+        actions.filter(is_stop).for_each(|stop| self.order(stop, shutdown));
     }
 
     /// A migration that counts as failed can still complete, until the resource is stopped on its source.

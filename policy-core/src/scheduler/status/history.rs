@@ -120,6 +120,10 @@ fn recurring(m: &mut Model, r: ResourceIx, node: NodeIx, sorted: &[EntryIx]) {
 
 /// Applies the accumulated result [ST-12.3].
 fn settle(m: &mut Model, status: &mut Status<'_>, r: ResourceIx, node: NodeIx, on_fail: OnFail) {
+    // A fence device is part of its node's process. One that was left in maintenance is no reason to fence that node.
+    if m.strict.enabled && m[r].is(ResourceFlags::FENCE_DEVICE) && !m[node].online() && !m[node].unclean() {
+        m[r].role = m[r].role.min(Role::Stopped);
+    }
     let is_active = m[r].role > Role::Stopped;
     if m[r].role != Role::Unknown {
         know(m, r, node);
