@@ -57,6 +57,9 @@ impl Simulation {
 
     /// The software of a member ends by itself.
     pub(crate) fn note_departure(&mut self, at: NodeIx) {
+        if let Some((disruptions, node)) = self.check.disruptions.as_mut().zip(self.hosts[at].node()) {
+            disruptions.note_departure(node.cib(), &self.hosts[at].name);
+        }
         if self.has_services(at) {
             self.check.left_services.insert(self.hosts[at].name.clone());
         }

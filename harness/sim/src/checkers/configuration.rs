@@ -55,6 +55,11 @@ pub(super) fn primitives_in(cib: &Document, resource: XmlNode) -> impl Iterator<
     std::iter::once(resource).chain(below).filter(|&it| cib.name(it) == "primitive")
 }
 
+/// Whether a primitive, or its history, is neither that of a fence device nor that of a connection.
+pub(super) fn is_service(cib: &Document, primitive: XmlNode) -> bool {
+    cib.attr(primitive, "class") != Some("stonith") && cib.attr(primitive, "type") != Some("remote")
+}
+
 /// Whether a pair below this element puts something in maintenance, or makes it unmanaged.
 pub(super) fn has_maintenance(cib: &Document, top: XmlNode) -> bool {
     cib.descendants(top).any(|it| match cib.attr(it, "name") {

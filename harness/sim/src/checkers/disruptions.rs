@@ -6,7 +6,7 @@
 //!
 //! Resources must be sticky, or else any command could move them to balance the load.
 
-use super::configuration::{entries, has_maintenance, is_unmanaged, node_is, primitives_in, related};
+use super::configuration::{entries, has_maintenance, is_service, is_unmanaged, node_is, primitives_in, related};
 use super::instances::Active;
 use super::known_defects::KnownDefect;
 use crate::scenario::{Action, CibEdit, Event, ProcessFault, Step};
@@ -31,6 +31,8 @@ pub(crate) struct Disruptions {
     last_command: Duration,
     /// The members that have not joined since nobody had quorum. Startup fencing applies to them.
     unseen: BTreeSet<String>,
+    /// The fence devices and connections that each member has left active in maintenance, until it is back.
+    left_active: BTreeMap<String, Vec<String>>,
     /// The machines whose fencing was rightly requested.
     to_fence: BTreeSet<String>,
     /// The members that have had services since shutdowns took their quorum, each with the cause of its reset.
@@ -48,6 +50,20 @@ fn with_related<'w>(cib: &'w Document, words: impl IntoIterator<Item = &'w str>)
 }
 
 impl Disruptions {
+    /// A member shuts down. Its fence devices and connections are not in the agents' world, but in its history.
+    pub(super) fn note_departure(&mut self, cib: &Document, node: &str) {
+        let is_active = |entry| {
+            cib.id(entry).is_some_and(|id| id.ends_with("_last_0"))
+                && cib.attr(entry, "operation") != Some("stop")
+                && cib.attr(entry, "rc-code") == Some("0")
+        };
+        let states = cib.child(cib.root(), "status").into_iter().flat_map(|it| cib.children(it));
+        let own = states.filter(|&it| cib.attr(it, "uname") == Some(node)).flat_map(|it| cib.descendants(it));
+        let active = own.filter(|&it| !is_service(cib, it) && cib.children(it).any(is_active));
+        let left = active.filter_map(|it| cib.id(it)).filter(|id| is_in_maintenance(cib, id, node));
+        self.left_active.insert(node.to_owned(), left.map(str::to_owned).collect());
+    }
+
     fn concern(&mut self, names: BTreeSet<String>) {
         self.since_save.extend(names.iter().cloned());
         self.concerned.extend(names);
@@ -123,6 +139,7 @@ impl Simulation {
 
     pub(super) fn expire_concerns(&mut self) {
         let Some(mut state) = self.check.disruptions.take() else { return };
+        state.left_active.retain(|name, _| !self.is_back(name));
         state.unseen.retain(|name| !self.is_back(name));
         let is_managed = |cib: &Document| !has_maintenance(cib, cib.root());
         if self.now >= state.last_command + DELIVERY
@@ -161,16 +178,23 @@ impl Simulation {
         }
     }
 
-    /// Only an absent member may be fenced: at startup, or when the services that it has left are managed again.
+    /// Only an absent member may be fenced: at startup, or when resources that it has left are managed again.
     pub(crate) fn judge_fencing_request(&mut self, at: NodeIx, event: &ControllerEvent) {
         let (Some(state), Some(node)) = (&mut self.check.disruptions, self.hosts[at].node()) else { return };
         match event {
             ControllerEvent::NodeState { node: name, .. } => state.attract(node.cib(), name),
             ControllerEvent::FencingAsked { action, target } if action != "on" => {
-                let services = || self.world.instances().filter(|it| it.node == target);
-                let must_recover = self.check.left_services.contains(target)
-                    && services().any(|it| !is_in_maintenance(node.cib(), it.resource, target));
-                if must_recover || state.unseen.contains(target) {
+                let cib = node.cib();
+                let services = self.world.instances().filter(|it| it.node == target).map(|it| it.resource);
+                let others = state.left_active.get(target).into_iter().flatten().map(String::as_str);
+                let must_recover = (services.filter(|_| self.check.left_services.contains(target)).chain(others))
+                    .any(|id| !is_in_maintenance(cib, id, target));
+                // A loaded configuration may list a machine that was replaced, and that nobody has seen since.
+                let is_replaced = self.hosts.iter().filter(|it| it.name == *target && it.node.is_none()).any(|host| {
+                    let mut listed = entries(cib, "nodes").filter(|&it| cib.attr(it, "uname") == Some(target));
+                    listed.any(|it| cib.id(it) != Some(&host.config.id.to_string()))
+                });
+                if must_recover || is_replaced || state.unseen.contains(target) {
                     state.to_fence.insert(target.clone());
                 } else {
                     self.report(17, format!("{target} is to be fenced, although nothing has failed"), None);

@@ -5,7 +5,7 @@
 //! tickets, utilization, anti-colocations or restricted discovery are not judged, nor are bundles.
 
 use super::configuration::{
-    attributes_of, constrained, entries, is_set, is_unmanaged, node_is, primitives_in, related, values,
+    attributes_of, constrained, entries, is_service, is_set, is_unmanaged, node_is, primitives_in, related, values,
 };
 use super::{durability, switches};
 use crate::scenario::{Action, Event, Step};
@@ -77,9 +77,7 @@ impl Simulation {
         let mut outages = Vec::new();
         for top in entries(cib, "resources") {
             let role = if is_set(cib, top, "promotable") { Role::Promoted } else { Role::Started };
-            let is_service =
-                |&it: &XmlNode| cib.attr(it, "class") != Some("stonith") && cib.attr(it, "type") != Some("remote");
-            for id in primitives_in(cib, top).filter(is_service).filter_map(|it| cib.id(it)) {
+            for id in primitives_in(cib, top).filter(|&it| is_service(cib, it)).filter_map(|it| cib.id(it)) {
                 if !self.effective_instances().any(|it| base_name(it.resource) == id && it.role >= role)
                     && !self.recovery_must_wait(cib)
                     && members.iter().any(|&at| self.can_run(cib, id, at))

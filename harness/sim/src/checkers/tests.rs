@@ -99,6 +99,17 @@ fn a_fencing_or_reset_needs_a_fault() {
 }
 
 #[test]
+fn a_member_may_be_fenced_when_what_it_has_left_is_managed_again() {
+    for (node, left) in [("n1", "a service"), ("n2", "the fence device")] {
+        let events = format!(
+            "disruptions fail\nat 15s crm resource move switch n2\nat 20s crm node maintenance {node}\n\
+            at 25s stop {node}\nat 45s crm node ready {node}"
+        );
+        assert_eq!(finding(&mut cluster("Dummy", &events), 80), "", "{left}");
+    }
+}
+
+#[test]
 fn an_outage_is_found_if_the_service_could_run() {
     for (event, could_run) in [
         ("standby n2", true),

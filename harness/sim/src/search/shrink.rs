@@ -76,8 +76,8 @@ impl Script {
         loop {
             let before = shrinker.best.write();
             shrinker.drop_lines(|line| line.starts_with("at "));
-            // A cluster without its fencing, stickiness or remote hosts would break these rules anyway.
-            if !matches!(broken.invariant, Some(17 | 18)) {
+            // A cluster without its fencing, stickiness or remote hosts would break rules 17 and 18 anyway.
+            if !self.disruptions_fail && broken.invariant != Some(18) {
                 shrinker.drop_lines(is_optional);
                 shrinker.drop_nodes();
                 shrinker.drop_options();

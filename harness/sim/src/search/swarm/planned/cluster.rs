@@ -30,7 +30,7 @@ pub(super) fn draw(draw: &mut Draw) -> (Cluster, Service) {
     let (count, has_arbiter) = draw.one_of(&[(2, false), (2, true), (3, false)]);
     let members = (1..=count).map(|id| format!("n{id}")).collect();
     let mut cluster = Cluster { members, has_arbiter, ..Cluster::default() };
-    cluster.state("model detailed\nrefusals fail\ndisruptions fail\noutages fail\nmarks off");
+    cluster.state("model detailed\ndisruptions fail\noutages fail\nmarks off");
     cluster.state(format!("guardian {}", cluster.members.join(" ")));
     // An idle token is held sooner, which saves most datagrams.
     cluster.state("totem seqno_unchanged_const 2");
@@ -67,7 +67,9 @@ fn remote(draw: &mut Draw, cluster: &mut Cluster) {
     if draw.chance(50) {
         cluster.remotes.push("far".to_owned());
         cluster.state("remote far");
-        cluster.configure("primitive far ocf:pacemaker:remote params server=far op monitor interval=20s");
+        // The host may still be booting.
+        let operations = "op start timeout=60s op monitor interval=20s";
+        cluster.configure(format!("primitive far ocf:pacemaker:remote params server=far {operations}"));
         cluster.configure("primitive far-switch stonith:fence_dummy params pcmk_host_list=far");
     } else {
         cluster.guests.push("far".to_owned());

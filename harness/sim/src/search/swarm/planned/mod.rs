@@ -32,6 +32,7 @@ impl Script {
             configured,
             saved: None,
             repairs: Vec::new(),
+            hides_services: false,
             is_interrupted: false,
         };
         sequence.draw_all();
@@ -64,6 +65,8 @@ struct Sequence {
     saved: Option<Configured>,
     /// The events that bring machines back, or repair something.
     repairs: Vec<String>,
+    /// Whether the status may lack a running service, so that only the ownership record can prevent a second start.
+    hides_services: bool,
     /// Whether a machine has been away since everything was last undone.
     is_interrupted: bool,
 }
@@ -85,6 +88,9 @@ impl Sequence {
         // Long enough for an outage to show before the repairs.
         self.wait(100);
         self.undo_all();
+        if !self.hides_services {
+            self.cluster.state("refusals fail");
+        }
     }
 
     fn id(&self) -> String {

@@ -170,7 +170,10 @@ impl Sequence {
     /// Deletes a stopped member from the CIB, but not from `corosync.conf`.
     fn delete_entry(&mut self) {
         match self.repairs.iter().find_map(|it| it.strip_prefix("boot n")) {
-            Some(number) => self.give(&format!("crm node delete n{number}")),
+            Some(number) => {
+                self.hides_services = true;
+                self.give(&format!("crm node delete n{number}"));
+            }
             None => self.stop(),
         }
     }
@@ -216,6 +219,7 @@ impl Sequence {
         kinds.extend((!self.cluster.remotes.is_empty()).then_some(("crash far", "boot far")));
         let (member, (fault, repair)) = (self.member(), self.draw.one_of(&kinds));
         self.interrupt(&fault.replace('$', &member), repair.replace('$', &member));
+        self.hides_services |= fault.starts_with("uninstall");
         self.faults -= 1;
     }
 }
