@@ -11,7 +11,7 @@ use super::instances::Active;
 use super::known_defects::KnownDefect;
 use crate::scenario::{Action, CibEdit, Event, ProcessFault, Step};
 use crate::{NodeIx, Simulation};
-use cib_core::xml::Document;
+use cib_core::xml::{Document, XmlNode};
 use policy_core::coordinator::controller::Event as ControllerEvent;
 use policy_core::scheduler::model::base_name;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,7 +31,7 @@ pub(crate) struct Disruptions {
     last_command: Duration,
     /// The members that have not joined since nobody had quorum. Startup fencing applies to them.
     unseen: BTreeSet<String>,
-    /// The fence devices and connections that each member has left active in maintenance, until it is back.
+    /// The fence devices, connections and unfinished migrations that each member has left in maintenance, until it is back.
     left_active: BTreeMap<String, Vec<String>>,
     /// The machines whose fencing was rightly requested.
     to_fence: BTreeSet<String>,
@@ -50,17 +50,20 @@ fn with_related<'w>(cib: &'w Document, words: impl IntoIterator<Item = &'w str>)
 }
 
 impl Disruptions {
-    /// A member shuts down. Its fence devices and connections are not in the agents' world, but in its history.
+    /// A member shuts down. Only its history has its fence devices, its connections, and the services that have
+    /// migrated away and still need their stop.
     pub(super) fn note_departure(&mut self, cib: &Document, node: &str) {
-        let is_active = |entry| {
-            cib.id(entry).is_some_and(|id| id.ends_with("_last_0"))
-                && cib.attr(entry, "operation") != Some("stop")
-                && cib.attr(entry, "rc-code") == Some("0")
+        let is_left = |&history: &XmlNode| {
+            let last = cib.children(history).max_by_key(|&it| cib.attr(it, "call-id")?.parse::<i64>().ok());
+            match last.and_then(|it| cib.attr(it, "operation").zip(cib.attr(it, "rc-code"))) {
+                Some(("migrate_to", _)) => true,
+                Some((operation, "0")) => operation != "stop" && !is_service(cib, history),
+                _ => false,
+            }
         };
         let states = cib.child(cib.root(), "status").into_iter().flat_map(|it| cib.children(it));
         let own = states.filter(|&it| cib.attr(it, "uname") == Some(node)).flat_map(|it| cib.descendants(it));
-        let active = own.filter(|&it| !is_service(cib, it) && cib.children(it).any(is_active));
-        let left = active.filter_map(|it| cib.id(it)).filter(|id| is_in_maintenance(cib, id, node));
+        let left = own.filter(is_left).filter_map(|it| cib.id(it)).filter(|id| is_in_maintenance(cib, id, node));
         self.left_active.insert(node.to_owned(), left.map(str::to_owned).collect());
     }
 
@@ -153,16 +156,22 @@ impl Simulation {
         self.check.disruptions = Some(state);
     }
 
-    /// Call this after every input to a node. Without a fault, only shutdowns can have taken its quorum.
+    /// Call this after every input to a node.
     pub(crate) fn watch_quorum(&mut self, at: NodeIx) {
+        let (Some(state), Some(node)) = (&mut self.check.disruptions, self.hosts[at].node()) else { return };
+        if node.member().status().quorate {
+            state.inquorate.remove(&self.hosts[at].name);
+        } else {
+            self.note_lack_of_quorum(at);
+        }
+    }
+
+    /// Without a fault, only shutdowns can have taken the quorum of all nodes, if only for a moment.
+    pub(crate) fn note_lack_of_quorum(&mut self, at: NodeIx) {
         let host = &self.hosts[at];
         let (Some(state), Some(node)) = (&mut self.check.disruptions, host.node()) else { return };
-        let has_quorum = |node: &harness_node::Node| node.member().status().quorate;
-        if has_quorum(node) {
-            state.inquorate.remove(&host.name);
-            return;
-        }
-        if self.hosts.iter().filter_map(|it| it.node()).any(has_quorum) {
+        let mut others = self.hosts.iter().filter(|it| it.name != host.name).filter_map(|it| it.node());
+        if others.any(|it| it.member().status().quorate) {
             return;
         }
         state.unseen.extend(self.hosts.iter().map(|it| it.name.clone()));
@@ -232,6 +241,10 @@ impl Simulation {
                 return true;
             }
             let container = self.remote_index(&place.1).and_then(|at| self.remotes[at].container.as_ref());
+            // The stop of the container has been judged.
+            if container.is_some_and(|container| now.keys().all(|(id, _)| id != container)) {
+                return true;
+            }
             let cibs = self.hosts.iter().filter_map(|it| it.node()).map(|node| node.cib());
             let tied: BTreeSet<_> = cibs.flat_map(|cib| with_related(cib, [base_name(&place.0)])).collect();
             let matters = |it: &&(String, String)| self.check.instances.is_alias(it, place) || Some(&it.0) == container;
@@ -241,6 +254,12 @@ impl Simulation {
         if let Some((place @ (id, node), _)) = ended {
             let verb = if now.contains_key(place) { "demoted" } else { "stopped" };
             self.report(17, format!("{id} is {verb} on {node}, although no command concerns it"), None);
+        }
+        // An interrupted migration is recovered by a stop on its target, too.
+        let has_left = |id| before.keys().any(|place| place.0 == id && !now.contains_key(place));
+        let migrated = now.keys().filter(|place| !before.contains_key(*place) && has_left(place.0.as_str()));
+        if let Some(state) = &mut self.check.disruptions {
+            state.concerned.extend(migrated.map(|(id, _)| base_name(id).to_owned()));
         }
     }
 }

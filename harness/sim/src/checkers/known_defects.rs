@@ -15,11 +15,14 @@ impl KnownDefect {
     pub(super) const CLUSTER_STOP_RESETS: Self = Self("cluster-stop-resets");
     /// The same with services in maintenance.
     pub(super) const MAINTENANCE_LOSES_QUORUM: Self = Self("maintenance-loses-quorum");
+    /// Of the two ends of a broken path, the only one that could run a service is excluded from the ring.
+    pub(super) const EXCLUSION_IGNORES_SERVICES: Self = Self("exclusion-ignores-services");
 
     #[cfg(test)]
     pub(super) const ALL: &[Self] = &[
         Self::STALE_COPY_WINS,
         Self::STALE_NODE_KEEPS_TICKET,
+        Self::EXCLUSION_IGNORES_SERVICES,
         Self::CLUSTER_STOP_RESETS,
         Self::MAINTENANCE_LOSES_QUORUM,
     ];

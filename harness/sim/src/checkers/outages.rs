@@ -7,6 +7,7 @@
 use super::configuration::{
     attributes_of, constrained, entries, is_service, is_set, is_unmanaged, node_is, primitives_in, related, values,
 };
+use super::known_defects::KnownDefect;
 use super::{durability, switches};
 use crate::scenario::{Action, Event, Step};
 use crate::{NodeIx, Simulation};
@@ -21,9 +22,12 @@ use std::time::Duration;
 /// The longest outage. With the default timeouts, watchdog fencing beside an arbiter takes about a minute.
 const LIMIT: Duration = Duration::from_secs(90);
 
-/// Since when each primitive could have had its role, but has not.
+/// A primitive, the role that it could have but lacks, and the cause if that is known.
+type Outage = (String, Role, Option<KnownDefect>);
+
+/// When each began.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Outages(BTreeMap<(String, Role), Duration>);
+pub(super) struct Outages(BTreeMap<Outage, Duration>);
 
 impl Outages {
     /// A further fault, shutdown or start may make the recovery begin again.
@@ -63,15 +67,19 @@ impl Simulation {
         }
         let since = |it| (self.check.outages.0.get(&it).copied().unwrap_or(self.now), it);
         self.check.outages.0 = self.outages().into_iter().map(since).map(|(since, it)| (it, since)).collect();
-        if let Some(((id, role), _)) = self.check.outages.0.iter().find(|(_, since)| self.now >= **since + LIMIT) {
-            let verb = if *role == Role::Promoted { "promoted" } else { "started" };
-            self.report(18, format!("{id} is not {verb} for {} s, although it could be", LIMIT.as_secs()), None);
+        for ((id, role, cause), since) in self.check.outages.0.clone() {
+            if self.now >= since + LIMIT {
+                let verb = if role == Role::Promoted { "promoted" } else { "started" };
+                self.report(18, format!("{id} is not {verb} for {} s, although it could be", LIMIT.as_secs()), cause);
+            }
         }
     }
 
-    /// The primitives that lack a role which they could have.
-    fn outages(&self) -> Vec<(String, Role)> {
-        let members = self.working_quorum();
+    fn outages(&self) -> Vec<Outage> {
+        let quorums = self.possible_quorums();
+        let Some(members) = quorums.iter().find(|it| self.reports_quorum(it)).or(quorums.first()) else {
+            return Vec::new();
+        };
         let newest = members.iter().filter_map(|&at| self.hosts[at].node()).max_by_key(|node| durability::epoch(node));
         let Some(cib) = newest.map(|node| node.cib()) else { return Vec::new() };
         let mut outages = Vec::new();
@@ -80,17 +88,22 @@ impl Simulation {
             for id in primitives_in(cib, top).filter(|&it| is_service(cib, it)).filter_map(|it| cib.id(it)) {
                 if !self.effective_instances().any(|it| base_name(it.resource) == id && it.role >= role)
                     && !self.recovery_must_wait(cib)
-                    && members.iter().any(|&at| self.can_run(cib, id, at))
                 {
-                    outages.push((id.to_owned(), role));
+                    let can_run = |members: &[NodeIx]| members.iter().any(|&at| self.can_run(cib, id, at));
+                    if can_run(members) {
+                        outages.push((id.to_owned(), role, None));
+                    } else if quorums.iter().any(|other| other.iter().any(|at| members.contains(at)) && can_run(other))
+                    {
+                        outages.push((id.to_owned(), role, Some(KnownDefect::EXCLUSION_IGNORES_SERVICES)));
+                    }
                 }
             }
         }
         outages
     }
 
-    /// Working members that all reach each other and are entitled to quorum, or none.
-    fn working_quorum(&self) -> Vec<NodeIx> {
+    /// Sets of working members that all reach each other, and are entitled to quorum.
+    fn possible_quorums(&self) -> Vec<Vec<NodeIx>> {
         let all = 0..self.hosts.len();
         let works = |&at: &NodeIx| {
             let host = &self.hosts[at];
@@ -105,8 +118,7 @@ impl Simulation {
             }
             members
         };
-        let mut entitled = all.clone().filter(works).map(around).filter(|members| self.is_entitled(members));
-        entitled.clone().find(|members| self.reports_quorum(members)).or_else(|| entitled.next()).unwrap_or_default()
+        all.clone().filter(works).map(around).filter(|members| self.is_entitled(members)).collect()
     }
 
     fn reports_quorum(&self, members: &[NodeIx]) -> bool {

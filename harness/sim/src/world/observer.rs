@@ -76,7 +76,10 @@ impl Simulation {
             Event::Order(order) if self.hosts[at].is_pacemaker => return self.check.order.observe_outsider(at, order),
             Event::Order(order) => return self.check.ordered(self.now, at, order),
             Event::Acknowledged { number, ok: true } => self.acknowledged(at, *number),
-            Event::Quorum(false) => self.note_end_of_service(at),
+            Event::Quorum(false) => {
+                self.note_end_of_service(at);
+                self.note_lack_of_quorum(at);
+            }
             Event::Group { joined, .. } if joined.contains(&self.hosts[at].config.id) => self.check.order.joined(at),
             _ => {}
         }
