@@ -6,12 +6,11 @@
 //!
 //! Resources must be sticky, or else any command could move them to balance the load.
 
-use super::configuration::{entries, has_maintenance, is_service, is_unmanaged, node_is, primitives_in, related};
+use super::configuration::{entries, has_maintenance, is_unmanaged, node_is, primitives_in, related};
 use super::instances::Active;
-use super::known_defects::KnownDefect;
 use crate::scenario::{Action, CibEdit, Event, ProcessFault, Step};
 use crate::{NodeIx, Simulation};
-use cib_core::xml::Document;
+use cib_core::xml::{Document, XmlNode};
 use policy_core::coordinator::controller::Event as ControllerEvent;
 use policy_core::scheduler::model::base_name;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,12 +30,10 @@ pub(crate) struct Disruptions {
     last_command: Duration,
     /// The members that have not joined since nobody had quorum. Startup fencing applies to them.
     unseen: BTreeSet<String>,
-    /// The fence devices and connections that each member has left active in maintenance, until it is back.
+    /// The connections and unfinished migrations that each member has left in maintenance, until it is back.
     left_active: BTreeMap<String, Vec<String>>,
     /// The machines whose fencing was rightly requested.
     to_fence: BTreeSet<String>,
-    /// The members that have had services since shutdowns took their quorum, each with the cause of its reset.
-    inquorate: BTreeMap<String, KnownDefect>,
 }
 
 /// These words, and the primitives that are tied to the resources and constraints among them.
@@ -50,17 +47,20 @@ fn with_related<'w>(cib: &'w Document, words: impl IntoIterator<Item = &'w str>)
 }
 
 impl Disruptions {
-    /// A member shuts down. Its fence devices and connections are not in the agents' world, but in its history.
+    /// A member shuts down. Only its history has its connections, and the services that have
+    /// migrated away and still need their stop.
     pub(super) fn note_departure(&mut self, cib: &Document, node: &str) {
-        let is_active = |entry| {
-            cib.id(entry).is_some_and(|id| id.ends_with("_last_0"))
-                && cib.attr(entry, "operation") != Some("stop")
-                && cib.attr(entry, "rc-code") == Some("0")
+        let is_left = |&history: &XmlNode| {
+            let last = cib.children(history).max_by_key(|&it| cib.attr(it, "call-id")?.parse::<i64>().ok());
+            match last.and_then(|it| cib.attr(it, "operation").zip(cib.attr(it, "rc-code"))) {
+                Some(("migrate_to", _)) => true,
+                Some((operation, "0")) => operation != "stop" && cib.attr(history, "type") == Some("remote"),
+                _ => false,
+            }
         };
         let states = cib.child(cib.root(), "status").into_iter().flat_map(|it| cib.children(it));
         let own = states.filter(|&it| cib.attr(it, "uname") == Some(node)).flat_map(|it| cib.descendants(it));
-        let active = own.filter(|&it| !is_service(cib, it) && cib.children(it).any(is_active));
-        let left = active.filter_map(|it| cib.id(it)).filter(|id| is_in_maintenance(cib, id, node));
+        let left = own.filter(is_left).filter_map(|it| cib.id(it)).filter(|id| is_in_maintenance(cib, id, node));
         self.left_active.insert(node.to_owned(), left.map(str::to_owned).collect());
     }
 
@@ -153,29 +153,50 @@ impl Simulation {
         self.check.disruptions = Some(state);
     }
 
-    /// Call this after every input to a node. Without a fault, only shutdowns can have taken its quorum.
+    /// Call this after every input to a node.
     pub(crate) fn watch_quorum(&mut self, at: NodeIx) {
-        let host = &self.hosts[at];
-        let (Some(state), Some(node)) = (&mut self.check.disruptions, host.node()) else { return };
-        let has_quorum = |node: &harness_node::Node| node.member().status().quorate;
-        if has_quorum(node) {
-            state.inquorate.remove(&host.name);
+        if self.check.disruptions.is_none() || self.hosts[at].node.is_none() {
             return;
         }
-        if self.hosts.iter().filter_map(|it| it.node()).any(has_quorum) {
-            return;
+        if !self.is_quorate(at) {
+            return self.note_lack_of_quorum(at);
         }
-        state.unseen.extend(self.hosts.iter().map(|it| it.name.clone()));
-        state.concerned.extend(self.remotes.iter().map(|it| it.name.clone()).chain([host.name.clone()]));
-        let cause = match self.world.instances().any(|it| is_in_maintenance(node.cib(), it.resource, it.node)) {
-            true => KnownDefect::MAINTENANCE_LOSES_QUORUM,
-            false => KnownDefect::CLUSTER_STOP_RESETS,
-        };
-        if self.has_services(at)
-            && let Some(state) = &mut self.check.disruptions
-        {
-            state.inquorate.insert(host.name.clone(), cause);
+        // A watchdog leaves no time to stop services afterwards.
+        if self.hosts[at].processes.watchdog.is_some() && self.is_leaving(at) {
+            let staying = (0..self.hosts.len()).filter(|&it| self.is_quorate(it) && !self.is_leaving(it));
+            if !self.would_have_quorum(&Vec::from_iter(staying)) {
+                self.concern_all_nodes();
+            }
         }
+    }
+
+    /// Without a fault, only shutdowns can have taken the quorum of all nodes, if only for a moment.
+    pub(crate) fn note_lack_of_quorum(&mut self, at: NodeIx) {
+        let is_lost = !(0..self.hosts.len()).any(|other| other != at && self.is_quorate(other));
+        if let Some(state) = self.check.disruptions.as_mut().filter(|_| is_lost) {
+            state.unseen.extend(self.hosts.iter().map(|it| it.name.clone()));
+            self.concern_all_nodes();
+        }
+    }
+
+    fn concern_all_nodes(&mut self) {
+        if let Some(state) = &mut self.check.disruptions {
+            state
+                .concerned
+                .extend(self.remotes.iter().map(|it| &it.name).chain(self.hosts.iter().map(|it| &it.name)).cloned());
+        }
+    }
+
+    fn is_quorate(&self, at: NodeIx) -> bool {
+        self.hosts[at].node().is_some_and(|node| node.member().status().quorate)
+    }
+
+    fn would_have_quorum(&self, members: &[NodeIx]) -> bool {
+        let has_option = |name: &str| self.builder.script.scenario.quorum.iter().any(|(key, _)| key == name);
+        let lowest = (0..self.hosts.len()).min_by_key(|&at| self.hosts[at].config.id);
+        let wins_tie = (has_option("device.model") && members.iter().all(|&at| self.arbiter.serves(at)))
+            || (has_option("auto_tie_breaker") && lowest.is_some_and(|at| members.contains(&at)));
+        members.len() * 2 + usize::from(wins_tie) > self.hosts.len()
     }
 
     /// Only an absent member may be fenced: at startup, or when resources that it has left are managed again.
@@ -209,12 +230,8 @@ impl Simulation {
         let Some(name) = self.check.fencings.first().map(|(_, name)| name).or(self.check.fenced.first()) else {
             return;
         };
-        if let Some(state) = self.check.disruptions.take().filter(|state| !state.to_fence.contains(name)) {
-            self.report(
-                17,
-                format!("{name} is reset, although nothing has failed"),
-                state.inquorate.get(name).copied(),
-            );
+        if self.check.disruptions.take().is_some_and(|state| !state.to_fence.contains(name)) {
+            self.report(17, format!("{name} is reset, although nothing has failed"), None);
         }
     }
 
@@ -232,6 +249,10 @@ impl Simulation {
                 return true;
             }
             let container = self.remote_index(&place.1).and_then(|at| self.remotes[at].container.as_ref());
+            // The stop of the container has been judged.
+            if container.is_some_and(|container| now.keys().all(|(id, _)| id != container)) {
+                return true;
+            }
             let cibs = self.hosts.iter().filter_map(|it| it.node()).map(|node| node.cib());
             let tied: BTreeSet<_> = cibs.flat_map(|cib| with_related(cib, [base_name(&place.0)])).collect();
             let matters = |it: &&(String, String)| self.check.instances.is_alias(it, place) || Some(&it.0) == container;
@@ -241,6 +262,12 @@ impl Simulation {
         if let Some((place @ (id, node), _)) = ended {
             let verb = if now.contains_key(place) { "demoted" } else { "stopped" };
             self.report(17, format!("{id} is {verb} on {node}, although no command concerns it"), None);
+        }
+        // An interrupted migration is recovered by a stop on its target, too.
+        let has_left = |id| before.keys().any(|place| place.0 == id && !now.contains_key(place));
+        let migrated = now.keys().filter(|place| !before.contains_key(*place) && has_left(place.0.as_str()));
+        if let Some(state) = &mut self.check.disruptions {
+            state.concerned.extend(migrated.map(|(id, _)| base_name(id).to_owned()));
         }
     }
 }

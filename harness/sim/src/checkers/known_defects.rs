@@ -11,18 +11,12 @@ impl KnownDefect {
     pub(super) const STALE_COPY_WINS: Self = Self("stale-copy-wins");
     /// The same for the revocation of a ticket.
     pub(super) const STALE_NODE_KEEPS_TICKET: Self = Self("stale-node-keeps-ticket");
-    /// Shutdowns have left a node with managed services without quorum, and its watchdog has reset it.
-    pub(super) const CLUSTER_STOP_RESETS: Self = Self("cluster-stop-resets");
-    /// The same with services in maintenance.
-    pub(super) const MAINTENANCE_LOSES_QUORUM: Self = Self("maintenance-loses-quorum");
+    /// Of the two ends of a broken path, the only one that could run a service is excluded from the ring.
+    pub(super) const EXCLUSION_IGNORES_SERVICES: Self = Self("exclusion-ignores-services");
 
     #[cfg(test)]
-    pub(super) const ALL: &[Self] = &[
-        Self::STALE_COPY_WINS,
-        Self::STALE_NODE_KEEPS_TICKET,
-        Self::CLUSTER_STOP_RESETS,
-        Self::MAINTENANCE_LOSES_QUORUM,
-    ];
+    pub(super) const ALL: &[Self] =
+        &[Self::STALE_COPY_WINS, Self::STALE_NODE_KEEPS_TICKET, Self::EXCLUSION_IGNORES_SERVICES];
 }
 
 impl Simulation {
