@@ -31,7 +31,7 @@ pub(crate) struct Disruptions {
     last_command: Duration,
     /// The members that have not joined since nobody had quorum. Startup fencing applies to them.
     unseen: BTreeSet<String>,
-    /// The fence devices, connections and unfinished migrations that each member has left in maintenance, until it is back.
+    /// The fence devices, connections and unfinished migrations that each absent member has left in maintenance.
     left_active: BTreeMap<String, Vec<String>>,
     /// The machines whose fencing was rightly requested.
     to_fence: BTreeSet<String>,

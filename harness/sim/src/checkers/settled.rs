@@ -129,9 +129,10 @@ impl Simulation {
             histories.get(&(id.as_str(), node.as_str())).is_some_and(|entries| last_state(entries) != Some(false))
         };
         let (id, node) = all.iter().find(|&place @ (id, node)| {
+            let is_released = !configured.contains(base_name(id)) && self.check.released.contains(place);
+            let is_excused = is_released || (self.check.started_by_hand.contains(place) && is_unmanaged(cib, id));
             !all.iter().any(|other| self.check.instances.is_alias(other, place) && is_noticed(other))
-                && (configured.contains(base_name(id)) || !self.check.released.contains(place))
-                && !(self.check.started_by_hand.contains(place) && is_unmanaged(cib, id))
+                && !is_excused
                 && is_known(node)
                 && self.joined(node)
         })?;

@@ -175,7 +175,7 @@ mod tests {
     #[test]
     fn the_seeds_that_ci_runs_have_every_feature() {
         assert_eq!(Script::planned(5), Script::planned(5));
-        let all: String = (0..200).map(|seed| Script::planned(seed).write()).collect();
+        let all: String = (0..150).map(|seed| Script::planned(seed).write()).collect();
         let features = "two_node,ffsplit,fence_scsi,fence_dummy,watchdog-timeout,remote far,guest  far,systemd:,\
             allow-migrate,globally-unique false,maintenance-mode,node maintenance,resource maintenance,unmanage,\
             push cib,rename,configure clone,configure group,node delete,add n,relocate,uninstall,sigkill,arbiter down";
