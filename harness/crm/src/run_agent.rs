@@ -49,7 +49,9 @@ pub(super) fn maintenance_action(session: &mut Session, arguments: &[String]) ->
     let is_here = places.iter().any(|(node, _)| node.eq_ignore_ascii_case(&here));
     let may_start = matches!(action, "start" | "promote") || !(is_here || HARMLESS.contains(&action));
     places.retain(|(node, is_promoted)| !node.eq_ignore_ascii_case(&here) && (*is_promoted || action != "promote"));
-    if !places.is_empty() {
+    // For these, `crm_resource` has the cluster probe the other nodes.
+    let is_checked = session.store.live().is_some() && matches!(action, "start" | "restart" | "promote");
+    if !places.is_empty() && !is_checked {
         let others = places.into_iter().map(|(node, _)| node).collect::<Vec<_>>().join(", ");
         let seen = format!("the cluster has last seen {id} running on {others}");
         // Earlier releases allow it while the whole cluster is in maintenance mode.
@@ -69,9 +71,6 @@ pub(super) fn maintenance_action(session: &mut Session, arguments: &[String]) ->
     let instance = if given == id { first_instance(&cib, id) } else { given.to_owned() };
     let words: Vec<&str> =
         [&option, "--resource", &instance].into_iter().chain(session.has_force_option().then_some("--force")).collect();
-    if may_start {
-        session.warn(&format!("run `crm resource refresh {id}` before maintenance ends, or {id} may run twice"));
-    }
     run_here(session, &cib, &words, other)
 }
 
@@ -80,7 +79,8 @@ fn run_here(session: &Session, cib: &Document, words: &[&str], action: Option<&s
     let here = super::live::local_name(session);
     let is_here = |node| cib.attr(node, "uname").is_some_and(|name| name.eq_ignore_ascii_case(&here));
     let node: &[&str] = if super::node::nodes(cib).into_iter().any(is_here) { &["--node", &here] } else { &[] };
-    crm_resource(cib, &[words, node].concat(), action)
+    let socket: Vec<&str> = session.socket.iter().flat_map(|path| ["--socket", path]).collect();
+    crm_resource(cib, &[words, node, &socket].concat(), action)
 }
 
 /// `configure validate-all RESOURCE`, with the changes that are not committed.

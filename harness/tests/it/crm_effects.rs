@@ -101,7 +101,6 @@ fn a_second_start_by_hand_needs_force_and_a_stop_never_does() {
     site.prints("crm -F maintenance action db start", "start within");
     site.run("crm maintenance on").unwrap();
     site.prints("crm maintenance action db start", "running on n1");
-    site.prints("crm maintenance action db start", "crm resource refresh db");
 }
 
 #[test]

@@ -48,7 +48,7 @@ impl Call<'_> {
 }
 
 /// The name of a resource in histories and fail counts.
-fn history_name(m: &Model, r: ResourceIx) -> String {
+pub(super) fn history_name(m: &Model, r: ResourceIx) -> String {
     let name = m.text(m.history_name(r));
     if m[r].is(ResourceFlags::UNIQUE) { name.to_owned() } else { base_name(name).to_owned() }
 }

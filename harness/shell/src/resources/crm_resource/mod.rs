@@ -7,6 +7,7 @@ mod delete;
 mod digests;
 mod listings;
 mod locate;
+mod manual_start;
 mod moves;
 pub(super) mod option_lists;
 mod options;

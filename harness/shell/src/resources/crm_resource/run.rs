@@ -1,6 +1,8 @@
 //! Runs an agent on this machine without the cluster [TR-10].
 
 use super::agents::wait as run_to_end;
+use super::cleanup::history_name;
+use super::manual_start::ManualStart;
 use super::wait::timeout;
 use super::{Call, Subject};
 use crate::failure::{Failure, UNSAFE};
@@ -114,7 +116,13 @@ pub(super) fn of_resource(
             called.timeout = Some(MANUAL_TIMEOUT);
         }
     }
-    execute(call, command, called, level)
+    let start = ManualStart::admit(call, history_name(m, r), task(command))?;
+    let result = execute(call, command, called, level);
+    // A start that has failed may have left something running, too.
+    if let Some(start) = start {
+        start.record(call);
+    }
+    result
 }
 
 /// The call as the cluster would make it.
