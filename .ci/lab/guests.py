@@ -1,5 +1,6 @@
 """Virtual machines, for checks that need a kernel: DRBD, DLM, a watchdog, systemd as process 1, reboots."""
 import threading
+from collections.abc import Sequence
 from functools import partial
 
 from . import host, images, settings
@@ -86,12 +87,13 @@ class Guests(Machines):
         """As `Machines.run`. The status is 255 if the guest does not answer."""
         return self.emulators[i].run(line, text, seconds or self.command_seconds)
 
-    def configure(self) -> None:
-        """Writes corosync.conf on all guests."""
-        members = "".join(f"node {{\nnodeid: {i}\nname: n{i}\nring0_addr: 10.96.0.{i}\n}}\n" for i in self.nodes)
+    def configure(self, nodes: Sequence[int] = (), quorum: str = "") -> None:
+        """Writes corosync.conf on all guests. The members are `nodes`, or all. `quorum` extends that section."""
+        nodes = nodes or self.nodes
+        members = "".join(f"node {{\nnodeid: {i}\nname: n{i}\nring0_addr: 10.96.0.{i}\n}}\n" for i in nodes)
         self.all("mkdir -p /etc/corosync && cat >/etc/corosync/corosync.conf",
                  f"totem {{\nversion: 2\ncluster_name: lab\ntoken: {self.token_ms}\n}}\nnodelist {{\n{members}}}\n"
-                 f"quorum {{\nprovider: corosync_votequorum\ntwo_node: {int(len(self.nodes) == 2)}\n}}\n"
+                 f"quorum {{\nprovider: corosync_votequorum\ntwo_node: {int(len(self.nodes) == 2)}\n{quorum}}}\n"
                  "logging {\nto_syslog: yes\n}\n")
 
     def cluster(self, wait: bool = True) -> None:

@@ -4,9 +4,9 @@ import shlex
 import tempfile
 import time
 from abc import ABC, abstractmethod
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 from typing import Self, TypeVar
 
@@ -37,8 +37,20 @@ class Machines(ABC):
     def __exit__(self, _kind: object, error: BaseException | None, _trace: object) -> None:
         with self._cleanup:
             if isinstance(error, AssertionError):
-                for i in self.nodes:
-                    error.add_note(f"--- n{i}\n{self.diagnosis(i)}")
+                self._add_diagnoses(error)
+
+    @contextmanager
+    def diagnosed(self) -> Iterator[None]:
+        """Adds status and logs to a failure, for checks that share machines and so are outside their `with` block."""
+        try:
+            yield
+        except AssertionError as error:
+            self._add_diagnoses(error)
+            raise
+
+    def _add_diagnoses(self, error: AssertionError) -> None:
+        for i in self.nodes:
+            error.add_note(f"--- n{i}\n{self.diagnosis(i)}")
 
     @abstractmethod
     def _set_up(self) -> None:
