@@ -166,8 +166,8 @@ impl<'a> Observation<'a> {
         }
     }
 
-    /// Updates an inventory.
-    pub(crate) fn record_in(&self, inventory: &mut Inventory, is_target: bool) {
+    /// Updates an inventory with its outcome, which may have been judged already.
+    pub(crate) fn record_in(&self, inventory: &mut Inventory, outcome: Outcome, is_target: bool) {
         if self.status == op_status::CANCELLED || self.task == "notify" {
             return;
         }
@@ -179,8 +179,9 @@ impl<'a> Observation<'a> {
                 inventory.insert(self.resource, Entry { definition: self.definition.clone(), ..*entry });
             }
         }
-        inventory.handle_result(self.resource, self.outcome(), is_target, || self.definition.clone());
-        if self.finds_it_running() || (role_given_by(self.task).is_some() && !self.is_not_installed()) {
+        inventory.handle_result(self.resource, outcome, is_target, || self.definition.clone());
+        let is_unchecked = self.is_not_installed() && outcome != self.outcome();
+        if self.finds_it_running() || is_unchecked || (role_given_by(self.task).is_some() && !self.is_not_installed()) {
             inventory.note_run(self.resource);
         }
     }

@@ -88,7 +88,7 @@ impl Services {
         self.controller.inherit_remote(remote, primitives);
     }
 
-    fn has_history(&self, node: &str, resource: &str) -> bool {
+    pub(crate) fn has_history(&self, node: &str, resource: &str) -> bool {
         self.history_of(node, resource).is_some_and(|history| self.cib().children(history).next().is_some())
     }
 
@@ -141,9 +141,10 @@ impl Services {
         seen: &Observation<'_>,
         mut report: Report,
     ) -> Option<Report> {
+        let is_new = seen.is_probe() && seen.outcome() != Outcome::Stopped && !self.has_claim(remote, seen.resource);
+        let former = if is_new { self.former_ids(now, remote, seen) } else { Vec::new() };
         let Some(machine) = self.machines.get(remote) else { return Some(report) };
-        let is_new = !machine.inventory.entries().contains_key(seen.resource);
-        let outcome = machine.inventory.judge(seen.resource, seen.outcome());
+        let outcome = machine.inventory.judge(former.first().map_or(seen.resource, |it| it), seen.outcome());
         match machine.probes.remove(&call) {
             Some((second, None)) if matches!(seen.outcome(), Outcome::Stopped | Outcome::NotInstalled) => {
                 machine.probes.insert(call, (second.clone(), Some(report)));
@@ -164,15 +165,14 @@ impl Services {
             }
             _ => {}
         }
-        let is_new = is_new && !self.has_claim(remote, seen.resource);
         self.note_result(now, remote, (seen.resource, call), outcome);
         let is_target = self.ownership.is_target(self.config.id, remote, seen.resource);
-        seen.record_in(&mut self.machines.get(remote)?.inventory, is_target);
+        seen.record_in(&mut self.machines.get(remote)?.inventory, outcome, is_target);
         if is_target && outcome == Outcome::Stopped {
             self.machines.needs_review = true;
             self.send_entry(remote, seen.resource);
-        } else if is_new && seen.is_probe() && seen.finds_it_running() {
-            self.transfer_entry(now, remote, seen);
+        } else if seen.finds_it_running() {
+            former.iter().for_each(|old| self.transfer_entry(now, remote, old, seen.resource));
         }
         // Only now, because this may start the next operation.
         self.drain_ownership(now);

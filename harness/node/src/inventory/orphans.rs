@@ -85,26 +85,29 @@ impl Services {
         }
     }
 
-    /// A probe has found a service that the cluster has not started under this id. If a deleted resource has the same
-    /// agent and parameters, it was renamed, and must not be stopped under its old id.
-    pub(super) fn transfer_entry(&mut self, now: Duration, remote: Option<&str>, seen: &Observation<'_>) {
-        let Some(machine) = self.machines.get(remote) else { return };
-        let is_same =
-            |it: &Entry<Definition>| it.state != State::Released && it.definition.is_same_service(&seen.definition);
-        let same = machine.inventory.entries().iter().filter(|(name, it)| ***name != *seen.resource && is_same(it));
-        let same: Vec<Name> = same.map(|(name, _)| name.clone()).collect();
-        for old in same {
-            if !self.is_configured(now, &old) && self.is_configured(now, seen.resource) {
-                self.set_entry_state(remote, &old, State::Released);
-                self.warn(format!("the service of the deleted resource {old} now belongs to {}", seen.resource));
-                self.controller.forget_resource(now, remote, &old);
-            }
-        }
+    /// The deleted resources that have run with the agent and the parameters of a probe.
+    pub(super) fn former_ids(&mut self, now: Duration, remote: Option<&str>, probe: &Observation<'_>) -> Vec<Name> {
+        let is_same = |it: &Entry<Definition>| {
+            it.has_run && it.state != State::Released && it.definition.is_same_service(&probe.definition)
+        };
+        let entries = self.machines.get(remote).into_iter().flat_map(|machine| machine.inventory.entries());
+        let mut names: Vec<Name> = entries.filter(|(_, entry)| is_same(entry)).map(|(name, _)| name.clone()).collect();
+        names.retain(|name| !self.is_configured(now, name) && self.is_configured(now, probe.resource));
+        names
+    }
+
+    /// A probe has found a renamed service, which must not be stopped under its old id.
+    pub(super) fn transfer_entry(&mut self, now: Duration, remote: Option<&str>, old: &str, new: &str) {
+        self.set_entry_state(remote, old, State::Released);
+        self.warn(format!("the service of the deleted resource {old} now belongs to {new}"));
+        self.controller.forget_resource(now, remote, old);
     }
 
     /// The claim of a machine on the id `claimed` is in the way of an operation on `refused`.
     pub(crate) fn probe_disputed(&mut self, now: Duration, remote: Option<&str>, claimed: &str, refused: &Primitive) {
-        if self.entry_state(remote, claimed).is_some() || self.is_configured(now, claimed) {
+        if base_name(claimed) != base_name(&refused.id) {
+            self.controller.probe_again(now, remote, refused);
+        } else if self.entry_state(remote, claimed).is_some() || self.is_configured(now, claimed) {
             self.controller.probe_again(now, remote, &Primitive { id: claimed.to_owned(), ..refused.clone() });
         } else if let Some(machine) = self.machines.get(remote) {
             machine.disputed.insert(claimed.to_owned());

@@ -64,7 +64,7 @@ impl Services {
         }
     }
 
-    /// The claims on deleted resources that may be the service of an operation, on machines that cannot be probed for
+    /// The claims on deleted resources that may be the service of an operation, on machines that were not probed for
     /// it ([OW-9.4]).
     fn claims_under_former_ids(&mut self, now: Duration, operation: &controller::Operation) -> Vec<(Name, Name)> {
         let role = crate::inventory::role_given_by(&operation.task).filter(|_| operation.task != "migrate_from");
@@ -75,7 +75,9 @@ impl Services {
             None => self.controller.remotes().any(|it| it.member && it.name == machine),
         };
         let may_be_it = |(machine, former): &(Name, Name)| {
-            !is_reachable(machine) && !self.is_other_service(&self.name_of_machine(machine), former, operation)
+            let node = self.name_of_machine(machine);
+            let is_probed = is_reachable(machine) && self.has_history(&node, &operation.resource);
+            !is_probed && !self.is_other_service(&node, former, operation)
         };
         self.ownership.record.claims(role, |name| !limits.has_primitive(name)).into_iter().filter(may_be_it).collect()
     }

@@ -396,7 +396,7 @@ impl RemoteExecutor {
     }
 
     fn finished(&mut self, report: &executor::Report) {
-        Observation::of(report).iter().for_each(|seen| seen.record_in(&mut self.inventory, false));
+        Observation::of(report).iter().for_each(|seen| seen.record_in(&mut self.inventory, seen.outcome(), false));
         let Some((call, report)) = translate::report(report) else { return };
         let Entry::Occupied(known) = self.operations.entry(call) else { return };
         let is_cancelled = report.op_status == policy_core::coordinator::controller::op_status::CANCELLED;

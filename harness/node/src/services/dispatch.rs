@@ -51,7 +51,7 @@ impl Services {
         let Some((call, mut result)) = translate::report(report) else { return };
         if let Some(seen) = Observation::of(report) {
             if self.shutdown.take_report(report) {
-                seen.record_in(&mut self.machines.own.inventory, false);
+                seen.record_in(&mut self.machines.own.inventory, seen.outcome(), false);
                 if seen.outcome() == Outcome::Stopped {
                     self.release_claims(None, &report.resource);
                 }

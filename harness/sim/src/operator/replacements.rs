@@ -40,7 +40,10 @@ impl Simulation {
             });
             match refusal {
                 Some(error) => self.note(Some(at), Kind::Fault, format!("cannot reload its configuration: {error}")),
-                None => self.with_services(at, |services, _| services.reconfigure(&config)),
+                None => {
+                    self.restart_device(at);
+                    self.with_services(at, |services, _| services.reconfigure(&config));
+                }
             }
         }
     }

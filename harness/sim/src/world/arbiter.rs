@@ -200,6 +200,19 @@ impl Simulation {
         true
     }
 
+    /// A node has reloaded another node list, and starts its device again, as a real one does.
+    pub(crate) fn restart_device(&mut self, at: NodeIx) {
+        self.disconnect_device(at);
+        let host = &mut self.hosts[at];
+        let Some(votes) = host.node.as_ref().and_then(|node| node.member().status().votes) else { return };
+        let (now, (ring, members)) = (host.clock.local(self.now), votes.members());
+        host.waiting.device = QuorumDevice::of(&host.config.totem);
+        if let Some(device) = &mut host.waiting.device {
+            device.client.handle_input(now, DeviceInput::Ring { ring, members: members.to_vec() });
+            device.client.handle_input(now, DeviceInput::Quorate(votes.is_quorate()));
+        }
+    }
+
     /// A node closes its connection to the arbiter, or its kernel does when the process ends.
     pub(crate) fn disconnect_device(&mut self, at: NodeIx) {
         let Some(device) = &mut self.hosts[at].waiting.device else { return };
