@@ -110,6 +110,12 @@ impl Cluster {
         self.world.lock().unwrap().running.remove(&at);
     }
 
+    /// Replaces the node's process. The job goes on running.
+    pub(crate) fn restart_process(&mut self, at: usize) {
+        (self.hosts[at].node, self.hosts[at].writing) = (Some(self.boot(at)), None);
+        self.drain(at);
+    }
+
     pub(crate) fn request(&mut self, at: usize, request: Request) {
         if let Some(node) = &mut self.hosts[at].node {
             node.request(self.net.now, request).unwrap();
@@ -197,6 +203,9 @@ impl Driver for Cluster {
                     self.acknowledged.extend(ok.then_some(number));
                 }
                 EmbeddedOutput::Event(event) => self.log.push((at, event.to_string())),
+                EmbeddedOutput::Exit { code: 0 } if self.world.lock().unwrap().running.contains(&at) => {
+                    panic!("a clean exit has left the job running")
+                }
                 EmbeddedOutput::Exit { .. } | EmbeddedOutput::Reset => self.crash(at),
                 other => panic!("unexpected: {other:?}"),
             }

@@ -2,6 +2,7 @@
 
 mod cluster;
 mod faults;
+mod restarts;
 mod under_turmoil;
 
 #[test]

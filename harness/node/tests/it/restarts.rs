@@ -1,0 +1,33 @@
+//! A node's process restarts while its service goes on running.
+
+use crate::cluster::Cluster;
+use cib_core::cib::{self, Operation};
+use harness_node::Request;
+
+fn holder(cluster: &Cluster) -> Option<usize> {
+    cluster.world.lock().unwrap().running.first().copied()
+}
+
+#[test]
+fn a_deleted_resource_is_stopped_after_a_restart() {
+    let mut cluster = Cluster::new(1);
+    let (at, job) = (holder(&cluster).unwrap(), "<primitive id='job'/>".parse().unwrap());
+    let request = Box::new(cib::Request::new(Operation::Delete).section("resources").input(job));
+    cluster.request(at, Request::Cib { number: 1, request });
+    cluster.pass(2000);
+    assert_eq!((holder(&cluster), &cluster.acknowledged[..]), (Some(at), &[1][..]), "the stop takes longer");
+    cluster.restart_process(at);
+    cluster.pass(60_000);
+    assert_eq!(holder(&cluster), None);
+}
+
+#[test]
+fn a_shutdown_right_after_a_restart_stops_the_service() {
+    let mut cluster = Cluster::new(1);
+    let at = holder(&cluster).unwrap();
+    cluster.restart_process(at);
+    cluster.hosts[at].node.as_mut().unwrap().shutdown(cluster.net.now);
+    // The cluster checks each clean exit.
+    cluster.pass_until(60_000, |cluster| cluster.hosts[at].node.is_none());
+    assert!(cluster.hosts[at].node.is_none());
+}
