@@ -41,6 +41,12 @@ impl Executor {
         !self.in_flight.is_empty() || !self.orphans.is_empty() || self.resources.values().any(may_run)
     }
 
+    /// A live migration may bring this resource here, so its stop needs its agent.
+    #[doc(hidden)]
+    pub fn expect_migration(&mut self, resource: &str) {
+        self.resources.get_mut(resource).into_iter().for_each(|it| it.presence = Presence::Possible);
+    }
+
     /// Updates the resource's presence from a result. If the agent never ran, a stop of an absent resource becomes a
     /// success, and a probe reports "not installed".
     pub(super) fn update_presence(&mut self, key: OpKey, call: &Call, ran: bool, result: &mut Outcome) {

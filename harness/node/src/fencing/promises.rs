@@ -4,11 +4,14 @@ use crate::storage::PROMISES_FILE;
 use crate::{Services, wire};
 use harness_ownership::watchdogs::{self, Output, Promise, Votes};
 use policy_core::coordinator::controller::NodeId;
-use policy_core::scheduler::model::{Model, NodeFlags, ResourceFlags, base_name};
+use policy_core::scheduler::model::{NodeFlags, ResourceFlags, base_name};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use totem_core::quorum::TieBreaker;
+
+/// How long a departure waits at most for a withdrawal.
+const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// A message about watchdogs.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -29,12 +32,22 @@ pub(crate) struct Departures {
     announced: BTreeSet<NodeId>,
     /// Those of them that wait for this node.
     unanswered: BTreeSet<NodeId>,
-    /// The members for which this node waits.
+    /// The members for which this node waits, including itself.
     pub(crate) awaited: BTreeSet<NodeId>,
     /// How many votes of members make a quorum.
     needed_votes: u32,
-    /// Whether this machine runs an unmanaged resource, as of this number of changes of the CIB.
-    unmanaged: Option<(u64, bool)>,
+    /// As of this number of changes of the CIB.
+    unmanaged: Option<(u64, Unmanaged)>,
+    /// While a departure waits for this node's withdrawal: when it gives that up.
+    pub(crate) deadline: Option<Duration>,
+}
+
+/// How many resources of a machine are unmanaged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Unmanaged {
+    None,
+    Some,
+    All,
 }
 
 /// What decides whether the members keep their quorum when some of them leave.
@@ -115,22 +128,26 @@ impl Services {
         self.promises.votes().are_in_every_quorum(&self.in_group.iter().copied().collect())
     }
 
-    /// Whether the cluster would leave a resource running on this machine when its node shuts down.
-    pub(crate) fn runs_unmanaged_resource(&mut self, now: Duration) -> bool {
+    /// Which resources the cluster would leave running on this machine when its node shuts down.
+    pub(crate) fn unmanaged(&mut self, now: Duration) -> Unmanaged {
         let known = self.watchdogs.departures.unmanaged.filter(|it| it.0 == self.cib_changes);
         let read = || {
-            let model = Model::read(&policy_core::prepare(self.cib().clone()).ok()?, &self.scheduling(now)).ok()?;
+            let model = self.read_model(now)?;
             let node = model.node(&self.config.name)?;
-            let entries = self.machines.own.inventory.entries();
             let unmanaged = model.resources.iter().filter(|it| !it.is(ResourceFlags::MANAGED));
-            let mut names =
-                unmanaged.filter(|it| it.active.is_empty() || it.active.contains(&node)).map(|it| model.text(it.id));
-            let has_entry = |name| entries.contains_key(name) || entries.contains_key(base_name(name));
-            Some(model.options.maintenance_mode || model[node].is(NodeFlags::MAINTENANCE) || names.any(has_entry))
+            let here = unmanaged.filter(|it| it.active.is_empty() || it.active.contains(&node));
+            let names: BTreeSet<&str> = here.map(|it| base_name(model.text(it.id))).collect();
+            let entries = self.machines.own.inventory.entries();
+            Some(match entries.keys().filter(|name| names.contains(base_name(name))).count() {
+                _ if model.options.maintenance_mode || model[node].is(NodeFlags::MAINTENANCE) => Unmanaged::All,
+                0 => Unmanaged::None,
+                count if count == entries.len() => Unmanaged::All,
+                _ => Unmanaged::Some,
+            })
         };
-        let runs = known.map_or_else(|| read().unwrap_or(false), |it| it.1);
-        self.watchdogs.departures.unmanaged = Some((self.cib_changes, runs));
-        runs
+        let unmanaged = known.map_or_else(|| read().unwrap_or(Unmanaged::None), |it| it.1);
+        self.watchdogs.departures.unmanaged = Some((self.cib_changes, unmanaged));
+        unmanaged
     }
 
     /// Whether resources of this machine are about to outlast its node or its quorum.
@@ -142,8 +159,11 @@ impl Services {
         }
         let staying = self.in_group.iter().filter(|id| !leaving.contains(id)).copied().collect();
         // In maintenance this node may be the next to stop, when too few are left to store its withdrawal.
-        let is_last_chance = self.shutdown.is_requested() || !self.promises.votes().are_in_every_quorum(&staying);
-        self.shutdown.is_leaving() || !self.keeps_quorum() || (is_last_chance && self.runs_unmanaged_resource(now))
+        let is_last_chance = !self.promises.votes().are_in_every_quorum(&staying);
+        self.shutdown.is_leaving()
+            || !self.keeps_quorum()
+            || (self.shutdown.is_requested() && self.unmanaged(now) != Unmanaged::None)
+            || (is_last_chance && self.unmanaged(now) == Unmanaged::All)
     }
 
     /// The declaration that this node has to make now, if any.
@@ -178,16 +198,34 @@ impl Services {
         {
             self.promises.declare(promise);
         }
-        let mut busy = self.drain_promises(now);
-        let is_withdrawing =
-            self.promises.is_bound() && self.promises.promise_of(self.config.id) == Some(Promise::Withdrawn);
-        if !(is_withdrawing && self.can_withdraw()) {
-            for node in std::mem::take(&mut self.watchdogs.departures.unanswered) {
+        self.drain_promises(now) | self.prepare_for_departures(now)
+    }
+
+    /// Lets the waiting members, and this node, leave once that cannot reset this machine. Returns whether it has acted.
+    fn prepare_for_departures(&mut self, now: Duration) -> bool {
+        if self.watchdogs.departures.unanswered.is_empty() || self.forced_stop.is_running() {
+            self.watchdogs.departures.deadline = None;
+            return false;
+        }
+        let is_withdrawn = self.promises.promise_of(self.config.id) == Some(Promise::Withdrawn);
+        let is_under_way = (self.promises.is_bound() && self.can_withdraw()) || self.watchdogs.is_writing();
+        let deadline = *self.watchdogs.departures.deadline.get_or_insert(now + WITHDRAWAL_TIMEOUT);
+        if is_withdrawn && is_under_way && now < deadline && !self.forced_stop.has_ended() {
+            return false;
+        }
+        if !self.may_leave() && (self.shutdown.is_leaving() || !self.keeps_quorum()) && !self.forced_stop.has_ended() {
+            self.begin_forced_stop(now);
+            return true;
+        }
+        self.forced_stop = Default::default();
+        for node in std::mem::take(&mut self.watchdogs.departures.unanswered) {
+            if node == self.config.id {
+                self.watchdogs.departures.awaited.remove(&node);
+            } else {
                 self.send_promises(Content::Ready(node));
-                busy = true;
             }
         }
-        busy
+        true
     }
 
     fn drain_promises(&mut self, now: Duration) -> bool {
@@ -250,6 +288,8 @@ impl Services {
             self.watchdogs.departures.awaited = self.in_group.iter().copied().filter(answers).collect();
             self.send_promises(Content::Leaving);
         }
+        self.watchdogs.departures.awaited.insert(self.config.id);
+        self.watchdogs.departures.unanswered.insert(self.config.id);
     }
 }
 

@@ -22,7 +22,7 @@ pub(crate) type Inventory = harness_ownership::inventory::Inventory<Definition>;
 /// An agent, with the parameters and meta-attributes of one of its operations.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Definition {
-    agent: AgentName,
+    pub(super) agent: AgentName,
     parameters: Arc<Parameters>,
 }
 
@@ -160,7 +160,7 @@ impl<'a> Observation<'a> {
             _ if self.has_code(&[7]) => Outcome::Stopped,
             _ if self.has_code(&UNPROMOTED) => Outcome::Unpromoted,
             _ if self.is_not_installed() => Outcome::NotInstalled,
-            _ if ignores_failure => Outcome::Unknown,
+            _ if ignores_failure || self.definition.parameters.contains_key("CRM_meta_reprobe") => Outcome::Unknown,
             // The coordinator stops a resource whose probe has failed.
             _ => Outcome::Active(Role::Started),
         }

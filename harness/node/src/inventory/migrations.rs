@@ -83,6 +83,9 @@ impl Services {
                 let accepts = remote.is_some() || self.may_activate();
                 let machine = self.machines.get(remote).filter(|_| accepts);
                 let is_recorded = machine.map(|it| it.inventory.expect(&resource, definition)).is_some();
+                if is_recorded && remote.is_none() {
+                    self.executor.expect_migration(&resource);
+                }
                 self.machines.needs_review = true;
                 self.send_entry(remote, &resource);
                 self.send_migration(Content::Answer { to: from, id, is_recorded });

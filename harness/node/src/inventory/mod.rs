@@ -27,6 +27,8 @@ pub(crate) struct Machine {
     probes: BTreeMap<u32, (Operation, Option<Report>)>,
     /// Ids that have left the configuration, and have a claim here but no entry.
     disputed: BTreeSet<String>,
+    /// The entries that a probe has made. Their services may have been started under other ids.
+    found: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -115,21 +117,24 @@ impl Services {
             self.define_disputed(operation);
         }
         let Some(machine) = self.machines.get(operation.remote.as_deref()) else { return };
-        if let Some(role) = role_given_by(&operation.task).filter(|_| operation.remote.is_some()) {
-            return machine.inventory.begin(&operation.resource, role, Definition::of(operation));
-        }
         // An operation with other parameters may be about another service ([OW-9.2]).
-        let ends_role = matches!(&*operation.task, "stop" | "demote");
+        let needs_entry = matches!(&*operation.task, "stop" | "demote" | "migrate_from");
         let entry =
-            machine.inventory.entries().get(&*operation.resource).filter(|it| it.has_run && (is_probe || ends_role));
+            machine.inventory.entries().get(&*operation.resource).filter(|it| it.has_run && (is_probe || needs_entry));
         match entry.filter(|it| !it.definition.is_same_service(&Definition::of(operation))) {
-            Some(entry) if ends_role => entry.definition.apply_to(operation),
+            Some(entry) if needs_entry => entry.definition.apply_to(operation),
             Some(entry) => {
                 let mut second = operation.clone();
                 entry.definition.apply_to(&mut second);
                 machine.probes.insert(operation.call, (second, None));
             }
             None => {}
+        }
+        if let Some(role) = role_given_by(&operation.task).filter(|_| operation.remote.is_some()) {
+            machine.inventory.begin(&operation.resource, role, Definition::of(operation));
+        }
+        if operation.task == "migrate_from" {
+            self.controller.redefine_operation(operation);
         }
     }
 
@@ -158,10 +163,13 @@ impl Services {
                 self.send_entry(remote, seen.resource);
                 return report;
             }
-            // Without its old history, the scheduler would not know that it has to restart the resource.
-            Some((second, Some(_))) if !second.is_reprobe() => fail(&mut report, "It runs with earlier parameters"),
+            // The scheduler sees that the parameters have changed, and restarts the resource.
+            Some((second, Some(_))) => self.controller.redefine_operation(&second),
             _ if seen.outcome() == Outcome::NotInstalled && outcome != Outcome::Stopped => {
-                fail(&mut report, "It may still be running, but its agent cannot check that");
+                // After a failed probe, the scheduler stops the resource.
+                let detail = if report.exit_reason.is_empty() { "not installed" } else { &report.exit_reason };
+                let exit_reason = format!("It may still be running, but its agent cannot check that: {detail}");
+                report = Report { rc: 1, op_status: op_status::DONE, exit_reason, ..report };
             }
             _ => {}
         }
@@ -171,20 +179,14 @@ impl Services {
         if is_target && outcome == Outcome::Stopped {
             self.machines.needs_review = true;
             self.send_entry(remote, seen.resource);
-        } else if seen.finds_it_running() {
+        } else if outcome == Outcome::Stopped {
+            self.note_stopped(now, remote, seen);
+        } else if is_new && seen.finds_it_running() {
+            self.machines.get(remote)?.found.extend(former.is_empty().then(|| seen.resource.to_owned()));
             former.iter().for_each(|old| self.transfer_entry(now, remote, old, seen.resource));
         }
         // Only now, because this may start the next operation.
         self.drain_ownership(now);
         Some(report)
     }
-}
-
-/// Turns the result of a probe into a failure, after which the scheduler stops the resource.
-fn fail(report: &mut Report, reason: &str) {
-    report.exit_reason = match report.exit_reason.as_str() {
-        "" => reason.to_owned(),
-        detail => format!("{reason}: {detail}"),
-    };
-    (report.rc, report.op_status) = (if matches!(report.rc, 8 | 9 | 191) { 9 } else { 1 }, op_status::DONE);
 }

@@ -1,13 +1,13 @@
 //! Entries that no plan would probe, above all those whose ids have left the configuration ([OW-9.3], [OW-9.4]).
 
-use super::{Definition, Observation};
+use super::{Definition, Machine, Observation};
 use crate::Services;
 use cib_core::xml::XmlNode;
 use harness_ownership::inventory::{Entry, State};
 use harness_ownership::{Name, Role};
 use policy_core::coordinator::controller::{Deletion, Operation, op_digest};
 use policy_core::scheduler::graph::Primitive;
-use policy_core::scheduler::model::base_name;
+use policy_core::scheduler::model::{Kind, ResourceFlags, ResourceIx, base_name};
 use std::time::Duration;
 
 impl Services {
@@ -78,9 +78,42 @@ impl Services {
         let Some(machine) = self.machines.get(remote).filter(|_| is_refresh) else { return };
         let all = || machine.inventory.entries().keys().cloned().collect();
         for name in deletion.resource.as_deref().map_or_else(all, |name| vec![Name::from(name)]) {
-            if self.entry_state(remote, &name) == Some(State::Known) && !self.is_configured(now, &name) {
+            if self.entry_state(remote, &name) == Some(State::Known) && self.is_abandoned(now, &name) {
                 self.set_entry_state(remote, &name, State::Released);
                 self.warn(format!("{name} is no longer configured, and was refreshed: it is left running on {node}"));
+            }
+        }
+    }
+
+    /// Whether a resource is deleted, and the cluster may not stop it or has failed to.
+    fn is_abandoned(&mut self, now: Duration, name: &str) -> bool {
+        if self.is_configured(now, name) {
+            return false;
+        }
+        let Some(m) = self.read_model(now) else { return false };
+        let configured = || m.resources.iter().filter(|it| !it.is(ResourceFlags::REMOVED));
+        let is_replica_of = |bundle| name.strip_prefix(bundle).is_some_and(|rest| rest.starts_with('-'));
+        let is_surplus = configured().any(|it| match it.kind() {
+            Kind::Bundle => is_replica_of(m.text(it.id)),
+            _ => base_name(m.text(it.id)) == base_name(name),
+        });
+        let stays = |r: ResourceIx| !m[r].is(ResourceFlags::MANAGED) || m[r].is(ResourceFlags::BLOCKED);
+        !is_surplus && (m.options.maintenance_mode || m.resource(name).is_some_and(stays))
+    }
+
+    /// The stop of a deleted resource may have ended a service that was also found under another id.
+    pub(super) fn note_stopped(&mut self, now: Duration, remote: Option<&str>, seen: &Observation<'_>) {
+        let Some(machine) = self.machines.get(remote) else { return };
+        machine.found.remove(seen.resource);
+        if seen.is_probe() || machine.found.is_empty() || self.is_configured(now, seen.resource) {
+            return;
+        }
+        let Some(Machine { found, inventory, .. }) = self.machines.get(remote) else { return };
+        let all = found.iter().filter_map(|name| inventory.entries().get_key_value(name.as_str()));
+        let alike = all.filter(|(_, it)| it.state == State::Known && it.definition.agent.same(&seen.definition.agent));
+        for resource in alike.map(|(name, it)| it.definition.primitive(name)).collect::<Vec<_>>() {
+            if self.is_configured(now, &resource.id) {
+                self.controller.probe_again(now, remote, &resource);
             }
         }
     }
@@ -136,14 +169,12 @@ impl Services {
         cib.children(cib.path(state, &["lrm", "lrm_resources"])?).find(|&it| cib.id(it) == Some(resource))
     }
 
-    /// Whether the history of a node shows a resource with another agent or other parameters than an operation has.
-    pub(crate) fn is_other_service(&self, node: &str, resource: &str, operation: &Operation) -> bool {
+    /// Whether the history of a node shows that a deleted resource is not the service of an operation: it has another
+    /// agent, or that service has a result of its own there.
+    pub(crate) fn is_other_service(&self, node: &str, deleted: &str, operation: &Operation) -> bool {
         let (cib, digest) = (self.cib(), op_digest(&operation.parameters, 0));
-        self.history_of(node, resource).is_some_and(|history| {
-            let entries = cib.children(history).filter(|&entry| cib.attr(entry, "interval") == Some("0"));
-            let digests: Vec<&str> = entries.filter_map(|entry| cib.attr(entry, "op-digest")).collect();
-            cib.attr(history, "type") != operation.agent.agent.as_deref()
-                || !(digests.is_empty() || digests.contains(&&*digest))
-        })
+        let mut results = self.history_of(node, &operation.resource).into_iter().flat_map(|it| cib.children(it));
+        results.any(|entry| cib.attr(entry, "op-digest") == Some(&digest))
+            || self.history_of(node, deleted).is_some_and(|it| cib.attr(it, "type") != operation.agent.agent.as_deref())
     }
 }

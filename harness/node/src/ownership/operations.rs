@@ -5,7 +5,7 @@ use super::{Support, machine, member_id};
 use crate::Services;
 use harness_ownership::{Limit, Name, Operation, Outcome, Refusal, Role, Task};
 use policy_core::coordinator::controller;
-use policy_core::scheduler::model::{self, Model};
+use policy_core::scheduler::model;
 use std::time::Duration;
 
 impl Services {
@@ -132,8 +132,7 @@ impl Services {
     /// it.
     pub(super) fn claim_remote_resources(&mut self, now: Duration) {
         let remotes: Vec<String> = self.remote_hosts().map(|(name, _)| name.to_owned()).collect();
-        let read = || Model::read(&policy_core::prepare(self.cib().clone()).ok()?, &self.scheduling(now)).ok();
-        let Some(model) = (!remotes.is_empty()).then(read).flatten() else { return };
+        let Some(model) = (!remotes.is_empty()).then(|| self.read_model(now)).flatten() else { return };
         for (remote, node) in remotes.iter().filter_map(|name| Some((name, model.node(name)?))) {
             for &resource in &model[node].active {
                 let is_unique = model[resource].is(model::ResourceFlags::UNIQUE);

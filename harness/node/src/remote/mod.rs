@@ -239,7 +239,10 @@ impl RemoteExecutor {
                     self.notice(RemoteHostNotice::Served(node.clone()));
                     self.node = Some(node);
                 }
-                Ok(Later::Entry(name, Some(resource))) => self.inventory.insert(&name, resource.inherited()),
+                Ok(Later::Entry(name, Some(resource))) => {
+                    self.executor.expect_migration(&name);
+                    self.inventory.insert(&name, resource.inherited());
+                }
                 Ok(Later::Entry(name, None)) => self.inventory.remove(&name),
                 Ok(
                     Later::Transcript(_) | Later::ToleratedTimeout(_) | Later::CheckWatchdog(_) | Later::Inventory(_),

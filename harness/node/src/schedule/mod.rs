@@ -219,6 +219,11 @@ impl Services {
         }
     }
 
+    /// The present state, as the scheduler reads it.
+    pub(crate) fn read_model(&self, now: Duration) -> Option<Model> {
+        Model::read(&prepare(self.cib().clone()).ok()?, &self.scheduling(now)).ok()
+    }
+
     /// The scheduler's options, with the current time.
     pub(crate) fn scheduling(&self, now: Duration) -> Options {
         let clock = i64::try_from((self.config.epoch + now).as_secs()).unwrap_or(i64::MAX);

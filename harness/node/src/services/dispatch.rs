@@ -48,15 +48,8 @@ impl Services {
     }
 
     fn finished(&mut self, now: Duration, report: &executor::Report) {
-        let Some((call, mut result)) = translate::report(report) else { return };
+        let Some((call, mut result)) = translate::report(report) else { return self.take_forced_result(now, report) };
         if let Some(seen) = Observation::of(report) {
-            if self.shutdown.take_report(report) {
-                seen.record_in(&mut self.machines.own.inventory, seen.outcome(), false);
-                if seen.outcome() == Outcome::Stopped {
-                    self.release_claims(None, &report.resource);
-                }
-                return;
-            }
             let Some(judged) = self.observe(now, (None, call), &seen, result) else { return };
             result = judged;
         }

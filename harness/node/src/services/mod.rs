@@ -1,6 +1,7 @@
 //! The components of a node above its ring, and their state.
 
 mod dispatch;
+mod forced_stop;
 pub(crate) mod metadata_runs;
 pub(crate) mod outputs;
 pub(crate) mod routing;
@@ -113,6 +114,7 @@ pub struct Services {
     pub(crate) described_by: Vec<(String, AgentKey)>,
     pub(crate) ending: Option<u8>,
     pub(crate) shutdown: shutdown::Shutdown,
+    pub(crate) forced_stop: forced_stop::ForcedStop,
     /// The earliest deadline, as of the last iteration.
     pub(crate) wake: Option<Duration>,
     /// The number of iterations.
@@ -227,6 +229,7 @@ impl Services {
             last_patch: None,
             ending: None,
             shutdown: Default::default(),
+            forced_stop: Default::default(),
             wake: None,
             iterations: 0,
             caller: Asker::default(),
@@ -373,6 +376,7 @@ impl Services {
             self.durable.poll_timeout(),
             self.peers.as_deref().and_then(Peers::poll_timeout),
             self.shutdown.poll_timeout(),
+            self.watchdogs.departures.deadline,
         ]
         .into_iter()
         .flatten()

@@ -1,15 +1,14 @@
 //! The steps of a clean shutdown, before and after the controller's part in it ([OW-10.3]).
 
-use crate::supervisor::StopPlan;
-use crate::{Services, Wish, inventory};
-use agents::executor::Report;
+use crate::fencing::promises::Unmanaged;
+use crate::{Services, Wish};
 use policy_core::coordinator::controller::State;
 use std::time::Duration;
 
 /// How long a shutdown waits at most before it begins.
 const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
-/// How long a node that has shut down waits at most for withdrawals: its own, and those of the other members.
-const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(20);
+/// How long it waits at most until all members are ready: the default of `shutdown-escalation`.
+const DEPARTURE_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 /// How long a node stays in the ring after withdrawing its votes, so that the others learn of it [QG-2.10].
 const LEAVE_DELAY: Duration = Duration::from_millis(500);
 /// How long it waits at most for the delivery of its resignation from the in-sync replicas.
@@ -29,11 +28,6 @@ pub(crate) enum Shutdown {
     /// The controller has ended.
     Withdrawing {
         until: Duration,
-    },
-    /// The node stops its unmanaged resources, since its watchdog would otherwise reset the machine.
-    Stopping {
-        plan: StopPlan,
-        running: usize,
     },
     /// The node ends at this time, or, if `early`, once its resignation is delivered.
     Resigning {
@@ -61,14 +55,6 @@ impl Shutdown {
             _ => None,
         }
     }
-
-    /// Returns whether this is the result of an operation of [`Shutdown::Stopping`].
-    pub(super) fn take_report(&mut self, report: &Report) -> bool {
-        let (Shutdown::Stopping { plan, running }, "stop" | "demote") = (self, &*report.action) else { return false };
-        plan.ended(report);
-        *running = running.saturating_sub(1);
-        true
-    }
 }
 
 impl Services {
@@ -88,7 +74,7 @@ impl Services {
 
     /// The controller has ended without an error.
     pub(super) fn exit_cleanly(&mut self, now: Duration) {
-        self.shutdown = Shutdown::Withdrawing { until: now + WITHDRAWAL_TIMEOUT };
+        self.shutdown = Shutdown::Withdrawing { until: now + DEPARTURE_TIMEOUT };
         self.announce_departure();
     }
 
@@ -103,11 +89,9 @@ impl Services {
                 self.shutdown = Shutdown::Draining;
                 self.controller.shutdown(now);
             }
-            Shutdown::Withdrawing { .. } if is_overdue || !self.awaits_withdrawals() => match self.may_leave() {
-                true => self.resign(now),
-                false => self.stop_unmanaged(now),
-            },
-            Shutdown::Stopping { .. } => return self.continue_stopping(now),
+            Shutdown::Withdrawing { .. } if is_overdue || self.watchdogs.departures.awaited.is_empty() => {
+                self.resign(now)
+            }
             Shutdown::Resigning { early, .. } if is_overdue || (early && self.ownership.has_resigned()) => {
                 (self.shutdown, self.ending) = (Shutdown::Ended, Some(0));
             }
@@ -122,7 +106,9 @@ impl Services {
         if inherited.iter().any(|name| self.state() == State::Starting || !self.is_configured(now, name)) {
             return false;
         }
-        if self.may_leave() || !self.runs_unmanaged_resource(now) {
+        let ends_quorum = self.quorum_for_watchdogs().is_some_and(|it| it.ends_without(&[self.config.id].into()));
+        let strands_others = ends_quorum && self.in_group.len() > 1 && !self.can_withdraw();
+        if (self.may_leave() && !strands_others) || self.unmanaged(now) == Unmanaged::None {
             return true;
         }
         if let (false, Shutdown::Waiting { is_logged: is_logged @ false, .. }) =
@@ -132,42 +118,12 @@ impl Services {
             let absent = self.names.iter().filter(|(id, _)| !self.in_group.contains(id)).map(|(_, name)| &**name);
             let (absent, seconds) = (absent.collect::<Vec<_>>().join(", "), WAIT_TIMEOUT.as_secs());
             self.call_attention(format!(
-                "this node cannot shut down and leave its unmanaged resources running: {absent} would count it as \
-                reset by its watchdog, and start them again. Start the cluster there within {seconds} s. Otherwise this node \
-                stops its resources"
+                "this node cannot shut down and leave unmanaged resources running: {absent} would count their \
+                machines as reset by the watchdog, and start them again. Start the cluster there within {seconds} s. \
+                Otherwise the resources are stopped"
             ));
         }
         false
-    }
-
-    fn awaits_withdrawals(&self) -> bool {
-        !self.watchdogs.departures.awaited.is_empty()
-            || self.watchdogs.is_writing()
-            || (!self.may_leave() && self.can_withdraw())
-    }
-
-    fn stop_unmanaged(&mut self, now: Duration) {
-        let resources = inventory::resources(&self.machines.own.inventory);
-        let names = resources.keys().cloned().collect::<Vec<_>>().join(", ");
-        self.call_attention(format!("stopping {names}, because the watchdog would otherwise reset this machine"));
-        let configuration = self.configuration_for_supervisor().without_maintenance();
-        let plan = configuration.and_then(|it| StopPlan::new(&it, &resources, self.config.epoch + now));
-        self.shutdown = Shutdown::Stopping { plan: plan.unwrap_or_default(), running: 0 };
-    }
-
-    fn continue_stopping(&mut self, now: Duration) -> bool {
-        let Shutdown::Stopping { plan, running } = &mut self.shutdown else { return false };
-        let ready = plan.ready(&inventory::resources(&self.machines.own.inventory));
-        let begun = ready.into_iter().filter_map(|operation| self.executor.request(now, operation).ok()).count();
-        *running += begun;
-        if *running > 0 {
-            return begun > 0;
-        }
-        if !self.may_leave() {
-            self.call_attention("resources may still be active, so the watchdog stays armed, and resets this machine");
-        }
-        self.resign(now);
-        true
     }
 
     /// Tells the others what they need to go on without this node.

@@ -60,6 +60,7 @@ impl Simulation {
         if let Some((disruptions, node)) = self.check.disruptions.as_mut().zip(self.hosts[at].node()) {
             disruptions.note_departure(node.cib(), &self.hosts[at].name);
         }
+        self.note_left_behind(at);
         if self.has_services(at) {
             self.check.left_services.insert(self.hosts[at].name.clone());
         }

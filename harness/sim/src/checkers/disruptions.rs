@@ -272,6 +272,6 @@ impl Simulation {
     }
 }
 
-fn is_in_maintenance(cib: &Document, id: &str, node: &str) -> bool {
+pub(super) fn is_in_maintenance(cib: &Document, id: &str, node: &str) -> bool {
     is_unmanaged(cib, id) || node_is(cib, node, "maintenance")
 }

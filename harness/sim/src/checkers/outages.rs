@@ -7,6 +7,7 @@
 use super::configuration::{
     attributes_of, constrained, entries, is_service, is_set, is_unmanaged, node_is, primitives_in, related, values,
 };
+use super::disruptions::is_in_maintenance;
 use super::known_defects::KnownDefect;
 use super::{durability, switches};
 use crate::scenario::{Action, Event, Step};
@@ -33,7 +34,7 @@ impl Outages {
     /// A further fault, shutdown or start may make the recovery begin again.
     pub(super) fn note(&mut self, action: &Action) {
         if !matches!(action, Action::Event(Event::Crm(_) | Event::Online(_)) | Action::Step(Step::Mark)) {
-            self.0.clear();
+            self.since.clear();
         }
     }
 }
@@ -61,13 +62,29 @@ fn has_given_up(cib: &Document, node: &str) -> bool {
 }
 
 impl Simulation {
+    pub(super) fn note_left_behind(&mut self, leaving: NodeIx) {
+        let mut staying =
+            Vec::from_iter((0..self.hosts.len()).filter(|&at| at != leaving && self.hosts[at].node.is_some()));
+        if staying.len() * 2 <= self.hosts.len() {
+            staying.retain(|&at| {
+                let (name, cib) = (&self.hosts[at].name, self.hosts[at].node().map(|node| node.cib()));
+                let mut services = self.world.instances().filter(|it| it.node == name);
+                services.any(|it| cib.is_some_and(|cib| is_in_maintenance(cib, it.resource, name)))
+            });
+            self.check.outages.left_behind.extend(staying);
+        }
+    }
+
     pub(super) fn judge_outages(&mut self) {
+        if self.names().all(|name| self.is_back(name)) {
+            self.check.outages.left_behind.clear();
+        }
         if !self.builder.script.outages_fail {
             return;
         }
-        let since = |it| (self.check.outages.0.get(&it).copied().unwrap_or(self.now), it);
-        self.check.outages.0 = self.outages().into_iter().map(since).map(|(since, it)| (it, since)).collect();
-        for ((id, role, cause), since) in self.check.outages.0.clone() {
+        let since = |it| (self.check.outages.since.get(&it).copied().unwrap_or(self.now), it);
+        self.check.outages.since = self.outages().into_iter().map(since).map(|(since, it)| (it, since)).collect();
+        for ((id, role, cause), since) in self.check.outages.since.clone() {
             if self.now >= since + LIMIT {
                 let verb = if role == Role::Promoted { "promoted" } else { "started" };
                 self.report(18, format!("{id} is not {verb} for {} s, although it could be", LIMIT.as_secs()), cause);
@@ -143,6 +160,13 @@ impl Simulation {
         let has_watchdog = |name: &String| self.builder.script.supervision.timeout(name).is_some();
         machines.any(|name| is_busy(name) || node_is(cib, name, "maintenance"))
             || self.check.left_services.iter().any(has_watchdog)
+            || self
+                .check
+                .outages
+                .left_behind
+                .iter()
+                .map(|&at| &self.hosts[at].name)
+                .any(|it| has_watchdog(it) && !self.is_back(it))
             || switches(cib).iter().any(|id| self.check.faulty_agents.contains(id))
     }
 

@@ -244,6 +244,9 @@ impl Controller {
 
     /// There is nothing to start. Tools wait for the idle state, so that begins only when all actions have ended.
     fn become_idle(&mut self, now: Duration) {
+        if self.transitions.are_complete() && self.repetitions.due().is_none() {
+            self.relist_reprobes();
+        }
         self.write_reprobes();
         match self.transitions.are_complete() {
             true => self.append(Input::TeSuccess),

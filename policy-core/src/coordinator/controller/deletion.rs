@@ -34,7 +34,7 @@ impl Controller {
         })
     }
 
-    /// Deletes the history of a resource that the cluster no longer manages under this name.
+    /// Empties the history of a resource that was renamed or stopped without the coordinator.
     #[doc(hidden)]
     pub fn forget_resource(&mut self, now: Duration, remote: Option<&str>, resource: &str) {
         let (resource, place) = (Some(resource.to_owned()), Some(self.place_of(remote)));

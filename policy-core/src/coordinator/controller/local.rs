@@ -117,6 +117,16 @@ impl Controller {
         }
     }
 
+    /// The result of a running operation will be about this agent and these parameters, and is recorded with them.
+    #[doc(hidden)]
+    pub fn redefine_operation(&mut self, operation: &Operation) {
+        if let Some(record) =
+            self.lrm(operation.remote.as_deref()).and_then(|it| it.operations.get_mut(&operation.call))
+        {
+            record.operation = Arc::new(operation.clone());
+        }
+    }
+
     /// Gives an operation its number, cancels the one that it replaces, records it as pending and has it executed.
     fn begin(&mut self, now: Duration, mut operation: Operation) {
         self.note_use_of_quorum();

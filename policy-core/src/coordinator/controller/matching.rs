@@ -150,7 +150,7 @@ impl Controller {
         let priority = transition.priority(id);
         if is_refused {
             self.repetitions.note_refusal();
-        } else if let Some(resource) = reprobed {
+        } else if let Some(resource) = reprobed.filter(|_| !failure) {
             self.note_reprobe(&place.uuid, &resource);
         }
         self.end_action(ActionRef { transition: key.transition, id }, ActionEnd::Confirmed, failure);

@@ -27,9 +27,16 @@ impl Controller {
         }
     }
 
-    /// As coordinator: a node has confirmed or deleted its history of a resource.
+    /// As coordinator: a node has confirmed its history of a resource.
     pub(super) fn note_reprobe(&mut self, node: &str, resource: &str) {
         self.reprobes.planned.get_mut(node).map(|names| names.remove(resource));
+    }
+
+    /// No plan is under way, so an administrator may have changed what its probes have confirmed.
+    pub(super) fn relist_reprobes(&mut self) {
+        for (node, names) in std::mem::take(&mut self.reprobes.when_idle) {
+            self.reprobes.later.entry(node).or_default().extend(names);
+        }
     }
 
     /// Brings the lists in the CIB up to date.
@@ -56,12 +63,12 @@ impl Controller {
     /// Answers such a probe. A history that it contradicts is deleted, so that an ordinary probe follows.
     pub(super) fn end_reprobe(&mut self, record: &Record) {
         let Record { operation, report, .. } = record;
-        let rc = match report.rc {
-            _ if record.shows_stopped() => 7,
-            _ if report.op_status != op_status::DONE => 1,
-            190 => 0,
-            191 => 8,
-            rc => rc,
+        let rc = match (report.op_status, report.rc) {
+            (op_status::DONE, 0 | 190) => 0,
+            (op_status::DONE, 8 | 191) => 8,
+            // Maintenance may have broken the agent. That is no evidence of a start by hand.
+            (_, rc) if rc != 9 && operation.target_rc == 7 => 7,
+            _ => 1,
         };
         if rc != operation.target_rc {
             self.clear_for_probe(operation.remote.as_deref(), &operation.agent);

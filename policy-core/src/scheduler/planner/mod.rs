@@ -139,14 +139,18 @@ impl Planner<'_> {
             let (graph, safeguards) = model.decide_with_safeguards(true);
             let new = model.next_revisions(&graph);
             attempts += 1;
-            if new.is_empty() || attempts == MAX_ATTEMPTS || self.options.wants.location_only {
+            let known = &model.strict.reprobes.needs;
+            let is_final = new.is_empty() && !model.strict.reprobes.recorded.is_empty();
+            let needs = if is_final { known.clone().with(&model) } else { known.clone() };
+            if (new.is_empty() && needs == *known) || attempts == MAX_ATTEMPTS || self.options.wants.location_only {
                 return Ok(Draft { model, graph, safeguards });
             }
             let rank = new.keys().map(|it| it.rank()).min();
             let mut revisions = std::mem::take(&mut model.strict.revisions);
             revisions.extend(new);
-            revisions.retain(|it, _| Some(it.rank()) <= rank);
+            revisions.retain(|it, _| rank.is_none_or(|rank| it.rank() <= rank));
             model = self.read(cib, pins, revisions)?;
+            model.strict.reprobes.needs = needs;
         }
     }
 }

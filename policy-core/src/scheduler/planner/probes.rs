@@ -10,20 +10,29 @@ use crate::scheduler::graph::{CompactGraph, Step};
 use crate::scheduler::model::{ActionIx, Kind, Model, NodeFlags, NodeIx, NodeKind, ResourceFlags, ResourceIx, Task};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// Actions by their top-level resources.
+type ByResource = BTreeMap<ResourceIx, Vec<ActionIx>>;
+
 impl Safeguards {
-    /// Nothing is done to a resource while its history is in doubt.
+    /// Nothing is done to a resource while its history, or that of one that it depends on, is in doubt.
     pub(super) fn act_after_reprobes(&mut self, m: &Model, graph: &CompactGraph) {
         if m.strict.reprobes.planned.is_empty() {
             return;
         }
-        let primitive = |a: ActionIx| Some(m[m[a].resource.filter(|_| !m[a].pseudo())?].xml_id);
-        let mut probes = BTreeMap::<_, Vec<ActionIx>>::new();
-        for step in graph.steps.iter().filter(|step| step.inputs.is_empty() && step.action.meta(REPROBE).is_some()) {
-            probes.entry(primitive(action_of(step))).or_default().push(action_of(step));
+        let [mut probes, mut others] = [(); 2].map(|()| ByResource::new());
+        for (step, a) in graph.steps.iter().map(|step| (step, action_of(step))) {
+            let Some(top) = m[a].resource.filter(|_| !m[a].pseudo()).map(|r| m.top_with_bundle(r)) else { continue };
+            if step.inputs.is_empty() && step.action.meta(REPROBE).is_some() {
+                probes.entry(top).or_default().push(a);
+            } else if probed(step).is_none() && m[a].task != Task::Cancel {
+                others.entry(top).or_default().push(a);
+            }
         }
-        for a in graph.steps.iter().filter(|step| probed(step).is_none()).map(action_of) {
-            probes.get(&primitive(a)).into_iter().flatten().for_each(|&probe| self.order(probe, a));
+        for a in graph.steps.iter().map(action_of).filter(|&a| m[a].task == Task::DoShutdown && m.options.have_watchdog)
+        {
+            probes.values().flatten().for_each(|&probe| self.order(probe, a));
         }
+        self.order_after(m, &probes, others, |_| true);
     }
 
     /// A remote node that the status knows nothing of may run a resource that is not probed there. Its inventory comes
@@ -56,7 +65,7 @@ impl Safeguards {
     /// A healthy resource goes down only after the probes of its group, and of all that it depends on. After a refresh,
     /// those count as stopped until their probes find them.
     pub(super) fn stop_after_probes(&mut self, m: &Model, graph: &CompactGraph) {
-        let [mut probes, mut ends] = [(); 2].map(|()| BTreeMap::<ResourceIx, Vec<ActionIx>>::new());
+        let [mut probes, mut ends] = [(); 2].map(|()| ByResource::new());
         for (step, a) in graph.steps.iter().map(|step| (step, action_of(step))) {
             let Some(r) = m[a].resource.filter(|_| !m[a].pseudo() && !self.blocked.contains_key(&a)) else { continue };
             let goes_down = matches!(m[a].task, Task::Stop | Task::Demote);
@@ -67,7 +76,19 @@ impl Safeguards {
                 ends.entry(m.top_with_bundle(r)).or_default().push(a);
             }
         }
-        if probes.is_empty() || ends.is_empty() {
+        let is_group = |r: &ResourceIx| m[*r].kind() == Kind::Group;
+        self.order_after(m, &probes, ends, |top| is_group(&top) || m[top].children.iter().any(is_group));
+    }
+
+    /// Orders actions after the probes of all that their resources depend on, and perhaps after their own.
+    fn order_after(
+        &mut self,
+        m: &Model,
+        probes: &ByResource,
+        actions: ByResource,
+        awaits_own: impl Fn(ResourceIx) -> bool,
+    ) {
+        if probes.is_empty() || actions.is_empty() {
             return;
         }
         let colocated = m.colocations.iter().filter(|it| it.score.is_infinite()).map(|it| (it.dependent, it.primary));
@@ -75,16 +96,16 @@ impl Safeguards {
         for (then, first) in m.strict.dependencies.iter().map(|it| (it.then.0, it.first.0)).chain(colocated) {
             needs.entry(m.top_with_bundle(then)).or_default().insert(m.top_with_bundle(first));
         }
-        for (top, ends) in ends {
-            for &probe in probes.get(&top).into_iter().flatten().filter(|_| m[top].kind() == Kind::Group) {
-                ends.iter().for_each(|&end| self.order(probe, end));
+        for (top, actions) in actions {
+            for &probe in probes.get(&top).into_iter().flatten().filter(|_| awaits_own(top)) {
+                actions.iter().for_each(|&a| self.order(probe, a));
             }
             let (mut seen, mut open) = (BTreeSet::from([top]), vec![top]);
             while let Some(r) = open.pop() {
                 for &needed in needs.get(&r).into_iter().flatten().filter(|&&needed| seen.insert(needed)) {
                     open.push(needed);
                     for &probe in probes.get(&needed).into_iter().flatten() {
-                        ends.iter().for_each(|&end| self.order(probe, end));
+                        actions.iter().for_each(|&a| self.order(probe, a));
                     }
                 }
             }

@@ -1,45 +1,57 @@
-//! A resource with the agent and the parameters of a deleted one may be the same service under a new id ([OW-9.4]).
+//! A resource with the agent of a deleted one may be the same service under a new id ([OW-9.4]). Only the agent knows
+//! which of its parameters identify a service.
 
-use super::presence::{is_planned, planned, primitives};
+use super::guests::probed;
+use super::presence::{action_of, is_planned, primitives};
 use super::safeguards::Safeguards;
 use crate::scheduler::actions::histories;
-use crate::scheduler::model::{ActionKey, Model, NodeIx, ResourceFlags, ResourceIx, Task, TextMap, base_name};
-use crate::scheduler::status::digest::digests;
+use crate::scheduler::graph::CompactGraph;
+use crate::scheduler::model::{ActionIx, Model, NodeIx, ResourceFlags, ResourceIx, Task, base_name};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Safeguards {
-    /// The new id is probed before the old one is stopped, so that the node can hand the service over. It is started
+    /// The new id is probed before the old one goes down, so that the node can hand the service over. It is started
     /// only after that stop.
-    pub(super) fn order_renamed(&mut self, m: &mut Model) {
-        let agent = |m: &Model, r: ResourceIx| (m[r].class, m[r].provider, m[r].agent);
-        let (removed, configured): (Vec<_>, Vec<_>) = primitives(m).partition(|&r| m[r].is(ResourceFlags::REMOVED));
-        let mut stops = BTreeMap::<_, BTreeMap<NodeIx, BTreeMap<String, Vec<_>>>>::new();
-        for (old, node) in removed.iter().flat_map(|&r| m[r].active.iter().map(move |&node| (r, node))) {
-            let Some(stop) = planned(m, old, Task::Stop, Some(node)).filter(|&a| !m[a].pseudo()) else { continue };
-            let entries = histories(m, old, node).flat_map(|history| m[history].entries());
-            let known = entries.filter(|&it| m[it].interval_ms == 0).filter_map(|it| m[it].digest);
-            for digest in known.collect::<BTreeSet<_>>() {
-                let on_node = stops.entry(agent(m, old)).or_default().entry(node).or_default();
-                on_node.entry(m.text(digest).to_owned()).or_default().push((old, stop));
+    pub(super) fn order_renamed(&mut self, m: &Model, graph: &CompactGraph) {
+        let agent = |r: ResourceIx| (m[r].class, m[r].provider, m[r].agent);
+        let internal = ResourceFlags::FENCE_DEVICE | ResourceFlags::REMOTE_CONNECTION;
+        let is_deleted =
+            |&r: &ResourceIx| m[r].is(ResourceFlags::REMOVED) && m[r].parent.is_none() && !m[r].flags.any(internal);
+        let mut ends = BTreeMap::<_, Vec<_>>::new();
+        for a in graph.steps.iter().map(action_of).filter(|&a| matches!(m[a].task, Task::Stop | Task::Demote)) {
+            if let Some((old, node)) = m[a].resource.filter(is_deleted).zip(m[a].node).filter(|_| !m[a].pseudo()) {
+                ends.entry(agent(old)).or_default().push((old, node, a));
             }
         }
-        for new in configured {
-            let Some(stops) = stops.get(&agent(m, new)).filter(|_| !has_been_started(m, new)) else { continue };
-            for (&node, by_digest) in stops {
-                let digest = digests(m, new, node, (Task::Start, 0), None, &TextMap::new()).all.hash;
-                let is_other = |it: &&(ResourceIx, _)| base_name(m.id(it.0)) != base_name(m.id(new));
-                for &(_, stop) in by_digest.get(&digest).into_iter().flatten().filter(is_other) {
-                    for &a in m[new].actions.iter().filter(|&&a| is_planned(m, a)) {
-                        if m[a].key == ActionKey::of(Task::Monitor) && m[a].node == Some(node) {
-                            self.order(a, stop);
-                        } else if matches!(m[a].task, Task::Start | Task::Promote) {
-                            self.order(stop, a);
-                        }
+        if ends.is_empty() {
+            return;
+        }
+        // A probe that waits for other actions could close a cycle.
+        let free = graph.steps.iter().filter(|step| step.inputs.is_empty() && probed(step).is_some());
+        let probes: BTreeSet<ActionIx> = free.map(action_of).collect();
+        for new in primitives(m).filter(|&r| !m[r].flags.any(internal | ResourceFlags::REMOVED)) {
+            let Some(ends) = ends.get(&agent(new)).filter(|_| !has_been_started(m, new)) else { continue };
+            // The surplus of a unique clone has its own rules.
+            let is_surplus = |old| m.id(old).contains(':') && base_name(m.id(old)) == base_name(m.id(new));
+            for &(_, node, end) in ends.iter().filter(|it| !is_surplus(it.0)) {
+                if is_being_probed(m, new, node) {
+                    self.blocked.insert(end, format!("the probe of {} may find its service", m.id(new)));
+                }
+                for &a in m[new].actions.iter().filter(|&&a| is_planned(m, a)) {
+                    if probes.contains(&a) && m[a].node == Some(node) {
+                        self.order(a, end);
+                    } else if matches!(m[a].task, Task::Start | Task::Promote) && !m[a].pseudo() {
+                        self.order(end, a);
                     }
                 }
             }
         }
     }
+}
+
+fn is_being_probed(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
+    let mut entries = histories(m, r, node).flat_map(|it| m[it].entries()).map(|entry| &m[entry]);
+    entries.any(|entry| entry.call_id < 0 && entry.task == Some(Task::Monitor) && entry.interval_ms == 0)
 }
 
 /// Whether the cluster has started a resource under its present id, and it is still active.

@@ -1,13 +1,16 @@
 //! Probes at the end of maintenance ([OW-11]).
 //!
 //! An administrator may start, stop or promote an unmanaged resource on any node. So the coordinator lists it in the
-//! attribute `reprobe` of each `node_state`. Once it is managed again, or that node shuts down, it is probed there
-//! although it has a history.
+//! attribute `reprobe` of each `node_state`. Once it is managed again, or a plan relies on that history, it is probed
+//! there although its state is known.
 
 use super::TransitionPlan;
-use super::presence::primitives;
+use super::presence::{is_planned, primitives};
 use crate::scheduler::actions::{is_discoverable, set_meta};
-use crate::scheduler::model::{ActionIx, Document, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, base_name};
+use crate::scheduler::model::{
+    ActionIx, Document, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task, base_name,
+};
+use crate::scheduler::survivors::instances;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The attribute of a `node_state`, and the meta-attribute by which such a probe names its item.
@@ -26,12 +29,44 @@ pub struct Reprobes {
     pub(crate) later: Lists,
     /// Those that have a probe in the plan.
     pub(crate) planned: Lists,
+    /// Those that are confirmed for this plan, and are in doubt again once the coordinator is idle.
+    pub(crate) when_idle: Lists,
+    pub(super) needs: Needs,
+}
+
+/// The histories on which a plan relies although their maintenance goes on.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(super) struct Needs {
+    /// Those of the nodes that shut down. With watchdogs, the others have to know what they run, too.
+    nodes: BTreeSet<NodeIx>,
+    /// Those of the primitives that are started or promoted.
+    primitives: BTreeSet<String>,
+}
+
+impl Needs {
+    /// Adds the needs of a plan.
+    pub(super) fn with(mut self, m: &Model) -> Needs {
+        for a in (0..m.actions.len()).map(ActionIx::new).filter(|&a| is_planned(m, a) && !m[a].pseudo()) {
+            match (m[a].task, m[a].resource) {
+                (Task::DoShutdown, _) if m.options.have_watchdog => self.nodes.extend(m.nodes_in_order()),
+                (Task::DoShutdown, _) => self.nodes.extend(m[a].node),
+                (Task::Start | Task::Promote, Some(r)) => _ = self.primitives.insert(base_name(m.id(r)).to_owned()),
+                _ => {}
+            }
+        }
+        self
+    }
+
+    fn include(&self, name: &str, node: NodeIx) -> bool {
+        self.nodes.contains(&node) || self.primitives.contains(base_name(name))
+    }
 }
 
 impl Reprobes {
     /// Leaves only the probes of this plan.
     pub fn forget_later(&mut self) {
         self.later.clear();
+        self.when_idle.clear();
     }
 
     pub(super) fn read(cib: &Document) -> Self {
@@ -50,10 +85,7 @@ fn name(m: &Model, r: ResourceIx) -> &str {
 }
 
 fn is_unmanaged(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
-    // Another instance of an anonymous clone says nothing about this node.
-    let is_elsewhere = !m[r].is(ResourceFlags::UNIQUE) && m[r].active.iter().any(|&other| other != node);
-    let subject = if is_elsewhere { m.top(r) } else { r };
-    m[node].is(NodeFlags::MAINTENANCE) || !(m[subject].is(ResourceFlags::MANAGED) || is_blocked_by_failure(m, r))
+    m[node].is(NodeFlags::MAINTENANCE) || !(m[r].is(ResourceFlags::MANAGED) || is_blocked_by_failure(m, r))
 }
 
 fn is_blocked_by_failure(m: &Model, r: ResourceIx) -> bool {
@@ -64,7 +96,8 @@ fn is_blocked_by_failure(m: &Model, r: ResourceIx) -> bool {
 pub(crate) fn is_due(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
     m.strict.reprobes.recorded.get(m.text(m[node].id)).is_some_and(|names| names.contains(name(m, r)))
         && !is_blocked_by_failure(m, r)
-        && (m[node].is(NodeFlags::SHUTDOWN) || !is_unmanaged(m, r, node))
+        && (m.strict.reprobes.needs.include(m.id(r), node)
+            || instances(m, r).filter(|&it| name(m, it) == name(m, r)).all(|it| !is_unmanaged(m, it, node)))
 }
 
 /// Records that such a probe was created.
@@ -81,19 +114,19 @@ impl TransitionPlan {
     pub fn reprobes(&self) -> Reprobes {
         let (m, mut reprobes) = (&self.model, self.model.strict.reprobes.clone());
         let internal = ResourceFlags::FENCE_DEVICE | ResourceFlags::REMOTE_CONNECTION;
+        let needs = std::mem::take(&mut reprobes.needs).with(m);
         for node in m.nodes_in_order() {
             let id = m.text(m[node].id);
-            let names: BTreeSet<String> = if !m[node].online() || m[node].unclean() {
+            if !m[node].online() || m[node].unclean() {
                 // It may come back with its history.
-                reprobes.recorded.get(id).cloned().unwrap_or_default()
-            } else if m[node].is(NodeFlags::SHUTDOWN) {
+                reprobes.later.extend(reprobes.recorded.get(id).map(|names| (id.to_owned(), names.clone())));
                 continue;
-            } else {
-                let unmanaged = primitives(m).filter(|&r| is_unmanaged(m, r, node) && !m[r].flags.any(internal));
-                let names = unmanaged.filter(|&r| is_discoverable(m, r, node)).map(|r| name(m, r).to_owned());
-                names.filter(|name| reprobes.planned.get(id).is_none_or(|all| !all.contains(name))).collect()
-            };
-            reprobes.later.extend((!names.is_empty()).then(|| (id.to_owned(), names)));
+            }
+            let unmanaged = primitives(m).filter(|&r| is_unmanaged(m, r, node) && !m[r].flags.any(internal));
+            for name in unmanaged.filter(|&r| is_discoverable(m, r, node)).map(|r| name(m, r)) {
+                let lists = if needs.include(name, node) { &mut reprobes.when_idle } else { &mut reprobes.later };
+                lists.entry(id.to_owned()).or_default().insert(name.to_owned());
+            }
         }
         reprobes
     }

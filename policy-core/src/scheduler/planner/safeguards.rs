@@ -89,7 +89,7 @@ impl Model {
         safeguards.keep_dependencies(self, &changing);
         safeguards.keep_limits(self, &changing);
         safeguards.order_surplus_instances(self);
-        safeguards.order_renamed(self);
+        safeguards.order_renamed(self, &graph);
         safeguards.act_after_reprobes(self, &graph);
         safeguards.start_after_first_connections(self, &graph);
         safeguards.stop_after_probes(self, &graph);
