@@ -49,6 +49,14 @@ class ManualStart(unittest.TestCase):
             self.set_up(lab, "crm maintenance on web")
             self.move_by_hand(lab)
 
+    def test_start_that_the_cluster_plans_counts(self) -> None:
+        with Lab(3) as lab:
+            self.set_up(lab, "crm node maintenance n1")
+            lab.load("primitive slow ocf:pacemaker:Dummy params op_sleep=8\norder first Optional: slow web\n"
+                     "location next web 50: n3")
+            lab.must(1, "crm_resource --force-stop -r web")
+            self.refused(2, "crm_resource --force-start -r web", "on n3")
+
     def test_promotion(self) -> None:
         with Lab(3) as lab:
             self.set_up(lab, "crm maintenance on")

@@ -9,7 +9,9 @@ use cib_core::cib::{CallOptions, Operation, Request};
 use cib_core::xml::{Document, XmlNode};
 use harness_client::clock::Timer;
 use harness_client::{ClientError, xpath_literal};
-use policy_core::scheduler::model::{ActionKey, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task};
+use policy_core::scheduler::model::{
+    ActionFlags, ActionKey, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task,
+};
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -84,7 +86,11 @@ impl ManualStart {
             return Ok(());
         }
         let reading = self.probe(&reading, &others)?;
-        let found: Vec<String> = others.iter().filter_map(|it| self.obstacle(&reading, it, has_quorum)).collect();
+        // A resource that has stopped on a node in maintenance is managed again once the probe has shown that.
+        let coming = planned(&reading.document, if self.promotes { Task::Promote } else { Task::Start })?;
+        let intent = |it: &Place| coming.contains(it).then(|| format!("the cluster is about to do that on {}", it.0));
+        let found: Vec<String> =
+            others.iter().filter_map(|it| self.obstacle(&reading, it, has_quorum).or_else(|| intent(it))).collect();
         if found.len() < limit { Ok(()) } else { Err(found.join("; ")) }
     }
 
@@ -151,10 +157,14 @@ fn due_probes(reading: &Reading, places: &BTreeSet<Place>) -> Result<BTreeSet<Pl
     let (m, mut cib) = (&reading.model, reading.document.clone());
     let is_outdated = |(node, name): &&Place| m.node(node.as_str()).is_some_and(|node| is_unmanaged(m, name, node));
     places.iter().filter(is_outdated).filter_map(|it| history(&reading.document, it)).for_each(|it| cib.remove(it));
-    let m = &plan(&cib).map_err(|failure| failure.text)?.model;
-    let probes = m.actions.iter().filter(|action| action.key == ActionKey::of(Task::Monitor));
-    let probed = probes.filter_map(|it| Some((m.node_name(it.node?).to_owned(), history_name(m, it.resource?))));
-    Ok(probed.filter(|it| places.contains(it)).collect())
+    Ok(&planned(&cib, Task::Monitor)? & places)
+}
+
+/// Where the next plan has this operation, also if it waits for a pending one.
+fn planned(cib: &Document, task: Task) -> Result<BTreeSet<Place>, String> {
+    let m = &plan(cib).map_err(|failure| failure.text)?.model;
+    let actions = m.actions.iter().filter(|it| it.key == ActionKey::of(task) && it.flags.has(ActionFlags::IN_GRAPH));
+    Ok(actions.filter_map(|it| Some((m.node_name(it.node?).to_owned(), history_name(m, it.resource?)))).collect())
 }
 
 fn has_new_probe(old: &Document, new: &Document, place: &Place) -> bool {
