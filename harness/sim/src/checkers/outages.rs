@@ -26,9 +26,14 @@ const LIMIT: Duration = Duration::from_secs(90);
 /// A primitive, the role that it could have but lacks, and the cause if that is known.
 type Outage = (String, Role, Option<KnownDefect>);
 
-/// When each began.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Outages(BTreeMap<Outage, Duration>);
+pub(super) struct Outages {
+    /// When each began.
+    since: BTreeMap<Outage, Duration>,
+    /// The members that ran services in maintenance when the majority left. To those that come back, a crash of such
+    /// a member looks like a shutdown that has left its services running.
+    left_behind: Vec<NodeIx>,
+}
 
 impl Outages {
     /// A further fault, shutdown or start may make the recovery begin again.

@@ -63,7 +63,10 @@ impl Controller {
     /// Answers such a probe. A history that it contradicts is deleted, so that an ordinary probe follows.
     pub(super) fn end_reprobe(&mut self, record: &Record) {
         let Record { operation, report, .. } = record;
+        let history = self.lrm(operation.remote.as_deref()).and_then(|lrm| lrm.remembered.get(&operation.resource));
         let rc = match (report.op_status, report.rc) {
+            // Only the history of a migration's source shows it here, and that may be deleted.
+            _ if operation.target_rc != 7 && history.is_some_and(|it| it.shows_stopped()) => 1,
             (op_status::DONE, 0 | 190) => 0,
             (op_status::DONE, 8 | 191) => 8,
             // Maintenance may have broken the agent. That is no evidence of a start by hand.
