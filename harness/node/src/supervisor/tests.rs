@@ -16,7 +16,8 @@ fn supervising(configuration: &str, active: &[&str]) -> Supervisor {
     let mut messages = vec![Message::Serving, Message::Joined, Message::Configured(configuration)];
     for name in active {
         let parameters = [("CRM_meta_timeout".to_owned(), "5000".to_owned())].into();
-        let resource = Resource { agent: AgentName::ocf("t", "A"), parameters, promoted: name.ends_with('+') };
+        let resource =
+            Resource { agent: AgentName::ocf("t", "A"), parameters, promoted: name.ends_with('+'), incoming: false };
         messages.push(Message::Active(name.trim_end_matches('+').to_owned(), resource));
     }
     let mut supervisor = Supervisor::new(7, Duration::from_secs(1_700_000_000), Duration::ZERO);

@@ -73,6 +73,14 @@ impl Controller {
         let mut operation = Operation::of_action(action, &primitive, key.to_owned(), feature_set);
         let place = action.element.node.as_ref().map_or(self.me.name.as_str(), |p| p.name.as_str());
         operation.remote = (!place.eq_ignore_ascii_case(&self.me.name)).then(|| place.to_owned());
+        // An instance that was started while its clone was unique keeps that name until it stops.
+        let former = primitive.long_id.as_ref().filter(|name| {
+            let history = self.lrm(operation.remote.as_deref()).and_then(|lrm| lrm.remembered.get(*name));
+            history.is_some_and(|it| it.last_call > 0 && !it.shows_stopped())
+        });
+        if let Some(name) = former {
+            (operation.resource, operation.agent.id) = (name.clone(), name.clone());
+        }
         if let Some(reason) = self.missing_connection(operation.remote.as_deref()) {
             if operation.task == "cancel" {
                 // The operation has ended with the connection. Its entry would have it cancelled in every plan.

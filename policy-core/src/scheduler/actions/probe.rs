@@ -103,9 +103,11 @@ fn is_known(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
 
 fn probe_primitive(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
     let is_known = is_known(m, r, node);
+    // On a node beyond `clone-max`, the history belongs to an instance that exists only for that.
+    let is_surplus = is_known && m[r].is(ResourceFlags::REMOVED) && m[r].parent.is_some();
     if (is_known && !reprobes::is_due(m, r, node))
         || (m.strict.enabled && !allows_probes(m, node) && !may_be_active(m, r, node))
-        || !is_discoverable(m, r, node)
+        || !(is_discoverable(m, r, node) || is_surplus)
         || waits_for_guest(m, r, node)
     {
         return false;
