@@ -43,6 +43,10 @@ impl Definition {
         self.agent.same(&other.agent) && self.parameters().eq(other.parameters())
     }
 
+    pub(super) fn has_parameter(&self, name: &str, value: &str) -> bool {
+        self.parameters.get(name).is_some_and(|it| it == value)
+    }
+
     pub(crate) fn primitive(&self, id: &str) -> Primitive {
         Primitive {
             id: id.to_owned(),

@@ -3,6 +3,7 @@
 use super::Definition;
 use crate::{Services, wire};
 use harness_ownership::Refusal;
+use harness_ownership::inventory::Entry;
 use policy_core::coordinator::controller::{NodeId, Operation};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -62,6 +63,25 @@ impl Services {
         self.send_migration(Content::Announcement { to, id, remote, resource, definition });
         self.machines.migrations.waiting.insert(id.1, (to, operation, Vec::new()));
         None
+    }
+
+    /// The announced entry has the source's parameters, and rules can give the target others. It gets those, unless
+    /// the configuration has changed since.
+    pub(super) fn adopt_parameters_of_target(&mut self, now: Duration, migrate_from: &Operation) -> Option<()> {
+        let (remote, name) = (migrate_from.remote.as_deref(), &*migrate_from.resource);
+        let definition = Definition::of(migrate_from);
+        let entry = self.machines.get(remote)?.inventory.entries().get(name);
+        let entry = entry.filter(|it| !it.definition.is_same_service(&definition))?.clone();
+        let mut m = self.read_model(now)?;
+        let resource = m.resource(name).or_else(|| m.resource(&*format!("{name}:0")))?;
+        let source = m.node(migrate_from.meta("migrate_source")?);
+        #[allow(deprecated, reason = "this reads the scheduler's model before any decision")]
+        let configured = policy_core::scheduler::config::parameters(&mut m, resource, source);
+        if configured.iter().all(|(name, value)| entry.definition.has_parameter(m.text(name), m.text(value))) {
+            self.machines.get(remote)?.inventory.insert(name, Entry { definition, ..entry });
+            self.send_entry(remote, name);
+        }
+        Some(())
     }
 
     fn receiver_of_announcement(&self, operation: &Operation) -> Option<(NodeId, Option<String>)> {

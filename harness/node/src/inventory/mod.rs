@@ -111,10 +111,12 @@ impl Services {
     }
 
     /// An operation is about to go to its executor.
-    pub(crate) fn prepare_operation(&mut self, operation: &mut Operation) {
+    pub(crate) fn prepare_operation(&mut self, now: Duration, operation: &mut Operation) {
         let is_probe = operation.task == "monitor" && operation.interval_ms == 0;
         if is_probe {
             self.define_disputed(operation);
+        } else if operation.task == "migrate_from" {
+            self.adopt_parameters_of_target(now, operation);
         }
         let Some(machine) = self.machines.get(operation.remote.as_deref()) else { return };
         // An operation with other parameters may be about another service ([OW-9.2]).
@@ -133,7 +135,8 @@ impl Services {
         if let Some(role) = role_given_by(&operation.task).filter(|_| operation.remote.is_some()) {
             machine.inventory.begin(&operation.resource, role, Definition::of(operation));
         }
-        if operation.task == "migrate_from" {
+        // The history has to show the parameters that it runs with, or the scheduler would forget its restart.
+        if matches!(&*operation.task, "demote" | "migrate_from") {
             self.controller.redefine_operation(operation);
         }
     }

@@ -14,7 +14,7 @@ use std::time::Duration;
 impl Services {
     pub(crate) fn execute(&mut self, now: Duration, operation: controller::Operation) {
         if let Some(mut operation) = self.announce_migration(operation) {
-            self.prepare_operation(&mut operation);
+            self.prepare_operation(now, &mut operation);
             self.send_to_executor(now, &operation);
         }
     }

@@ -279,11 +279,17 @@ impl Controller {
         self.start_timer(Timer::PendingNode(id), now, wait);
     }
 
+    /// Whether this node is about to end, and all its resources are stopped.
+    fn has_left_nothing_running(&mut self) -> bool {
+        matches!(self.state, State::Stopping | State::Terminate)
+            && self.lrm(None).is_some_and(|lrm| lrm.remembered.values().all(|it| it.shows_stopped()))
+    }
+
     /// Quorum as of the last view ([CT-7.6]).
     pub(super) fn handle_quorum(&mut self, now: Duration, forced: bool) {
         if self.quorate {
             self.had_quorum = true;
-        } else if self.had_quorum && self.panic_armed {
+        } else if self.had_quorum && self.panic_armed && !self.has_left_nothing_running() {
             self.outputs.push_back(Output::Panic);
         }
         if !self.is_dc || !forced {

@@ -80,6 +80,8 @@ impl Controller {
         });
         if let Some(name) = former {
             (operation.resource, operation.agent.id) = (name.clone(), name.clone());
+            let unique = operation.parameters.iter_mut().filter(|it| it.0 == "CRM_meta_globally_unique");
+            unique.for_each(|it| it.1 = "true".to_owned());
         }
         if let Some(reason) = self.missing_connection(operation.remote.as_deref()) {
             if operation.task == "cancel" {
@@ -249,6 +251,9 @@ impl Controller {
 
     /// Reports the result of an operation that never reached an executor.
     fn synthesize(&mut self, operation: &Operation, report: Report) {
+        if self.end_reprobe(operation, &report) {
+            return;
+        }
         if Record::is_recordable(&operation.task) {
             let record = Record { operation: Arc::new(operation.clone()), call_id: 0, report, agent: None };
             let place = self.place_of(operation.remote.as_deref());
@@ -395,8 +400,8 @@ impl Controller {
             self.note_last_result(remote, call, &record.report);
         }
         self.announce(&record);
-        if record.operation.is_reprobe() && record.report.op_status != op_status::NOT_CONNECTED {
-            return self.end_reprobe(&record);
+        if self.end_reprobe(&record.operation, &record.report) {
+            return;
         }
         self.settle(&record, cancelled, removal_asked);
         let Some(lrm) = self.lrm(remote) else { return };

@@ -3,16 +3,14 @@
 //! Their results are not recorded. They would replace the entry of the start, by which the scheduler knows that a
 //! parameter has changed since.
 
-use super::record::Record;
 use super::{CibWrite, Controller, Operation, Report, WriteEnd, op_status};
 use crate::scheduler::Reprobes;
-use crate::scheduler::planner::reprobes::REPROBE;
+use crate::scheduler::planner::reprobes::{IN_MAINTENANCE, REPROBE};
 use std::collections::BTreeSet;
 
 impl Operation {
     /// Whether it is a probe that checks a history.
-    #[doc(hidden)]
-    pub fn is_reprobe(&self) -> bool {
+    pub(super) fn is_reprobe(&self) -> bool {
         self.is_probe() && self.meta(REPROBE).is_some()
     }
 }
@@ -61,21 +59,30 @@ impl Controller {
     }
 
     /// Answers such a probe. A history that it contradicts is deleted, so that an ordinary probe follows.
-    pub(super) fn end_reprobe(&mut self, record: &Record) {
-        let Record { operation, report, .. } = record;
+    /// Returns `false` for a result that has to be recorded instead.
+    pub(super) fn end_reprobe(&mut self, operation: &Operation, report: &Report) -> bool {
+        if !operation.is_reprobe() {
+            return false;
+        }
         let history = self.lrm(operation.remote.as_deref()).and_then(|lrm| lrm.remembered.get(&operation.resource));
+        let expects_stopped = operation.target_rc == 7;
         let rc = match (report.op_status, report.rc) {
             // Only the history of a migration's source shows it here, and that may be deleted.
-            _ if operation.target_rc != 7 && history.is_some_and(|it| it.shows_stopped()) => 1,
+            _ if !expects_stopped && history.is_some_and(|it| it.shows_stopped()) => 1,
             (op_status::DONE, 0 | 190) => 0,
             (op_status::DONE, 8 | 191) => 8,
-            // Maintenance may have broken the agent. That is no evidence of a start by hand.
-            (_, rc) if rc != 9 && operation.target_rc == 7 => 7,
+            (_, 9) => 1,
+            // The administrator may have stopped it, or be replacing its agent.
+            _ if operation.meta(IN_MAINTENANCE).is_some() => operation.target_rc,
+            (op_status::NOT_CONNECTED, _) if !expects_stopped => return false,
+            // It does not run, or cannot: invalid parameter, not installed, not configured.
+            (_, 2 | 5 | 6 | 7) if expects_stopped => 7,
             _ => 1,
         };
         if rc != operation.target_rc {
             self.clear_for_probe(operation.remote.as_deref(), &operation.agent);
         }
         self.reply(operation, Report { rc, ..Report::default() });
+        true
     }
 }

@@ -133,7 +133,8 @@ fn check_entry_of_active(m: &mut Model, r: ResourceIx, node: NodeIx, entry: Entr
     }
     let once = [Task::Monitor, Task::Start, Task::Promote, Task::MigrateFrom];
     let is = |wanted: &Task| task.eq_ignore_case(*wanted, &m.symbols);
-    if interval_ms == 0 && !once.iter().any(is) {
+    // A demotion replaces the entry of the promotion, and a restart can be interrupted after it.
+    if interval_ms == 0 && !(once.iter().any(is) || (m.strict.enabled && task == Task::Demote)) {
         return;
     }
     if digest::needs_host_address(m, r) {
@@ -176,7 +177,7 @@ fn check_entry(m: &mut Model, r: ResourceIx, node: NodeIx, entry: EntryIx) -> bo
     }
     let result = digest::compare(m, r, node, entry);
     let key_task = match task {
-        Task::Monitor | Task::MigrateFrom | Task::Promote if interval_ms == 0 => Task::Start,
+        Task::Monitor | Task::MigrateFrom | Task::Promote | Task::Demote if interval_ms == 0 => Task::Start,
         task => task,
     };
     if m.sanitized && result != Match::Same && digest::only_private_changed(m, r, node, entry) {

@@ -33,7 +33,11 @@ impl Safeguards {
             let Some(ends) = ends.get(&agent(new)).filter(|_| !has_been_started(m, new)) else { continue };
             // The surplus of a unique clone has its own rules.
             let is_surplus = |old| m.id(old).contains(':') && base_name(m.id(old)) == base_name(m.id(new));
-            for &(_, node, end) in ends.iter().filter(|it| !is_surplus(it.0)) {
+            let runs_apart = |node| {
+                let it = &m[new];
+                !it.active.is_empty() && !it.active.contains(&node) && it.known.contains(node)
+            };
+            for &(_, node, end) in ends.iter().filter(|it| !is_surplus(it.0) && !runs_apart(it.1)) {
                 if is_being_probed(m, new, node) {
                     self.blocked.insert(end, format!("the probe of {} may find its service", m.id(new)));
                 }

@@ -8,13 +8,16 @@ use super::TransitionPlan;
 use super::presence::{is_planned, primitives};
 use crate::scheduler::actions::{is_discoverable, set_meta};
 use crate::scheduler::model::{
-    ActionIx, Document, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task, base_name,
+    ActionIx, Document, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Task, base_name,
 };
 use crate::scheduler::survivors::instances;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The attribute of a `node_state`, and the meta-attribute by which such a probe names its item.
 pub(crate) const REPROBE: &str = "reprobe";
+
+/// The meta-attribute of such a probe while the maintenance goes on. It looks only for a higher role.
+pub(crate) const IN_MAINTENANCE: &str = "reprobe_in_maintenance";
 
 /// Names of resources by the id of a node. No set is empty.
 pub(crate) type Lists = BTreeMap<String, BTreeSet<String>>;
@@ -96,12 +99,25 @@ fn is_blocked_by_failure(m: &Model, r: ResourceIx) -> bool {
 pub(crate) fn is_due(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
     m.strict.reprobes.recorded.get(m.text(m[node].id)).is_some_and(|names| names.contains(name(m, r)))
         && !is_blocked_by_failure(m, r)
-        && (m.strict.reprobes.needs.include(m.id(r), node)
-            || instances(m, r).filter(|&it| name(m, it) == name(m, r)).all(|it| !is_unmanaged(m, it, node)))
+        && (!stays_unmanaged(m, r, node)
+            || (m.strict.reprobes.needs.include(m.id(r), node) && may_have_higher_role(m, r, node)))
+}
+
+fn stays_unmanaged(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
+    instances(m, r).any(|it| name(m, it) == name(m, r) && is_unmanaged(m, it, node))
+}
+
+/// Whether a start or promotion by hand is possible, according to the history.
+fn may_have_higher_role(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
+    // During a migration it counts as active on both nodes.
+    !m[r].active.contains(&node) || m[r].active.len() > 1 || m[r].role == Role::Unpromoted
 }
 
 /// Records that such a probe was created.
 pub(crate) fn note_probe(m: &mut Model, probe: ActionIx, r: ResourceIx, node: NodeIx) {
+    if stays_unmanaged(m, r, node) {
+        set_meta(m, probe, IN_MAINTENANCE, "true");
+    }
     let (node, name) = (m.text(m[node].id).to_owned(), name(m, r).to_owned());
     set_meta(m, probe, REPROBE, &name);
     m.strict.reprobes.planned.entry(node).or_default().insert(name);
