@@ -47,7 +47,9 @@ impl Roles {
             return Roles { started: None, promoted: None };
         }
         let mut ancestors = std::iter::successors(resource.parent, |&parent| model[parent].parent);
-        let Some(clone) = ancestors.find_map(|parent| model[parent].clone_state()) else { return ONCE };
+        let Some((parent, clone)) = ancestors.find_map(|it| Some((it, model[it].clone_state()?))) else { return ONCE };
+        // That also holds against a machine that has been deleted from the configuration.
+        let is_single = clone.clone_max == 1 && model.meta(parent, "clone-max").is_some();
         let is_unique = resource.is(ResourceFlags::UNIQUE);
         let limit = |total: i32, per_node: i32| {
             let [instances, instances_per_machine] = [total, per_node].map(|it| usize::try_from(it).unwrap_or(0));
@@ -55,7 +57,7 @@ impl Roles {
         };
         let started = limit(clone.clone_max, clone.clone_node_max);
         Roles {
-            started: Some(started).filter(|it| is_unique || it.machines < model.nodes.len()),
+            started: Some(started).filter(|it| is_unique || is_single || it.machines < model.nodes.len()),
             promoted: Some(limit(clone.promoted_max, clone.promoted_node_max)),
         }
     }

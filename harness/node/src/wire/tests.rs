@@ -88,7 +88,8 @@ fn the_first_release_ignores_new_kinds() {
 
 #[test]
 fn a_longer_body_is_read_as_far_as_it_is_known() {
-    let longer = framed(STAMP, "introduction", &(introduction(), true, true, true, "a field of the next release", 7));
+    let longer =
+        framed(STAMP, "introduction", &(introduction(), true, true, true, true, "a field of the next release", 7));
     assert_eq!(Message::decode(&longer, NEWEST).1, Ok(Message::Introduction(introduction())));
     let body = encoded(&(1u32, "two"));
     let mut fields = Fields(&body);

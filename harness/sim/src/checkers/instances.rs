@@ -64,10 +64,15 @@ struct Limits {
 impl Limits {
     fn of(model: &Model, primitive: &Resource) -> Self {
         let mut ancestors = std::iter::successors(primitive.parent, |&parent| model[parent].parent);
-        match ancestors.find_map(|parent| model[parent].clone_state()) {
+        // The default means one on each machine, even on one that has been deleted from the configuration.
+        let runs_everywhere = |clone| !primitive.is(ResourceFlags::UNIQUE) && model.meta(clone, "clone-max").is_none();
+        match ancestors.find_map(|parent| Some((parent, model[parent].clone_state()?))) {
             None => Limits { active: Limit::ONE, promoted: Limit::ONE, unique: false },
-            Some(clone) => Limits {
-                active: Limit::new(clone.clone_max, clone.clone_node_max),
+            Some((parent, clone)) => Limits {
+                active: Limit::new(
+                    if runs_everywhere(parent) { i32::MAX } else { clone.clone_max },
+                    clone.clone_node_max,
+                ),
                 promoted: Limit::new(clone.promoted_max, clone.promoted_node_max),
                 unique: primitive.is(ResourceFlags::UNIQUE),
             },

@@ -40,7 +40,7 @@ fn is_of_node_state(change: &CibChange) -> bool {
 }
 
 /// The resource in whose history a change is.
-fn history_of(change: &CibChange) -> Option<&str> {
+pub(super) fn history_of(change: &CibChange) -> Option<&str> {
     change.path.split_once("/lrm_resource[@id='")?.1.split('\'').next()
 }
 

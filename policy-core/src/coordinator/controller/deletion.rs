@@ -180,8 +180,7 @@ impl Controller {
     fn has_found_orphan(&mut self, deletion: &Deletion) -> bool {
         let (_, remote) = self.place_of_deletion(deletion);
         let history = deletion.resource.as_ref().and_then(|name| self.lrm(remote.as_deref())?.remembered.get(name));
-        let results = history.filter(|it| !it.shows_stopped()).into_iter().flat_map(|it| [&it.last, &it.last_failure]);
-        results.flatten().any(|record| record.operation.key.is_none())
+        history.is_some_and(|it| it.found_orphan().is_some())
     }
 
     fn delete_now(&mut self, now: Duration, from: Option<NodeId>, deletion: &Deletion) {

@@ -6,7 +6,7 @@
 //! [CT-12.1]). So the node keeps these writes, and repeats them when it sees that its history has been replaced.
 //! Repeating a write that came after the replacement does no harm.
 
-use super::changes::node_state_of;
+use super::changes::{ChangeKind, history_of, node_state_of};
 use super::record::Record;
 use super::{CibChange, CibWrite, Controller, WriteEnd};
 use crate::scheduler::graph::Place;
@@ -76,6 +76,7 @@ impl Controller {
     /// The CIB has changed. If the coordinator has replaced the history by the confirmed one, writes the later results
     /// again. A completely new CIB (`patch` is `None`) may or may not have them, so they are written again, too.
     pub(super) fn renew_history(&mut self, changes: &[CibChange], patch: Option<&Document>) {
+        self.renew_orphans(changes);
         let replaced = |patch: &Document| changes.iter().any(|change| self.replaces_history(change, patch));
         if !self.since_confirmed.keeps() || !patch.is_none_or(replaced) {
             return;
@@ -87,6 +88,25 @@ impl Controller {
         }
         if !writes.is_empty() {
             self.write(writes, WriteEnd::Nothing);
+        }
+    }
+
+    /// The first history of a process is empty, so its confirmation shows only as a deletion. The only results that
+    /// can precede it are those of the node's own probes of deleted resources.
+    fn renew_orphans(&mut self, changes: &[CibChange]) {
+        let mut lost = Vec::new();
+        for change in changes.iter().filter(|it| it.kind == ChangeKind::Delete && self.since_confirmed.keeps()) {
+            if node_state_of(&change.path) != Some(&self.own.place.uuid) || !change.path.contains("/lrm") {
+                continue;
+            }
+            let histories = &self.own.remembered;
+            match history_of(change) {
+                Some(name) => lost.extend(histories.get(name).and_then(|it| it.found_orphan()).cloned()),
+                None => lost.extend(histories.values().filter_map(|it| it.found_orphan()).cloned()),
+            }
+        }
+        for record in lost {
+            self.write_record(&record, &self.own.place.clone());
         }
     }
 

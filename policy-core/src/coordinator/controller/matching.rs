@@ -171,8 +171,12 @@ impl Controller {
     /// Confirms the cancel action of an operation on a node; `false` if the graph has none.
     pub(super) fn confirm_cancel(&mut self, operation_key: &str, node_id: Option<&str>) -> bool {
         let here = |a: &&Action| node_id.is_none_or(|id| a.element.node.as_ref().is_some_and(|p| p.uuid == id));
+        // The graph has no number for an instance whose clone is no longer unique.
+        let anonymous = split_key(operation_key)
+            .and_then(|(resource, task, interval)| Some(format!("{}_{task}_{interval}", resource.split_once(':')?.0)));
         let found = self.transitions.superseded().chain([&self.transitions.current]).find_map(|transition| {
-            let at = ActionRef::of(transition, transition.cancelling(operation_key).find(here)?);
+            let mut keys = [operation_key].into_iter().chain(anonymous.as_deref());
+            let at = ActionRef::of(transition, keys.find_map(|key| transition.cancelling(key).find(here))?);
             (!transition.is_superseded() || transition.is_in_flight(at.id)).then_some(at)
         });
         if let Some(at) = found {

@@ -388,6 +388,12 @@ impl ResourceHistory {
         }
     }
 
+    /// The result of a probe that no plan has asked for, unless the resource has stopped.
+    pub(super) fn found_orphan(&self) -> Option<&Record> {
+        let mut results = [&self.last, &self.last_failure].into_iter().flatten().map(Box::as_ref);
+        results.find(|record| record.operation.key.is_none()).filter(|_| !self.shows_stopped())
+    }
+
     /// Whether its newest result shows the resource as stopped.
     pub(super) fn shows_stopped(&self) -> bool {
         let others = self.recurring.iter().filter(|it| it.operation.target_rc == 7 && !it.is_failed());

@@ -5,6 +5,7 @@
 
 use super::{ActionRef, Controller, Peer};
 use crate::scheduler::graph::{Action, ElementKind};
+use crate::scheduler::planner::reprobes::REPROBE;
 use std::time::Duration;
 
 impl Controller {
@@ -26,7 +27,9 @@ impl Controller {
     /// The member that carries an action out. A lost member passes nothing on to a remote node.
     pub(super) fn receiver_of(&self, action: &Action) -> Option<&Peer> {
         let peer = self.peers.named(action.receiver()?)?;
-        (action.element.router.is_none() || peer.is_active()).then_some(peer)
+        // A plan that was begun before a planned departure is not aborted by it, and may probe that member once more.
+        let needs_member = action.element.router.is_some() || action.meta(REPROBE).is_some();
+        (!needs_member || peer.is_active()).then_some(peer)
     }
 
     /// Ends an action that no member can carry out.
