@@ -103,8 +103,9 @@ impl Ownership {
         self.record.is_listed() && matches!(self.support, Support::All | Support::Unknown(_))
     }
 
+    /// Whether the others know that. After a change of the membership, only the merged record shows it.
     pub(crate) fn has_resigned(&self) -> bool {
-        !self.record.is_listed()
+        self.record.is_settled() && !self.record.is_listed()
     }
 
     /// Whether the other members get the claims of this node.
