@@ -130,7 +130,7 @@ class Watchdog(unittest.TestCase):
         self.lab.must(1, "systemctl stop --no-block metronome")
         self.stays_on(1, seconds=45)
         log = self.lab.must(1, "journalctl _PID=$(systemctl show -P MainPID metronome)")
-        self.assertIn("cannot shut down and leave its unmanaged resources running", log)
+        self.assertIn("cannot shut down and leave unmanaged resources running", log)
         self.stop(1)
         self.assertEqual(self.hosts(), [])
         self.start(2)
