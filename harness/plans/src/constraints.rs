@@ -64,7 +64,7 @@ fn pairs_of_sets(m: &Model, constraint: Element) -> Vec<(Side, Side)> {
 }
 
 pub(crate) fn orderings(m: &Model) -> Vec<Ordering> {
-    let mut all = Vec::new();
+    let (mut all, colocations) = (Vec::new(), colocations(m));
     for constraint in elements(m, "rsc_order") {
         let attr = |name| m.config.attr(constraint, name);
         let is_mandatory = attr("kind").map_or(attr("score") != Some("0"), |kind| kind == "Mandatory");
@@ -75,12 +75,14 @@ pub(crate) fn orderings(m: &Model) -> Vec<Ordering> {
             let are_cloned = m[first.0].kind() >= Kind::Clone && m[then.0].kind() >= Kind::Clone;
             let symmetric = attr("symmetrical").and_then(parse_boolean) != Some(false);
             if is_mandatory && !m.is_ancestor(first.0, then.0) && !m.is_ancestor(then.0, first.0) {
-                all.push(Ordering {
-                    first,
-                    then,
-                    symmetric,
-                    local: are_cloned && is_true(m.meta(then.0, "interleave")),
-                });
+                let local = are_cloned && is_true(m.meta(then.0, "interleave"));
+                all.push(Ordering { first, then, symmetric, local });
+                // A dependent that is colocated with a clone also needs the instance on its own node.
+                let implies = |stronger: Side, weaker: Side| stronger.0 == weaker.0 && stronger.1 >= weaker.1;
+                let is_colocated = || colocations.iter().any(|it| it.2 && implies(then, it.0) && implies(it.1, first));
+                if !local && m[first.0].kind() >= Kind::Clone && is_colocated() {
+                    all.push(Ordering { first, then, symmetric, local: true });
+                }
             }
         }
     }

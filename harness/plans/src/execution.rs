@@ -135,6 +135,12 @@ impl<'a> Execution<'a> {
         self.does(at, &["monitor"]) && self.action(at).interval_ms() == 0
     }
 
+    /// The probes that can begin at once, and expect to find nothing.
+    pub(crate) fn first_probes(&self) -> impl Iterator<Item = (usize, ResourceIx)> {
+        let probes = self.steps().filter(|&at| self.is_probe(at) && self.graph.steps[at].inputs.is_empty());
+        probes.filter(|&at| self.action(at).target_rc() == 7).filter_map(|at| Some((at, self.resource(at)?)))
+    }
+
     pub(crate) fn fences(&self, at: usize) -> bool {
         self.action(at).meta("stonith_action").is_some_and(|it| it != "on")
     }

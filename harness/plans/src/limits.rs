@@ -1,7 +1,7 @@
 //! No start, migration or promotion can exceed a limit on instances, promotions or capacity.
 
 use crate::execution::{Copy, Execution};
-use policy_core::scheduler::model::{NodeIx, PlacementStrategy, ResourceFlags, Role, base_name};
+use policy_core::scheduler::model::{NodeIx, PlacementStrategy, ResourceFlags, ResourceIx, Role, base_name};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// By the limit's name, its resource or attribute, and its node: its value, and its users with their amounts.
@@ -61,6 +61,16 @@ pub(crate) fn check<'e>(x: &'e Execution<'_>, found: &mut Vec<String>) {
             if users.iter().filter(|(it, _)| is_whole(it) || is_there(it)).map(|it| it.1).sum::<i64>() > value {
                 found.push(format!("limit: {} can exceed {limit} of {of}", x.name(at)));
             }
+        }
+    }
+    let uses_capacity =
+        |r: ResourceIx| x.m.options.placement != PlacementStrategy::Default && !x.m[r].utilization.is_empty();
+    for (probe, _) in x.first_probes().filter(|it| uses_capacity(it.1)) {
+        // The probe may find it, and then its capacity is not free.
+        let copies = x.copies.iter().filter(|(key, _)| key.1 == Role::Started).flat_map(|(_, all)| all);
+        let arrivals = copies.filter(|it| !it.initial && Some(it.node) == x.node(probe) && uses_capacity(it.resource));
+        for &at in arrivals.filter_map(|it| it.begins.first()).filter(|&&at| !x.precedes(probe, at)) {
+            found.push(format!("probe: {} does not wait for {}", x.name(at), x.name(probe)));
         }
     }
     for probe in x.steps().filter(|&at| x.is_probe(at)) {

@@ -1,12 +1,16 @@
 //! No role begins before what it is ordered after, or ends under an active dependent.
 
 use crate::constraints::{Ordering, instances, orderings, without_ticket};
-use crate::execution::{Copy, Execution};
+use crate::execution::{Copy, Execution, service};
 use crate::outcome::is_held;
-use policy_core::scheduler::model::{NodeFlags, NodeIx, ResourceFlags, Role};
+use policy_core::scheduler::model::{NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role};
 
 pub(crate) fn check(x: &Execution<'_>, found: &mut Vec<String>) {
+    let probes = Vec::from_iter(x.first_probes());
     for ordering in orderings(x.m) {
+        if ordering.symmetric {
+            check_probes(x, &ordering, &probes, found);
+        }
         for dependent in instances(x.m, ordering.then).concat().into_iter().flat_map(|r| x.of(r, ordering.then.1)) {
             check_beginning(x, &ordering, dependent, found);
             if ordering.symmetric && dependent.initial {
@@ -52,6 +56,19 @@ fn is_void(x: &Execution<'_>, ordering: &Ordering, dependent: &Copy) -> bool {
 /// What runs in a guest cannot be a prerequisite of that guest.
 fn is_inside(x: &Execution<'_>, copy: &Copy, dependent: &Copy) -> bool {
     x.m[copy.node].connection.is_some_and(|r| x.m[r].launcher == Some(dependent.resource))
+}
+
+/// A probe may find the dependent, so its prerequisite has to last until then.
+fn check_probes(x: &Execution<'_>, ordering: &Ordering, probes: &[(usize, ResourceIx)], found: &mut Vec<String>) {
+    let [firsts, thens] = [ordering.first, ordering.then].map(|side| instances(x.m, side).concat());
+    let is_dependent = |r| thens.iter().any(|&then| service(x.m, then) == service(x.m, r));
+    let is_apart = x.m.top(ordering.first.0) != x.m.top(ordering.then.0);
+    for &(probe, _) in probes.iter().filter(|it| is_apart && is_dependent(it.1)) {
+        let ends = firsts.iter().flat_map(|&r| x.of(r, ordering.first.1)).flat_map(|copy| &copy.ends);
+        for &end in ends.filter(|&&end| x.does(end, &["stop", "demote"]) && !x.precedes(probe, end)) {
+            found.push(format!("probe: {} does not wait for {}", x.name(end), x.name(probe)));
+        }
+    }
 }
 
 fn check_beginning(x: &Execution<'_>, ordering: &Ordering, dependent: &Copy, found: &mut Vec<String>) {

@@ -177,6 +177,11 @@ impl Cluster {
             ["attribute", node, name, value] => self.set_attribute(node, name, value),
             ["kill", name] => self.kill(name, None),
             ["kill", name, node] => self.kill(name, Some(node)),
+            ["refresh", name] => {
+                for node in self.members().into_iter().filter(|it| self.is_up(it)).collect::<Vec<_>>() {
+                    self.erase(&node, |element, id| element == "lrm_resource" && base_name(id) == name);
+                }
+            }
             ["fail", name, operation] => self.failing = Some((name.to_owned(), operation.to_owned())),
             ["ticket", granted] => {
                 let status = self.cib.child(root, "status").unwrap();

@@ -215,7 +215,7 @@ impl Sample {
     fn event(&mut self) -> String {
         let n = self.random.random_range(0..self.kinds.len());
         let (node, primitive) = (self.member(), self.kinds[n].primitive(n));
-        match self.random.random_range(0..18) {
+        match self.random.random_range(0..19) {
             0 => format!("lose {node}"),
             1 => format!("isolate {node}"),
             2 => format!("shutdown {node}"),
@@ -234,6 +234,7 @@ impl Sample {
             14 => format!("kill {primitive}, run 1000, wait 4000"),
             15 => format!("kill {primitive}, run 1000, ticket false"),
             16 if matches!(self.kinds[n], Group | ClonedGroup) => format!("meta b{n} is-managed false"),
+            17 => format!("refresh {primitive}, {}", self.event()),
             _ => format!("kill {primitive}"),
         }
     }

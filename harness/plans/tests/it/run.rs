@@ -22,6 +22,8 @@ pub(crate) enum Planner {
 pub(crate) struct Run {
     cluster: Cluster,
     planner: Planner,
+    /// Pacemaker's plans miss probes as soon as a cluster starts, which would hide the fault that a case is about.
+    pub(crate) ignores_probes: bool,
     /// The actions since the last line of events, such as `start db n1`.
     actions: Vec<String>,
     /// Why actions of the last plan are blocked.
@@ -59,7 +61,13 @@ fn random_order(graph: &CompactGraph, seed: i64) -> Vec<&Action> {
 
 impl Run {
     pub(crate) fn new(configuration: &str, planner: Planner) -> Run {
-        Run { cluster: Cluster::new(configuration), planner, actions: Vec::new(), blocked: Vec::new() }
+        Run {
+            cluster: Cluster::new(configuration),
+            planner,
+            ignores_probes: false,
+            actions: Vec::new(),
+            blocked: Vec::new(),
+        }
     }
 
     /// Applies a line of events, which are separated by commas, and comes to rest. Or checks an expectation.
@@ -128,7 +136,8 @@ impl Run {
             self.blocked.iter().for_each(|reason| println!("    {reason}"));
         }
         let scope = if is_at_rest { Scope::Rest } else { Scope::Transition };
-        if let Some(violation) = check(&self.cluster.cib, &graph, &self.cluster.options(), scope).into_iter().next() {
+        let violations = check(&self.cluster.cib, &graph, &self.cluster.options(), scope);
+        if let Some(violation) = violations.into_iter().find(|it| !(self.ignores_probes && it.starts_with("probe:"))) {
             return Err(violation);
         }
         // Blocking is safe, so the checker accepts it. But it needs a cause that planning cannot remove.

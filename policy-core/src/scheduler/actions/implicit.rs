@@ -83,8 +83,12 @@ fn order_load(m: &mut Model, r: ResourceIx) {
     }
 }
 
+pub(crate) fn load_stopped_key(m: &Model, node: NodeIx) -> String {
+    format!("load_stopped_{}", m.node_name(node))
+}
+
 fn load_stopped(m: &mut Model, node: NodeIx) -> ActionIx {
-    let name = format!("load_stopped_{}", m.node_name(node));
+    let name = load_stopped_key(m, node);
     let (a, new) = singleton(m, &name);
     if new {
         m[a].node = Some(node);

@@ -20,6 +20,7 @@ pub use create::{
     create, create_op, create_pseudo, find_exact, find_loose, first, first_by_key, reason_softly, set_meta, singleton,
 };
 pub use fence::{Fencing, can_be_fenced, clear_failcount, fence, launcher, mark_for_fencing};
+pub(crate) use implicit::load_stopped_key;
 pub use implicit::{implicit, implicit_of};
 pub use operation::{
     OnFail, failure_response, find as find_op, find_enabled as find_enabled_op, meta as op_meta,

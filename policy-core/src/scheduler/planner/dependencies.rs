@@ -8,7 +8,7 @@ use super::revisions::Revision;
 use super::safeguards::Safeguards;
 use super::urgency::is_urgent;
 use crate::scheduler::actions::launcher;
-use crate::scheduler::model::{ActionIx, Kind, Kinds, Model, NodeIx, Order, ResourceFlags, ResourceIx, Task};
+use crate::scheduler::model::{ActionIx, Kind, Kinds, Model, NodeIx, Order, ResourceFlags, ResourceIx, Role, Task};
 use crate::scheduler::ordering::is_interleaved;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,6 +19,10 @@ pub(crate) struct Dependency {
     pub(super) then: (ResourceIx, Level),
     /// Whether the dependent also has to end first.
     pub(super) symmetric: bool,
+    /// Whether an instance depends only on those on its own node.
+    is_local: bool,
+    /// Whether only a colocation makes it local. That also chooses the dependent's node, so no start is blocked.
+    is_by_colocation: bool,
 }
 
 pub(in crate::scheduler) fn dependencies(m: &Model) -> Vec<Dependency> {
@@ -30,13 +34,16 @@ pub(in crate::scheduler) fn dependencies(m: &Model) -> Vec<Dependency> {
         let then = (order.then.resource?, Level::begun_by(order.then.key)?);
         let is_within = |outer, inner: ResourceIx| m.is_ancestor(outer, inner) || m[inner].launcher == Some(outer);
         let is_possible = first.1 == Level::Active || m.leaves(first.0).iter().any(|&r| is_promotable(m, r));
-        (is_possible && !is_within(first.0, then.0) && !is_within(then.0, first.0)).then_some(Dependency {
-            first,
-            then,
-            symmetric,
-        })
+        (is_possible && !is_within(first.0, then.0) && !is_within(then.0, first.0)).then_some(())?;
+        let is_local = [first.0, then.0].iter().all(|&r| m[r].kind() >= Kind::Clone) && is_interleaved(m, then.0);
+        Some(Dependency { first, then, symmetric, is_local, is_by_colocation: false })
     };
-    m.orders.iter().filter_map(of).collect()
+    // A dependent that is colocated with a clone also needs the instance on its own node.
+    let with_local = |it: Dependency| {
+        let needs_local = !it.is_local && m[it.first.0].kind() >= Kind::Clone && it.is_colocated(m);
+        std::iter::once(it).chain(needs_local.then_some(Dependency { is_local: true, is_by_colocation: true, ..it }))
+    };
+    m.orders.iter().filter_map(of).flat_map(with_local).collect()
 }
 
 pub(super) fn is_promotable(m: &Model, r: ResourceIx) -> bool {
@@ -83,9 +90,20 @@ impl Support {
 }
 
 impl Dependency {
-    /// Whether an instance depends only on those on its own node.
-    fn is_local(&self, m: &Model) -> bool {
-        [self.first.0, self.then.0].iter().all(|&r| m[r].kind() >= Kind::Clone) && is_interleaved(m, self.then.0)
+    /// Whether the dependent can have its role only on a node where the prerequisite has its own.
+    fn is_colocated(&self, m: &Model) -> bool {
+        let level = |role| match role {
+            None | Some(Role::Started) => Some(Level::Active),
+            Some(Role::Promoted) => Some(Level::Promoted),
+            Some(_) => None,
+        };
+        m[self.then.0].this_with.iter().map(|&it| &m[it]).any(|it| {
+            it.score.is_infinite()
+                && it.primary == self.first.0
+                && m.text(it.node_attribute) == "#uname"
+                && level(it.primary_role).is_some_and(|level| level >= self.first.1)
+                && level(it.dependent_role).is_some_and(|level| level <= self.then.1)
+        })
     }
 
     /// A blocked dependent cannot follow a prerequisite that it is colocated with, so it needs the one on its node.
@@ -101,7 +119,7 @@ impl Dependency {
     fn supports(&self, m: &Model) -> BTreeMap<Option<NodeIx>, Support> {
         let (mut supports, (first, level)) = (BTreeMap::<_, Support>::new(), self.first);
         for instance in instances(m, first, level) {
-            if !self.is_local(m) {
+            if !self.is_local {
                 supports.entry(None).or_default().add(m, instance, level, None);
                 continue;
             }
@@ -123,7 +141,7 @@ impl Safeguards {
                 .any(|&r| changing.contains(&m.top_with_bundle(r)) || m.strict.without_ticket.contains(&r))
         };
         for dependency in m.strict.dependencies.iter().filter(changes) {
-            let (supports, nothing, is_local) = (dependency.supports(m), Support::default(), dependency.is_local(m));
+            let (supports, nothing, is_local) = (dependency.supports(m), Support::default(), dependency.is_local);
             let (then, level) = dependency.then;
             for dependent in instances(m, then, level).iter().flat_map(|it| members(m, it)) {
                 for it in presences(m, *dependent, level) {
@@ -159,7 +177,7 @@ impl Safeguards {
     }
 
     fn begin_after(&mut self, m: &Model, dependency: &Dependency, it: &Presence, support: &Support) {
-        let is_local = dependency.is_local(m);
+        let is_local = dependency.is_local;
         let Some((begin, _)) = it.begin.filter(|_| !support.is_steady && (is_local || !it.migrates)) else { return };
         let (first, level) = dependency.first;
         match &support.begins {
@@ -170,6 +188,7 @@ impl Safeguards {
             }
             // With interleaving, only the instances beside a promoted one are ordered after the promotion [CL-12.2].
             None if is_local && level == Level::Promoted => {}
+            None if dependency.is_by_colocation => {}
             None => {
                 let role = if level == Level::Active { "running" } else { "promoted" };
                 let reason = format!("it is ordered after {}, which will not be {role}", m.id(first));
@@ -179,7 +198,7 @@ impl Safeguards {
     }
 
     fn end_before(&mut self, m: &Model, dependency: &Dependency, it: &Presence, support: &Support) {
-        let (dependent, is_local) = (it.resource, dependency.is_local(m));
+        let (dependent, is_local) = (it.resource, dependency.is_local);
         let may_stay = is_local && dependency.first.1 == Level::Promoted && support.begins.is_none();
         let reason = || format!("{} depends on it, and is still active on {}", m.id(dependent), m.node_name(it.node));
         // A ticket may have ended the prerequisite while this one was blocked. The scheduler would leave it promoted.

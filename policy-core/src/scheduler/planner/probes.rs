@@ -1,13 +1,15 @@
 //! Actions that wait for probes, because an unexpected result aborts the transition.
 
 use super::guests::probed;
-use super::presence::{action_of, action_with_id};
+use super::presence::{action_of, action_with_id, primitives};
 use super::reprobes::REPROBE;
 use super::safeguards::Safeguards;
 use super::urgency::must_end;
-use crate::scheduler::actions::is_discoverable;
+use super::withhold::uses_capacity;
+use crate::scheduler::actions::{is_discoverable, load_stopped_key};
 use crate::scheduler::graph::{CompactGraph, Step};
 use crate::scheduler::model::{ActionIx, Kind, Model, NodeFlags, NodeIx, NodeKind, ResourceFlags, ResourceIx, Task};
+use petgraph::unionfind::UnionFind;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Actions by their top-level resources.
@@ -32,7 +34,7 @@ impl Safeguards {
         {
             probes.values().flatten().for_each(|&probe| self.order(probe, a));
         }
-        self.order_after(m, &probes, others, |_| true);
+        self.order_after(m, &probes, &others, prerequisites(m), |_| true);
     }
 
     /// A remote node that the status knows nothing of may run a resource that is not probed there. Its inventory comes
@@ -62,53 +64,101 @@ impl Safeguards {
         }
     }
 
-    /// A healthy resource goes down only after the probes of its group, and of all that it depends on. After a refresh,
-    /// those count as stopped until their probes find them.
-    pub(super) fn stop_after_probes(&mut self, m: &Model, graph: &CompactGraph) {
-        let [mut probes, mut ends] = [(); 2].map(|()| ByResource::new());
+    /// After a refresh, a resource counts as stopped until its probes find it. So these wait for them:
+    ///
+    /// - the stops and demotions of what it depends on, which would otherwise end under it;
+    /// - those of healthy resources, if they may be due only to its absence;
+    /// - whatever takes capacity on the probed node.
+    pub(super) fn act_after_probes(&mut self, m: &Model, graph: &CompactGraph) {
+        let [mut probes, mut ends, mut healthy_ends] = [(); 3].map(|()| ByResource::new());
         for (step, a) in graph.steps.iter().map(|step| (step, action_of(step))) {
             let Some(r) = m[a].resource.filter(|_| !m[a].pseudo() && !self.blocked.contains_key(&a)) else { continue };
-            let goes_down = matches!(m[a].task, Task::Stop | Task::Demote);
+            let top = m.top_with_bundle(r);
             // A probe with inputs, such as a connection or an unfencing, could hold up a recovery for long.
             if step.inputs.is_empty() && probed(step).is_some() {
-                probes.entry(m.top_with_bundle(r)).or_default().push(a);
-            } else if goes_down && m.strict.may_stay.binary_search(&r).is_ok() && !must_end(m, r) {
-                ends.entry(m.top_with_bundle(r)).or_default().push(a);
+                probes.entry(top).or_default().push(a);
+                let freed = m[a].node.filter(|_| uses_capacity(m, r)).and_then(|node| capacity_freed(m, node));
+                freed.into_iter().for_each(|freed| self.order(a, freed));
+            } else if matches!(m[a].task, Task::Stop | Task::Demote) {
+                ends.entry(top).or_default().push(a);
+                if m.strict.may_stay.binary_search(&r).is_ok() && !must_end(m, r) {
+                    healthy_ends.entry(top).or_default().push(a);
+                }
             }
         }
         let is_group = |r: &ResourceIx| m[*r].kind() == Kind::Group;
-        self.order_after(m, &probes, ends, |top| is_group(&top) || m[top].children.iter().any(is_group));
+        let has_members = |top| is_group(&top) || m[top].children.iter().any(is_group);
+        let dependents = m.strict.dependencies.iter().filter(|it| it.symmetric).map(|it| (it.first.0, it.then.0));
+        self.order_after(m, &probes, &ends, dependents, |_| false);
+        self.order_after(m, &probes, &healthy_ends, prerequisites(m), has_members);
+        self.order_after_influences(m, &probes, &healthy_ends);
     }
 
-    /// Orders actions after the probes of all that their resources depend on, and perhaps after their own.
+    /// Orders actions after the probes of the resources that `edges` lead to, directly or not, and perhaps after their
+    /// own.
     fn order_after(
         &mut self,
         m: &Model,
         probes: &ByResource,
-        actions: ByResource,
+        actions: &ByResource,
+        edges: impl Iterator<Item = (ResourceIx, ResourceIx)>,
         awaits_own: impl Fn(ResourceIx) -> bool,
     ) {
         if probes.is_empty() || actions.is_empty() {
             return;
         }
-        let colocated = m.colocations.iter().filter(|it| it.score.is_infinite()).map(|it| (it.dependent, it.primary));
-        let mut needs = BTreeMap::<ResourceIx, BTreeSet<ResourceIx>>::new();
-        for (then, first) in m.strict.dependencies.iter().map(|it| (it.then.0, it.first.0)).chain(colocated) {
-            needs.entry(m.top_with_bundle(then)).or_default().insert(m.top_with_bundle(first));
+        let mut next = BTreeMap::<ResourceIx, BTreeSet<ResourceIx>>::new();
+        for (from, to) in edges {
+            next.entry(m.top_with_bundle(from)).or_default().insert(m.top_with_bundle(to));
         }
-        for (top, actions) in actions {
+        for (&top, actions) in actions {
             for &probe in probes.get(&top).into_iter().flatten().filter(|_| awaits_own(top)) {
                 actions.iter().for_each(|&a| self.order(probe, a));
             }
             let (mut seen, mut open) = (BTreeSet::from([top]), vec![top]);
             while let Some(r) = open.pop() {
-                for &needed in needs.get(&r).into_iter().flatten().filter(|&&needed| seen.insert(needed)) {
-                    open.push(needed);
-                    for &probe in probes.get(&needed).into_iter().flatten() {
+                for &reached in next.get(&r).into_iter().flatten().filter(|&&reached| seen.insert(reached)) {
+                    open.push(reached);
+                    for &probe in probes.get(&reached).into_iter().flatten() {
                         actions.iter().for_each(|&a| self.order(probe, a));
                     }
                 }
             }
         }
     }
+
+    /// Orders actions after the probes of each resource that is active nowhere, and may have changed their placement by
+    /// a chain of constraints or by its need for capacity.
+    fn order_after_influences(&mut self, m: &Model, probes: &ByResource, actions: &ByResource) {
+        if probes.is_empty() || actions.is_empty() {
+            return;
+        }
+        let mut sets = UnionFind::<usize>::new(m.resources.len());
+        let users: Vec<ResourceIx> = primitives(m).filter(|&r| uses_capacity(m, r)).collect();
+        let competing = users.iter().map(|&r| (users[0], r));
+        let colocated = m.colocations.iter().map(|it| (it.dependent, it.primary));
+        for (a, b) in prerequisites(m).chain(colocated).chain(competing) {
+            sets.union(m.top_with_bundle(a).index(), m.top_with_bundle(b).index());
+        }
+        let mut by_set = BTreeMap::<usize, Vec<ActionIx>>::new();
+        for (&top, probes) in probes.iter().filter(|it| m.leaves(*it.0).iter().all(|&r| m[r].active.is_empty())) {
+            by_set.entry(sets.find(top.index())).or_default().extend(probes);
+        }
+        for (top, actions) in actions {
+            for &probe in by_set.get(&sets.find(top.index())).into_iter().flatten() {
+                actions.iter().for_each(|&a| self.order(probe, a));
+            }
+        }
+    }
+}
+
+/// Each resource, with one that it cannot run without.
+fn prerequisites(m: &Model) -> impl Iterator<Item = (ResourceIx, ResourceIx)> {
+    let colocated = m.colocations.iter().filter(|it| it.score.is_infinite()).map(|it| (it.dependent, it.primary));
+    m.strict.dependencies.iter().map(|it| (it.then.0, it.first.0)).chain(colocated)
+}
+
+/// The pseudo-action that all starts and migrations wait for if they need capacity on this node.
+fn capacity_freed(m: &Model, node: NodeIx) -> Option<ActionIx> {
+    m.singletons.get(&m.symbols.find(&load_stopped_key(m, node))?).copied()
 }

@@ -74,6 +74,10 @@ impl Model {
         if found.keys().any(|it| matches!(it, Revision::Restart(..))) {
             found.retain(|it, _| !matches!(it, Revision::Hold(..)));
         }
+        // A clone may look idle only because its actions are blocked until another revision is made.
+        if found.keys().any(|it| !matches!(it, Revision::SpareDependents(..) | Revision::Hold(..))) {
+            found.retain(|it, _| !matches!(it, Revision::SpareDependents(..)));
+        }
         // Colocations are judged by the state that the plan ends in, so its actions have to be final.
         if found.is_empty() {
             found = colocations::bans(self);

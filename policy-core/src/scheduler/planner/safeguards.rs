@@ -92,7 +92,7 @@ impl Model {
         safeguards.order_renamed(self, &graph);
         safeguards.act_after_reprobes(self, &graph);
         safeguards.start_after_first_connections(self, &graph);
-        safeguards.stop_after_probes(self, &graph);
+        safeguards.act_after_probes(self, &graph);
         safeguards.add_inputs(&mut graph);
         deadlocks::bypass_missing_inputs(self, &mut graph);
         let mut sequence = correct_orderings(&mut graph);
