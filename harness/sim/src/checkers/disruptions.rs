@@ -81,7 +81,16 @@ impl Disruptions {
         match words[..] {
             ["resource", "refresh"] => self.renamed.retain(|id| !is_unmanaged(cib, id)),
             ["resource", "refresh" | "cleanup" | "manage" | "unmanage" | "maintenance", ..] => {}
-            ["node", "maintenance" | "ready" | "delete", ..] => {}
+            ["node", "maintenance" | "ready", ..] => {}
+            // The record of its shutdown is deleted with it.
+            ["node", "delete", node] => _ = self.unseen.insert(node.to_owned()),
+            // These constraints keep their ids when they pass to another resource.
+            ["resource", "clear", id] => {
+                let is_cleared =
+                    |it: &&str| *it == format!("cli-prefer-{id}") || it.starts_with(&format!("cli-ban-{id}-on-"));
+                let constraints = entries(cib, "constraints").filter_map(|it| cib.id(it)).filter(is_cleared);
+                self.concern(with_related(cib, constraints.chain([id])));
+            }
             ["node", "online", node] => {
                 self.since_save.insert(node.to_owned());
                 self.attract(cib, node);
@@ -121,6 +130,10 @@ impl Simulation {
         let Some(mut state) = self.check.disruptions.take().filter(|_| !self.is_fault(action)) else { return };
         let empty = Document::new("cib");
         let cib = self.anyone().and_then(|at| self.hosts[at].node()).map_or(&empty, |node| node.cib());
+        // This command may come too late for stops that have begun.
+        if !self.can_hold_connections(&state) {
+            state.concerned.extend(self.remotes.iter().map(|it| it.name.clone()));
+        }
         match action {
             Action::Event(Event::Stop(node)) => _ = state.concerned.insert(node.clone()),
             Action::Event(Event::Standby(node)) => state.command(cib, &format!("node standby {node}")),
@@ -235,17 +248,21 @@ impl Simulation {
         }
     }
 
+    /// Whether some member is free to connect to remote hosts and guests.
+    fn can_hold_connections(&self, state: &Disruptions) -> bool {
+        self.names().any(|name| {
+            let is_free = |cib| !node_is(cib, name, "standby") && !node_is(cib, name, "maintenance");
+            !state.concerned.contains(name) && self.node(name).is_some_and(|node| is_free(node.cib()))
+        })
+    }
+
     pub(crate) fn judge_stops(&mut self, before: &Active, now: &Active) {
         self.judge_resets();
         let Some(state) = &self.check.disruptions else { return };
         let is_named = |name: &str| state.concerned.contains(name) || state.renamed.contains(name);
         let is_concerned = |(id, node): &(String, String)| is_named(base_name(id)) || is_named(node);
-        let can_hold_connections = |name: &str| {
-            let is_free = |cib| !node_is(cib, name, "standby") && !node_is(cib, name, "maintenance");
-            !is_named(name) && self.node(name).is_some_and(|node| is_free(node.cib()))
-        };
         let is_expected = |place: &(String, String)| {
-            if self.index(&place.1).is_none() && !self.names().any(can_hold_connections) {
+            if self.index(&place.1).is_none() && !self.can_hold_connections(state) {
                 return true;
             }
             let container = self.remote_index(&place.1).and_then(|at| self.remotes[at].container.as_ref());

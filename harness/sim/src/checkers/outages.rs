@@ -58,12 +58,16 @@ fn allows(cib: &Document, constraint: XmlNode, node: &str) -> bool {
     }
 }
 
-/// Whether a start or stop has failed on a node, which then waits for a cleanup.
+/// Whether a start or stop has failed on a node, or an agent was not installed there. It then waits for a cleanup.
 fn has_given_up(cib: &Document, node: &str) -> bool {
-    attributes_of(cib, node).flat_map(|it| cib.descendants(it)).any(|pair| {
+    let is_infinite = |pair| {
         cib.attr(pair, "name").is_some_and(|name| name.starts_with("fail-count-"))
             && matches!(cib.attr(pair, "value"), Some("INFINITY" | "1000000"))
-    })
+    };
+    let states = cib.child(cib.root(), "status").into_iter().flat_map(|it| cib.children(it));
+    let mut history = states.filter(|&it| cib.attr(it, "uname") == Some(node)).flat_map(|it| cib.descendants(it));
+    attributes_of(cib, node).flat_map(|it| cib.descendants(it)).any(is_infinite)
+        || history.any(|entry| cib.attr(entry, "rc-code") == Some("5"))
 }
 
 impl Simulation {

@@ -80,6 +80,8 @@ fn a_stop_needs_a_command_that_concerns_it_or_a_fault() {
         ("at 40s crm resource stop app", true),
         ("at 20s crm resource unmanage app\nat 25s standby n1", true),
         ("at 40s cut n3", true),
+        ("at 40s crm resource clear stack", false),
+        ("at 20s crm configure location cli-prefer-stack app 1: n1\nat 40s crm resource clear stack", true),
     ] {
         let mut simulation = cluster("Dummy", &format!("disruptions fail\n{events}"));
         assert!(simulation.world.fail_instance(simulation.now, "n1", "app"));
