@@ -4,6 +4,7 @@
 
 use crate::Services;
 use crate::fencing::target::Target;
+use crate::ownership::configured_members;
 use crate::services::translate;
 use agents::fencer::{A_HUMAN, Record, Verdict};
 use policy_core::coordinator::controller::{FencingOutcome, Message, Receiver, op_status};
@@ -226,7 +227,9 @@ impl Services {
     }
 
     fn member_named(&self, target: &str) -> Option<u32> {
-        self.names.iter().find(|(_, name)| *name == target).map(|(&id, _)| id)
+        // A loaded configuration may have a member that the node list has lost.
+        let listed = self.names.iter().map(|(&id, name)| (id, name.as_str()));
+        listed.chain(configured_members(self.cib())).find(|(_, name)| *name == target).map(|(id, _)| id)
     }
 
     /// Whether an operation may have begun before this time of the node's monotonic clock.

@@ -35,6 +35,14 @@ impl Definition {
         Definition { agent: translate::agent(&operation.agent), parameters: translate::operation(operation).parameters }
     }
 
+    /// That of a connection to a remote host, or to the guest in this VM or container.
+    pub(super) fn of_connection(launcher: Option<&str>) -> Self {
+        let parameters = launcher.map(|it| (format!("{META}container"), it.to_owned())).into_iter().collect();
+        let agent =
+            AgentName { standard: Standard::Ocf, provider: Some("pacemaker".into()), type_name: "remote".into() };
+        Definition { agent, parameters: Arc::new(parameters) }
+    }
+
     fn parameters(&self) -> impl Iterator<Item = (&String, &String)> {
         self.parameters.iter().filter(|(name, _)| is_parameter(name))
     }

@@ -46,6 +46,18 @@ impl Services {
         any
     }
 
+    /// Probes the open connections that were deleted and refreshed. Without a history, no plan would stop the resources
+    /// on their hosts, or close them. Returns whether there were any.
+    pub(crate) fn review_connections(&mut self, now: Duration) -> bool {
+        let mut names: Vec<String> = self.controller.unprobed_connections().map(str::to_owned).collect();
+        names.retain(|name| self.has_coordinator() && !self.is_configured(now, name));
+        for name in &names {
+            let probe = Definition::of_connection(self.ownership.launcher_of(name)).probe(None, name);
+            self.controller.probe_orphan(now, probe);
+        }
+        self.controller.unprobed_connections().filter(|it| names.iter().any(|name| name == it)).count() < names.len()
+    }
+
     fn entry_state(&mut self, remote: Option<&str>, name: &str) -> Option<State> {
         Some(self.machines.get(remote)?.inventory.entries().get(name)?.state)
     }
@@ -78,7 +90,17 @@ impl Services {
         let Some(machine) = self.machines.get(remote).filter(|_| is_refresh) else { return };
         let all = || machine.inventory.entries().keys().cloned().collect();
         for name in deletion.resource.as_deref().map_or_else(all, |name| vec![Name::from(name)]) {
-            if self.entry_state(remote, &name) == Some(State::Known) && self.is_abandoned(now, &name) {
+            if self.entry_state(remote, &name) != Some(State::Known) || !self.is_abandoned(now, &name) {
+                continue;
+            }
+            // The claims in a guest would end with that on its VM or container ([OW-3.4]).
+            if let Some(inner) = self.ownership.claims_inside(&name).into_iter().find(|it| self.is_configured(now, it))
+            {
+                self.call_attention(format!(
+                    "{name} is no longer configured, but {inner} may run in its guest, so both will be stopped. To \
+                    leave them running, delete {inner} too, and refresh again"
+                ));
+            } else {
                 self.set_entry_state(remote, &name, State::Released);
                 self.warn(format!("{name} is no longer configured, and was refreshed: it is left running on {node}"));
             }
@@ -167,6 +189,36 @@ impl Services {
         let cib = self.cib();
         let state = cib.children(cib.child(cib.root(), "status")?).find(|&it| cib.attr(it, "uname") == Some(node))?;
         cib.children(cib.path(state, &["lrm", "lrm_resources"])?).find(|&it| cib.id(it) == Some(resource))
+    }
+
+    /// The nodes and ids whose histories have the agent and the parameters of an operation, although those ids are now
+    /// configured as other services. Only the nodes that `selects` accepts are searched.
+    pub(crate) fn redefined_ids(
+        &self,
+        now: Duration,
+        operation: &Operation,
+        selects: impl Fn(&str) -> bool,
+    ) -> Vec<(String, String)> {
+        let (cib, digest) = (self.cib(), op_digest(&operation.parameters, 0));
+        let states = cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status));
+        let mut found = Vec::new();
+        for (state, node) in states.filter_map(|it| Some((it, cib.attr(it, "uname").filter(|node| selects(node))?))) {
+            let histories = cib.path(state, &["lrm", "lrm_resources"]).into_iter().flat_map(|all| cib.children(all));
+            let has_run_it = |&history: &XmlNode| {
+                cib.attr(history, "type") == operation.agent.agent.as_deref()
+                    && cib.children(history).any(|entry| cib.attr(entry, "op-digest") == Some(&digest))
+            };
+            let ids = histories.filter(has_run_it).filter_map(|history| cib.id(history));
+            let others = ids.filter(|id| base_name(id) != base_name(&operation.resource));
+            found.extend(others.filter(|id| self.ownership.is_claimed(id)).map(|id| (node.to_owned(), id.to_owned())));
+        }
+        let Some(mut m) = (!found.is_empty()).then(|| self.read_model(now)).flatten() else { return found };
+        found.retain(|(node, id)| {
+            let Some(r) = m.resource(&**id).or_else(|| m.resource(&*format!("{id}:0"))) else { return true };
+            m[r].agent.map(|it| m.text(it)) != operation.agent.agent.as_deref()
+                || op_digest(&m.parameters_on(r, m.node(node)), 0) != digest
+        });
+        found
     }
 
     /// Whether the history of a node shows that a deleted resource is not the service of an operation: it has another

@@ -10,7 +10,7 @@ use self::refusals::{Dispute, Refusals};
 use crate::{Services, wire};
 use agents::fencer::{self, A_HUMAN, OperationState};
 use harness_ownership::watchdogs::Promise;
-use harness_ownership::{Name, Output, Record, View};
+use harness_ownership::{Name, Output, Record, Role, View};
 use policy_core::coordinator::controller::{self, NodeId, State};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -116,6 +116,24 @@ impl Ownership {
     /// Whether the node `me`, or a remote one, has a claim as the target of a migration.
     pub(crate) fn is_target(&self, me: NodeId, remote: Option<&str>, resource: &str) -> bool {
         self.record.is_target(resource, &machine(me, remote))
+    }
+
+    pub(crate) fn is_claimed(&self, resource: &str) -> bool {
+        self.record.owners(resource).next().is_some()
+    }
+
+    /// The VM or container that a guest with claims runs in.
+    pub(crate) fn launcher_of(&self, guest: &str) -> Option<&str> {
+        self.record.launcher_of(guest).map(|launcher| &**launcher)
+    }
+
+    /// The resources that have a claim in the guest of this VM or container.
+    pub(crate) fn claims_inside(&self, launcher: &str) -> Vec<Name> {
+        let claims = self.record.claims(Role::Started, |_| true).into_iter();
+        claims
+            .filter(|(machine, _)| self.launcher_of(machine) == Some(launcher))
+            .map(|(_, resource)| resource)
+            .collect()
     }
 
     /// Whether such a migration may be unfinished.

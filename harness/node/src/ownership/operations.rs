@@ -64,8 +64,8 @@ impl Services {
         }
     }
 
-    /// The claims on deleted resources that may be the service of an operation, on machines that were not probed for
-    /// it ([OW-9.4]).
+    /// The claims on deleted or redefined resources that may be the service of an operation, on machines that were not
+    /// probed for it ([OW-9.4]).
     fn claims_under_former_ids(&mut self, now: Duration, operation: &controller::Operation) -> Vec<(Name, Name)> {
         let role = crate::inventory::role_given_by(&operation.task).filter(|_| operation.task != "migrate_from");
         let role = role.filter(|&role| self.limit(now, &operation.resource, role).is_some());
@@ -79,7 +79,14 @@ impl Services {
             let is_probed = is_reachable(machine) && self.has_history(&node, &operation.resource);
             !is_probed && !self.is_other_service(&node, former, operation)
         };
-        self.ownership.record.claims(role, |name| !limits.has_primitive(name)).into_iter().filter(may_be_it).collect()
+        let record = &self.ownership.record;
+        let mut claims = record.claims(role, |name| !limits.has_primitive(name));
+        claims.retain(may_be_it);
+        for (node, id) in self.redefined_ids(now, operation, |node| !is_reachable(&self.machine_named(node))) {
+            let machine = self.machine_named(&node);
+            claims.extend(record.claims(role, |name| name == id).into_iter().filter(|claim| claim.0 == machine));
+        }
+        claims.into_iter().collect()
     }
 
     /// Refuses an operation that the record has allowed.

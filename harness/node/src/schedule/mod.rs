@@ -6,13 +6,14 @@ use crate::fencing::promises::Quorum;
 use crate::schedule::saved_inputs::{Series, record_context};
 use crate::services::work::Task;
 use crate::{Services, Snapshot};
+use cib_core::cib::pairs;
 use cib_core::rules::DateTime;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::ScheduleRequest;
 use policy_core::display::report::{Display, Report};
 use policy_core::scheduler::Reprobes;
 use policy_core::scheduler::graph::CompactGraph;
-use policy_core::scheduler::model::{self, ActionFlags, Level, Model};
+use policy_core::scheduler::model::{self, ActionFlags, Level, Model, QuorumPolicy};
 use policy_core::{Options, PlanContext, TransitionPlan, plan_transition, prepare};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -82,7 +83,7 @@ pub(crate) fn prepare_and_plan(
 /// A machine with a watchdog is reset if it loses quorum while it runs resources. So if the nodes that a plan lets go
 /// would take the `quorum` along, `no-quorum-policy` applies first, and they wait for its stops ([OW-10.3]).
 fn plan_before_departures(
-    stored: Document,
+    mut stored: Document,
     request: &ScheduleRequest,
     context: &PlanContext,
     options: &Options,
@@ -96,6 +97,12 @@ fn plan_before_departures(
     let leaving = shutdowns.filter_map(|it| m.text(m[it.node?].id).parse().ok()).collect();
     if !quorum.ends_without(&leaving) {
         return Ok((input, plan));
+    }
+    // Replicas that stayed would need a withdrawal, which outlasts their stop and blocks the next start without them.
+    if let (QuorumPolicy::Demote, Some(all)) =
+        (m.options.no_quorum_policy, stored.path(stored.root(), &["configuration", "crm_config"]))
+    {
+        pairs::put(&mut stored, all, "cluster_property_set", "cib-bootstrap-options", "no-quorum-policy", "stop");
     }
     prepare_and_plan(
         stored,

@@ -124,6 +124,7 @@ impl Services {
             self.answer_transition(now, &verdict);
         }
         busy |= self.review_entries(now);
+        busy |= self.review_connections(now);
         busy |= self.update_promises(now);
         busy | self.advance_shutdown(now)
     }

@@ -133,6 +133,13 @@ impl Operation {
 }
 
 impl Controller {
+    /// The open connections whose histories were deleted, and that have not been probed since.
+    #[doc(hidden)]
+    pub fn unprobed_connections(&self) -> impl Iterator<Item = &str> {
+        let all = self.connections.iter().filter(|(name, it)| it.up && !self.own.remembered.contains_key(*name));
+        all.map(|(name, _)| name.as_str())
+    }
+
     fn command(&mut self, name: &str, command: RemoteCommand) {
         self.outputs.push_back(Output::Remote { remote: name.to_owned(), command });
     }

@@ -5,7 +5,7 @@
 
 use super::{CibWrite, Controller, Operation, Report, WriteEnd, op_status};
 use crate::scheduler::Reprobes;
-use crate::scheduler::planner::reprobes::{IN_MAINTENANCE, REPROBE};
+use crate::scheduler::planner::reprobes::{IN_MAINTENANCE, LEAVING, REPROBE};
 use std::collections::BTreeSet;
 
 impl Operation {
@@ -66,14 +66,16 @@ impl Controller {
         }
         let history = self.lrm(operation.remote.as_deref()).and_then(|lrm| lrm.remembered.get(&operation.resource));
         let expects_stopped = operation.target_rc == 7;
+        let is_leaving = operation.meta(IN_MAINTENANCE) == Some(LEAVING);
         let rc = match (report.op_status, report.rc) {
             // Only the history of a migration's source shows it here, and that may be deleted.
             _ if !expects_stopped && history.is_some_and(|it| it.shows_stopped()) => 1,
             (op_status::DONE, 0 | 190) => 0,
             (op_status::DONE, 8 | 191) => 8,
             (_, 9) => 1,
+            (op_status::DONE, 7) if is_leaving => 7,
             // The administrator may have stopped it, or be replacing its agent.
-            _ if operation.meta(IN_MAINTENANCE).is_some() => operation.target_rc,
+            _ if operation.meta(IN_MAINTENANCE).is_some() && !(is_leaving && expects_stopped) => operation.target_rc,
             (op_status::NOT_CONNECTED, _) if !expects_stopped => return false,
             // It does not run, or cannot: invalid parameter, not installed, not configured.
             (_, 2 | 5 | 6 | 7) if expects_stopped => 7,

@@ -151,6 +151,13 @@ impl Model {
         Some(self.text(value))
     }
 
+    /// The configured parameters of a resource on a node, as names and values.
+    #[doc(hidden)]
+    pub fn parameters_on(&mut self, resource: ResourceIx, node: Option<NodeIx>) -> Vec<(String, String)> {
+        let all = crate::scheduler::config::parameters(self, resource, node);
+        all.iter().map(|(name, value)| (self.text(name).to_owned(), self.text(value).to_owned())).collect()
+    }
+
     /// The outermost ancestor, never stepping up into a bundle.
     #[must_use]
     pub fn top(&self, resource: ResourceIx) -> ResourceIx {

@@ -6,7 +6,7 @@ use super::presence::{action_of, is_planned, primitives};
 use super::safeguards::Safeguards;
 use crate::scheduler::actions::histories;
 use crate::scheduler::graph::CompactGraph;
-use crate::scheduler::model::{ActionIx, Model, NodeIx, ResourceFlags, ResourceIx, Task, base_name};
+use crate::scheduler::model::{ActionIx, Model, NodeIx, ResourceFlags, ResourceIx, Role, Task, base_name};
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Safeguards {
@@ -21,6 +21,19 @@ impl Safeguards {
         for a in graph.steps.iter().map(action_of).filter(|&a| matches!(m[a].task, Task::Stop | Task::Demote)) {
             if let Some((old, node)) = m[a].resource.filter(is_deleted).zip(m[a].node).filter(|_| !m[a].pseudo()) {
                 ends.entry(agent(old)).or_default().push((old, node, a));
+            }
+        }
+        for old in primitives(m).filter(is_deleted).filter(|&r| m[r].role == Role::Promoted) {
+            let absent = m[old].active.iter().filter(|&&node| !m[node].online() && !m[node].unclean());
+            for (a, new) in graph.steps.iter().map(action_of).filter_map(|a| Some((a, m[a].resource?))) {
+                let may_be_it = m[a].task == Task::Promote && agent(new) == agent(old) && !has_been_started(m, new);
+                // Only a probe on that node could tell the two apart.
+                if let Some(&node) = absent.clone().find(|&&node| may_be_it && histories(m, new, node).next().is_none())
+                {
+                    let (old, node) = (m.id(old), m.node_name(node));
+                    self.blocked
+                        .insert(a, format!("it may be the deleted resource {old}, which is promoted on {node}"));
+                }
             }
         }
         if ends.is_empty() {

@@ -19,6 +19,9 @@ pub(crate) const REPROBE: &str = "reprobe";
 /// The meta-attribute of such a probe while the maintenance goes on. It looks only for a higher role.
 pub(crate) const IN_MAINTENANCE: &str = "reprobe_in_maintenance";
 
+/// Its value if the node is leaving. No later probe could correct its history, so a stop or a doubt counts, too.
+pub(crate) const LEAVING: &str = "leaving";
+
 /// Names of resources by the id of a node. No set is empty.
 pub(crate) type Lists = BTreeMap<String, BTreeSet<String>>;
 
@@ -40,8 +43,10 @@ pub struct Reprobes {
 /// The histories on which a plan relies although their maintenance goes on.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Needs {
-    /// Those of the nodes that shut down. With watchdogs, the others have to know what they run, too.
-    nodes: BTreeSet<NodeIx>,
+    /// Those of the members that shut down, and of the remote hosts whose connections are closed.
+    leaving: BTreeSet<NodeIx>,
+    /// Those of all nodes: with watchdogs, they have to know what they run when a member takes its vote away.
+    all_nodes: bool,
     /// Those of the primitives that are started or promoted.
     primitives: BTreeSet<String>,
 }
@@ -51,8 +56,13 @@ impl Needs {
     pub(super) fn with(mut self, m: &Model) -> Needs {
         for a in (0..m.actions.len()).map(ActionIx::new).filter(|&a| is_planned(m, a) && !m[a].pseudo()) {
             match (m[a].task, m[a].resource) {
-                (Task::DoShutdown, _) if m.options.have_watchdog => self.nodes.extend(m.nodes_in_order()),
-                (Task::DoShutdown, _) => self.nodes.extend(m[a].node),
+                (Task::DoShutdown, _) => {
+                    self.leaving.extend(m[a].node);
+                    self.all_nodes |= m.options.have_watchdog;
+                }
+                (Task::Stop, Some(r)) if m[r].assigned.is_none() && !m[r].is(ResourceFlags::FAILED) => {
+                    self.leaving.extend(m[r].remote_node.filter(|&node| m[node].is_remote()));
+                }
                 (Task::Start | Task::Promote, Some(r)) => _ = self.primitives.insert(base_name(m.id(r)).to_owned()),
                 _ => {}
             }
@@ -61,7 +71,7 @@ impl Needs {
     }
 
     fn include(&self, name: &str, node: NodeIx) -> bool {
-        self.nodes.contains(&node) || self.primitives.contains(base_name(name))
+        self.all_nodes || self.leaving.contains(&node) || self.primitives.contains(base_name(name))
     }
 }
 
@@ -87,20 +97,25 @@ fn name(m: &Model, r: ResourceIx) -> &str {
     if m[r].is(ResourceFlags::UNIQUE) { m.id(r) } else { base_name(m.id(r)) }
 }
 
+/// That includes a resource that a failure on another node blocks: the usual repair is by hand, perhaps on this one.
 fn is_unmanaged(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
-    m[node].is(NodeFlags::MAINTENANCE) || !(m[r].is(ResourceFlags::MANAGED) || is_blocked_by_failure(m, r))
+    m[node].is(NodeFlags::MAINTENANCE) || !(m[r].is(ResourceFlags::MANAGED) || is_blocked_by_failure(m, r, node))
 }
 
-fn is_blocked_by_failure(m: &Model, r: ResourceIx) -> bool {
-    m[r].is(ResourceFlags::BLOCKED) && m[r].is(ResourceFlags::FAILED)
+/// Whether the history on this node blocks a resource. Only an administrator may delete that.
+fn is_blocked_by_failure(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
+    m[r].is(ResourceFlags::BLOCKED | ResourceFlags::FAILED)
+        && (m[r].active.contains(&node) || m.failed.iter().any(|it| it.resource == r && it.node == node))
 }
 
 /// Whether a resource is to be probed although its state is known.
 pub(crate) fn is_due(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
-    m.strict.reprobes.recorded.get(m.text(m[node].id)).is_some_and(|names| names.contains(name(m, r)))
-        && !is_blocked_by_failure(m, r)
+    let Reprobes { recorded, needs, .. } = &m.strict.reprobes;
+    recorded.get(m.text(m[node].id)).is_some_and(|names| names.contains(name(m, r)))
+        && !is_blocked_by_failure(m, r, node)
         && (!stays_unmanaged(m, r, node)
-            || (m.strict.reprobes.needs.include(m.id(r), node) && may_have_higher_role(m, r, node)))
+            || needs.leaving.contains(&node)
+            || (needs.include(m.id(r), node) && may_have_higher_role(m, r, node)))
 }
 
 fn stays_unmanaged(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
@@ -116,7 +131,8 @@ fn may_have_higher_role(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
 /// Records that such a probe was created.
 pub(crate) fn note_probe(m: &mut Model, probe: ActionIx, r: ResourceIx, node: NodeIx) {
     if stays_unmanaged(m, r, node) {
-        set_meta(m, probe, IN_MAINTENANCE, "true");
+        let is_leaving = m.strict.reprobes.needs.leaving.contains(&node);
+        set_meta(m, probe, IN_MAINTENANCE, if is_leaving { LEAVING } else { "true" });
     }
     let (node, name) = (m.text(m[node].id).to_owned(), name(m, r).to_owned());
     set_meta(m, probe, REPROBE, &name);

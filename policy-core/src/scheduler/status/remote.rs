@@ -36,6 +36,18 @@ pub(super) fn determine_online(m: &mut Model, node: NodeIx) {
     }
 }
 
+/// Whether a remote node lacks its connection only because the members are in maintenance. Fencing it would gain
+/// nothing, because no member could take its resources.
+fn awaits_maintenance(m: &Model, node: NodeIx) -> bool {
+    let members = || m.nodes.iter().filter(|it| !it.is_remote_type() && it.online());
+    m.strict.enabled
+        && m[node].is_remote()
+        && !m[node].online()
+        && m[node].connection.is_some_and(|connection| !m[connection].is(ResourceFlags::FAILED))
+        && members().any(|it| it.is(NodeFlags::MAINTENANCE))
+        && !members().any(|it| it.available())
+}
+
 /// Reads the status entry of a remote node [ST-6.3].
 pub(super) fn attributes(m: &mut Model, status: &Status<'_>, state: &NodeState, node: NodeIx) {
     let (cib, element) = (status.cib, state.element);
@@ -53,7 +65,7 @@ pub(super) fn attributes(m: &mut Model, status: &Status<'_>, state: &NodeState, 
         m[node].flags.insert(NodeFlags::STANDBY);
     }
     let unmanaged = m[node].connection.is_some_and(|c| !m[c].is(ResourceFlags::MANAGED));
-    if unmanaged || is_true(m.attribute(node, sym::MAINTENANCE)) {
+    if unmanaged || awaits_maintenance(m, node) || is_true(m.attribute(node, sym::MAINTENANCE)) {
         m[node].flags.insert(NodeFlags::MAINTENANCE);
     }
     let discovery = m.attribute(node, sym::RESOURCE_DISCOVERY_ENABLED).map(parse_boolean);
