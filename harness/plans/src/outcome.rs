@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 
 /// Whether a copy is blocked, or has to wait for one that is: a dependent, another instance of an ordered clone, or a
 /// resource on its guest or remote node.
-/// An unmanaged member holds the rest of its group, and with `beyond_group` also what that depends on.
+/// An unmanaged member holds the rest of its group. With `beyond_group`, anything unmanaged holds what it depends on.
 pub(crate) fn is_held(x: &Execution<'_>, copy: &Copy, beyond_group: bool) -> bool {
     let (m, orderings) = (x.m, orderings(x.m));
     let mut open: Vec<ResourceIx> = x.copies.values().flatten().map(|it| it.resource).collect();
     let is_member = |r: ResourceIx| m[r].parent.is_some_and(|it| m[it].group().is_some());
-    let holds = |r: ResourceIx| is_member(r) && (beyond_group || m.top(r) == m.top(copy.resource));
+    let holds = |r: ResourceIx| beyond_group || (is_member(r) && m.top(r) == m.top(copy.resource));
     open.retain(|&r| m[r].is(ResourceFlags::BLOCKED) || (!m[r].is(ResourceFlags::MANAGED) && holds(r)));
     let mut held = BTreeSet::new();
     while let Some(r) = open.pop() {

@@ -41,7 +41,7 @@ pub(crate) struct Strict {
     pub(super) capacities: Vec<Vec<(Symbol, String)>>,
     /// The healthy primitives whose nodes are available and allowed, in ascending order.
     pub(super) may_stay: Vec<ResourceIx>,
-    /// Those of them that only capacities can move: they have no parent or colocation, and no node has a higher score.
+    /// Those of them that gain nothing by a move: they have no parent or follower, and no node has a higher score.
     pub(super) on_best_node: BTreeSet<ResourceIx>,
     /// The pinned primitives that are not yet assigned, with the nodes on which their capacity is reserved.
     pub(super) pinned: BTreeMap<ResourceIx, NodeIx>,

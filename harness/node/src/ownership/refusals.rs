@@ -4,7 +4,7 @@ use super::{Content, configured_members, member, member_id};
 use crate::RefusalReason::{Claims, Membership};
 use crate::{NodeEvent, RefusedOperation, Services};
 use cib_core::xml::Document;
-use harness_ownership::{Name, Refusal};
+use harness_ownership::{Name, Refusal, Role};
 use policy_core::coordinator::attributes::Request;
 use policy_core::coordinator::controller::Operation;
 use policy_core::display::report::REFUSED;
@@ -79,6 +79,14 @@ impl Services {
             self.show_refusal(&resource, Some(&refused.to_string()));
         }
         let (gone, obstacles): (Vec<_>, Vec<_>) = obstacles.into_iter().partition(|it| self.is_gone(now, &it.0));
+        for (host, _) in obstacles.iter().filter(|_| !is_repeated) {
+            if self.is_deleted_host(now, host) {
+                self.call_attention(format!(
+                    "{host} is no longer configured, so the cluster can neither probe nor fence it. Add its connection \
+                    again, or stop its resources by hand and run `stonith_admin --confirm {host}`"
+                ));
+            }
+        }
         gone.into_iter().for_each(|(machine, _)| self.ownership.record.declare_down(machine));
         self.drain_ownership(now);
         if !obstacles.is_empty() {
@@ -98,12 +106,23 @@ impl Services {
             let is_configured = configured_members(self.cib()).any(|member| member.0 == id);
             return !is_configured && self.config.totem.node(id).is_none() && !self.members.contains(&id);
         }
-        let configured = self.limits(now).remotes.get(machine).cloned();
-        let record = &self.ownership.record;
-        match configured.as_ref().and_then(Option::as_ref).or(record.launcher_of(machine)) {
-            Some(launcher) => record.owners(launcher).next().is_none(),
-            None => configured.is_none() && !self.controller.remotes().any(|it| it.member && *it.name == **machine),
+        if !self.is_deleted_host(now, machine) {
+            let configured = self.limits(now).remotes.get(machine).cloned().flatten();
+            let record = &self.ownership.record;
+            let launcher = configured.as_ref().or(record.launcher_of(machine));
+            return launcher.is_some_and(|launcher| record.owners(launcher).next().is_none());
         }
+        // Deleting a connection stops nothing. Only the resources that were deleted with it are given up.
+        let claims = self.ownership.record.claims(Role::Started, |_| true);
+        !claims.iter().any(|(owner, resource)| owner == machine && self.is_configured(now, resource))
+    }
+
+    /// Whether a machine is a remote host that is neither configured nor connected.
+    fn is_deleted_host(&mut self, now: Duration, machine: &Name) -> bool {
+        member_id(machine).is_none()
+            && !self.limits(now).remotes.contains_key(machine)
+            && self.ownership.record.launcher_of(machine).is_none()
+            && !self.controller.remotes().any(|it| it.member && *it.name == **machine)
     }
 
     /// Each owner that can be reached probes its resource again. The others have to be fenced.

@@ -42,7 +42,10 @@ pub(super) fn prepare(m: &mut Model) {
     let homes: Vec<_> = (0..m.resources.len()).map(ResourceIx::new).filter_map(|r| Some((r, home(m, r)?))).collect();
     m.strict.may_stay = homes.iter().map(|it| it.0).collect();
     let is_on_best_node = |&&(r, node): &&(ResourceIx, NodeIx)| {
-        let is_alone = m[r].parent.is_none() && m[r].this_with.is_empty() && m[r].with_this.is_empty();
+        // The planner checks mandatory colocations afterwards.
+        let is_alone = m[r].parent.is_none()
+            && m[r].this_with.iter().all(|&it| m[it].score.is_infinite())
+            && m[r].with_this.is_empty();
         has_capacities && is_alone && m[r].table.iter().all(|(_, it)| Some(it.score) <= m[r].table.score(node))
     };
     m.strict.on_best_node = homes.iter().filter(is_on_best_node).map(|it| it.0).collect();

@@ -8,7 +8,9 @@ use super::revisions::Revision;
 use super::safeguards::Safeguards;
 use super::urgency::is_urgent;
 use crate::scheduler::actions::launcher;
-use crate::scheduler::model::{ActionIx, Kind, Kinds, Model, NodeIx, Order, ResourceFlags, ResourceIx, Role, Task};
+use crate::scheduler::model::{
+    ActionIx, Colocation, Kind, Kinds, Model, NodeIx, Order, ResourceFlags, ResourceIx, Role, Task,
+};
 use crate::scheduler::ordering::is_interleaved;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -90,26 +92,37 @@ impl Support {
 }
 
 impl Dependency {
-    /// Whether the dependent can have its role only on a node where the prerequisite has its own.
+    /// Whether the dependent can have its role only on a node where the prerequisite has its own, perhaps by a
+    /// chain of colocations.
     fn is_colocated(&self, m: &Model) -> bool {
         let level = |role| match role {
             None | Some(Role::Started) => Some(Level::Active),
             Some(Role::Promoted) => Some(Level::Promoted),
             Some(_) => None,
         };
-        m[self.then.0].this_with.iter().map(|&it| &m[it]).any(|it| {
-            it.score.is_infinite()
-                && it.primary == self.first.0
-                && m.text(it.node_attribute) == "#uname"
-                && level(it.primary_role).is_some_and(|level| level >= self.first.1)
-                && level(it.dependent_role).is_some_and(|level| level <= self.then.1)
-        })
+        let (mut seen, mut open) = (BTreeSet::new(), vec![self.then]);
+        while let Some((r, own)) = open.pop() {
+            let binds = |it: &&Colocation| {
+                let is_mandatory = it.score.is_infinite() && m.text(it.node_attribute) == "#uname";
+                is_mandatory && level(it.dependent_role).is_some_and(|level| level <= own)
+            };
+            let colocations = m[r].this_with.iter().map(|&it| &m[it]).filter(binds);
+            for primary in colocations.filter_map(|it| Some((it.primary, level(it.primary_role)?))) {
+                if primary.0 == self.first.0 && primary.1 >= self.first.1 {
+                    return true;
+                }
+                open.extend(seen.insert(primary).then_some(primary));
+            }
+        }
+        false
     }
 
     /// A blocked dependent cannot follow a prerequisite that it is colocated with, so it needs the one on its node.
-    fn support_beside_blocked(&self, m: &Model, dependent: &Presence) -> Option<Support> {
+    /// That is also the one to keep if `all` would end: its node has to stay anyway.
+    fn support_beside_blocked(&self, m: &Model, dependent: &Presence, all: &Support) -> Option<Support> {
         let ((first, level), mut support) = (self.first, Support::default());
-        (is_held(m, dependent.resource) && followers(m, first).any(|r| r == dependent.resource)).then_some(())?;
+        let is_follower = || followers(m, first).any(|r| r == dependent.resource);
+        (is_held(m, dependent.resource) && (!all.is_steady || is_follower())).then_some(())?;
         let node = Some(host(m, dependent.node, false));
         instances(m, first, level).into_iter().for_each(|instance| support.add(m, instance, level, node));
         Some(support).filter(|it| !it.ends.is_empty())
@@ -148,7 +161,7 @@ impl Safeguards {
                     let support = |after| supports.get(&is_local.then(|| host(m, it.node, after))).unwrap_or(&nothing);
                     self.begin_after(m, dependency, &it, support(true));
                     if dependency.symmetric && it.before {
-                        let beside = dependency.support_beside_blocked(m, &it);
+                        let beside = dependency.support_beside_blocked(m, &it, support(false));
                         self.end_before(m, dependency, &it, beside.as_ref().unwrap_or(support(false)));
                     }
                 }

@@ -13,8 +13,19 @@ fn is_dispensable(first: &Action, then: &Action) -> bool {
     // Connections never run on guests. A probe comes before another stop only to avoid a needless restart, and the
     // connection to a resource's next node only to shorten its outage.
     (fences_guest && then.connects())
+        || orders_instances(first, then)
         || (first.connects() && takes_down && is_elsewhere)
         || (first.is_probe() && (takes_down || is_down) && instance(first) != instance(then))
+}
+
+/// Whether it is the ordering between the stops of two groups in an ordered clone. After an interrupted migration, the
+/// members on one node can count for different instances, and their own order matters more.
+fn orders_instances(first: &Action, then: &Action) -> bool {
+    fn group<'a>(action: &'a Action, operation: &str) -> Option<(&'a str, &'a str)> {
+        let it = Some(&action.element).filter(|it| it.kind == ElementKind::Pseudo && it.operation == operation)?;
+        it.key.rsplitn(3, '_').nth(2)?.split_once(':')
+    }
+    group(first, "stopped").zip(group(then, "stop")).is_some_and(|(a, b)| a.0 == b.0 && a.1 != b.1)
 }
 
 /// The primitive of an action, without the number that instances of a unique clone have in their id.

@@ -1,7 +1,7 @@
 //! Actions that wait for probes, because an unexpected result aborts the transition.
 
 use super::guests::probed;
-use super::presence::{action_of, action_with_id, primitives};
+use super::presence::{action_of, action_with_id, planned, primitives};
 use super::reprobes::REPROBE;
 use super::safeguards::Safeguards;
 use super::urgency::must_end;
@@ -70,7 +70,7 @@ impl Safeguards {
     /// - those of healthy resources, if they may be due only to its absence;
     /// - whatever takes capacity on the probed node.
     pub(super) fn act_after_probes(&mut self, m: &Model, graph: &CompactGraph) {
-        let [mut probes, mut ends, mut healthy_ends] = [(); 3].map(|()| ByResource::new());
+        let [mut probes, mut delayed, mut ends, mut healthy_ends] = [(); 4].map(|()| ByResource::new());
         for (step, a) in graph.steps.iter().map(|step| (step, action_of(step))) {
             let Some(r) = m[a].resource.filter(|_| !m[a].pseudo() && !self.blocked.contains_key(&a)) else { continue };
             let top = m.top_with_bundle(r);
@@ -79,6 +79,8 @@ impl Safeguards {
                 probes.entry(top).or_default().push(a);
                 let freed = m[a].node.filter(|_| uses_capacity(m, r)).and_then(|node| capacity_freed(m, node));
                 freed.into_iter().for_each(|freed| self.order(a, freed));
+            } else if probed(step).is_some() && m[a].node.is_some_and(|node| has_moving_connection(m, node)) {
+                delayed.entry(top).or_default().push(a);
             } else if matches!(m[a].task, Task::Stop | Task::Demote) {
                 ends.entry(top).or_default().push(a);
                 if m.strict.may_stay.binary_search(&r).is_ok() && !must_end(m, r) {
@@ -89,7 +91,8 @@ impl Safeguards {
         let is_group = |r: &ResourceIx| m[*r].kind() == Kind::Group;
         let has_members = |top| is_group(&top) || m[top].children.iter().any(is_group);
         let dependents = m.strict.dependencies.iter().filter(|it| it.symmetric).map(|it| (it.first.0, it.then.0));
-        self.order_after(m, &probes, &ends, dependents, |_| false);
+        self.order_after(m, &probes, &ends, dependents.clone(), |_| false);
+        self.order_after(m, &delayed, &ends, dependents, |_| false);
         self.order_after(m, &probes, &healthy_ends, prerequisites(m), has_members);
         self.order_after_influences(m, &probes, &healthy_ends);
     }
@@ -150,6 +153,12 @@ impl Safeguards {
             }
         }
     }
+}
+
+/// Whether a remote host is connected, and its operations wait only until another member has taken that over.
+fn has_moving_connection(m: &Model, node: NodeIx) -> bool {
+    let connection = m[node].connection.filter(|_| m[node].is_remote() && m[node].online());
+    connection.is_some_and(|it| planned(m, it, Task::MigrateFrom, None).is_some())
 }
 
 /// Each resource, with one that it cannot run without.

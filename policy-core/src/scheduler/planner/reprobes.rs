@@ -114,8 +114,13 @@ pub(crate) fn is_due(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
     recorded.get(m.text(m[node].id)).is_some_and(|names| names.contains(name(m, r)))
         && !is_blocked_by_failure(m, r, node)
         && (!stays_unmanaged(m, r, node)
-            || needs.leaving.contains(&node)
+            || is_leaving(m, node)
             || (needs.include(m.id(r), node) && may_have_higher_role(m, r, node)))
+}
+
+/// A node in maintenance does not count: only its history keeps the others from taking its resources over.
+fn is_leaving(m: &Model, node: NodeIx) -> bool {
+    m.strict.reprobes.needs.leaving.contains(&node) && !m[node].is(NodeFlags::MAINTENANCE)
 }
 
 fn stays_unmanaged(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
@@ -131,8 +136,7 @@ fn may_have_higher_role(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
 /// Records that such a probe was created.
 pub(crate) fn note_probe(m: &mut Model, probe: ActionIx, r: ResourceIx, node: NodeIx) {
     if stays_unmanaged(m, r, node) {
-        let is_leaving = m.strict.reprobes.needs.leaving.contains(&node);
-        set_meta(m, probe, IN_MAINTENANCE, if is_leaving { LEAVING } else { "true" });
+        set_meta(m, probe, IN_MAINTENANCE, if is_leaving(m, node) { LEAVING } else { "true" });
     }
     let (node, name) = (m.text(m[node].id).to_owned(), name(m, r).to_owned());
     set_meta(m, probe, REPROBE, &name);

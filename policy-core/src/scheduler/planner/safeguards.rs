@@ -75,6 +75,7 @@ impl Model {
             } else if step.action.element.kind == ElementKind::Resource {
                 safeguards.stop_source_first(self, a);
                 safeguards.require_connection(self, a);
+                safeguards.keep_deleted_connection(self, a);
                 safeguards.require_migrate_to(self, a);
                 safeguards.require_connected_target(self, a);
                 safeguards.respect_standby(self, a);
@@ -242,6 +243,18 @@ impl Safeguards {
         if !is_connected(m, connection) && !matches!(m[a].task, Task::Notify | Task::Cancel) {
             let reason = format!("no node is connected to {}", m.id(connection));
             self.blocked.insert(a, reason);
+        }
+    }
+
+    /// A deleted connection stays open while an unmanaged resource runs on its host. Nothing else could stop that.
+    fn keep_deleted_connection(&mut self, m: &Model, a: ActionIx) {
+        let is_closed = m[a].task == Task::Stop && m[a].node.is_some_and(|member| !m[member].is(NodeFlags::SHUTDOWN));
+        let is_deleted =
+            |&r: &ResourceIx| is_closed && m[r].is(ResourceFlags::REMOVED) && !m[r].is(ResourceFlags::FAILED);
+        let host = m[a].resource.filter(is_deleted).and_then(|r| m[r].remote_node).filter(|&it| m[it].is_remote());
+        let mut active = host.iter().flat_map(|&host| &m[host].active);
+        if let Some(&r) = active.find(|&&r| !m[r].flags.any(ResourceFlags::MANAGED | ResourceFlags::REMOVED)) {
+            self.blocked.insert(a, format!("{} is unmanaged, and runs on its host", m.id(r)));
         }
     }
 
