@@ -75,6 +75,15 @@ pub(crate) fn is_unmanaged(cib: &Document, id: &str) -> bool {
     general.chain(top(cib, base_name(id))).any(|it| has_maintenance(cib, it))
 }
 
+/// The same without the settings of other primitives, such as the rest of its group.
+pub(super) fn is_itself_unmanaged(cib: &Document, id: &str) -> bool {
+    let id = base_name(id);
+    let Some(own) = top(cib, id).and_then(|top| cib.find_id(top, id)) else { return is_unmanaged(cib, id) };
+    let family = std::iter::successors(Some(own), |&it| cib.parent(it)).take_while(|&it| cib.name(it) != "resources");
+    let settings = family.flat_map(|it| cib.children_named(it, "meta_attributes"));
+    entries(cib, "crm_config").chain(entries(cib, "rsc_defaults")).chain(settings).any(|it| has_maintenance(cib, it))
+}
+
 /// The elements with the permanent and the transient attributes of a node.
 pub(super) fn attributes_of<'c>(cib: &'c Document, node: &'c str) -> impl Iterator<Item = XmlNode> {
     let is_it = move |&it: &XmlNode| cib.attr(it, "uname") == Some(node);

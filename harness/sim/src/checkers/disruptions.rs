@@ -6,7 +6,9 @@
 //!
 //! Resources must be sticky, or else any command could move them to balance the load.
 
-use super::configuration::{entries, has_maintenance, is_unmanaged, node_is, primitives_in, related};
+use super::configuration::{
+    entries, has_maintenance, is_itself_unmanaged, is_unmanaged, node_is, primitives_in, related,
+};
 use super::instances::Active;
 use crate::scenario::{Action, CibEdit, Event, ProcessFault, Step};
 use crate::{NodeIx, Simulation};
@@ -222,7 +224,7 @@ impl Simulation {
                 let services = self.world.instances().filter(|it| it.node == target).map(|it| it.resource);
                 let others = state.left_active.get(target).into_iter().flatten().map(String::as_str);
                 let must_recover = (services.filter(|_| self.check.left_services.contains(target)).chain(others))
-                    .any(|id| !is_in_maintenance(cib, id, target));
+                    .any(|id| !(is_itself_unmanaged(cib, id) || node_is(cib, target, "maintenance")));
                 // A loaded configuration may list a machine that was replaced, and that nobody has seen since.
                 let is_replaced = self.hosts.iter().filter(|it| it.name == *target && it.node.is_none()).any(|host| {
                     let mut listed = entries(cib, "nodes").filter(|&it| cib.attr(it, "uname") == Some(target));

@@ -1,6 +1,6 @@
 //! What follows for other resources when a failure with `on-fail=block` keeps one from stopping.
 
-use super::presence::{Level, presences, primitives};
+use super::presence::{Level, Presence, presences, primitives};
 use super::revisions::Revision;
 use super::safeguards::Safeguards;
 use super::urgency::is_urgent;
@@ -18,6 +18,18 @@ pub(super) fn followers(m: &Model, r: ResourceIx) -> impl Iterator<Item = Resour
     colocations.filter(|it: &&Colocation| it.score.is_infinite()).flat_map(|it| m.leaves(it.dependent))
 }
 
+/// Whether something that a primitive is ordered after goes down without waiting for it.
+fn loses_prerequisite(m: &Model, r: ResourceIx) -> bool {
+    let dependencies = m.strict.dependencies.iter().filter(|it| it.symmetric && m.leaves(it.then.0).contains(&r));
+    dependencies.map(|it| it.first).any(|(first, level)| {
+        let all = Vec::from_iter(m.leaves(first).into_iter().flat_map(|leaf| presences(m, leaf, level)));
+        let ends_anyway = |it: &Presence| {
+            !it.after() && m[r].active.iter().all(|&waiting| is_urgent(m, it.resource, it.node, waiting))
+        };
+        !all.is_empty() && all.iter().all(ends_anyway)
+    })
+}
+
 impl Safeguards {
     /// A node would leave without waiting for a frozen primitive, as for an unmanaged one.
     pub(super) fn stay_with_frozen(&mut self, m: &Model, shutdown: ActionIx) {
@@ -28,14 +40,17 @@ impl Safeguards {
     }
 
     /// A frozen primitive keeps the rest of its replica. On a node in standby it also keeps its followers, such as a
-    /// primary's address, if they can run nowhere else.
+    /// primary's address, if they can run nowhere else and keep their own prerequisites.
     pub(super) fn freeze_companions(&mut self, m: &Model) {
         for &revision in m.strict.revisions.keys() {
             let Revision::Freeze(frozen) = revision else { continue };
             let replica = m[frozen].replica.and_then(|(bundle, at)| m[bundle].bundle()?.replicas.get(at as usize));
             let is_stranded = |&r: &ResourceIx| {
                 let is_evicted = m[r].active == m[frozen].active && m[r].active.iter().all(|&it| !m[it].available());
-                is_evicted && m[r].assigned.is_none() && m[r].target_role != Some(Role::Stopped)
+                is_evicted
+                    && m[r].assigned.is_none()
+                    && m[r].target_role != Some(Role::Stopped)
+                    && !loses_prerequisite(m, r)
             };
             for r in replica.into_iter().flat_map(|it| it.parts()).chain(followers(m, frozen).filter(is_stranded)) {
                 if presences(m, r, Level::Active).iter().any(|it| !it.after() && !is_urgent(m, r, it.node, it.node)) {
