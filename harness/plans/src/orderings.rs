@@ -74,8 +74,14 @@ fn check_probes(x: &Execution<'_>, ordering: &Ordering, probes: &[(usize, Resour
 fn check_beginning(x: &Execution<'_>, ordering: &Ordering, dependent: &Copy, found: &mut Vec<String>) {
     for &at in dependent.begins.iter().filter(|_| ordering.local || !dependent.migrates) {
         let has_begun = |copy: &Copy| !copy.begins.is_empty() && copy.begins.iter().all(|&it| x.precedes(it, at));
-        let holds =
-            |copy: &Copy| has_begun(copy) || lasts(x, ordering, copy, |_| false) || is_inside(x, copy, dependent);
+        // The status may show a remote host as lost, although the graph reconnects it for this very step.
+        let stays_beside = |copy: &Copy| copy.initial && copy.ends.is_empty() && copy.node == dependent.node;
+        let holds = |copy: &Copy| {
+            has_begun(copy)
+                || lasts(x, ordering, copy, |_| false)
+                || stays_beside(copy)
+                || is_inside(x, copy, dependent)
+        };
         if !is_supported(x, ordering, dependent, true, &holds) && !is_void(x, ordering, dependent) {
             found.push(format!("begin: {} can run without {}", x.name(at), x.m.id(ordering.first.0)));
         }
