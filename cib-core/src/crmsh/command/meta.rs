@@ -1,10 +1,11 @@
 //! Commands that set meta attributes where they take effect: `start`, `stop`, `manage`, `unmanage`, `maintenance`
 //! [SH-12.1].
 
-use super::{Children, Circumstances, Outcome, Said};
+use super::{Children, Circumstances, Level, Outcome, Said};
 use crate::cib::pairs;
 use crate::crmsh::keyword::Keyword;
 use crate::crmsh::working::{Configuration, Object};
+use crate::rules::is_true;
 use crate::xml::{Document, XmlNode};
 
 pub(super) fn is_verb(verb: &str) -> bool {
@@ -60,7 +61,10 @@ impl Configuration<'_> {
             targets.extend(found);
         }
         for target in targets {
-            self.set_one(target, attribute, value, circumstances);
+            for member in self.set_one(target, attribute, value, circumstances) {
+                let text = format!("{member} stays managed: its own '{attribute}' overrides that of its group");
+                outcome.message(Level::Warning, text);
+            }
         }
         outcome.said.extend(self.take_messages().into_iter().map(Said::Message));
         outcome.done()
@@ -89,7 +93,14 @@ impl Configuration<'_> {
         found
     }
 
-    fn set_one(&mut self, resource: Object, attribute: &str, value: &str, circumstances: &mut Circumstances<'_>) {
+    /// Returns the members of a group that stay managed against the new value.
+    fn set_one(
+        &mut self,
+        resource: Object,
+        attribute: &str,
+        value: &str,
+        circumstances: &mut Circumstances<'_>,
+    ) -> Vec<String> {
         let in_group = self.container(resource).is_some_and(|holder| holder.keyword == Keyword::Group);
         let target = if resource.keyword == Keyword::Primitive && in_group { resource } else { self.top_of(resource) };
         let clone = matches!(target.keyword, Keyword::Clone | Keyword::Ms);
@@ -103,7 +114,7 @@ impl Configuration<'_> {
         let group = if target.keyword == Keyword::Group { Some(target) } else { group };
         let children: Vec<Object> = group.map(|group| self.resource_members(group)).unwrap_or_default();
         if circumstances.children != Children::Never {
-            for child in children {
+            for &child in &children {
                 self.override_child(child, attribute, circumstances);
             }
         }
@@ -120,6 +131,11 @@ impl Configuration<'_> {
             drop_empty_sets(doc, node);
             put_meta(doc, node, &set_id, attribute, value);
         });
+        let doc = self.document();
+        let is_contrary = |pair: XmlNode| is_true(doc.attr(pair, "value")) != is_true(Some(value));
+        let stays = |child: &Object| meta_pairs(doc, child.node, attribute).into_iter().any(is_contrary);
+        let unmanages = matches!((attribute, value), ("maintenance", "true") | ("is-managed", "false"));
+        children.into_iter().filter(|it| unmanages && stays(it)).map(|it| self.object_id(it).to_owned()).collect()
     }
 
     /// Removes an attribute of a group's member that would override the group's, if the user agrees.

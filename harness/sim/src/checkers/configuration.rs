@@ -75,13 +75,17 @@ pub(crate) fn is_unmanaged(cib: &Document, id: &str) -> bool {
     general.chain(top(cib, base_name(id))).any(|it| has_maintenance(cib, it))
 }
 
-/// The same without the settings of other primitives, such as the rest of its group.
-pub(super) fn is_itself_unmanaged(cib: &Document, id: &str) -> bool {
+/// The same without the settings of other primitives, such as the rest of its group. The nearest setting wins.
+pub(crate) fn is_itself_unmanaged(cib: &Document, id: &str) -> bool {
     let id = base_name(id);
     let Some(own) = top(cib, id).and_then(|top| cib.find_id(top, id)) else { return is_unmanaged(cib, id) };
     let family = std::iter::successors(Some(own), |&it| cib.parent(it)).take_while(|&it| cib.name(it) != "resources");
-    let settings = family.flat_map(|it| cib.children_named(it, "meta_attributes"));
-    entries(cib, "crm_config").chain(entries(cib, "rsc_defaults")).chain(settings).any(|it| has_maintenance(cib, it))
+    let settings = family.flat_map(|it| cib.children_named(it, "meta_attributes")).chain(entries(cib, "rsc_defaults"));
+    let settings: Vec<XmlNode> = settings.collect();
+    let nearest = |name| settings.iter().find_map(|&it| values(cib, it, name).next()).map(|it| is_true(Some(it)));
+    entries(cib, "crm_config").any(|it| has_maintenance(cib, it))
+        || nearest("maintenance") == Some(true)
+        || nearest("is-managed") == Some(false)
 }
 
 /// The elements with the permanent and the transient attributes of a node.

@@ -1,6 +1,6 @@
 //! An administrator runs agents by hand, without telling the cluster.
 
-use crate::checkers::configuration::is_unmanaged;
+use crate::checkers::configuration::is_itself_unmanaged;
 use crate::{Kind, NodeIx, Simulation};
 use agents::model::Role;
 use agents::standard::{Call, RunId};
@@ -21,7 +21,8 @@ impl Simulation {
 
     /// The source, a call with the service's parameters, and the actions on source and target.
     fn relocation(&self, resource: &str, target: NodeIx) -> Option<(NodeIx, Call, [&'static str; 2])> {
-        self.idle_coordinator().filter(|it| is_unmanaged(it.cib(), resource) && self.check.faulty_agents.is_empty())?;
+        self.idle_coordinator()
+            .filter(|it| is_itself_unmanaged(it.cib(), resource) && self.check.faulty_agents.is_empty())?;
         let instances = || self.world.instances().filter(|it| it.resource == resource);
         let source = instances().max_by_key(|it| it.role)?;
         let actions = match (source.role, instances().find(|it| it.node == self.hosts[target].name).map(|it| it.role)) {
