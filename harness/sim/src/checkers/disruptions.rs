@@ -156,11 +156,15 @@ impl Simulation {
         let Some(mut state) = self.check.disruptions.take() else { return };
         state.left_active.retain(|name, _| !self.is_back(name));
         state.unseen.retain(|name| !self.is_back(name));
-        let is_managed = |cib: &Document| !has_maintenance(cib, cib.root());
+        // A new coordinator is idle while the actions of the old one go on.
+        let is_done = |cib: &Document| {
+            !has_maintenance(cib, cib.root())
+                && cib.descendants(cib.root()).all(|it| cib.attr(it, "call-id") != Some("-1"))
+        };
         if self.now >= state.last_command + DELIVERY
             && !(state.concerned.is_empty() && state.renamed.is_empty())
             && (0..self.hosts.len()).all(|at| self.check.has_settled(at, self.now))
-            && self.idle_coordinator().is_some_and(|node| is_managed(node.cib()))
+            && self.idle_coordinator().is_some_and(|node| is_done(node.cib()))
         {
             state.concerned.clear();
             state.renamed.clear();
