@@ -299,6 +299,11 @@ impl Controller {
     /// A part of the state of a node that the last transition takes down was deleted. That transition goes on, but a
     /// new one must follow a clean-up, and the end of a remote node's attribute `shutdown`.
     fn note_deletion_of_downed(&mut self, now: Duration, node: &str, path: &str) {
+        // The coordinator leaves only at the end of the transition. It has to probe what it would leave running first.
+        if self.shutting_down && node == self.own.place.uuid && path.contains("/lrm[") {
+            self.transitions.current.postpone_shutdown();
+            return self.abort(now, Abort::restart("Resource state removal"));
+        }
         let is_cleanup = path.contains("/lrm_resource[") || path.contains("/nvpair[");
         if is_cleanup || (path.contains("/transient_attributes[") && self.remotes.contains_key(node)) {
             self.abort(now, Abort::new(0, Completion::Restart, "Node state removal"));

@@ -553,4 +553,9 @@ impl Transition {
     pub fn complete_with(&mut self, completion: Completion) {
         self.completion = self.completion.max(completion);
     }
+
+    /// Leaves the DC's own shutdown to the next transition.
+    pub(super) fn postpone_shutdown(&mut self) {
+        self.completion = self.completion.min(Completion::Restart);
+    }
 }

@@ -11,6 +11,7 @@ use crate::scheduler::model::{
 };
 use crate::scheduler::ordering::order;
 use crate::scheduler::planner::reprobes;
+use crate::scheduler::status::awaits_maintenance;
 use crate::scheduler::survivors::{instances, may_have_survived};
 
 /// Probes of all resources, node by node `[AC-9.1]`.
@@ -28,7 +29,7 @@ pub fn probes(m: &mut Model) {
                 m[node].is_remote() && m[node].connection.is_some_and(|c| connection_state(m, c) == Connection::Failed);
             // Each fencing aborts the transition, so that the member with the connection would never be fenced.
             let is_fenced = m.strict.enabled && m[node].is(NodeFlags::REMOTE_FENCED) && m[node].active.is_empty();
-            if failed && !is_fenced && m.options.enable_startup_probes {
+            if failed && !is_fenced && m.options.enable_startup_probes && !awaits_maintenance(m, node) {
                 mark_for_fencing(m, node, "the connection is unrecoverable", false);
             }
             continue;

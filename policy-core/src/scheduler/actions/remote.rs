@@ -6,6 +6,7 @@ use crate::scheduler::model::{
     ActionIx, ActionKey, Kinds, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Task,
 };
 use crate::scheduler::ordering::order;
+use crate::scheduler::status::awaits_maintenance;
 
 /// The future state of a remote node's connection `[AC-14.2]`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -152,7 +153,7 @@ fn order_on_remote(m: &mut Model, a: ActionIx, task: Task, node: NodeIx, connect
         Task::Cancel if m.strict.enabled && matches!(state, Connection::Alive | Connection::Stopped) => {}
         _ if is_recurring(m, a) => after_start(m, connection, a, implied),
         _ => {
-            if task == Task::Monitor && state == Connection::Failed {
+            if task == Task::Monitor && state == Connection::Failed && !awaits_maintenance(m, node) {
                 mark_for_fencing(m, node, "resources are in unknown state and connection is unrecoverable", false);
             }
             if state == Connection::Stopped && m.current_node(connection).is_some() {

@@ -13,7 +13,7 @@ impl Safeguards {
     /// The new id is probed before the old one goes down, so that the node can hand the service over. It is started
     /// only after that stop.
     pub(super) fn order_renamed(&mut self, m: &Model, graph: &CompactGraph) {
-        let agent = |r: ResourceIx| (m[r].class, m[r].provider, m[r].agent);
+        let agent = |r: ResourceIx| agent(m, r);
         let internal = ResourceFlags::FENCE_DEVICE | ResourceFlags::REMOTE_CONNECTION;
         let is_deleted =
             |&r: &ResourceIx| m[r].is(ResourceFlags::REMOVED) && m[r].parent.is_none() && !m[r].flags.any(internal);
@@ -23,17 +23,9 @@ impl Safeguards {
                 ends.entry(agent(old)).or_default().push((old, node, a));
             }
         }
-        for old in primitives(m).filter(is_deleted).filter(|&r| m[r].role == Role::Promoted) {
-            let absent = m[old].active.iter().filter(|&&node| !m[node].online() && !m[node].unclean());
-            for (a, new) in graph.steps.iter().map(action_of).filter_map(|a| Some((a, m[a].resource?))) {
-                let may_be_it = m[a].task == Task::Promote && agent(new) == agent(old) && !has_been_started(m, new);
-                // Only a probe on that node could tell the two apart.
-                if let Some(&node) = absent.clone().find(|&&node| may_be_it && histories(m, new, node).next().is_none())
-                {
-                    let (old, node) = (m.id(old), m.node_name(node));
-                    self.blocked
-                        .insert(a, format!("it may be the deleted resource {old}, which is promoted on {node}"));
-                }
+        for old in primitives(m).filter(is_deleted) {
+            for &node in m[old].active.iter().filter(|&&node| !m[node].online() && !m[node].unclean()) {
+                self.wait_for_absent(m, graph, old, node);
             }
         }
         if ends.is_empty() {
@@ -64,6 +56,26 @@ impl Safeguards {
             }
         }
     }
+
+    /// A deleted resource was left active on a node that is absent. Only a probe there could tell it from a new one.
+    fn wait_for_absent(&mut self, m: &Model, graph: &CompactGraph, old: ResourceIx, node: NodeIx) {
+        for (a, new) in graph.steps.iter().map(action_of).filter_map(|a| Some((a, m[a].resource?))) {
+            let role = match m[a].task {
+                Task::Start if m[new].is(ResourceFlags::UNIQUE | ResourceFlags::NEEDS_FENCING) => "active",
+                Task::Promote if m[old].role == Role::Promoted => "promoted",
+                _ => continue,
+            };
+            let is_new = || !has_been_started(m, new) && histories(m, new, node).next().is_none();
+            if !m[a].pseudo() && agent(m, new) == agent(m, old) && is_new() {
+                let (old, node) = (m.id(old), m.node_name(node));
+                self.blocked.insert(a, format!("it may be the deleted resource {old}, which is {role} on {node}"));
+            }
+        }
+    }
+}
+
+fn agent(m: &Model, r: ResourceIx) -> impl Ord {
+    (m[r].class, m[r].provider, m[r].agent)
 }
 
 fn is_being_probed(m: &Model, r: ResourceIx, node: NodeIx) -> bool {

@@ -111,11 +111,18 @@ fn is_blocked_by_failure(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
 /// Whether a resource is to be probed although its state is known.
 pub(crate) fn is_due(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
     let Reprobes { recorded, needs, .. } = &m.strict.reprobes;
-    recorded.get(m.text(m[node].id)).is_some_and(|names| names.contains(name(m, r)))
+    (recorded.get(m.text(m[node].id)).is_some_and(|names| names.contains(name(m, r))) || ends_migration(m, r, node))
         && !is_blocked_by_failure(m, r, node)
         && (!stays_unmanaged(m, r, node)
             || is_leaving(m, node)
             || (needs.include(m.id(r), node) && may_have_higher_role(m, r, node)))
+}
+
+/// Whether a node leaves without the stop that ends a migration, because the target was put in maintenance meanwhile.
+fn ends_migration(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
+    is_leaving(m, node)
+        && m[r].active.contains(&node)
+        && m[r].active.iter().any(|&other| m[other].is(NodeFlags::MAINTENANCE))
 }
 
 /// A node in maintenance does not count: only its history keeps the others from taking its resources over.

@@ -82,7 +82,7 @@ impl Model {
                 safeguards.require_start(self, a, step.action.interval_ms());
                 safeguards.skip_failed_demotion(self, a);
                 safeguards.require_quorum(self, a, &uncertain);
-                unprobed.iter().for_each(|&guest| safeguards.wait_for_guest(self, a, guest));
+                safeguards.wait_for_guests(self, a, &unprobed);
             }
         }
         let changes = graph.steps.iter().map(action_of).filter(|&a| self[a].task != Task::Monitor);
@@ -348,20 +348,36 @@ impl Safeguards {
     }
 
     /// A start or promotion waits for the stop of a guest that has not been probed, or is blocked if there is none.
-    fn wait_for_guest(&mut self, m: &Model, a: ActionIx, guest: NodeIx) {
+    fn wait_for_guests(&mut self, m: &Model, a: ActionIx, unprobed: &[NodeIx]) {
         let Some(r) = m[a].resource.filter(|&r| m[r].is(ResourceFlags::NEEDS_FENCING)) else { return };
-        let may_run_there = |r: ResourceIx| is_discoverable(m, r, guest);
-        let conflicts = match m[a].task {
-            Task::Start => m[r].is(ResourceFlags::UNIQUE) && m[r].active.is_empty() && may_run_there(r),
-            Task::Promote => m.leaves(m.top(r)).into_iter().any(may_run_there),
+        let may_conflict = |&guest: &NodeIx| match m[a].task {
+            Task::Start => m[r].active.is_empty() && is_discoverable(m, r, guest),
+            Task::Promote => m.leaves(m.top(r)).into_iter().any(|it| is_discoverable(m, it, guest)),
             _ => false,
         };
-        let Some(launcher) = launcher(m, guest).filter(|_| conflicts) else { return };
-        if let Some(stop) = first(m, launcher, Task::Stop, None).filter(|&stop| is_planned(m, stop)) {
-            return self.order(stop, a);
+        let guests: Vec<NodeIx> = unprobed.iter().copied().filter(may_conflict).collect();
+        if guests.is_empty() || (m[a].task == Task::Start && has_room_beside(m, r, &guests)) {
+            return;
         }
-        let name = m.node_name(guest);
-        let reason = format!("the guest {name} runs, but is not connected and cannot be probed");
-        self.blocked.insert(a, reason);
+        for (guest, launcher) in guests.into_iter().filter_map(|guest| Some((guest, launcher(m, guest)?))) {
+            if let Some(stop) = first(m, launcher, Task::Stop, None).filter(|&stop| is_planned(m, stop)) {
+                self.order(stop, a);
+            } else {
+                let name = m.node_name(guest);
+                self.blocked.insert(a, format!("the guest {name} runs, but is not connected and cannot be probed"));
+            }
+        }
     }
+}
+
+/// Whether an instance of an anonymous clone may start although each of these guests may run one. Those with lower
+/// numbers get the remaining room first.
+fn has_room_beside(m: &Model, r: ResourceIx, guests: &[NodeIx]) -> bool {
+    if m[r].is(ResourceFlags::UNIQUE) {
+        return false;
+    }
+    let Some(clone) = m[m.top(r)].clone_state() else { return true };
+    let starts = |it: ResourceIx| it <= r && m[it].assigned_node().is_some_and(|node| !guests.contains(&node));
+    let counted = survivors::instances(m, r).filter(|&it| !m[it].active.is_empty() || starts(it));
+    usize::try_from(clone.clone_max).is_ok_and(|limit| counted.count() + guests.len() <= limit)
 }

@@ -1,7 +1,7 @@
 //! Live migrations in history [ST-11].
 
 use super::entry::{Case, add_active, online_node, status};
-use super::order::newer;
+use super::order::{newer, newer_in};
 use crate::scheduler::model::{
     EntryIx, HistoryIx, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Symbol, Task,
 };
@@ -90,13 +90,14 @@ fn has_newer_change(m: &Model, histories: &[HistoryIx], entry: EntryIx) -> bool 
     m[*history].entries().any(|e| {
         let task = m[e].task;
         let counts = matches!(task, Some(Task::Start | Task::Stop | Task::MigrateTo | Task::MigrateFrom));
-        e != entry && counts && newer(m, e, entry)
+        e != entry && counts && newer_in(m, *history, e, entry)
     })
 }
 
 fn not_running_after(m: &Model, case: &Case, node: Symbol, entry: EntryIx) -> bool {
     let wanted = Wanted { rc: Some(7), ..Wanted::default() };
-    one(m, case, Task::Monitor, node, wanted).is_some_and(|e| newer(m, e, entry))
+    let probe = one(m, case, Task::Monitor, node, wanted);
+    probe.is_some_and(|e| histories(m, case, node).iter().all(|&history| newer_in(m, history, e, entry)))
 }
 
 fn unknown_on(m: &Model, case: &Case, node: Symbol) -> bool {

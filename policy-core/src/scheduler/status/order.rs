@@ -67,6 +67,15 @@ pub fn newer(m: &Model, a: EntryIx, b: EntryIx) -> bool {
     known.unwrap_or_else(|| compare(m, &m[a], &m[b])) == Ordering::Greater
 }
 
+/// The same for an entry `a` of this history. If `b` is of another one, their call numbers are not comparable: the entries
+/// of a remote node name the member that was connected to it, whose own numbers begin again with each start.
+pub(super) fn newer_in(m: &Model, history: HistoryIx, a: EntryIx, b: EntryIx) -> bool {
+    if m.strict.enabled && m[a].call_id.min(m[b].call_id) >= 0 && m[history].entries().all(|it| it != b) {
+        return by_coordinator(&m[a], &m[b]).unwrap_or_else(|| by_time(&m[a], &m[b])) == Ordering::Greater;
+    }
+    newer(m, a, b)
+}
+
 /// The order in which one coordinator has asked for two entries. It holds also if the clocks of their nodes differ.
 fn by_coordinator(a: &Entry, b: &Entry) -> Option<Ordering> {
     let (p, q) = a.magic.zip(b.magic).filter(|(p, q)| p.uuid == q.uuid && p.transition.min(q.transition) >= 0)?;

@@ -99,7 +99,7 @@ pub(super) fn close(m: &mut Model, status: &mut Status<'_>) {
             m[connection].next_role = Role::Stopped;
         }
         if !m[node].is(NodeFlags::UNPACKED) {
-            remote::determine_online(m, node);
+            remote::without_status(m, node);
         }
     }
 }

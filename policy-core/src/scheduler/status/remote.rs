@@ -2,7 +2,7 @@
 
 use super::{NodeState, Status};
 use crate::scheduler::config::add_attributes;
-use crate::scheduler::model::{Model, NodeFlags, NodeIx, ResourceFlags, Role, sym};
+use crate::scheduler::model::{Model, NodeFlags, NodeIx, Resource, ResourceFlags, Role, sym};
 use cib_core::rules::{integer_with_minimum, is_true, parse_boolean};
 
 /// Decides whether the node is up, by its connection and launcher [ST-6.2].
@@ -38,14 +38,27 @@ pub(super) fn determine_online(m: &mut Model, node: NodeIx) {
 
 /// Whether a remote node lacks its connection only because the members are in maintenance. Fencing it would gain
 /// nothing, because no member could take its resources.
-fn awaits_maintenance(m: &Model, node: NodeIx) -> bool {
+pub(crate) fn awaits_maintenance(m: &Model, node: NodeIx) -> bool {
+    lacks_member(m, node, NodeFlags::MAINTENANCE)
+}
+
+/// Whether no member is connected to a remote node, and none can be, some for one of these reasons.
+fn lacks_member(m: &Model, node: NodeIx, reasons: NodeFlags) -> bool {
     let members = || m.nodes.iter().filter(|it| !it.is_remote_type() && it.online());
+    let is_closed = |it: &Resource| !it.is(ResourceFlags::FAILED) && !it.active.iter().any(|&at| m[at].online());
     m.strict.enabled
         && m[node].is_remote()
-        && !m[node].online()
-        && m[node].connection.is_some_and(|connection| !m[connection].is(ResourceFlags::FAILED))
-        && members().any(|it| it.is(NodeFlags::MAINTENANCE))
+        && m[node].connection.is_some_and(|connection| is_closed(&m[connection]))
+        && members().any(|it| it.flags.any(reasons))
         && !members().any(|it| it.available())
+}
+
+/// Decides on a node without a status entry. Startup fencing can wait while no member is free to start anything.
+pub(super) fn without_status(m: &mut Model, node: NodeIx) {
+    determine_online(m, node);
+    if lacks_member(m, node, NodeFlags::MAINTENANCE | NodeFlags::SHUTDOWN) {
+        m[node].flags.remove(NodeFlags::UNCLEAN);
+    }
 }
 
 /// Reads the status entry of a remote node [ST-6.3].
