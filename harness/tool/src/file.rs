@@ -97,8 +97,8 @@ fn replace<T, E: From<io::Error>>(
 ) -> Result<T, E> {
     let mut writable = OpenOptions::new().write(true).clone();
     let old = match fs::metadata(path) {
-        // Names such as /dev/stdout lead to files that are open already, so these are written to.
-        Ok(old) if !old.is_file() || path.starts_with("/dev") || path.starts_with("/proc") => {
+        // Outside Linux, opening /dev/fd/N duplicates the descriptor, so the file is a stream with a shared position.
+        Ok(old) if !old.is_file() || is_below(&followed(path)?, "/dev/fd") => {
             return fill(&mut writable.truncate(true).open(path)?);
         }
         Ok(old) => {
@@ -110,6 +110,10 @@ fn replace<T, E: From<io::Error>>(
         Err(error) => return Err(error.into()),
     };
     let path = followed(path)?;
+    // Names such as /dev/stdout lead to a file that is open already. It has to stay, and may have no other name.
+    if old.is_some() && is_below(&path, "/proc") {
+        return over(&path, Mode::Kept { new: 0 }, fill);
+    }
     let fresh = if old.is_some() { 0o600 } else { mode.after(None) };
     let new = match (Replacement::new(&path, fresh), &old) {
         (Ok(new), Some(old)) if !alike(new.file(), old, mode)? => return over(&path, mode, fill),
@@ -183,13 +187,18 @@ fn overwrite(file: &mut File, content: &[u8]) -> io::Result<()> {
     file.sync_all()
 }
 
-/// Follows symbolic links to the file.
+/// Whether the directory that really holds a name is `top` or lies below it.
+fn is_below(path: &Path, top: &str) -> bool {
+    fs::canonicalize(directory_of(path)).is_ok_and(|directory| directory.starts_with(top))
+}
+
+/// Follows symbolic links to the file, or to a link in `/proc`, whose text only describes an open file.
 fn followed(path: &Path) -> io::Result<PathBuf> {
     let mut path = path.to_owned();
     for _ in 0..LINKS {
         match fs::read_link(&path) {
-            Ok(target) => path = path.parent().unwrap_or(Path::new("")).join(target),
-            Err(_) => return Ok(path),
+            Ok(target) if !is_below(&path, "/proc") => path = path.parent().unwrap_or(Path::new("")).join(target),
+            _ => return Ok(path),
         }
     }
     Err(sys::too_many_links())
@@ -205,10 +214,19 @@ fn alike(new: &File, old: &Metadata, mode: Mode) -> io::Result<bool> {
     Ok(true)
 }
 
+/// A file without a name. It is in memory if possible, so that passwords stay off the disk.
+fn scratch() -> io::Result<File> {
+    #[cfg(target_os = "linux")]
+    if let Ok(memory) = rustix::fs::memfd_create("metronome", rustix::fs::MemfdFlags::CLOEXEC) {
+        return Ok(memory.into());
+    }
+    tempfile::tempfile()
+}
+
 /// Overwrites a file that cannot be replaced. It begins only when the new content is complete and there is enough
 /// space.
 fn over<T, E: From<io::Error>>(path: &Path, mode: Mode, fill: impl FnOnce(&mut File) -> Result<T, E>) -> Result<T, E> {
-    let mut aside = tempfile::tempfile()?;
+    let mut aside = scratch()?;
     let result = fill(&mut aside)?;
     let content = content_of(&mut aside)?;
     let mut file = OpenOptions::new().write(true).open(path)?;
@@ -271,6 +289,35 @@ mod tests {
         let looped = folder.path().join("loop");
         symlink("loop", &looped).unwrap();
         assert!(write(&looped, "x").is_err());
+    }
+
+    #[test]
+    #[cfg(target_os = "linux")]
+    fn a_regular_file_below_dev_or_proc_survives_a_failed_write() {
+        use std::os::fd::AsRawFd;
+
+        let folder = tempfile::tempdir_in("/dev/shm").unwrap();
+        let (file, link) = (folder.path().join("cib.xml"), folder.path().join("link"));
+        fs::write(&file, "").unwrap();
+        let mut held = File::open(&file).unwrap();
+        let descriptor = PathBuf::from(format!("/dev/fd/{}", held.as_raw_fd()));
+        symlink(&descriptor, &link).unwrap();
+        let from_root = PathBuf::from(format!("/proc/self/root{}", file.display()));
+        for name in [&file, &from_root, &descriptor, &link] {
+            fs::write(&file, "the old text").unwrap();
+            let broken = write_private(name, |file| {
+                file.write_all(b"half")?;
+                Err::<(), _>(io::Error::from(ErrorKind::StorageFull))
+            });
+            assert_eq!(broken.unwrap_err().kind(), ErrorKind::StorageFull);
+            assert_eq!(fs::read_to_string(&file).unwrap(), "the old text", "{}", name.display());
+            write_configuration(name, "new").unwrap();
+            assert_eq!(content_of(&mut held).unwrap(), b"new", "{}", name.display());
+        }
+        fs::remove_file(&file).unwrap();
+        write(&link, "nameless").unwrap();
+        assert_eq!(content_of(&mut held).unwrap(), b"nameless");
+        assert_eq!(names(folder.path()), ["link"]);
     }
 
     #[test]
