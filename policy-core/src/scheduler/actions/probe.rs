@@ -121,7 +121,8 @@ fn probe_primitive(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
     let probe = create_op(m, r, Task::Monitor, Some(node), false);
     // Unmanaged resources are probed, too.
     m[probe].flags.remove(ActionFlags::OPTIONAL);
-    if is_known {
+    // A clone that was unique can be known by its old histories, while the one of its present name has been emptied.
+    if is_known && !may_be_active(m, r, node) {
         reprobes::note_probe(m, probe, r, node);
     }
     if may_have_survived {

@@ -138,6 +138,7 @@ fn order_on_remote(m: &mut Model, a: ActionIx, task: Task, node: NodeIx, connect
         }
         Task::Stop => match state {
             Connection::Alive => before_stop(m, a, connection, Kinds::THEN_IMPLIES_FIRST),
+            Connection::Failed if awaits_maintenance(m, node) => after_start(m, connection, a, Kinds::NONE),
             Connection::Failed => {
                 mark_for_fencing(m, node, "resources are active but connection is unrecoverable", false);
             }

@@ -36,10 +36,10 @@ pub(super) fn determine_online(m: &mut Model, node: NodeIx) {
     }
 }
 
-/// Whether a remote node lacks its connection only because the members are in maintenance. Fencing it would gain
-/// nothing, because no member could take its resources.
+/// Whether a remote node lacks its connection only because the members are in maintenance or standby. Fencing it would
+/// gain nothing, because no member could take its resources.
 pub(crate) fn awaits_maintenance(m: &Model, node: NodeIx) -> bool {
-    lacks_member(m, node, NodeFlags::MAINTENANCE)
+    lacks_member(m, node, NodeFlags::MAINTENANCE | NodeFlags::STANDBY)
 }
 
 /// Whether no member is connected to a remote node, and none can be, some for one of these reasons.
