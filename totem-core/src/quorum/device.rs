@@ -72,4 +72,16 @@ pub trait Device {
     fn poll_timeout(&self) -> Option<Duration>;
     /// The next thing to do, in order.
     fn poll_output(&mut self) -> Option<DeviceOutput>;
+
+    /// When its vote ends at the latest. Before a driver replaces the device, it passes this to
+    /// [`VoteQuorum::device_replaced`](super::VoteQuorum::device_replaced).
+    fn lease_end(&self) -> Option<Duration> {
+        None
+    }
+
+    /// Whether its arbiter treats votes as leases, once that is known.
+    #[doc(hidden)]
+    fn has_leases(&self) -> Option<bool> {
+        None
+    }
 }

@@ -3,12 +3,16 @@
 use std::time::Duration;
 
 use super::log::Level;
-use super::{Flags, Message, Output, VoteQuorum};
+use super::{Device, Flags, Message, Output, VoteQuorum};
 use crate::config::{CsError, Value};
 use crate::wire::{NodeId, RingId};
 
 /// Longest name of a device in bytes.
 const NAME_LENGTH: std::ops::RangeInclusive<usize> = 1..=254;
+
+/// The run-time key that says whether the arbiter treats votes as leases.
+#[doc(hidden)]
+pub const ARBITER_HAS_LEASES: &str = "runtime.votequorum.qdevice_leases";
 
 /// The state of the device.
 #[derive(Clone, Debug, Default)]
@@ -20,6 +24,7 @@ pub(super) struct DeviceSlot {
     pub(super) awaits_poll: bool,
     /// Its vote was withdrawn or has expired. The flag in this node's record also follows the node's own messages.
     pub(super) is_withdrawn: bool,
+    has_leases: Option<bool>,
     registering: bool,
 }
 
@@ -106,6 +111,24 @@ impl VoteQuorum {
         self.device.expires = self.options.device.map(|d| now + d.timeout);
         self.device.awaits_poll = false;
         Ok(())
+    }
+
+    /// Takes a vote of a device in this process, and publishes what that knows of its arbiter. A vote for an older ring,
+    /// or before the registration, is dropped; the next one counts.
+    #[doc(hidden)]
+    pub fn device_votes(&mut self, now: Duration, name: &str, device: &dyn Device, vote: bool, ring: RingId) {
+        if let Some(has_leases) = device.has_leases().filter(|&it| self.device.has_leases.replace(it) != Some(it)) {
+            self.key(ARBITER_HAS_LEASES, Value::U8(has_leases.into()));
+        }
+        let _ = self.device_poll(now, name, vote, ring);
+    }
+
+    /// Another device takes the place of one whose [lease](Device::lease_end) ends then. Until the new one votes, the
+    /// last vote counts, but no longer than that.
+    pub fn device_replaced(&mut self, lease_end: Duration) {
+        if !self.device.awaits_poll {
+            self.device.expires = self.device.expires.map(|at| at.min(lease_end));
+        }
     }
 
     /// Whether the device's vote alone makes a partition quorate.

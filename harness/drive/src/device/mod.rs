@@ -176,6 +176,10 @@ impl DeviceDriver {
         [self.device.poll_timeout(), due, self.checks_at, self.flush_at, self.review_at].into_iter().flatten().min()
     }
 
+    pub(crate) fn lease_end(&self) -> Option<Duration> {
+        self.device.lease_end()
+    }
+
     /// Lines for the log since the last call.
     pub fn take_log(&mut self) -> Vec<String> {
         self.take_log_with_kinds().into_iter().map(|(_, line)| line).collect()
@@ -327,12 +331,11 @@ impl DeviceDriver {
         match output {
             DeviceOutput::Vote { yes, ring } => {
                 let master_wins = self.settings.master_wins;
-                // A vote for an older ring, or before the registration, is refused; the next one counts.
-                let _ = member.with_votes(|votes| {
+                member.with_votes(|votes| {
                     if master_wins {
                         let _ = votes.device_master_wins(NAME, true);
                     }
-                    votes.device_poll(now, NAME, yes, ring)
+                    votes.device_votes(now, NAME, &*self.device, yes, ring);
                 });
             }
             DeviceOutput::Connect => self.connect(),

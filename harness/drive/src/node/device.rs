@@ -45,7 +45,7 @@ impl DeviceSlot {
     }
 
     /// Starts, replaces or ends the device, after the votes have taken a new configuration. The last vote of one that
-    /// is replaced counts until it expires.
+    /// is replaced counts until it expires, or its lease ends.
     ///
     /// # Errors
     /// As [`open`](Self::open); then the old device stays.
@@ -53,7 +53,10 @@ impl DeviceSlot {
         if self.aside || self.basis == basis(config) {
             return Ok(());
         }
-        *self = DeviceSlot::open(config)?;
+        let old = std::mem::replace(self, DeviceSlot::open(config)?);
+        if let Some(end) = old.driver.and_then(|driver| driver.lease_end()) {
+            member.with_votes(|votes| votes.device_replaced(end));
+        }
         if self.driver.is_none() {
             // It may never have been registered.
             member.with_votes(|votes| votes.info(NodeId(0)).and_then(|own| votes.device_unregister(&own.device)));

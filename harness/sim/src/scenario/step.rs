@@ -39,7 +39,7 @@ pub enum Step {
     /// `pacemaker NODE`: it leaves the cluster if it runs, and starts again as a Pacemaker, with the node's copy of the
     /// CIB. `upgrade` is the reverse, and takes Pacemaker's CIB over.
     Pacemaker(String),
-    /// `arbiter down`, `arbiter up`, `arbiter cut NODE`, `arbiter mend NODE`.
+    /// `arbiter down`, `arbiter up`, `arbiter cut NODE`, `arbiter mend NODE`, `arbiter reset NODE`.
     Arbiter(ArbiterFault),
     /// A fault of a node's processes.
     Process(String, ProcessFault),
@@ -135,7 +135,9 @@ fn arbiter_fault(s: &Scenario, words: &mut Words<'_>) -> Result<ArbiterFault, Sc
         node(s, words).map(ArbiterFault::Cut)
     } else if words.accept("mend") {
         node(s, words).map(ArbiterFault::Mend)
+    } else if words.accept("reset") {
+        node(s, words).map(ArbiterFault::Reset)
     } else {
-        Err(words.expected("'down', 'up', 'cut NODE' or 'mend NODE'"))
+        Err(words.expected("'down', 'up', 'cut NODE', 'mend NODE' or 'reset NODE'"))
     }
 }

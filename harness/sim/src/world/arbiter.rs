@@ -29,6 +29,8 @@ pub enum ArbiterFault {
     Cut(String),
     /// `mend NODE`: they pass again, and TCP delivers what was sent meanwhile.
     Mend(String),
+    /// `reset NODE`: the connection of this node ends, and only the arbiter notices.
+    Reset(String),
 }
 
 impl ArbiterFault {
@@ -36,7 +38,7 @@ impl ArbiterFault {
     pub fn node(&self) -> Option<&str> {
         match self {
             ArbiterFault::Down | ArbiterFault::Up => None,
-            ArbiterFault::Cut(node) | ArbiterFault::Mend(node) => Some(node),
+            ArbiterFault::Cut(node) | ArbiterFault::Mend(node) | ArbiterFault::Reset(node) => Some(node),
         }
     }
 }
@@ -48,6 +50,7 @@ impl fmt::Display for ArbiterFault {
             ArbiterFault::Up => f.write_str("up"),
             ArbiterFault::Cut(node) => write!(f, "cut {node}"),
             ArbiterFault::Mend(node) => write!(f, "mend {node}"),
+            ArbiterFault::Reset(node) => write!(f, "reset {node}"),
         }
     }
 }
@@ -78,7 +81,7 @@ struct Route {
 }
 
 /// The arbiter's machine and its network.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug)]
 pub(crate) struct ArbiterHost {
     server: Arbiter,
     is_down: bool,
@@ -88,6 +91,13 @@ pub(crate) struct ArbiterHost {
     routes: BTreeMap<NodeIx, Route>,
     /// The earliest timer that is scheduled.
     timer: Option<Duration>,
+}
+
+impl Default for ArbiterHost {
+    fn default() -> Self {
+        let (server, clients, routes) = (Arbiter::restarted(Duration::ZERO), BTreeMap::new(), BTreeMap::new());
+        ArbiterHost { server, is_down: false, clients, connections: 0, routes, timer: None }
+    }
 }
 
 impl ArbiterHost {
@@ -174,12 +184,11 @@ impl Simulation {
         let Some(output) = device.poll_output(now, member) else { return false };
         match output {
             DeviceOutput::Vote { yes, ring } => {
-                // A vote for an older ring, or before the registration, is refused; the next one counts.
-                let _ = member.with_votes(|votes| {
+                member.with_votes(|votes| {
                     if device.master_wins {
                         let _ = votes.device_master_wins(NAME, true);
                     }
-                    votes.device_poll(now, NAME, yes, ring)
+                    votes.device_votes(now, NAME, &device.client, yes, ring);
                 });
             }
             DeviceOutput::Connect => {
@@ -204,6 +213,10 @@ impl Simulation {
     pub(crate) fn restart_device(&mut self, at: NodeIx) {
         self.disconnect_device(at);
         let host = &mut self.hosts[at];
+        let lease_end = host.waiting.device.as_ref().and_then(|device| device.client.lease_end());
+        if let Some((end, node)) = lease_end.zip(host.node.as_mut()) {
+            node.parts().0.member().with_votes(|votes| votes.device_replaced(end));
+        }
         let Some(votes) = host.node.as_ref().and_then(|node| node.member().status().votes) else { return };
         let (now, (ring, members)) = (host.clock.local(self.now), votes.members());
         host.waiting.device = QuorumDevice::of(&host.config.totem);
@@ -306,6 +319,11 @@ impl Simulation {
                 for (id, segment) in self.arbiter.routes.entry(node).or_default().held.take().unwrap_or_default() {
                     self.send_segment(node, id, segment);
                 }
+            }
+            (ArbiterFault::Reset(_), Some(node)) => {
+                let ids: Vec<ClientId> =
+                    self.arbiter.clients.iter().filter(|it| *it.1 == node).map(|it| *it.0).collect();
+                ids.into_iter().for_each(|id| self.at_arbiter(ArbiterEvent::Arrives(node, id, Segment::Close)));
             }
             (ArbiterFault::Up, _) | (_, None) => {}
         }

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use super::leases::LEASES;
 use super::{Algorithm, Framing, Heuristics, Kind, ListType, ListedNode, Message, Preference, Vote};
 use crate::config::{Config, DeviceSettings, NetSettings};
 use crate::quorum::device::{Device, DeviceInput, DeviceOutput};
@@ -49,6 +50,12 @@ impl ClientOptions {
     }
 }
 
+/// How long a vote counts after the last request that the arbiter has answered. That may give it to others 1.5
+/// heartbeats after it received the request, so the vote must end before then [QG-4.5].
+pub(crate) fn lease_length(heartbeat: Duration) -> Duration {
+    heartbeat * 11 / 8
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Stage {
     Disconnected,
@@ -75,6 +82,8 @@ pub struct ArbiterClient {
     /// When the `Init` or echo request was sent that has no reply yet.
     asked_at: Option<Duration>,
     lease_end: Option<Duration>,
+    /// What the last arbiter has said about itself.
+    has_leases: Option<bool>,
     reconnect_at: Option<Duration>,
     attempts: u64,
     outputs: VecDeque<DeviceOutput>,
@@ -98,6 +107,7 @@ impl ArbiterClient {
             echo_at: None,
             asked_at: None,
             lease_end: None,
+            has_leases: None,
             reconnect_at: None,
             attempts: 0,
             outputs: VecDeque::from([DeviceOutput::Connect]),
@@ -117,11 +127,10 @@ impl ArbiterClient {
         self.heartbeat() / 2
     }
 
-    /// The arbiter has replied. It may give the vote to others 1.5 heartbeats after it received that request, so the
-    /// vote must end before then [QG-4.5].
+    /// The arbiter has replied.
     fn renew_lease(&mut self) {
         if let Some(asked_at) = self.asked_at.take() {
-            self.lease_end = Some(asked_at + self.heartbeat() * 11 / 8);
+            self.lease_end = Some(asked_at + lease_length(self.heartbeat()));
         }
     }
 
@@ -145,7 +154,9 @@ impl ArbiterClient {
 
     fn take_vote(&mut self, now: Duration, vote: Option<Vote>, ring: Option<RingId>) {
         let Some(vote) = vote else { return };
-        if ring != self.ring {
+        // After a pause, messages are read before the timers are served.
+        let has_expired = vote == Vote::Ack && self.lease_end.is_some_and(|end| end <= now);
+        if ring != self.ring || (has_expired && !self.outlives_arbiter()) {
             return;
         }
         match vote {
@@ -218,7 +229,7 @@ impl ArbiterClient {
                 let heartbeat = u32::try_from(self.heartbeat().as_millis()).ok();
                 let init = Message {
                     messages: Some((0..=17).collect()),
-                    options: Some((0..=23).collect()),
+                    options: Some((0..=23).chain([LEASES]).collect()),
                     node: Some(self.options.node),
                     algorithm: Some(self.options.algorithm as u16),
                     heartbeat,
@@ -231,6 +242,7 @@ impl ArbiterClient {
             }
             (Stage::Init, Kind::InitReply) if message.error == Some(0) => {
                 self.stage = Stage::Running;
+                self.has_leases = Some(message.options.is_some_and(|options| options.contains(&LEASES)));
                 self.echo_at = self.asked_at.map(|at| at + self.echo_interval());
                 self.renew_lease();
                 let sequence = self.next();
@@ -401,6 +413,14 @@ impl Device for ArbiterClient {
 
     fn poll_output(&mut self) -> Option<DeviceOutput> {
         self.outputs.pop_front()
+    }
+
+    fn lease_end(&self) -> Option<Duration> {
+        self.lease_end.filter(|_| !self.outlives_arbiter())
+    }
+
+    fn has_leases(&self) -> Option<bool> {
+        self.has_leases
     }
 }
 

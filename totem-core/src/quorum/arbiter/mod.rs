@@ -6,11 +6,13 @@
 mod client;
 mod decision;
 mod framing;
+mod leases;
 mod server;
 mod terms;
 mod votes;
 mod wire;
 
+pub(crate) use client::lease_length;
 pub use client::{ArbiterClient, ClientOptions};
 pub use decision::{LmsResult, Report, ffsplit, is_stable, lms};
 pub use framing::Framing;

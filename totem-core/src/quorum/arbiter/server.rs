@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use super::leases::{LEASES, Lease};
 use super::{Algorithm, ArbiterError, Framing, Heuristics, Kind, ListType, Message, Preference, Report, Vote};
 use crate::wire::{NodeId, RingId};
 
@@ -50,7 +51,10 @@ pub(super) struct Session {
     pub(super) retry: Option<Duration>,
     /// Sequence number of the vote information that was sent last.
     pub(super) sequence: u32,
-    pub(super) unacknowledged: bool,
+    /// That vote, until the client has confirmed it.
+    pub(super) unacknowledged: Option<Vote>,
+    /// Whether the client was given the vote for its ring, and has not returned it.
+    pub(super) may_have_vote: bool,
     /// When the votes that were given before the arbiter started have expired; `None` from then on.
     pub(super) grace_end: Option<Duration>,
     /// Whether the client may still count a vote from before this arbiter started.
@@ -61,6 +65,8 @@ pub(super) struct Session {
 #[derive(Clone, Default, Debug)]
 pub(super) struct Split {
     pub(super) winner: Vec<NodeId>,
+    /// The last winner that has got the vote.
+    pub(super) holder: Vec<NodeId>,
     /// Whether winners still wait until all losers have confirmed.
     pub(super) acks_pending: bool,
 }
@@ -71,6 +77,7 @@ pub struct Arbiter {
     /// In the order in which they connected.
     pub(super) clients: Vec<(ClientId, Client)>,
     pub(super) splits: BTreeMap<String, Split>,
+    pub(super) leases: Vec<Lease>,
     pub(super) outputs: VecDeque<ArbiterOutput>,
     started: Option<Duration>,
 }
@@ -79,7 +86,7 @@ const HEARTBEAT: std::ops::RangeInclusive<u32> = 1000..=120_000;
 const ALGORITHMS: [u16; 4] = [0, 1, 2, 3];
 
 impl Arbiter {
-    /// An arbiter without clients.
+    /// An arbiter without clients, for clusters that no other has served. Otherwise use [`Arbiter::restarted`].
     pub fn new() -> Self {
         Arbiter::default()
     }
@@ -98,16 +105,16 @@ impl Arbiter {
         self.clients.push((id, client));
     }
 
-    /// A client is gone.
+    /// A client is gone. No other partition gets its vote before that has expired.
     pub fn handle_disconnect(&mut self, now: Duration, id: ClientId) {
         let Some(at) = self.clients.iter().position(|(other, _)| *other == id) else { return };
         let (_, client) = self.clients.remove(at);
+        self.keep_lease(now, &client);
         if let (Some(cluster), Some(session)) = (client.cluster, client.session)
             && session.algorithm == Algorithm::FfSplit
         {
             self.run_split(&cluster);
         }
-        let _ = now;
     }
 
     /// A client sent something.
@@ -143,7 +150,7 @@ impl Arbiter {
         for id in silent {
             self.close(now, id);
         }
-        self.end_grace_periods(now);
+        self.end_leases(now);
         let due: Vec<ClientId> = self
             .clients
             .iter()
@@ -165,7 +172,12 @@ impl Arbiter {
     pub fn poll_timeout(&self) -> Option<Duration> {
         let sessions = self.clients.iter().filter_map(|(_, c)| c.session.as_ref());
         let silences = self.clients.iter().map(|(_, c)| c.silent_until);
-        sessions.flat_map(|s| [s.retry, s.grace_end]).flatten().chain(silences).min()
+        sessions
+            .flat_map(|s| [s.retry, s.grace_end])
+            .flatten()
+            .chain(silences)
+            .chain(self.leases.iter().map(|it| it.end))
+            .min()
     }
 
     /// The next thing to do, in order.
@@ -265,22 +277,30 @@ impl Arbiter {
                 stored: None,
                 retry: None,
                 sequence: 0,
-                unacknowledged: false,
+                unacknowledged: None,
+                may_have_vote: false,
                 grace_end,
                 has_old_vote: grace_end.is_some(),
             });
         }
         let known: Vec<u16> = (0..=17).collect();
-        let reply = Message {
+        let mut reply = Message {
             error: Some(refused.map_or(0, |e| e as u16)),
             messages: message.messages.as_ref().map(|_| known),
-            options: message.options.as_ref().map(|_| (0..=23).collect()),
+            options: message
+                .options
+                .as_ref()
+                .map(|theirs| (0..=23).chain(theirs.contains(&LEASES).then_some(LEASES)).collect()),
             sequence: message.sequence,
             max_request: Some(super::MAX_MESSAGE as u32),
             max_reply: Some(super::MAX_MESSAGE as u32),
             algorithms: Some(ALGORITHMS.to_vec()),
             ..Message::new(Kind::InitReply)
         };
+        // An arbiter that does not wait for the votes of an earlier one cannot promise that.
+        if started.is_none() {
+            reply.options.iter_mut().for_each(|options| options.retain(|&option| option != LEASES));
+        }
         self.send(id, &reply);
         Ok(())
     }
@@ -324,6 +344,8 @@ impl Arbiter {
                     return Err(ArbiterError::InvalidMembershipList);
                 }
                 session.ring = message.ring.ok_or(ArbiterError::MissingOption)?;
+                // A vote counts only in the ring that it names.
+                session.may_have_vote &= session.report.membership.as_ref().is_some_and(|it| it.0 == session.ring);
                 session.report.membership = Some((session.ring, nodes));
                 session.report.heuristics = message.heuristics;
             }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use super::server::{Session, Split};
+use super::server::Session;
 use super::{Algorithm, Arbiter, ClientId, Kind, LmsResult, Message, Report, Vote, ffsplit, is_stable, lms};
 
 /// Last man standing.
@@ -31,7 +31,10 @@ impl Arbiter {
         }
         let mut result = lms(&reports, &stored, asking, preference);
         // Revoke before granting, and wait for the acknowledgement: until then the old holder still counts the vote.
-        if result.vote == Vote::Ack && (self.may_have_old_vote(&cluster) || self.revoke_elsewhere(id, &cluster)) {
+        let members = reports.get(asking).map_or(&[][..], Report::members);
+        if result.vote == Vote::Ack
+            && (self.is_leased_apart_from(&cluster, members) || self.revoke_elsewhere(id, &cluster))
+        {
             result = LmsResult { vote: Vote::WaitForReply, stored: false };
         }
         if let Some(client) = self.client(id) {
@@ -40,6 +43,7 @@ impl Arbiter {
                 if result.stored {
                     session.stored = Some(result.vote);
                     session.has_old_vote &= result.vote != Vote::Ack;
+                    session.may_have_vote |= result.vote == Vote::Ack;
                 }
                 if result.vote == Vote::WaitForReply {
                     session.retry = Some(now + quarter);
@@ -56,7 +60,9 @@ impl Arbiter {
         let mine = self.sessions_of(cluster).find(|(other, _)| *other == id).and_then(|(_, s)| ring(s));
         // A vote names a ring, so it cannot be revoked before the client has reported one.
         let holds = |s: &Session| s.stored == Some(Vote::Ack) || (s.has_old_vote && ring(s).is_some());
-        let holders = self.sessions_of(cluster).filter(|(_, s)| ring(s) != mine && holds(s));
+        // Nobody confirms a refusal that was the reply to a request.
+        let may_hold = |s: &Session| s.may_have_vote && s.unacknowledged != Some(Vote::Nack);
+        let holders = self.sessions_of(cluster).filter(|(_, s)| ring(s) != mine && (holds(s) || may_hold(s)));
         for other in holders.map(|(other, _)| other).collect::<Vec<_>>() {
             if let Ok(session) = self.session(other) {
                 session.stored = session.stored.and(Some(Vote::Nack));
@@ -64,7 +70,7 @@ impl Arbiter {
             }
             self.send_vote(other, Vote::Nack);
         }
-        let is_unconfirmed = |s: &Session| s.unacknowledged || (s.has_old_vote && s.grace_end.is_some());
+        let is_unconfirmed = |s: &Session| s.unacknowledged.is_some() || (s.has_old_vote && s.grace_end.is_some());
         self.sessions_of(cluster).any(|(_, s)| ring(s) != mine && is_unconfirmed(s))
     }
 }
@@ -96,23 +102,6 @@ impl Arbiter {
             .filter_map(|(id, c)| Some((*id, c.session.as_ref()?)))
     }
 
-    /// Whether a node of another partition may still hold a vote from before this arbiter started.
-    fn may_have_old_vote(&self, cluster: &str) -> bool {
-        let is_connected = |node| self.sessions_of(cluster).any(|(_, s)| s.report.node == node);
-        let mut reports = self.sessions_of(cluster).filter(|(_, s)| s.grace_end.is_some()).map(|(_, s)| &s.report);
-        reports.any(|it| it.configured.iter().flatten().any(|n| !it.members().contains(n) && !is_connected(*n)))
-    }
-
-    pub(super) fn end_grace_periods(&mut self, now: Duration) {
-        let ended = self.clients.iter_mut().filter_map(|(_, client)| {
-            client.session.as_mut()?.grace_end.take_if(|end| *end <= now)?;
-            client.cluster.clone()
-        });
-        for cluster in ended.collect::<Vec<_>>() {
-            self.send_acks(&cluster);
-        }
-    }
-
     pub(super) fn stable(&self, cluster: &str) -> bool {
         is_stable(&self.sessions_of(cluster).map(|(_, s)| s.report.clone()).collect::<Vec<_>>())
     }
@@ -127,11 +116,12 @@ impl Arbiter {
             self.splits.entry(cluster.to_owned()).or_default().acks_pending = false;
             return;
         }
-        let last = self.splits.get(cluster).map(|s| s.winner.clone()).unwrap_or_default();
+        let last = self.splits.get(cluster).map(|s| s.holder.clone()).unwrap_or_default();
         let winner = ffsplit(&reports, preference, &last).unwrap_or_default();
         let losers: Vec<ClientId> =
             self.sessions_of(cluster).filter(|(_, s)| !winner.contains(&s.report.node)).map(|(id, _)| id).collect();
-        self.splits.insert(cluster.to_owned(), Split { winner, acks_pending: true });
+        let split = self.splits.entry(cluster.to_owned()).or_default();
+        (split.winner, split.acks_pending) = (winner, true);
         for id in losers {
             self.send_vote(id, Vote::Nack);
         }
@@ -142,14 +132,15 @@ impl Arbiter {
         let Some(split) = self.splits.get(cluster) else { return };
         let winner = split.winner.clone();
         // A loser that has not acknowledged may still count the vote, and both partitions would be quorate.
-        let waits = self.sessions_of(cluster).any(|(_, s)| s.unacknowledged && !winner.contains(&s.report.node));
-        if !split.acks_pending || waits || self.may_have_old_vote(cluster) {
+        let waits =
+            self.sessions_of(cluster).any(|(_, s)| s.unacknowledged.is_some() && !winner.contains(&s.report.node));
+        if !split.acks_pending || waits || self.is_leased_apart_from(cluster, &winner) {
             return;
         }
         let winners: Vec<ClientId> =
             self.sessions_of(cluster).filter(|(_, s)| winner.contains(&s.report.node)).map(|(id, _)| id).collect();
         if let Some(split) = self.splits.get_mut(cluster) {
-            split.acks_pending = false;
+            (split.holder, split.acks_pending) = (winner, false);
         }
         for id in winners {
             self.send_vote(id, Vote::Ack);
@@ -159,7 +150,8 @@ impl Arbiter {
     pub(super) fn send_vote(&mut self, id: ClientId, vote: Vote) {
         let Ok(session) = self.session(id) else { return };
         session.sequence = session.sequence.wrapping_add(1);
-        session.unacknowledged = true;
+        session.unacknowledged = Some(vote);
+        session.may_have_vote |= vote == Vote::Ack;
         let ring = session.report.membership.as_ref().map(|(ring, _)| *ring);
         let message = Message { vote: Some(vote), ring, ..Message::numbered(Kind::VoteInfo, session.sequence) };
         self.send(id, &message);
@@ -172,7 +164,10 @@ impl Arbiter {
         if sequence != Some(session.sequence) {
             return;
         }
-        session.unacknowledged = false;
+        // With lms, a reply may have given the vote again since.
+        if session.unacknowledged.take() == Some(Vote::Nack) && session.stored != Some(Vote::Ack) {
+            session.may_have_vote = false;
+        }
         if session.algorithm == Algorithm::FfSplit {
             self.send_acks(&cluster);
             return;

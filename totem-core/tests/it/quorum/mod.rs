@@ -5,5 +5,6 @@ mod arbitrated;
 mod cluster;
 mod fixed;
 mod growth;
+mod model;
 mod splits;
 mod tables;

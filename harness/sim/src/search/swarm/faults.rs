@@ -103,6 +103,10 @@ fn arbiter(draw: &mut Draw, cluster: &mut Cluster, time: Duration) {
     let (fault, repair) =
         draw.one_of(&[("down".to_owned(), "up".to_owned()), (format!("cut {member}"), format!("mend {member}"))]);
     cluster.at(time, format!("arbiter {fault}"));
+    // A firewall may reset the connections that it blocks. That takes no draw, so other seeds stay as they are.
+    if fault.starts_with("cut") && time.as_secs().is_multiple_of(2) {
+        cluster.at(time + Duration::from_millis(10), format!("arbiter reset {member}"));
+    }
     cluster.at(time + draw.seconds(1..=60), format!("arbiter {repair}"));
 }
 
