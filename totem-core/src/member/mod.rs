@@ -20,7 +20,7 @@ mod route;
 mod signs;
 
 pub use config::{Config, Identity, LinkIx, Peer, Transport};
-pub use connectivity::{EXCLUSIONS, Exclusion, PathFault};
+pub use connectivity::{BAD_PATHS, EXCLUSIONS, Exclusion, PathFault};
 pub use fast_path::ShortWay;
 pub(crate) use fast_path::Signal;
 pub use lists::{DIFFERENCES, Difference, Listed, Lists, NodeList, Symptom, Unreachable};

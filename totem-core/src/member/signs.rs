@@ -19,4 +19,7 @@ pub struct Signs {
     /// Turns off the [exclusion](super::Exclusion) of badly connected members, in every ring that this member is in. Set
     /// it if partitions act without quorum.
     pub ignore_paths: bool,
+    /// What is lost with this member. If one of several members has to be excluded, those with higher numbers stay.
+    /// Leave it at 0 while a member runs release 0.5.0 or older.
+    pub priority: u32,
 }

@@ -15,6 +15,7 @@ pub(super) struct Graph<'a> {
     pub(super) neighbours: &'a [Set],
     pub(super) votes: &'a [u32],
     pub(super) quorum: u32,
+    pub(super) priorities: &'a [u32],
     /// The members that have services to lose.
     pub(super) incumbents: Set,
     /// The number of faults that the first member has seen on its path from the second.
@@ -22,7 +23,7 @@ pub(super) struct Graph<'a> {
 }
 
 /// Greater is better. It depends only on the reports of the set's own members, so that all of them agree.
-type Rank = (u32, u64, Reverse<u32>, u64);
+type Rank = (u32, u64, u64, Reverse<u32>, u64);
 
 impl Graph<'_> {
     /// The best clique with quorum among these members.
@@ -30,7 +31,8 @@ impl Graph<'_> {
         let (mut best, mut stack) = (None::<(Rank, Set)>, vec![among]);
         for _ in 0..MAX_STEPS {
             let Some(set) = stack.pop() else { break };
-            let size = ((set & self.incumbents).len(), set.iter().map(|at| u64::from(self.votes[at])).sum::<u64>());
+            let sum = |numbers: &[u32]| set.iter().map(|at| u64::from(numbers[at])).sum::<u64>();
+            let size = ((set & self.incumbents).len(), sum(self.votes));
             if size.1 < self.quorum.into() || best.is_some_and(|(rank, _)| size < (rank.0, rank.1)) {
                 continue;
             }
@@ -40,7 +42,8 @@ impl Graph<'_> {
                 Some(worst) => stack.extend([set - unreached(worst), set - Set::of(worst)]),
                 None => {
                     // Among equals, the lowest node ids stay.
-                    let rank = (size.0, size.1, Reverse(self.faults_within(set)), set.0.reverse_bits());
+                    let rank =
+                        (size.0, size.1, sum(self.priorities), Reverse(self.faults_within(set)), set.0.reverse_bits());
                     best = best.filter(|best| best.0 > rank).or(Some((rank, set)));
                 }
             }
@@ -64,7 +67,14 @@ mod tests {
         let neighbours: Vec<Set> = (0..count).map(|a| all.filter(|b| works(a, b))).collect();
         let faults = |a, b| if a != b && lossy.is_some_and(|it| it == a || it == b) { 8 } else { 0 };
         let (votes, quorum) = (vec![1; count], count as u32 / 2 + 1);
-        let graph = Graph { neighbours: &neighbours, votes: &votes, quorum, incumbents, faults: &faults };
+        let graph = Graph {
+            neighbours: &neighbours,
+            votes: &votes,
+            quorum,
+            priorities: &vec![0; count],
+            incumbents,
+            faults: &faults,
+        };
         graph.best_clique(all).map(|set| set.iter().collect())
     }
 

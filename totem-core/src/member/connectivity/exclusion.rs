@@ -1,4 +1,4 @@
-//! Says which member is kept out of the ring, and why. [PC-5]
+//! Says which paths are bad, and which member is kept out of the ring for that. [PC-5]
 
 use crate::config::Value;
 use crate::member::{Member, Output};
@@ -8,6 +8,10 @@ use std::fmt;
 
 /// With a member's name appended: the run-time key that says why it is excluded; empty once it has joined again.
 pub const EXCLUSIONS: &str = "runtime.excluded.";
+
+/// The run-time key that names the bad paths between this member and others of its ring, with "; " between them.
+#[doc(hidden)]
+pub const BAD_PATHS: &str = "runtime.bad_paths";
 
 /// What is wrong with the path between two members.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -33,14 +37,19 @@ pub struct Exclusion {
     pub fault: PathFault,
 }
 
-impl fmt::Display for Exclusion {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let what = match self.fault {
+impl PathFault {
+    fn text(self) -> &'static str {
+        match self {
             PathFault::Broken => "is broken",
             PathFault::Lossy => "loses or delays packets",
             PathFault::Flapping => "has failed repeatedly",
-        };
-        write!(f, "{} is excluded: its network path to {} {what}", self.node, self.others.join(", "))
+        }
+    }
+}
+
+impl fmt::Display for Exclusion {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} is excluded: its network path to {} {}", self.node, self.others.join(", "), self.fault.text())
     }
 }
 
@@ -53,6 +62,24 @@ pub(super) struct Finding {
 }
 
 impl Member {
+    /// Reports the bad paths within the ring. Both ends use the same words.
+    pub(super) fn note_bad_paths(&mut self, paths: Vec<(NodeId, PathFault)>) {
+        if paths == self.connectivity.bad_paths {
+            return;
+        }
+        let (me, mut texts) = (self.node(), Vec::new());
+        for path @ &(other, fault) in &paths {
+            let [one, two] = [me.min(other), me.max(other)].map(|node| self.lists.name(node));
+            let text = format!("the network path between {one} and {two} {}", fault.text());
+            if !self.connectivity.bad_paths.contains(path) {
+                self.outputs.push_back(Output::Log(LogLine::new(Level::Warning, "TOTEM", text.clone())));
+            }
+            texts.push(text);
+        }
+        self.outputs.push_back(Output::Key(BAD_PATHS.to_owned(), Value::Str(texts.join("; "))));
+        self.connectivity.bad_paths = paths;
+    }
+
     /// Reports an exclusion at once, since the member may be fenced in a moment.
     pub(super) fn note_exclusion(&mut self, &Finding { node, ref others, fault }: &Finding) {
         let lists = &mut self.lists;

@@ -9,9 +9,10 @@ mod exclusion;
 mod monitor;
 mod path;
 mod probe;
+mod progress;
 mod set;
 
-pub use exclusion::{EXCLUSIONS, Exclusion, PathFault};
+pub use exclusion::{BAD_PATHS, EXCLUSIONS, Exclusion, PathFault};
 
 use super::Member;
 use crate::ring::State;
@@ -20,6 +21,7 @@ use bytes::Bytes;
 use monitor::{Context, Monitor};
 use path::Timing;
 use probe::{Flags, Probe};
+use progress::Progress;
 use std::time::Duration;
 
 /// Probing begins if a ring takes longer to form, or a link to answer, than this fraction of the token timeout.
@@ -33,11 +35,20 @@ pub(super) struct Connectivity {
     lease: Option<Duration>,
     /// Since when the token has not rotated, because a ring is being formed.
     forming_since: Option<Duration>,
+    progress: Progress,
+    /// The bad paths that were reported last.
+    bad_paths: Vec<(NodeId, PathFault)>,
 }
 
 impl Connectivity {
     pub(super) fn new(me: NodeId, nodes: Vec<NodeId>, now: Duration) -> Self {
-        let mut connectivity = Connectivity { monitor: Monitor::new(me, now), lease: None, forming_since: None };
+        let mut connectivity = Connectivity {
+            monitor: Monitor::new(me, now),
+            lease: None,
+            forming_since: None,
+            progress: Progress::default(),
+            bad_paths: Vec::new(),
+        };
         connectivity.set_nodes(nodes);
         connectivity
     }
@@ -69,14 +80,16 @@ impl Member {
             None => (1, majority, members.len() as u32 >= majority),
         };
         let abstains = self.signs.ignore_paths || self.lists.are_different() || !monitor.is_supported_by(members);
+        let is_stalled = self.connectivity.progress.is_stalled(self.now, &self.ring.config().timers);
         Context {
             timing: self.timing(),
             members: monitor.set_of(members),
             candidates: monitor.set_of(self.ring.proposed()) - monitor.set_of(self.ring.failed()),
             failed: monitor.set_of(self.ring.failed()),
-            flags: Flags { abstains, has_quorum, is_excluded: monitor.is_excluded() },
+            flags: Flags { abstains, has_quorum, is_excluded: monitor.is_excluded(), is_stalled },
             votes,
             quorum,
+            priority: self.signs.priority,
         }
     }
 
@@ -165,6 +178,7 @@ impl Member {
     pub(super) fn note_connected(&mut self, joined: &[NodeId]) {
         let (context, connectivity) = (self.context(), &mut self.connectivity);
         connectivity.forming_since = None;
+        connectivity.progress.note_ring(self.now, context.members, !joined.is_empty());
         connectivity.monitor.note_joins(connectivity.monitor.set_of(joined));
         // What members said in their joins was about their old rings.
         if !connectivity.monitor.is_enabled(&context) {
@@ -183,6 +197,8 @@ impl Member {
             State::Operational => self.ring.is_token_overdue() || self.ring.lacks_message_for(RETRANSMISSIONS),
             _ => now >= *self.connectivity.forming_since.get_or_insert(now) + patience,
         };
+        let is_waiting = self.ring.state() != State::Operational || self.ring.lacks_message_for(RETRANSMISSIONS);
+        self.connectivity.progress.note_state(now, is_waiting);
         let is_late = |links: &crate::link::Knet| links.is_waiting_since(now.saturating_sub(patience));
         if is_amiss || self.links.as_ref().is_some_and(is_late) {
             self.check_paths();
@@ -198,13 +214,15 @@ impl Member {
                 None => self.unicast(to, probe),
             }
         }
-        let Connectivity { monitor, lease, forming_since } = &self.connectivity;
+        self.note_bad_paths(self.connectivity.monitor.bad_paths(now, &context));
+        let Connectivity { monitor, lease, forming_since, .. } = &self.connectivity;
         // Watchdog fencing relies on a member having a consensus timeout to notice that it is cut off.
         let detects_failures = self.signs.silence && self.links.is_some();
         let may_remove_members =
             lease.is_some() || detects_failures || forming_since.is_some_and(|since| now >= since + consensus);
         let removable = if may_remove_members { context.candidates } else { context.candidates - context.members };
-        let (removed, findings) = (monitor.nodes_of(monitor.excluded() & removable), monitor.findings());
+        let removed = monitor.nodes_of(monitor.excluded() & removable);
+        let findings = monitor.findings(now, context.timing);
         if !(monitor.admitted() - context.candidates).is_empty() {
             self.ring.show();
         }

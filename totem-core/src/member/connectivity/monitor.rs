@@ -32,6 +32,7 @@ pub(super) struct Context {
     /// This member's votes, and how many a set of members needs.
     pub(super) votes: u32,
     pub(super) quorum: u32,
+    pub(super) priority: u32,
 }
 
 /// The times of probing.
@@ -58,6 +59,10 @@ pub(super) struct Monitor {
     /// Until when silent paths are reported as pending, although no quorum is heard.
     pending_until: Duration,
     is_network_bad: bool,
+    /// Until when the ring counts as failing, after a member has seen it stall.
+    failing_until: Duration,
+    /// When a member that the ring waits for was last heard by nobody. That explains a stall better than loss does.
+    awaited_at: Option<Duration>,
     number: u32,
     report: Report,
     /// A member that has not had an answer yet waits for one.
@@ -85,6 +90,8 @@ impl Monitor {
             counted: now,
             pending_until: now,
             is_network_bad: false,
+            failing_until: now,
+            awaited_at: None,
             number: 0,
             report: Report::default(),
             owes_answer: false,
@@ -217,7 +224,7 @@ impl Monitor {
         self.schedule = Some(Schedule { until, next_probe, next_review: next_probe });
         let before = self.report.clone();
         self.review(now, context);
-        if self.paths.iter().any(Path::is_suspect) {
+        if self.paths.iter().any(Path::is_suspect) || !self.bad_paths(now, context).is_empty() {
             self.alert(now, context);
         }
         self.move_windows(now, timing);
@@ -268,8 +275,8 @@ impl Monitor {
         if at == self.place { self.paths[from].faults() } else { self.paths[at].reported_faults(from) }
     }
 
-    fn votes(&self) -> Vec<u32> {
-        (0..self.nodes.len()).map(|at| self.report_of(at).map_or(0, |report| report.votes)).collect()
+    fn reported(&self, number: fn(&Report) -> u32) -> Vec<u32> {
+        (0..self.nodes.len()).map(|at| self.report_of(at).map_or(0, number)).collect()
     }
 
     /// Newcomers do not know that the running members have lowered their quorum.
@@ -296,9 +303,10 @@ impl Monitor {
     fn review(&mut self, now: Duration, context: &Context) {
         let (others, timing, baseline) = (self.others(), context.timing, self.baseline());
         self.is_network_bad = baseline >= BAD_NETWORK || (self.is_network_bad && baseline > GOOD_NETWORK);
-        (self.report.flags, self.report.votes, self.report.quorum) =
-            (self.flags(context), context.votes, context.quorum);
+        (self.report.flags, self.report.votes, self.report.quorum, self.report.priority) =
+            (self.flags(context), context.votes, context.quorum, context.priority);
         let recent = others.filter(|at| self.paths[at].is_recent(now, timing));
+        let loss_harms = self.follow_ring(now, recent, context) || timing.lease.is_some();
         let hears_quorum = self.has_quorum(recent | Set::of(self.place));
         if hears_quorum {
             self.pending_until = self.pending_until.max(now + timing.token / 2);
@@ -307,7 +315,7 @@ impl Monitor {
             if !hears_quorum && !recent.contains(at) {
                 self.paths[at].listen(now, timing);
             }
-            self.paths[at].judge(now, self.place, baseline, timing);
+            self.paths[at].judge(now, self.place, baseline, loss_harms, timing);
         }
         let paths = |keeps: fn(&Path) -> bool| others.filter(|at| keeps(&self.paths[at]));
         self.report = Report {
@@ -323,6 +331,31 @@ impl Monitor {
         self.decide(now, context);
     }
 
+    /// Notes whether the ring fails, and who is silent. Returns whether it fails although all its members run.
+    fn follow_ring(&mut self, now: Duration, recent: Set, context: &Context) -> bool {
+        let stalled =
+            self.reporting(|report| report.flags.is_stalled) & context.members & (recent | Set::of(self.place));
+        if !stalled.is_empty() {
+            self.failing_until = now + context.timing.token * 2;
+        }
+        let unheard = (self.others() - recent).filter(|at| !self.is_heard_by_others(at));
+        // When probing begins, nobody has been heard yet.
+        let is_gone = |at: usize| self.paths[at].state == State::Down || !context.members.contains(at);
+        for at in unheard.filter(is_gone).iter() {
+            self.paths[at].unheard_at = Some(now);
+        }
+        if !(unheard & context.candidates).is_empty() {
+            self.awaited_at = Some(now);
+        }
+        !stalled.is_empty() && self.awaited_at.is_none_or(|at| now >= at + context.timing.token / 2)
+    }
+
+    /// Whether a proposal would remove a running member from a cluster whose ring works. That member would be fenced.
+    fn is_needless(&self, now: Duration, proposal: Set, context: &Context) -> bool {
+        let removed = context.members - context.failed - self.excluded - proposal;
+        context.timing.lease.is_none() && now >= self.failing_until && removed.iter().any(|at| self.is_heard(at))
+    }
+
     /// The members that have services to lose.
     fn incumbents(&self) -> Set {
         self.reporting(|report| report.flags.has_quorum) - self.excluded
@@ -330,13 +363,15 @@ impl Monitor {
 
     /// The best clique of good paths; or, if quorum needs the others, of all that are up. [PC-3]
     fn propose(&self, context: &Context) -> Option<Set> {
-        let (among, votes) = (self.reporting(|report| !report.flags.abstains) - context.failed, self.votes());
+        let (among, votes) =
+            (self.reporting(|report| !report.flags.abstains) - context.failed, self.reported(|it| it.votes));
+        let priorities = &self.reported(|report| report.priority);
         let best = |usable: fn(&Report) -> Set| {
             let uses = |a: usize, b: usize| self.report_of(a).is_some_and(|report| usable(report).contains(b));
             let neighbours: Vec<Set> =
                 (0..self.nodes.len()).map(|a| among.filter(|b| uses(a, b) && uses(b, a))).collect();
             let (quorum, incumbents, faults) = (self.quorum(), self.incumbents(), &|at, from| self.faults(at, from));
-            let graph = Graph { neighbours: &neighbours, votes: &votes, quorum, incumbents, faults };
+            let graph = Graph { neighbours: &neighbours, votes: &votes, quorum, priorities, incumbents, faults };
             graph.best_clique(neighbours[self.place] | Set::of(self.place)).filter(|set| set.contains(self.place))
         };
         best(|report| report.good).or_else(|| best(|report| report.up))
@@ -347,7 +382,8 @@ impl Monitor {
         let expected = context.candidates - self.excluded;
         let is_pending = !(self.reporting(|report| !(report.pending & expected).is_empty()) & expected).is_empty();
         let is_enabled = self.is_enabled(context);
-        let proposal = (is_enabled && !is_pending).then(|| self.propose(context)).flatten().unwrap_or_default();
+        let proposal = (is_enabled && !is_pending).then(|| self.propose(context)).flatten();
+        let proposal = proposal.filter(|&it| !self.is_needless(now, it, context)).unwrap_or_default();
         if proposal != std::mem::replace(&mut self.report.proposal, proposal) {
             self.agreed_since = None;
         }
@@ -423,16 +459,46 @@ impl Monitor {
         !(self.reporting(|report| report.recent.contains(place)) & self.report.recent).is_empty()
     }
 
+    fn is_heard(&self, place: usize) -> bool {
+        self.report.recent.contains(place) || self.is_heard_by_others(place)
+    }
+
+    /// Whether a member has run for long enough that its silence on a path is the fault of that path.
+    fn has_started(&self, now: Duration, place: usize, timing: Timing) -> bool {
+        if place == self.place {
+            now >= self.started + timing.token * 2
+        } else {
+            !self.paths[place].may_be_starting(now, timing)
+        }
+    }
+
+    /// The bad paths from this member to others of its ring, in a cluster. A fleet excludes them at once.
+    pub(super) fn bad_paths(&self, now: Duration, context: &Context) -> Vec<(NodeId, PathFault)> {
+        let timing = context.timing;
+        let is_reported =
+            timing.lease.is_none() && self.schedule.is_some() && self.has_started(now, self.place, timing);
+        let fault = |at: usize| match &self.paths[at] {
+            path if path.state == State::Down => self.is_heard_by_others(at).then_some(PathFault::Broken),
+            path => path.is_lossy.then_some(PathFault::Lossy),
+        };
+        let members = (context.members & self.others()).filter(|at| is_reported && self.has_started(now, at, timing));
+        members.iter().filter_map(|at| Some((self.nodes[at], fault(at)?))).collect()
+    }
+
     /// The excluded members that are known to run, this one included.
-    pub(super) fn findings(&self) -> Vec<Finding> {
+    pub(super) fn findings(&self, now: Duration, timing: Timing) -> Vec<Finding> {
         let (kept, left_out) = if !self.chosen.is_empty() {
-            (self.chosen, self.excluded.filter(|at| self.report.recent.contains(at) || self.is_heard_by_others(at)))
+            (self.chosen, self.excluded.filter(|at| self.is_heard(at)))
         } else if let Some(kept) = self.kept_by_others() {
             (kept, Set::of(self.place))
         } else {
             return Vec::new();
         };
-        left_out.iter().filter_map(|at| self.explain(at, kept)).collect()
+        left_out
+            .iter()
+            .filter(|&at| self.has_started(now, at, timing))
+            .filter_map(|at| self.explain(at, kept))
+            .collect()
     }
 
     fn explain(&self, place: usize, kept: Set) -> Option<Finding> {

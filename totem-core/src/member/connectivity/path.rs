@@ -65,6 +65,12 @@ pub(super) struct Path {
     /// A bit for each of the last 128 intervals, set if a probe was lost or late. A run of losses sets only one.
     faults: u128,
     pub(super) is_lossy: bool,
+    /// Whether it is lossy, and that does harm.
+    is_avoided: bool,
+    /// Whether most paths lose packets, so that lost pings take its links down by chance.
+    is_loss_common: bool,
+    /// When it was last found that no member hears the other one.
+    pub(super) unheard_at: Option<Duration>,
     /// The number of failures in a row, and when the last one was counted.
     failures: u32,
     failed_at: Duration,
@@ -134,6 +140,7 @@ impl Path {
         } else if has_failed && !is_starting {
             let is_stall = timing.lease.is_some_and(|lease| silence >= lease.min(timing.token) / 2);
             let count = if is_stall { STALL } else { outage.map_or(0, |_| OUTAGE) };
+            let count = if self.is_loss_common { count.min(1) } else { count };
             self.faults = self.faults << count | ((1 << count) - 1);
         }
         (self.state, self.silent_since) = (State::Up, now);
@@ -149,8 +156,12 @@ impl Path {
     }
 
     /// Judges the path from member `me`. `baseline` is the number of faults of the better paths in the cluster.
-    pub(super) fn judge(&mut self, now: Duration, me: usize, baseline: u32, timing: Timing) {
-        if self.state != State::Down && now >= self.silent_since + timing.token {
+    /// Unless `loss_harms`, the ring makes up for lost packets by retransmissions.
+    pub(super) fn judge(&mut self, now: Duration, me: usize, baseline: u32, loss_harms: bool, timing: Timing) {
+        self.is_loss_common = baseline > 0;
+        // A cluster waits for its ring to stall in any case.
+        let patience = if self.is_loss_common && timing.lease.is_some() { 2 } else { 1 };
+        if self.state != State::Down && now >= self.silent_since + timing.token * patience {
             self.state = State::Down;
             self.outage.get_or_insert(self.silent_since);
         }
@@ -159,21 +170,22 @@ impl Path {
             return;
         }
         let faults = u32::from(self.faults().max(self.reported_faults(me)));
-        if !self.is_lossy && faults >= LOSSY + 3 * baseline {
+        self.is_lossy |= faults >= LOSSY + 3 * baseline;
+        if self.is_lossy && !self.is_avoided && (loss_harms || self.failures > 1) {
             self.count_failures(now, 1, timing);
-            (self.is_lossy, self.failures) = (true, self.failures.max(2));
+            (self.is_avoided, self.failures) = (true, self.failures.max(2));
         }
         if self.is_lossy {
             self.works_since = (faults <= CLEAN + 2 * baseline).then(|| self.works_since.unwrap_or(now));
         }
         if self.works_since.take_if(|since| now >= *since + timing.hold_down(self.failures)).is_some() {
-            (self.is_lossy, self.failed_at) = (false, now);
+            (self.is_lossy, self.is_avoided, self.failed_at) = (false, false, now);
         }
     }
 
-    /// Whether it is up, and neither lossy nor held down.
+    /// Whether it is up, and neither avoided nor held down.
     pub(super) fn is_good(&self) -> bool {
-        self.state == State::Up && !self.is_lossy && self.works_since.is_none()
+        self.state == State::Up && !self.is_avoided && (self.is_lossy || self.works_since.is_none())
     }
 
     pub(super) fn is_recent(&self, now: Duration, timing: Timing) -> bool {
@@ -186,7 +198,15 @@ impl Path {
 
     /// Whether there is a reason to go on measuring it.
     pub(super) fn is_suspect(&self) -> bool {
-        self.state == State::Up && (!self.is_good() || self.faults & 1 == 1)
+        self.state == State::Up && (!self.is_good() || self.is_lossy || self.faults & 1 == 1)
+    }
+
+    /// Whether the other member may have started just now, so that some of its links are not up yet.
+    pub(super) fn may_be_starting(&self, now: Duration, timing: Timing) -> bool {
+        match self.last.as_ref().filter(|(_, at)| now < *at + timing.recent()) {
+            Some((probe, _)) => probe.sent < timing.token * 2,
+            None => self.unheard_at.is_some_and(|at| now < at + timing.token),
+        }
     }
 
     pub(super) fn faults(&self) -> u8 {

@@ -19,15 +19,23 @@ pub(super) struct Flags {
     pub(super) has_quorum: bool,
     /// A ring with quorum excludes it.
     pub(super) is_excluded: bool,
+    /// It sees that its ring makes no progress.
+    pub(super) is_stalled: bool,
 }
 
 impl Flags {
     fn byte(self) -> u8 {
-        u8::from(self.abstains) | u8::from(self.has_quorum) << 1 | u8::from(self.is_excluded) << 2
+        let bits = [self.is_stalled, self.is_excluded, self.has_quorum, self.abstains];
+        bits.into_iter().fold(0, |byte, bit| byte << 1 | u8::from(bit))
     }
 
     fn of(byte: u8) -> Self {
-        Flags { abstains: byte & 1 != 0, has_quorum: byte & 2 != 0, is_excluded: byte & 4 != 0 }
+        Flags {
+            abstains: byte & 1 != 0,
+            has_quorum: byte & 2 != 0,
+            is_excluded: byte & 4 != 0,
+            is_stalled: byte & 8 != 0,
+        }
     }
 
     /// A join or merge detect with the marker appended.
@@ -48,6 +56,8 @@ pub(super) struct Report {
     /// Its votes, and how many it thinks a set of members needs.
     pub(super) votes: u32,
     pub(super) quorum: u32,
+    /// See [`Signs::priority`](crate::member::Signs::priority). Release 0.5.0 and older ones send none.
+    pub(super) priority: u32,
     /// Known to understand probes.
     pub(super) supporting: Set,
     /// Neither answered nor timed out yet.
@@ -56,7 +66,7 @@ pub(super) struct Report {
     pub(super) up: Set,
     /// Answered within a quarter of it.
     pub(super) recent: Set,
-    /// Up, and neither lossy nor held down.
+    /// Up, and neither avoided nor held down.
     pub(super) good: Set,
     pub(super) lossy: Set,
     /// The members that it wants in its ring; empty if it cannot tell.
@@ -90,9 +100,9 @@ impl Probe {
     }
 
     pub(super) fn encoded(&self, to: NodeId) -> Bytes {
-        let Report { flags, votes, quorum, supporting, pending, up, recent, good, lossy, proposal, is_ready } =
+        let Report { flags, votes, quorum, supporting, pending, up, recent, good, lossy, proposal, is_ready, .. } =
             self.report;
-        let mut out = Vec::with_capacity(HEADER_LEN + 104 + self.faults.len());
+        let mut out = Vec::with_capacity(HEADER_LEN + 108 + self.faults.len());
         out.put_slice(&PREFIX);
         [self.from.0, to.0, self.list, self.number, votes, quorum]
             .into_iter()
@@ -105,6 +115,7 @@ impl Probe {
         [supporting, pending, up, recent, good, lossy, proposal].into_iter().for_each(|set| out.put_u64_le(set.0));
         out.put_u8(self.faults.len() as u8);
         out.put_slice(&self.faults);
+        out.put_u32_le(self.report.priority);
         out.into()
     }
 
@@ -121,10 +132,11 @@ impl Probe {
         let mut time = || bytes.try_get_u64_le().map(Duration::from_micros);
         let (sent, echo, remaining) = (time()?, (time()?, time()?), time()?);
         let mut set = || bytes.try_get_u64_le().map(Set);
-        let report = Report {
+        let mut report = Report {
             flags: Flags::of(flags),
             votes,
             quorum,
+            priority: 0,
             supporting: set()?,
             pending: set()?,
             up: set()?,
@@ -136,6 +148,7 @@ impl Probe {
         };
         let mut faults = vec![0; bytes.try_get_u8()?.into()];
         bytes.try_copy_to_slice(&mut faults)?;
+        report.priority = bytes.try_get_u32_le().unwrap_or(0);
         Ok(Probe { from, list, number, sent, echo: has_echo.then_some(echo), remaining, report, faults })
     }
 }
@@ -148,7 +161,7 @@ mod tests {
     fn the_format_is_fixed_and_short_datagrams_are_refused() {
         let micros = Duration::from_micros;
         let [supporting, pending, up, recent, good, lossy, proposal] = [1, 2, 3, 4, 5, 6, 7].map(Set);
-        let flags = Flags { abstains: false, has_quorum: true, is_excluded: true };
+        let flags = Flags { abstains: false, has_quorum: true, is_excluded: true, is_stalled: false };
         let probe = Probe {
             from: NodeId(1),
             list: 3,
@@ -160,6 +173,7 @@ mod tests {
                 flags,
                 votes: 5,
                 quorum: 6,
+                priority: 9,
                 supporting,
                 pending,
                 up,
@@ -174,8 +188,11 @@ mod tests {
         let mut expected = vec![0x70, 0xC0, 3, 77, 1];
         expected.extend([1u32, 2, 3, 4, 5, 6].into_iter().flat_map(u32::to_le_bytes).chain([6, 1, 1]));
         expected.extend([6u64, 7, 8, 9, 1, 2, 3, 4, 5, 6, 7].into_iter().flat_map(u64::to_le_bytes).chain([2, 0, 12]));
-        assert_eq!(probe.encoded(NodeId(2)), expected);
-        assert_eq!(Probe::decoded(&expected), Some(probe));
+        let current = [&expected[..], &[9, 0, 0, 0]].concat();
+        assert_eq!(probe.encoded(NodeId(2)), current);
+        assert_eq!(Probe::decoded(&current).as_ref(), Some(&probe));
+        let older = Probe { report: Report { priority: 0, ..probe.report }, ..probe };
+        assert_eq!(Probe::decoded(&expected), Some(older));
         (0..expected.len()).for_each(|end| assert_eq!(Probe::decoded(&expected[..end]), None));
         assert_eq!(flags.behind(&[])[..], *b"mtc\x06");
     }

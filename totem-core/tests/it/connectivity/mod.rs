@@ -197,8 +197,14 @@ fn one_member_with_loss_delay_or_flapping_is_excluded_named_and_readmitted() {
             let (begin, healthy) = (world.net.now, (0..nodes).filter(|at| *at != bad).collect::<Vec<_>>());
             let lasts = length(&world, 20);
             apply(&mut world, fault, bad, lasts);
-            let result = check_rule(&world, begin, 20, &healthy).and_then(|()| {
-                let named = format!("n{} is excluded: its network path to", bad + 1);
+            // A cluster puts up with a lost token now and then, as long as the healthy members stay together.
+            let may_stay = setup.purpose != Use::Fleet && matches!(fault, Loss | InboundLoss | OutboundLoss);
+            let bound = if may_stay { (world.net.now - begin).div_duration_f64(world.token()) as u32 + 1 } else { 20 };
+            let result = check_rule(&world, begin, bound, &healthy).and_then(|()| {
+                // A cluster keeps a member for as long as its ring works, and then only names the path.
+                let is_kept = world.ring(healthy[0]).contains(&bad) && setup.purpose != Use::Fleet;
+                let named =
+                    if is_kept { "the network path between".into() } else { format!("n{} is excluded: its", bad + 1) };
                 let log = &world.machines[healthy[0]].log;
                 log.iter().any(|line| line.starts_with(&named)).then_some(()).ok_or(format!("the log is {log:?}"))?;
                 world.net.connect(bad, Path::default());
@@ -216,6 +222,10 @@ fn one_member_with_loss_delay_or_flapping_is_excluded_named_and_readmitted() {
 #[test]
 fn an_excluded_member_does_not_disturb_the_ring_after_its_reboots() {
     for (setup, fault) in setups(3, 0).cartesian_product([None, Some(Fault::Loss), Some(Fault::Flapping)]) {
+        // A cluster does not exclude it for that.
+        if matches!(fault, Some(Fault::Loss)) && setup.purpose != Use::Fleet {
+            continue;
+        }
         let mut world = World::formed(setup);
         let (begin, token) = (world.net.now, world.token());
         world.net.paths[1][2] = if fault.is_none() { BROKEN } else { Path::default() };
@@ -279,11 +289,37 @@ fn loss_everywhere_excludes_nobody() {
     }
 }
 
-/// The part of the test above that fails with `METRONOME_FULL_GRAPHS`.
+/// At this rate a link fails by chance now and then, although the network does not look bad yet.
 #[test]
-#[should_panic(expected = "a member is excluded at 3 % loss")]
-fn known_defect_ten_minutes_of_loss_everywhere_exclude_a_member() {
+fn ten_minutes_of_some_loss_everywhere_exclude_nobody() {
     assert_loss_excludes_nobody(3, 1, |_| Duration::from_secs(600));
+}
+
+#[test]
+fn a_cluster_reports_a_lossy_path_and_keeps_its_members() {
+    for (setup, loss) in setups(3, 1).filter(|it| it.purpose != Use::Fleet).cartesian_product([50, 100]) {
+        let mut world = World::formed(setup);
+        let begin = world.net.now;
+        (world.net.paths[0][2].loss, world.net.paths[2][0].loss) = (loss, loss);
+        world.run(length(&world, 40));
+        let rings = world.machines.iter().flat_map(|machine| &machine.rings);
+        assert!(rings.filter(|(time, _)| *time > begin).all(|(_, ring)| ring.len() == 3), "{setup:?}, {loss}");
+        let warning = "the network path between n1 and n3 loses or delays packets";
+        assert!(loss < 100 || world.machines[0].log.iter().any(|line| line == warning), "{setup:?}");
+    }
+}
+
+#[test]
+fn the_end_of_a_broken_path_with_the_higher_priority_stays() {
+    for (setup, kept) in setups(3, 0).filter(|it| it.purpose != Use::Fleet).cartesian_product([0, 2]) {
+        let mut world = World::new(setup);
+        world.router.preferred = Some(kept);
+        (0..3).for_each(|at| world.start(at));
+        world.run(world.token() * 8);
+        (world.net.paths[0][2], world.net.paths[2][0]) = (BROKEN, BROKEN);
+        world.run(world.token() * 6);
+        assert_eq!(world.ring(1), [kept.min(1), kept.max(1)], "{setup:?}");
+    }
 }
 
 #[test]

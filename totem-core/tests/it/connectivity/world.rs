@@ -42,6 +42,8 @@ pub(super) struct Probing {
     pub(super) probes: usize,
     /// The machine that stands for an older release: its markers are removed.
     pub(super) old: Option<usize>,
+    /// The machine that has a priority.
+    pub(super) preferred: Option<usize>,
 }
 
 impl Router for Probing {
@@ -61,7 +63,8 @@ fn id(at: usize) -> NodeId {
 impl World {
     /// Nobody runs yet.
     pub(super) fn new(setup: Setup) -> World {
-        let mut world = World::stopped(setup.seed, setup.nodes, Probing { setup, probes: 0, old: None });
+        let mut world =
+            World::stopped(setup.seed, setup.nodes, Probing { setup, probes: 0, old: None, preferred: None });
         world.net.profile.delay = (100, 299);
         world
     }
@@ -119,6 +122,7 @@ impl World {
         let mut signs = Signs::default();
         signs.silence = setup.purpose == Use::PowerSwitch;
         (signs.no_answer, signs.ignore_paths) = (signs.silence, self.router.old == Some(at));
+        signs.priority = (self.router.preferred == Some(at)).into();
         member.heed(signs);
         let process = if setup.purpose == Use::Fleet {
             let mut config = services::Config::new((0..setup.nodes).map(id).collect::<Vec<_>>());
