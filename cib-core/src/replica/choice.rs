@@ -4,6 +4,7 @@ use core::cmp::Reverse;
 
 use std::collections::BTreeMap;
 
+use super::history::History;
 use super::message::Offer;
 use super::term::{self, Term};
 use super::{MemberId, tickets};
@@ -11,7 +12,7 @@ use crate::cib::Version;
 use crate::xml::Document;
 
 /// The choice that follows from the offers of all members.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Choice {
     /// The member with the newest document.
     pub(super) owner: MemberId,
@@ -21,11 +22,14 @@ pub(super) struct Choice {
     pub(super) authority: u64,
     /// The term of the document.
     pub(super) term: Term,
+    pub(super) history: History,
+    /// The version that the document gets, if the cluster's own writes or losing changes have raised another one higher.
+    pub(super) raised: Option<Version>,
 }
 
 impl Choice {
-    /// All take the newest version [CB-14.4] that no later term supersedes; among equal ones, that of the member whose status has the highest
-    /// authority, then that of the first member.
+    /// Of the copies with the [latest changes of clients](latest), all take the newest version [CB-14.4]; among equal
+    /// ones, that of the member whose status has the highest authority, then that of the first member.
     ///
     /// The version says nothing about how current a status is. A member that starts has read the newest configuration
     /// from its disk, but has an empty status [CB-12.5]; and a partition without quorum goes on raising its versions
@@ -33,17 +37,51 @@ impl Choice {
     /// the status is the one that changed in the latest membership with quorum; among several, that of the newest
     /// version. Any two memberships with quorum have a member in common, so their sequence numbers show which was
     /// later.
-    pub(super) fn among(offers: &BTreeMap<MemberId, Offer>, terms: &BTreeMap<MemberId, Term>) -> Option<Choice> {
+    pub(super) fn among(
+        offers: &BTreeMap<MemberId, Offer>,
+        terms: &BTreeMap<MemberId, Term>,
+        histories: &BTreeMap<MemberId, History>,
+    ) -> Option<Choice> {
         // The member id breaks ties, so that all members make the same choice.
         let first = |&member: &MemberId| Reverse(member);
-        let candidates = term::candidates(offers, terms);
+        // Members of older releases send no history, and all members must choose alike.
+        let by_history = histories.len() == offers.len();
+        let candidates = if by_history { latest(offers, terms, histories) } else { term::candidates(offers, terms) };
         let &(owner, newest, _) = candidates.iter().max_by_key(|(m, o, _)| (o.version, o.authority, first(m)))?;
         let epochs = |offer: &Offer| (offer.version.admin_epoch, offer.version.epoch);
         let term = candidates.iter().filter(|(_, o, _)| epochs(o) == epochs(newest)).map(|&(_, _, term)| term).max()?;
         let (&status_owner, best) = offers.iter().max_by_key(|(m, o)| (o.authority, o.version, first(m)))?;
         let status_owner = if newest.authority == best.authority { owner } else { status_owner };
-        Some(Choice { owner, status_owner, authority: best.authority, term })
+        let alike = candidates.iter().filter(|(_, o, _)| by_history || epochs(o) == epochs(newest));
+        let history = alike.filter_map(|(member, ..)| histories.get(member)).max_by_key(|it| it.last());
+        let history = history.cloned().unwrap_or_else(|| History::unknown(newest.version));
+        let highest = offers.values().map(|offer| offer.version).max().filter(|&it| by_history && it > newest.version);
+        let raised = highest.map(|it| Version::new(it.admin_epoch, it.epoch, it.num_updates.saturating_add(1)));
+        Some(Choice { owner, status_owner, authority: best.authority, term, history, raised })
     }
+}
+
+/// The offers with the latest changes of clients [CB-14.13]. They differ only by the cluster's own writes.
+///
+/// Of two copies that were changed apart, the one of the later membership wins. If those memberships had a member in
+/// common, the other copy's changes were never acknowledged.
+fn latest<'a>(
+    offers: &'a BTreeMap<MemberId, Offer>,
+    terms: &BTreeMap<MemberId, Term>,
+    histories: &BTreeMap<MemberId, History>,
+) -> Vec<(MemberId, &'a Offer, Term)> {
+    let rank = |member: &MemberId| (histories[member].last().is_some(), offers[member].version.admin_epoch);
+    let highest = offers.keys().map(rank).max();
+    let mut terms = terms.clone();
+    terms.iter_mut().filter(|(member, _)| Some(rank(member)) < highest).for_each(|(_, term)| *term = Term::UNKNOWN);
+    let mut candidates = term::candidates(offers, &terms);
+    candidates.retain(|(member, ..)| Some(rank(member)) == highest);
+    let all = || candidates.iter().map(|(member, ..)| &histories[member]);
+    let is_continued = |it: &History| all().any(|other| other.contains(it) && !it.contains(other));
+    if let Some(best) = all().filter(|it| !is_continued(it)).max_by_key(|it| it.last()) {
+        candidates.retain(|(member, ..)| histories[member].contains(best));
+    }
+    candidates
 }
 
 /// The document with the status of another one. Its version is raised, because its content is new.
@@ -79,7 +117,8 @@ mod tests {
             let applied = Progress::default();
             (MemberId(member), Offer { round: 1, version, digest: String::new(), authority, applied })
         };
-        let choice = Choice::among(&offers.iter().map(offer).collect(), &BTreeMap::new()).expect("there are offers");
+        let choice = Choice::among(&offers.iter().map(offer).collect(), &BTreeMap::new(), &BTreeMap::new())
+            .expect("there are offers");
         (choice.owner.0, choice.status_owner.0, choice.authority)
     }
 
@@ -91,8 +130,30 @@ mod tests {
             offers.insert(member, Offer { round: 1, version, digest: String::new(), authority: 0, applied });
             terms.extend(term.map(|term| (member, Term(term))));
         }
-        let choice = Choice::among(&offers, &terms).unwrap();
+        let choice = Choice::among(&offers, &terms, &BTreeMap::new()).unwrap();
         (choice.owner.0, choice.term.0)
+    }
+
+    /// The owner among copies with these `admin_epoch`, `epoch` and history.
+    fn by_history(copies: &[(i32, i32, &str)]) -> u32 {
+        let (mut offers, mut terms, mut histories) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        for (member, &(admin_epoch, epoch, history)) in (1..).map(MemberId).zip(copies) {
+            let (version, applied) = (Version::new(admin_epoch, epoch, 0), Progress::default());
+            offers.insert(member, Offer { round: 1, version, digest: String::new(), authority: 0, applied });
+            terms.insert(member, Term::UNKNOWN);
+            histories.extend(History::parse(history).map(|history| (member, history)));
+        }
+        Choice::among(&offers, &terms, &histories).unwrap().owner.0
+    }
+
+    #[test]
+    fn only_changes_of_clients_compete() {
+        assert_eq!(by_history(&[(0, 9, "4.1:0.5"), (0, 6, "4.1:0.5 8.2:0.6")]), 2, "own writes");
+        assert_eq!(by_history(&[(0, 9, ""), (0, 2, "4.1:0.2")]), 2, "never configured");
+        assert_eq!(by_history(&[(0, 6, "4.1:0.5"), (0, 7, "4.1:0.5")]), 2, "the same changes");
+        assert_eq!(by_history(&[(0, 9, "4.1:0.5 8.2:0.9"), (0, 6, "4.1:0.5 12.3:0.6")]), 2, "the later membership");
+        assert_eq!(by_history(&[(1, 6, "4.1:1.6"), (0, 7, "4.1:0.5 12.3:0.7")]), 1, "an administrator overrules it");
+        assert_eq!(by_history(&[(0, 9, "4.1:0.5"), (0, 6, "4.1:0.6"), (0, 1, "?")]), 1, "an older release is a member");
     }
 
     #[test]

@@ -2,6 +2,7 @@
 
 mod acknowledge;
 mod cluster;
+mod discarded;
 mod held;
 mod invariants;
 mod minority;
@@ -22,6 +23,7 @@ use self::minority::Minority;
 use self::pacemaker::ProtocolMode;
 use self::withdrawals::Withdrawals;
 use super::choice::{self, Choice};
+use super::history::History;
 use super::identity::Claim;
 use super::message::{Decoded, Message, MessageError, Offer};
 use super::progress::Progress;
@@ -65,9 +67,11 @@ pub struct Replica {
     /// empty.
     authority: u64,
     term: Term,
+    history: History,
     offers: BTreeMap<MemberId, Offer>,
-    /// The terms of the offered copies.
+    /// The terms and histories of the offered copies.
     terms: BTreeMap<MemberId, Term>,
+    histories: BTreeMap<MemberId, History>,
     choice: Option<Choice>,
     /// Requests that were delivered while copies were not equal, in their order.
     waiting: VecDeque<(MemberId, u64, Request)>,
@@ -107,7 +111,7 @@ pub struct Replica {
 impl Replica {
     /// A replica with the document found among `files`, and the problems that were found with them.
     pub fn recover(config: Config, files: &[Stored], _now: Duration) -> (Replica, Vec<Finding>) {
-        let store::Recovered { cib, term, label, tentative, findings, next } = store::recover(files);
+        let store::Recovered { cib, term, history, label, tentative, findings, next } = store::recover(files);
         let usable = !findings.contains(&Finding::Invalid);
         let of_peers = files.iter().any(|file| file.name == store::PEERS);
         let replica = Replica {
@@ -128,8 +132,10 @@ impl Replica {
             sequence: 0,
             authority: 0,
             term,
+            history,
             offers: BTreeMap::new(),
             terms: BTreeMap::new(),
+            histories: BTreeMap::new(),
             choice: None,
             waiting: VecDeque::new(),
             applied: Progress::default(),
@@ -220,7 +226,13 @@ impl Replica {
             if core::mem::take(&mut self.unsaved) {
                 self.cluster.stored.clone_from(&self.cluster.label);
                 let label = self.cluster.label.as_ref();
-                let steps = store::write(&self.cib, self.term, &self.minority.changes, label, self.next_backup);
+                let steps = store::write(
+                    &self.cib,
+                    (self.term, self.history()),
+                    &self.minority.changes,
+                    label,
+                    self.next_backup,
+                );
                 self.outputs.extend(steps.into_iter().chain(self.mode.steps()).map(Output::Persist));
                 self.last_backup = self.next_backup;
                 self.next_backup = store::following(self.next_backup);
@@ -252,7 +264,7 @@ impl Replica {
             if self.phase == Phase::Synchronized && self.primary() == Some(self.config.member) && self.peers.len() > 1 {
                 let message = Message::Check { version: self.cib.version(), digest: self.cib.digest() };
                 let fingerprint = (self.cib.table_len() > ELEMENTS_PER_DELAY).then(|| fingerprint(&self.cib));
-                let check = Decoded { message, fingerprint, claim: None, term: None };
+                let check = Decoded { message, fingerprint, claim: None, term: None, history: None };
                 self.outputs.push_back(Output::Broadcast(check.encode()));
             }
         }
@@ -399,6 +411,7 @@ impl Replica {
     fn begin_round(&mut self, now: Duration) {
         self.offers.clear();
         self.terms.clear();
+        self.histories.clear();
         self.choice = None;
         self.cluster.claims.clear();
         self.cluster.verdict = None;
@@ -412,8 +425,8 @@ impl Replica {
         }
         let (version, digest, authority) = (self.cib.version(), self.cib.digest(), self.authority);
         let offer = Offer { round: self.round, version, digest, authority, applied: self.applied.clone() };
-        let (claim, term) = (self.cluster.claim(), Some(self.term));
-        let offer = Decoded { message: Message::Offer(offer), fingerprint: None, claim, term };
+        let (claim, term, history) = (self.cluster.claim(), Some(self.term), self.history().cloned());
+        let offer = Decoded { message: Message::Offer(offer), fingerprint: None, claim, term, history };
         self.outputs.push_back(Output::Broadcast(offer.encode()));
     }
 
@@ -442,13 +455,13 @@ impl Replica {
         }
     }
 
-    fn take(&mut self, now: Duration, from: MemberId, Decoded { message, fingerprint, claim, term }: Decoded) {
+    fn take(&mut self, now: Duration, from: MemberId, Decoded { message, fingerprint, claim, term, history }: Decoded) {
         match message {
             Message::Request { origin, view, number, request } => {
                 self.deliver_request(now, from, (origin, view, number), Cow::Owned(*request));
             }
             Message::Stored { round, origin, number } => self.stored(now, from, round, origin, number),
-            Message::Offer(offer) => self.offer(now, from, offer, claim, term),
+            Message::Offer(offer) => self.offer(now, from, offer, claim, (term, history)),
             Message::Sync { round, document, applied } => self.sync(now, from, round, *document, applied),
             Message::Check { version, digest } => self.check(from, version, &digest, fingerprint),
             Message::Diverged { version, .. } => {
@@ -556,6 +569,9 @@ impl Replica {
             if rose && (self.needs_quorum(request) || !self.is_majority_view()) {
                 self.enter_term();
             }
+            if rose && self.needs_quorum(request) && request.operation != Operation::Bump {
+                self.history.record(self.sequence, self.view(), after);
+            }
             self.minority.outdated |= writes;
             self.schedule_check(now);
             if outcome.configuration {
@@ -595,6 +611,11 @@ impl Replica {
         self.set_term(if self.is_majority_view() { self.term.max(Term(self.sequence)) } else { Term::UNKNOWN });
     }
 
+    /// Without `quorum_for_configuration`, and beside Pacemaker, only versions count.
+    fn history(&self) -> Option<&History> {
+        Some(&self.history).filter(|_| self.config.quorum_for_configuration && !self.is_beside_pacemaker())
+    }
+
     fn set_term(&mut self, term: Term) {
         self.unsaved |= core::mem::replace(&mut self.term, term) != term && self.usable;
     }
@@ -615,13 +636,21 @@ impl Replica {
 
     // --- synchronization
 
-    fn offer(&mut self, now: Duration, from: MemberId, offer: Offer, claim: Option<Claim>, term: Option<Term>) {
+    fn offer(
+        &mut self,
+        now: Duration,
+        from: MemberId,
+        offer: Offer,
+        claim: Option<Claim>,
+        (term, history): (Option<Term>, Option<History>),
+    ) {
         if self.phase != Phase::Exchanging || offer.round != self.round || !self.peers.contains(&from) {
             return;
         }
         self.skip_used_numbers(&offer.applied);
         self.offers.insert(from, offer);
         self.terms.extend(term.map(|term| (from, term)));
+        self.histories.extend(history.map(|history| (from, history)));
         self.cluster.claims.extend(claim.filter(|_| self.cluster.label.is_some()).map(|claim| (from, claim)));
         // Every offer is needed, since any member may hold the only copy of an acknowledged change. Identities are
         // compared before versions, or another cluster's higher epoch would overwrite this configuration.
@@ -629,7 +658,7 @@ impl Replica {
             return;
         }
         // All members see the same offers, and so choose the same.
-        let Some(choice) = Choice::among(&self.offers, &self.terms) else { return };
+        let Some(choice) = Choice::among(&self.offers, &self.terms, &self.histories) else { return };
         self.authority = choice.authority;
         let best = &self.offers[&choice.owner];
         // Equal versions are not enough: two partitions can reach the same version with different changes.
@@ -637,14 +666,20 @@ impl Replica {
             for offer in self.offers.values() {
                 self.applied.merge(&offer.applied);
             }
-            self.set_term(choice.term);
+            self.take_lineage(choice);
             self.synchronized(now, None);
             return;
         }
         self.phase = Phase::Fetching(choice.owner);
-        self.choice = Some(choice);
-        if choice.owner == self.config.member {
-            self.broadcast_copy(self.cib.document().clone(), self.applied.clone());
+        let &mut Choice { owner, raised, .. } = self.choice.insert(choice);
+        if owner == self.config.member {
+            let mut document = self.cib.document().clone();
+            for (name, value) in
+                raised.into_iter().flat_map(|it| crate::cib::VERSION_ATTRIBUTES.iter().zip(it.fields()))
+            {
+                document.set_attr(document.root(), name, &value.to_string());
+            }
+            self.broadcast_copy(document, self.applied.clone());
         }
     }
 
@@ -657,7 +692,7 @@ impl Replica {
         if self.phase != Phase::Fetching(from) || round != self.round {
             return;
         }
-        let Some(choice) = self.choice else { return };
+        let Some(choice) = self.choice.clone() else { return };
         if from != choice.status_owner {
             // This member has the newest document, but others a more current status: all take the document with that
             // status.
@@ -671,18 +706,29 @@ impl Replica {
         // The copy comes with the list of requests in it. Requests that only another copy contained are lost, and may
         // be sent again.
         self.applied = applied;
-        // The sender already has this document, unless it combined it from two copies.
-        if from != self.config.member || choice.owner != choice.status_owner {
-            self.adopt(from, Cib::from_document(document), choice.term);
+        // The sender already has this document, unless it combined it from two copies, or raised its version.
+        if from != self.config.member || choice.owner != choice.status_owner || choice.raised.is_some() {
+            self.adopt(from, Cib::from_document(document), &choice);
         }
-        self.set_term(choice.term);
+        self.take_lineage(choice);
         self.schedule_check(now);
         self.synchronized(now, Some(from));
     }
 
-    fn adopt(&mut self, owner: MemberId, fresh: Cib, term: Term) {
+    fn take_lineage(&mut self, choice: Choice) {
+        self.set_term(choice.term);
+        self.unsaved |= self.history().is_some_and(|own| *own != choice.history) && self.usable;
+        self.history = choice.history;
+    }
+
+    fn adopt(&mut self, owner: MemberId, fresh: Cib, choice: &Choice) {
+        self.keep_if_discarded(&fresh, &choice.history);
         let configuration = |v: Version| (v.admin_epoch, v.epoch);
-        if self.term.is_before(term) || configuration(fresh.version()) > configuration(self.cib.version()) {
+        let is_behind = self.history().is_some_and(|own| !own.contains(&choice.history));
+        if is_behind
+            || self.term.is_before(choice.term)
+            || configuration(fresh.version()) > configuration(self.cib.version())
+        {
             // Others have continued with quorum. Their copy contains the requests that all members had; others are sent
             // again by their own senders.
             let mut held = core::mem::take(&mut self.held);

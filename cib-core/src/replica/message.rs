@@ -3,6 +3,7 @@
 use thiserror::Error;
 
 use super::MemberId;
+use super::history::History;
 use super::identity::Claim;
 use super::progress::{Numbers, Progress};
 use super::term::Term;
@@ -87,6 +88,8 @@ pub struct Decoded {
     pub(super) claim: Option<Claim>,
     /// The same.
     pub(super) term: Option<Term>,
+    /// The same.
+    pub(super) history: Option<History>,
 }
 
 impl Decoded {
@@ -97,6 +100,9 @@ impl Decoded {
         }
         if let Some(Term(term)) = self.term {
             doc.set_attr(doc.root(), "term", &term.to_string());
+        }
+        if let Some(history) = &self.history {
+            doc.set_attr(doc.root(), "history", history.to_string().trim_start());
         }
         if let Some(fingerprint) = self.fingerprint {
             doc.set_attr(doc.root(), "fingerprint", &format!("{fingerprint:016x}"));
@@ -109,7 +115,8 @@ impl Decoded {
         let fingerprint = doc.attr(doc.root(), "fingerprint").and_then(|text| u64::from_str_radix(text, 16).ok());
         let claim = doc.attr(doc.root(), "cluster").and_then(Claim::decode);
         let term = doc.attr(doc.root(), "term").and_then(|text| text.parse().ok()).map(Term);
-        Ok(Decoded { message: Message::of_document(doc)?, fingerprint, claim, term })
+        let history = doc.attr(doc.root(), "history").and_then(History::parse);
+        Ok(Decoded { message: Message::of_document(doc)?, fingerprint, claim, term, history })
     }
 }
 

@@ -54,6 +54,7 @@
 //! [`poll_output`]: Replica::poll_output
 
 mod choice;
+mod history;
 mod identity;
 mod machine;
 mod message;
@@ -76,6 +77,10 @@ use crate::cib::{Code, Operation, Request, Version};
 use crate::patch::Patch;
 use crate::xml::Document;
 use store::Step;
+
+/// The permanent node attribute with the files of [`Output::Discarded`], until an administrator deletes it.
+#[doc(hidden)]
+pub const DISCARDED: &str = "discarded-configuration";
 
 /// A member of the group: the cluster node's number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -215,6 +220,15 @@ pub enum Output {
     Conflict(Conflict),
     /// A change that was [accepted without quorum](Replica::handle_tentative) conflicts with another, and is dropped.
     Superseded(Tentative),
+    /// This copy has changes of clients that the one which replaces it lacks. Keep it in a file, before the steps that
+    /// follow. Only with [`Config::quorum_for_configuration`].
+    #[non_exhaustive]
+    Discarded {
+        /// The name for that file, under which the other members learn of it.
+        file: String,
+        /// The document without its status.
+        content: String,
+    },
     /// A request hit a bug in this crate. It was refused on all members alike, and changed nothing.
     Failed {
         /// The member that made the request.

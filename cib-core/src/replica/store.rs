@@ -1,5 +1,6 @@
 //! The document on disk: the order of writing, and reading it again after a crash [CB-12].
 
+use super::history::History;
 use super::term::Term;
 use super::{Label, Tentative};
 use crate::cib::{Cib, Code, Version, empty};
@@ -117,13 +118,14 @@ pub fn stored_form(doc: &Document) -> Document {
 /// by then, either this document or the previous one can be read again.
 pub(super) fn write(
     doc: &Document,
-    term: Term,
+    (term, history): (Term, Option<&History>),
     tentative: &[Tentative],
     label: Option<&Label>,
     number: u32,
 ) -> Vec<Step> {
     let (mut content, digest) = digest::written_and_on_disk(&stored_form(doc));
     content.extend(term.line());
+    content.extend(history.map(History::line));
     content.extend(tentative.iter().map(Tentative::to_string));
     content.extend(label.map(Label::to_string));
     let (file, signature) = backup(number);
@@ -161,6 +163,7 @@ pub(super) fn following(number: u32) -> u32 {
 pub(super) struct Recovered {
     pub(super) cib: Cib,
     pub(super) term: Term,
+    pub(super) history: History,
     pub(super) label: Option<Label>,
     pub(super) tentative: Vec<Tentative>,
     pub(super) findings: Vec<Finding>,
@@ -186,7 +189,10 @@ pub(super) fn recover(files: &[Stored]) -> Recovered {
         findings.push(Finding::Invalid);
     }
     let (label, tentative) = (Label::of_file(content), Tentative::of_file(content));
-    Recovered { cib: Cib::from_document(doc), term: Term::of_file(content), label, tentative, findings, next }
+    let unknown =
+        || if content.is_empty() { History::default() } else { History::unknown(Version::of(&doc, doc.root(), 0)) };
+    let history = History::of_file(content).unwrap_or_else(unknown);
+    Recovered { cib: Cib::from_document(doc), term: Term::of_file(content), history, label, tentative, findings, next }
 }
 
 /// The error for a text that cannot be the initial document of a cluster.
@@ -212,6 +218,18 @@ pub fn first_files(text: &str) -> Result<Vec<Stored>, Broken> {
     prepare(&mut doc);
     schema::validate(&doc)?;
     Ok(files)
+}
+
+/// As [`first_files`], for a document that every new member begins with. It yields to each copy that a client has
+/// changed, whatever its version.
+///
+/// # Errors
+/// The text cannot be used.
+#[doc(hidden)]
+pub fn initial_files(text: &str) -> Result<Vec<Stored>, Broken> {
+    let is_blank = Document::parse_with(text, &Limits::file())?.select("/cib/configuration/*/*").is_empty();
+    let history = if is_blank { History::default() } else { History::unknown(Version::new(0, 0, 0)) };
+    first_files(&format!("{}\n{}", text.trim_end(), history.line()))
 }
 
 fn find<'a>(files: &'a [Stored], name: &str) -> Option<&'a Stored> {

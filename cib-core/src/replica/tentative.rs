@@ -51,6 +51,28 @@ impl Tentative {
         sets.flat_map(|set| cib.children_named(set, "nvpair")).filter_map(read).collect()
     }
 
+    /// The change that adds a word to an attribute of a node in `cib`.
+    pub(super) fn appending(cib: &Document, node: &str, name: &str, word: &str) -> Tentative {
+        match Tentative::all(cib).into_iter().find(|it| it.node == node && it.name == name) {
+            Some(old) => {
+                Tentative { value: old.value.as_ref().map(|it| format!("{it} {word}")), base: old.value, ..old }
+            }
+            None => Tentative {
+                node: node.to_owned(),
+                name: name.to_owned(),
+                value: Some(word.to_owned()),
+                base: None,
+                id: format!("nodes-{node}-{name}"),
+                kind: "instance_attributes".to_owned(),
+                set: format!("nodes-{node}"),
+            },
+        }
+    }
+
+    pub(super) fn lacks_node(&self, cib: &Document) -> bool {
+        nodes(cib).all(|node| cib.id(node) != Some(&self.node))
+    }
+
     /// The changes that lead from [all](Self::all) attributes of an earlier document to `cib`.
     pub(super) fn since(mut before: Vec<Tentative>, cib: &Document) -> Vec<Tentative> {
         let mut changes = Tentative::all(cib);

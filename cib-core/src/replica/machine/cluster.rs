@@ -5,6 +5,7 @@ use core::time::Duration;
 use std::collections::BTreeMap;
 
 use super::Replica;
+use crate::cib::Version;
 use crate::replica::identity::{self, Claim, IdentityState};
 use crate::replica::{ClusterId, Conflict, Label, MemberId, Output};
 
@@ -71,7 +72,14 @@ impl Replica {
 
     /// All offers are there. Returns whether they are of one cluster, and reports it if not.
     pub(super) fn compare_clusters(&mut self) -> bool {
-        self.cluster.verdict = Some(identity::agree(&self.offers, &self.cluster.claims));
+        // A copy that nobody has configured has nothing to lose, however often the cluster has written to it.
+        let mut offers = self.offers.clone();
+        for (member, offer) in &mut offers {
+            if self.histories.get(member).is_some_and(|history| history.last().is_none()) {
+                offer.version = Version::new(0, 0, 0);
+            }
+        }
+        self.cluster.verdict = Some(identity::agree(&offers, &self.cluster.claims));
         self.outputs.extend(self.conflict().cloned().map(Output::Conflict));
         self.conflict().is_none()
     }

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::Replica;
 use crate::cib::{Code, Holder, Operation, Request};
-use crate::replica::{MemberId, Output, Phase, RequestId, Tentative};
+use crate::replica::{DISCARDED, MemberId, Output, Phase, RequestId, Tentative};
 use crate::xml::{Document, Style};
 
 /// The id of the replica's own request.
@@ -112,6 +112,8 @@ impl Replica {
         }
         for change in self.minority.changes.clone() {
             match change.is_in(&self.cib) {
+                // The coordinator adds the node when it joins.
+                None if change.name == DISCARDED && change.lacks_node(&self.cib) => {}
                 None => self.supersede(change),
                 Some(true) if !self.is_authoritative() => {}
                 Some(_) => {

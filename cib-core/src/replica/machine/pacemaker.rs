@@ -11,6 +11,7 @@ use super::Replica;
 use crate::cib::peer::Release;
 use crate::cib::{Cib, Code, Request};
 use crate::patch::{Ordered, patch_set};
+use crate::replica::history::History;
 use crate::replica::store::{self, Step};
 use crate::replica::term::Term;
 use crate::replica::{Cause, Changed, MemberId, Output, Phase};
@@ -90,6 +91,7 @@ impl Replica {
     /// Returns to the protocol of replicas, with the document that it has. Call [`Replica::handle_view`] next.
     pub fn leave_pacemaker(&mut self) {
         (self.mode, self.unsaved) = (ProtocolMode::LeftPacemaker, true);
+        self.history = History::unknown(self.cib.version());
     }
 
     /// Refuses requests that Pacemaker cannot apply, and translates the others.

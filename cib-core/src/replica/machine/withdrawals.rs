@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use super::Replica;
 use crate::cib::{Code, Operation, Request};
 use crate::replica::tickets::Withdrawal;
-use crate::replica::{Cause, Output, RequestId};
+use crate::replica::{Cause, MemberId, Output, RequestId};
 
 /// The id of the replica's own requests that repeat a withdrawal.
 const REPEAT: RequestId = RequestId(u64::MAX - 1);
@@ -26,6 +26,8 @@ pub(super) struct Withdrawals {
     uncommitted: Vec<Withdrawal>,
     /// How many repetitions are in flight.
     repeating: usize,
+    /// The absent nodes, if they can have quorum without the present ones.
+    rivals: Vec<MemberId>,
 }
 
 #[derive(Clone, Debug)]
@@ -40,6 +42,21 @@ impl Replica {
     /// disk, although it changes only the status.
     pub fn withdraws_ticket(&self, id: RequestId) -> bool {
         self.withdrawals.unanswered.contains_key(&id)
+    }
+
+    /// Names the absent nodes if they can have quorum without the present ones. They would keep their grants, so a
+    /// withdrawal fails with [`Code::NoQuorum`] until the status shows them as fenced or shut down.
+    #[doc(hidden)]
+    pub fn set_rivals(&mut self, rivals: Vec<MemberId>) {
+        self.withdrawals.rivals = rivals;
+    }
+
+    /// Whether a node has lost its status, and so its grants.
+    fn is_down(&self, member: MemberId) -> bool {
+        let (cib, id) = (self.trusted(), member.to_string());
+        let mut states =
+            cib.child(cib.root(), "status").into_iter().flat_map(|it| cib.children_named(it, "node_state"));
+        states.any(|state| cib.id(state) == Some(&id) && cib.attr(state, "expected") == Some("down"))
     }
 
     /// Takes a local request before it is sent.
@@ -80,7 +97,8 @@ impl Replica {
         let is_committed = |new| self.withdrawals.committed.iter().any(|known| known.covers(new));
         if is_applied || (self.is_authoritative() && withdrawals.iter().all(is_committed)) {
             remember(&mut self.withdrawals.committed, &withdrawals, self.config.max_waiting);
-            return Some(Ok(()));
+            let is_known = self.withdrawals.rivals.iter().all(|&member| self.is_down(member));
+            return Some(if is_known { Ok(()) } else { Err(Code::NoQuorum) });
         }
         remember(&mut self.withdrawals.uncommitted, &withdrawals, self.config.max_waiting);
         self.withdrawals.unanswered.insert(id, Unanswered { withdrawals, is_applied: true });
