@@ -114,7 +114,6 @@ fn verdict(args: &Args, runs: &Runs<'_>, script: &Script, outcome: &Outcome) -> 
         let settled =
             if scenario.settles || args.faults != FaultMix::None { ", and the cluster is stable" } else { "" };
         println!("\nAll {count} expectations held{settled}.");
-        outcome.simulation.known_defects().for_each(|name| println!("The run has met the known defect {name}."));
         return ExitCode::SUCCESS;
     };
     println!("\n{}", place(runs.source, broken));

@@ -79,7 +79,7 @@ fn pairs<'d>(doc: &'d Document, owner: XmlNode, set: &'d str) -> impl Iterator<I
         .filter_map(|p| Some((doc.attr(p, "name")?, doc.attr(p, "value")?)))
 }
 
-fn value<'d>(doc: &'d Document, owner: XmlNode, set: &'d str, name: &str) -> Option<&'d str> {
+pub(crate) fn value<'d>(doc: &'d Document, owner: XmlNode, set: &'d str, name: &str) -> Option<&'d str> {
     pairs(doc, owner, set).find(|(n, _)| *n == name).map(|(_, v)| v)
 }
 

@@ -82,6 +82,30 @@ impl Services {
         let device = totem.quorum.device.as_ref().map_or(0, |device| device.votes.unwrap_or(default));
         let nodes = totem.nodes.iter().map(|node| (node.id, node.votes)).collect();
         self.promises.set_votes(Votes { nodes, device, expected: totem.quorum.expected_votes });
+        self.update_rivals();
+    }
+
+    /// The absent nodes, if they can have quorum without the present ones.
+    fn rivals(&self) -> Vec<NodeId> {
+        let absent = self.config.whole_cluster().into_iter().filter(|id| !self.in_group.contains(id));
+        if self.can_withdraw() || self.is_beside_pacemaker() { Vec::new() } else { absent.collect() }
+    }
+
+    /// The withdrawal of a ticket has to reach every possible quorum, too ([CB-14.11]).
+    pub(crate) fn update_rivals(&mut self) {
+        self.replica.set_rivals(self.rivals().into_iter().map(cib_core::replica::MemberId).collect());
+    }
+
+    /// A request has failed for lack of quorum, although this node has it.
+    pub(crate) fn explain_rivals(&mut self) {
+        let names: Vec<String> = self.rivals().into_iter().map(|id| self.name_of(id)).collect();
+        if !names.is_empty() {
+            self.call_attention(format!(
+                "a ticket is withdrawn here, but {} may still have its grant, and can get quorum alone. Repeat the \
+                command when all absent nodes are back, fenced or confirmed to be off",
+                names.join(", ")
+            ));
+        }
     }
 
     /// The present quorum, if its loss would reset machines.

@@ -12,8 +12,10 @@ use crate::upgrade::STAY_DOWN;
 use crate::{Output, Services};
 use cib_core::rules::parse_milliseconds;
 use harness_ownership::watchdogs::Promise;
+use policy_core::display::report::WATCHDOG_INEFFECTIVE;
 use std::collections::BTreeSet;
 use std::time::Duration;
+use totem_core::config::{Overlap, Voting};
 use totem_core::ring::Notice;
 
 /// The node attribute with a copy of a node's promise, in seconds. Release 0.5.0 and older ones have no other.
@@ -40,6 +42,8 @@ pub(crate) struct State {
     pub(super) offer: Option<u64>,
     pub(crate) departures: Departures,
     refusal: Option<String>,
+    /// What the quorum device has learnt of its arbiter.
+    pub(crate) arbiter_has_leases: Option<bool>,
     /// The promise that is being written, and the epoch then. A write may be lost, so it is repeated in the next epoch.
     promise: Option<(i64, Option<String>)>,
     /// The nodes that have promised to be reset within the configured wait.
@@ -119,13 +123,38 @@ impl Services {
 
     /// How long after a ring was formed without it a node with this promise is surely reset. Forming that ring took a
     /// consensus timeout, and the node's lease began at most a token timeout into it.
-    fn reset_bound(&self, promise: Duration) -> Duration {
-        let timers = &self.config.totem.totem.timers;
-        timers
-            .token
-            .saturating_sub(timers.consensus)
-            .saturating_add(self.quorum_lease(promise / 2))
-            .saturating_add(promise)
+    ///
+    /// The vote of a quorum device can pass at any time. Its last holder then has quorum for the `overlap`, and its ring
+    /// may fail at the very end of that.
+    fn reset_bound(&self, promise: Duration, overlap: Duration) -> Duration {
+        let (timers, lease) = (&self.config.totem.totem.timers, self.quorum_lease(promise / 2));
+        let after_split = timers.token.saturating_sub(timers.consensus).saturating_add(promise);
+        let after_vote =
+            self.config.totem.quorum.device.as_ref().map(|_| (overlap + timers.token).saturating_add(promise / 2));
+        after_split.max(after_vote.unwrap_or_default()).saturating_add(lease)
+    }
+
+    /// For how long a lost node may have quorum beside this one.
+    fn overlap(&self, has_leases: bool) -> Overlap {
+        let is_older = |(id, name)| {
+            matches!(self.promises.promise_of(id), None | Some(Promise::InCib)) && self.promise_in_cib(name).is_some()
+        };
+        let has_older_nodes = self.config.totem.quorum.device.is_some() && configured_members(self.cib()).any(is_older);
+        self.config.totem.quorum_overlap(Voting { has_leases, has_older_nodes })
+    }
+
+    /// Tells the administrator if no watchdog counts as fencing, because a lost node may keep its quorum.
+    fn report_overlap(&mut self, now: Duration, setting: Setting) {
+        let text = match self.overlap(self.watchdogs.arbiter_has_leases != Some(false)) {
+            Overlap::Unbounded { cause, remedy } if setting != Setting::Off => Some(format!(
+                "with {cause}, both sides of a split network can have quorum, so a watchdog does not count as fencing. \
+                Configure a fence device, or {remedy}"
+            )),
+            _ => None,
+        };
+        if self.publish_problem(now, WATCHDOG_INEFFECTIVE, text.as_deref()) {
+            text.into_iter().for_each(|text| self.call_attention(text));
+        }
     }
 
     /// Takes [`RingMember::is_settled`](crate::RingMember::is_settled). With watchdog fencing, a driver that runs the
@@ -150,10 +179,16 @@ impl Services {
     /// cannot work.
     pub(crate) fn rely_on_watchdogs(&mut self, now: Duration) {
         let (setting, text) = self.watchdog_setting();
-        let alone = self.config.totem.quorum.two_node;
+        let text = text.to_owned();
+        self.report_overlap(now, setting);
+        // Beside Pacemaker a refusal ends this node, and only Pacemaker's guarantees hold.
+        let is_futile = !self.is_beside_pacemaker() && matches!(self.overlap(true), Overlap::Unbounded { .. });
         let refusal = match (setting, self.own_promise()) {
             (Setting::Off, _) => None,
-            _ if alone => Some("with `two_node` both nodes keep running in a split network".to_owned()),
+            _ if self.config.totem.quorum.two_node => {
+                Some("with `two_node` both nodes keep running in a split network".to_owned())
+            }
+            _ if is_futile => Some("it may keep its quorum in a split network".to_owned()),
             (_, None) => Some("this node has no active watchdog".to_owned()),
             (Setting::Wait(wait), Some(promise)) if wait < promise => {
                 Some(format!("the watchdog of this node needs at least {} s", promise.as_secs()))
@@ -177,11 +212,16 @@ impl Services {
         self.watchdogs.offer = promise.map(|promise| promise.as_secs());
         self.copy_promise(now);
         let promised = self.promised();
+        let overlap = match self.overlap(self.watchdogs.arbiter_has_leases == Some(true)) {
+            Overlap::None => Some(Duration::ZERO),
+            Overlap::Bounded(time) => Some(time),
+            Overlap::Unbounded { .. } => None,
+        };
         let wait = match setting {
             Setting::Off => None,
             // Only a node without quorum stops feeding. If this side lacks quorum, or both sides can have it, the lost
             // node may still be running.
-            _ if alone || !self.quorate => None,
+            _ if overlap.is_none() || !self.quorate => None,
             Setting::Wait(wait) => Some(wait),
             Setting::Automatic => promised.iter().map(|(_, promise)| *promise).max(),
         };
@@ -192,7 +232,7 @@ impl Services {
             promised.into_iter().filter(|(_, promise)| within(*promise)).map(|(name, _)| name).collect();
         self.update_watchdog_nodes();
         // The configured wait is only a minimum: the lost node keeps feeding until its quorum lease expires.
-        let wait = wait.max(longest.map(|promise| self.reset_bound(promise)));
+        let wait = wait.max(longest.map(|promise| self.reset_bound(promise, overlap.unwrap_or_default())));
         self.fencer.set_watchdog(now, wait);
     }
 
@@ -311,7 +351,9 @@ impl Services {
             let (id, name) = (self.config.id.to_string(), self.config.name.clone());
             let write = crate::request::node_attribute(&id, &name, false, PROMISE, promise.as_deref());
             self.watchdogs.promise = Some((epoch, promise));
-            self.write_cib(now, Writer::Client(0), &[write]);
+            // Older releases know only this copy, so for them it has to be as durable as a change of a client.
+            let writer = if self.older_members().is_empty() { Writer::Nobody } else { Writer::Client(0) };
+            self.write_cib(now, writer, &[write]);
         }
     }
 

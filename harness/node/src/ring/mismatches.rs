@@ -2,10 +2,10 @@
 
 use crate::Services;
 use policy_core::coordinator::attributes::Request;
-use policy_core::display::report::{CONFIGURATION_DIFFERS, EXCLUDED};
+use policy_core::display::report::{BAD_PATH, CONFIGURATION_DIFFERS, EXCLUDED};
 use std::collections::BTreeMap;
 use std::time::Duration;
-use totem_core::member::{DIFFERENCES, EXCLUSIONS};
+use totem_core::member::{BAD_PATHS, DIFFERENCES, EXCLUSIONS};
 
 /// How long to wait before the attributes are set again.
 const ANNOUNCE_INTERVAL: Duration = Duration::from_secs(1);
@@ -29,11 +29,21 @@ impl Services {
         let attribute = match key.strip_prefix(EXCLUSIONS) {
             Some(node) => format!("{EXCLUDED}{node}"),
             None if key == DIFFERENCES => CONFIGURATION_DIFFERS.to_owned(),
+            None if key == BAD_PATHS => BAD_PATH.to_owned(),
             None => return,
         };
-        self.mismatches.texts.insert(attribute, Some(text.to_owned()).filter(|text| !text.is_empty()));
-        self.mismatches.announced_at = None;
-        self.announce_differences(now);
+        self.publish_problem(now, &attribute, Some(text).filter(|text| !text.is_empty()));
+    }
+
+    /// Sets or deletes an attribute of this node. Returns whether that is a change.
+    pub(crate) fn publish_problem(&mut self, now: Duration, attribute: &str, text: Option<&str>) -> bool {
+        let is_new = self.mismatches.texts.get(attribute).and_then(Option::as_deref) != text;
+        if is_new {
+            self.mismatches.texts.insert(attribute.to_owned(), text.map(str::to_owned));
+            self.mismatches.announced_at = None;
+            self.announce_differences(now);
+        }
+        is_new
     }
 
     /// Updates this node's attributes if they are out of date.

@@ -71,6 +71,8 @@ pub enum Wish {
     JoinPacemaker,
     /// Leave them.
     LeavePacemaker,
+    /// Stop waiting for all nodes: the last process of this node had quorum.
+    CancelWaitForAll,
 }
 
 /// What the driver has to do for a ring member that is driven on its own, in order.
@@ -295,6 +297,7 @@ impl RingMember {
             }
             Wish::Leave => self.member.shutdown(now),
             Wish::Heed(signs) => self.member.heed(signs),
+            Wish::CancelWaitForAll => _ = self.member.with_votes(VoteQuorum::cancel_wait_for_all),
             Wish::WithdrawVotes => _ = self.member.with_votes(VoteQuorum::leave),
         }
     }

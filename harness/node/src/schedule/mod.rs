@@ -4,12 +4,13 @@ pub(crate) mod saved_inputs;
 
 use crate::fencing::promises::Quorum;
 use crate::schedule::saved_inputs::{Series, record_context};
+use crate::services::Writer;
 use crate::services::work::Task;
 use crate::{Services, Snapshot};
 use cib_core::cib::pairs;
 use cib_core::rules::DateTime;
 use cib_core::xml::Document;
-use policy_core::coordinator::controller::ScheduleRequest;
+use policy_core::coordinator::controller::{CibWrite, ScheduleRequest};
 use policy_core::display::report::{Display, Report};
 use policy_core::scheduler::Reprobes;
 use policy_core::scheduler::graph::CompactGraph;
@@ -154,7 +155,7 @@ impl Services {
     /// Runs the scheduler for the controller.
     pub(crate) fn schedule(&mut self, now: Duration, request: ScheduleRequest) {
         let (mut stored, options) = (self.replica.trusted().document().clone(), self.scheduling(now));
-        self.add_unseen_nodes(&mut stored);
+        self.add_unseen_nodes(now, &mut stored);
         let mut context = PlanContext::default();
         context.required_fencing = self.required_fencing(now, &mut stored);
         context.newcomers = self.controller.joined_without_quorum().collect();
@@ -163,18 +164,25 @@ impl Services {
         self.offload(now, Task::Schedule { request: Box::new(request), stored, context, options, quorum });
     }
 
-    /// Where two partitions may act at once, a listed node that the CIB lacks may be in the other one. With an entry,
-    /// it is fenced before anything starts.
-    fn add_unseen_nodes(&mut self, cib: &mut Document) {
+    /// A listed node that the CIB lacks may run services. With an entry, it is fenced before anything starts, and the
+    /// status says why. One that a reload has added is about to start for the first time.
+    fn add_unseen_nodes(&mut self, now: Duration, cib: &mut Document) {
         let Some(nodes) = cib.path(cib.root(), &["configuration", "nodes"]) else { return };
         let known: BTreeSet<u32> = cib.children(nodes).filter_map(|node| cib.id(node)?.parse().ok()).collect();
         self.planning.unseen.retain(|id| !known.contains(id) && self.config.totem.node(*id).is_some());
-        let quorum = &self.config.totem.quorum;
-        let starts_alone = quorum.two_node && quorum.wait_for_all == Some(false);
-        if !(starts_alone || self.controller.options().ignores_quorum) {
-            return;
+        // A machine that was replaced keeps its name, and the controller writes the entries of members.
+        let has_name = |name: &str| cib.children(nodes).any(|node| cib.attr(node, "uname") == Some(name));
+        let is_missing = |id: &u32| !has_name(&self.name_of(*id)) && !self.in_group.contains(id);
+        let missing: Vec<u32> = self.planning.unseen.iter().copied().filter(is_missing).collect();
+        missing.iter().for_each(|&id| self.add_node(cib, id));
+        if !missing.is_empty() {
+            let entries = CibWrite::merge("nodes", |doc, root| {
+                for &id in &missing {
+                    doc.append_with(root, "node", &[("id", &id.to_string()), ("uname", &self.name_of(id))]);
+                }
+            });
+            self.write_cib(now, Writer::Nobody, &[entries]);
         }
-        self.planning.unseen.iter().for_each(|&id| self.add_node(cib, id));
     }
 
     /// Adds a node to the input of the scheduler.

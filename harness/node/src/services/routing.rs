@@ -126,6 +126,7 @@ impl Services {
         busy |= self.review_entries(now);
         busy |= self.review_connections(now);
         busy |= self.update_promises(now);
+        busy |= self.update_priority();
         busy | self.advance_shutdown(now)
     }
 
@@ -210,6 +211,11 @@ impl Services {
             member::Output::Key(key, Value::Str(text)) => {
                 self.note_ring_key(now, &key, &text);
                 self.output(Output::Member(member::Output::Key(key, Value::Str(text))));
+            }
+            member::Output::Key(key, Value::U8(on)) if key == totem_core::quorum::ARBITER_HAS_LEASES => {
+                self.watchdogs.arbiter_has_leases = Some(on != 0);
+                self.rely_on_watchdogs(now);
+                self.output(Output::Member(member::Output::Key(key, Value::U8(on))));
             }
             member::Output::Notice(notice) => {
                 self.watchdogs.note_notice(&notice);
@@ -439,6 +445,7 @@ impl Services {
         self.cancel_announcements(now, left);
         self.note_join_times(now, joined, left);
         self.ownership.note_departures(left.iter().copied());
+        self.update_rivals();
         self.compare_copies(now);
         let named: Vec<(NodeId, String)> = joined.iter().map(|&id| (id, self.name_of(id))).collect();
         self.attributes.handle_group(now, &named, left);
@@ -496,6 +503,9 @@ impl Services {
             replica::Output::Overwritten(changed) => self.cib_changed(now, changed, false),
             replica::Output::Recorded => self.history_recorded(now),
             replica::Output::Reply { id, result, output } => {
+                if result == Err(Code::NoQuorum) && self.quorate {
+                    self.explain_rivals();
+                }
                 if let Some(&Writer::Tool { number, .. }) = self.writing.get(&id.0) {
                     self.writing.remove(&id.0);
                     let reply = Reply::Cib { result, output };
@@ -525,6 +535,7 @@ impl Services {
                 });
                 self.synchronized(now);
             }
+            replica::Output::Discarded { file, content, .. } => self.keep_discarded(&file, content),
             replica::Output::Conflict(conflict) => self.take_conflict(&conflict),
             replica::Output::Superseded(change) => self.warn_of_superseded(change),
             replica::Output::Diverged { member, version } => {

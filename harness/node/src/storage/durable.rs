@@ -29,7 +29,7 @@ pub(crate) struct Durable {
     document: Vec<Persist>,
     numbers: Numbers,
     /// The contents of other files that wait to be written, by name.
-    files: BTreeMap<&'static str, String>,
+    files: BTreeMap<String, String>,
     /// Number of documents to write so far.
     requested: u64,
     in_flight: Option<InFlight>,
@@ -80,7 +80,7 @@ enum InFlight {
         since: Duration,
     },
     File {
-        name: &'static str,
+        name: String,
         content: String,
         since: Duration,
     },
@@ -139,7 +139,7 @@ impl Durable {
 
     /// Whether the latest content of a file is durable.
     pub(crate) fn has_stored(&self, file: &str) -> bool {
-        !self.files.contains_key(file) && !matches!(self.in_flight, Some(InFlight::File { name, .. }) if name == file)
+        !self.files.contains_key(file) && !matches!(&self.in_flight, Some(InFlight::File { name, .. }) if name == file)
     }
 
     /// Whether writes of this kind may be tried now.
@@ -161,8 +161,8 @@ impl Durable {
         } else if self.may_try(Kind::File)
             && let Some((name, content)) = self.files.pop_first()
         {
-            self.in_flight = Some(InFlight::File { name, content: content.clone(), since });
-            Some(storage::file_steps(name, content).into())
+            self.in_flight = Some(InFlight::File { name: name.clone(), content: content.clone(), since });
+            Some(storage::file_steps(&name, content).into())
         } else if !self.document.is_empty() && self.may_try(Kind::Document) {
             let steps = std::mem::take(&mut self.document);
             self.in_flight = Some(InFlight::Document { number: self.requested, steps: steps.clone(), since });
@@ -259,7 +259,7 @@ impl Services {
         let (kind, sequence) = match self.durable.in_flight.take()? {
             InFlight::Numbers { numbers, .. } => (Kind::Numbers, numbers.sequence),
             InFlight::File { name, content, .. } => {
-                self.note_stored_file(name, &content);
+                self.note_stored_file(&name, &content);
                 (Kind::File, None)
             }
             InFlight::Document { number, .. } => {
@@ -364,10 +364,23 @@ impl Services {
     }
 
     /// Replaces a file that holds JSON.
-    pub(crate) fn store_file(&mut self, name: &'static str, value: &impl serde::Serialize) {
-        let content = serde_json::to_string(value).expect("texts and numbers");
+    pub(crate) fn store_file(&mut self, name: &str, value: &impl serde::Serialize) {
+        self.store_text(name, serde_json::to_string(value).expect("texts and numbers"));
+    }
+
+    /// Keeps a configuration that has lost a merge ([CB-14.13]). Files are written before the next document.
+    pub(crate) fn keep_discarded(&mut self, file: &str, content: String) {
+        self.store_text(file, content);
+        let directory = self.durable.directory.as_deref().unwrap_or("the state directory");
+        self.call_attention(format!(
+            "the configuration of this node was changed apart from that of the others, and has been replaced. It is kept \
+            as {file} in {directory}: repeat the changes that you need"
+        ));
+    }
+
+    fn store_text(&mut self, name: &str, content: String) {
         if self.durable.confirmed {
-            self.durable.files.insert(name, content);
+            self.durable.files.insert(name.to_owned(), content);
         } else {
             self.note_stored_file(name, &content);
             self.outputs

@@ -6,7 +6,7 @@ pub(crate) mod durable;
 pub mod starting_cib;
 
 use crate::{Event, NodeError, NodeEvent};
-use cib_core::replica::store::{Finding, Stored as CibFile, first_files};
+use cib_core::replica::store::{Finding, Stored as CibFile, initial_files};
 use cib_core::xml::Document;
 
 pub use cib_core::replica::store::Step as Persist;
@@ -98,7 +98,7 @@ impl Stored {
     /// `initial` is needed and is not a valid CIB.
     pub(crate) fn cib_files(&self, initial: Option<&str>) -> Result<Vec<CibFile>, NodeError> {
         match (self.files.is_empty(), initial) {
-            (true, Some(text)) => first_files(text).map_err(|error| NodeError::InitialCib(error.to_string())),
+            (true, Some(text)) => initial_files(text).map_err(|error| NodeError::InitialCib(error.to_string())),
             _ => Ok(self.files.clone()),
         }
     }

@@ -1,6 +1,7 @@
 //! The node's side: tells the supervisor of the inventory, the configuration and the running agents.
 
 use super::{Configuration, ExitReason, Message, NodeState, Notice};
+use crate::ring::Wish;
 use crate::{Services, inventory};
 use agents::executor::Orphan;
 use agents::standard::{Call, RunId};
@@ -20,8 +21,11 @@ pub(crate) struct Link {
     /// Set if the driver wants messages.
     messages: Option<VecDeque<Message>>,
     sent_joined: bool,
+    has_ended: bool,
     /// The last value of [`Message::WatchdogFencing`].
     sent_bound: bool,
+    /// That of [`Message::LastOfTwo`].
+    sent_last: bool,
     pub(crate) has_configuration: bool,
 }
 
@@ -56,6 +60,11 @@ impl Services {
         if inherited.watchdog_fencing {
             self.watchdogs.note_crash();
         }
+        // `wait_for_all` keeps a fenced machine from fencing back after its boot. This one has not booted.
+        self.supervisor.sent_last = inherited.is_last_of_two;
+        if inherited.is_last_of_two && self.config.totem.quorum.two_node {
+            self.ring_commands.push_back(Wish::CancelWaitForAll);
+        }
         self.inherit(inherited.resources(), true);
     }
 
@@ -88,6 +97,11 @@ impl Services {
         if std::mem::replace(&mut self.supervisor.sent_bound, is_bound) != is_bound {
             return Some(Message::WatchdogFencing(is_bound));
         }
+        let is_last =
+            self.config.totem.quorum.two_node && self.quorate && self.members.len() == 1 && !self.supervisor.has_ended;
+        if std::mem::replace(&mut self.supervisor.sent_last, is_last) != is_last {
+            return Some(Message::LastOfTwo(is_last));
+        }
         inventory::poll_change(&mut self.machines.own.inventory)
             .or_else(|| self.supervisor.messages.as_mut()?.pop_front())
     }
@@ -107,6 +121,7 @@ impl Services {
 
     pub(crate) fn report_exit(&mut self, code: u8) {
         let exit_reason = self.exit_reason(code);
+        self.supervisor.has_ended = true;
         self.supervisor.send(|| Message::Ends(exit_reason));
     }
 

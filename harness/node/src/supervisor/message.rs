@@ -71,12 +71,14 @@ pub enum Message {
     AgentEnded(RunId),
     /// The node is about to end.
     Ends(ExitReason),
+    /// Whether the node has quorum as the last one of two.
+    LastOfTwo(bool),
 }
 
 impl Message {
     /// Whether the next process of the node needs it.
     pub fn is_recorded(&self) -> bool {
-        matches!(self, Message::Active(..) | Message::Inactive(_) | Message::WatchdogFencing(_))
+        matches!(self, Message::Active(..) | Message::Inactive(_) | Message::WatchdogFencing(_) | Message::LastOfTwo(_))
     }
 }
 
@@ -86,6 +88,7 @@ pub struct NodeState {
     pub(super) serving: bool,
     pub(super) joined: bool,
     pub(super) watchdog_fencing: bool,
+    pub(super) is_last_of_two: bool,
     pub(super) configuration: Option<Configuration>,
     pub(super) resources: BTreeMap<String, Resource>,
     /// Process id and timeout of each agent.
@@ -99,6 +102,7 @@ impl NodeState {
         match message {
             Message::Serving => self.serving = true,
             Message::WatchdogFencing(on) => self.watchdog_fencing = on,
+            Message::LastOfTwo(is) => self.is_last_of_two = is,
             Message::Joined => self.joined = true,
             Message::Configured(configuration) => self.configuration = Some(configuration),
             Message::Active(name, resource) => _ = self.resources.insert(name, resource),
@@ -115,6 +119,7 @@ impl NodeState {
         all.extend(self.serving.then_some(Message::Serving));
         all.extend(self.joined.then_some(Message::Joined));
         all.extend(self.watchdog_fencing.then_some(Message::WatchdogFencing(true)));
+        all.extend(self.is_last_of_two.then_some(Message::LastOfTwo(true)));
         all.extend(self.configuration.clone().map(Message::Configured));
         all.extend(self.resources().map(|(name, resource)| Message::Active(name, resource)));
         for (&run, &(process, timeout_ms)) in &self.agents {

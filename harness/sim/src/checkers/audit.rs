@@ -1,7 +1,6 @@
 //! The checks that run at intervals, and what the checkers have to know of a scenario's events.
 
 use super::configuration::top;
-use super::known_defects::KnownDefect;
 use crate::scenario::{Action, AgentFault, Event, Step};
 use crate::{NodeIx, Simulation};
 use harness_node::Node;
@@ -97,11 +96,25 @@ impl Simulation {
         let has_settled = host.paused.is_none() && self.check.has_settled(at, self.now);
         let is_judged = |it: &&Node| has_settled && it.is_dc() && it.cib_is_synchronized() && it.status().quorate;
         let Some(node) = host.node().filter(|_| !self.check.marks.is_empty()).filter(is_judged) else { return };
-        let (lost, outvoted) = self.check.marks.missing(node.cib(), node.group(), self.check.ring_since[at]);
-        for (marks, cause) in [(lost, None), (outvoted, Some(KnownDefect::STALE_COPY_WINS))] {
-            if !marks.is_empty() {
-                self.report(2, format!("acknowledged writes are lost: {marks:?}"), cause);
-            }
+        let (mut lost, outvoted) = self.check.marks.missing(node.cib(), node.group(), self.check.ring_since[at]);
+        // A disk that fails may not have the file yet.
+        if !outvoted.is_empty() && self.check.faulty_disks.is_empty() && self.hosts.iter().all(|it| !it.reverted) {
+            let kept = self.discarded_marks();
+            lost.extend(outvoted.into_iter().filter(|mark| !kept.contains(mark)));
         }
+        if !lost.is_empty() {
+            self.check.broken(self.now, 2, format!("acknowledged writes are lost: {lost:?}"));
+        }
+    }
+
+    /// The marks in the files that keep the configurations which have lost a merge.
+    fn discarded_marks(&self) -> Vec<u64> {
+        let files = self.hosts.iter().flat_map(|host| {
+            let names = host.disk.names().filter(|(name, _)| name.starts_with("discarded-"));
+            names.filter_map(|(name, _)| {
+                cib_core::xml::Document::parse(str::from_utf8(host.disk.read(name)?).ok()?).ok()
+            })
+        });
+        files.flat_map(|cib| super::durability::marks_in(&cib)).collect()
     }
 }

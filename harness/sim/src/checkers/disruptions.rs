@@ -237,7 +237,7 @@ impl Simulation {
                 if must_recover || is_replaced || state.unseen.contains(target) {
                     state.to_fence.insert(target.clone());
                 } else {
-                    self.report(17, format!("{target} is to be fenced, although nothing has failed"), None);
+                    self.check.broken(self.now, 17, format!("{target} is to be fenced, although nothing has failed"));
                 }
             }
             _ => {}
@@ -250,7 +250,7 @@ impl Simulation {
             return;
         };
         if self.check.disruptions.take().is_some_and(|state| !state.to_fence.contains(name)) {
-            self.report(17, format!("{name} is reset, although nothing has failed"), None);
+            self.check.broken(self.now, 17, format!("{name} is reset, although nothing has failed"));
         }
     }
 
@@ -284,7 +284,7 @@ impl Simulation {
         let ended = before.iter().find(|&(place, role)| now.get(place) < Some(role) && !is_expected(place));
         if let Some((place @ (id, node), _)) = ended {
             let verb = if now.contains_key(place) { "demoted" } else { "stopped" };
-            self.report(17, format!("{id} is {verb} on {node}, although no command concerns it"), None);
+            self.check.broken(self.now, 17, format!("{id} is {verb} on {node}, although no command concerns it"));
         }
         // An interrupted migration is recovered by a stop on its target, too.
         let has_left = |id| before.keys().any(|place| place.0 == id && !now.contains_key(place));

@@ -2,11 +2,10 @@
 //!
 //! A mark that most nodes have stored is kept whatever happens, if every quorum is a majority. With `two_node`, an
 //! arbiter or `last_man_standing`, or with full or erased disks, two quorums need not have a disk in common. Then a
-//! mark may be lost in one way only: apart from all that stored it, nodes that do not have it got as far with the
-//! configuration, or acknowledged a later mark that is kept [CB-14.12]. Two copies are never merged. Such a loss is
-//! reported as a known defect.
+//! mark may lose in one way only: apart from all that stored it, a client has changed a copy that does not have it
+//! [CB-14.13]. Two copies are never merged, so the losing one has to be in a file.
 
-use cib_core::xml::Document;
+use cib_core::xml::{Document, XmlNode};
 use harness_node::Node;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -23,7 +22,6 @@ pub(crate) fn epoch(node: &Node) -> Epoch {
 #[derive(Clone, Debug)]
 pub(crate) struct Mark {
     pub(crate) time: Duration,
-    pub(crate) epoch: Epoch,
     /// The ids of the nodes that have stored it.
     pub(crate) stored_by: Vec<u32>,
     /// Whether every later quorum has one of these nodes.
@@ -33,9 +31,11 @@ pub(crate) struct Mark {
 /// A configuration that a group of nodes had.
 #[derive(Clone, Debug)]
 struct Seen {
-    epoch: Epoch,
+    time: Duration,
     group: Vec<u32>,
     marks: BTreeSet<u64>,
+    /// A client has changed it in this group.
+    is_changed: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -44,8 +44,8 @@ pub(crate) struct Marks {
     /// For a mark, the later ones that were acknowledged without it, and without any node that has stored it.
     conflicts: BTreeMap<u64, BTreeSet<u64>>,
     seen: Vec<Seen>,
-    /// The version and the group that each node had last.
-    last: BTreeMap<u32, (Epoch, Vec<u32>)>,
+    /// The version, the group and the settings that each node had last.
+    last: BTreeMap<u32, (Epoch, Vec<u32>, String)>,
     /// The highest version that each node had when its disk was full or erased.
     unstored: BTreeMap<u32, Epoch>,
 }
@@ -72,7 +72,7 @@ impl Marks {
 
     /// The disk of a node does not have the version that the node had last.
     pub(crate) fn not_stored(&mut self, id: u32) {
-        if let Some((epoch, _)) = self.last.get(&id) {
+        if let Some((epoch, ..)) = self.last.get(&id) {
             self.unstored.entry(id).and_modify(|known| *known = (*known).max(*epoch)).or_insert(*epoch);
         }
     }
@@ -84,16 +84,17 @@ impl Marks {
     }
 
     /// Call this after every input to a node.
-    pub(crate) fn inspect(&mut self, id: u32, node: &Node) {
+    pub(crate) fn inspect(&mut self, time: Duration, id: u32, node: &Node) {
         let epoch = epoch(node);
-        if self.last.get(&id).is_some_and(|(known, group)| *known == epoch && group == node.group()) {
+        if self.last.get(&id).is_some_and(|(known, group, _)| *known == epoch && group == node.group()) {
             return;
         }
-        self.last.insert(id, (epoch, node.group().to_vec()));
-        if self.seen.last().is_none_or(|last| last.epoch != epoch || last.group != node.group()) {
-            let mut group = node.group().to_vec();
-            group.extend(group.is_empty().then_some(id));
-            self.seen.push(Seen { epoch, group, marks: marks_in(node.cib()) });
+        let (mut group, settings) = (node.group().to_vec(), settings_in(node.cib()));
+        let before = self.last.insert(id, (epoch, group.clone(), settings.clone()));
+        let is_changed = before.is_some_and(|before| before.2 != settings);
+        group.extend(group.is_empty().then_some(id));
+        if is_changed || self.seen.last().is_none_or(|last| last.group != group) {
+            self.seen.push(Seen { time, group, marks: marks_in(node.cib()), is_changed });
         }
     }
 
@@ -116,8 +117,14 @@ impl Marks {
         let kept = marks_in(cib);
         let is_owed = |number: &u64, mark: &Mark| {
             let is_in = |group: &[u32]| mark.stored_by.iter().any(|id| group.contains(id));
-            let outvotes =
-                |seen: &Seen| seen.epoch >= mark.epoch && !seen.marks.contains(number) && !is_in(&seen.group);
+            // A change that the mark's own copy may have had does not compete with it.
+            let was_merged = |seen: &Seen| {
+                let mut since = self.seen.iter().filter(|it| (seen.time..mark.time).contains(&it.time));
+                since.any(|it| is_in(&it.group) && seen.group.iter().all(|id| it.group.contains(id)))
+            };
+            let outvotes = |seen: &Seen| {
+                seen.is_changed && !seen.marks.contains(number) && !is_in(&seen.group) && !was_merged(seen)
+            };
             let is_replaced = self.conflicts.get(number).is_some_and(|later| !later.is_disjoint(&kept));
             mark.in_every_quorum || (is_in(group) && !is_replaced && !self.seen.iter().any(outvotes))
         };
@@ -126,7 +133,20 @@ impl Marks {
     }
 }
 
-fn marks_in(cib: &Document) -> BTreeSet<u64> {
+/// What clients have configured, as text.
+fn settings_in(cib: &Document) -> String {
+    const OWN: [&str; 6] =
+        ["last-lrm-refresh", "dc-version", "cluster-infrastructure", "cluster-name", "have-watchdog", "watchdog"];
+    let all = cib.child(cib.root(), "configuration").into_iter().flat_map(|it| cib.descendants(it));
+    let is_set_by_client = |&it: &XmlNode| match cib.name(it) {
+        "nvpair" => cib.attr(it, "name").is_none_or(|name| !OWN.contains(&name)),
+        name => !matches!(name, "node" | "instance_attributes" | "cluster_property_set"),
+    };
+    let texts = all.filter(is_set_by_client).flat_map(|it| cib.attrs(it).map(|(_, value)| value));
+    texts.chain(cib.attr(cib.root(), "admin_epoch")).collect()
+}
+
+pub(super) fn marks_in(cib: &Document) -> BTreeSet<u64> {
     let set = cib.path(cib.root(), &["configuration", "crm_config"]).and_then(|options| cib.find_id(options, "marks"));
     let pairs = set.into_iter().flat_map(|set| cib.children(set));
     pairs.filter_map(|pair| cib.id(pair)?.strip_prefix("mark-")?.parse().ok()).collect()
@@ -147,23 +167,28 @@ mod tests {
     }
 
     #[test]
-    fn only_a_separate_quorum_may_outvote_a_mark() {
-        let is_reported = |in_every_quorum, group: &[u32], epoch, has: &[u64]| {
+    fn only_a_client_of_a_separate_quorum_may_outvote_a_mark() {
+        let is_reported = |in_every_quorum, group: &[u32], is_changed, has: &[u64]| {
             let mut marks = Marks::default();
             marks.acknowledged(
                 7,
-                Mark { time: Duration::ZERO, epoch: (0, 5), stored_by: vec![1, 2], in_every_quorum },
+                Mark { time: Duration::ZERO, stored_by: vec![1, 2], in_every_quorum },
                 &cib(&[7]),
                 &[1, 2],
             );
-            marks.seen.push(Seen { epoch: (0, epoch), group: group.to_vec(), marks: has.iter().copied().collect() });
+            marks.seen.push(Seen {
+                time: Duration::ZERO,
+                group: group.to_vec(),
+                marks: has.iter().copied().collect(),
+                is_changed,
+            });
             marks.lost(&harness_node::empty_cib(), &[1, 2, 3]) == [7]
         };
-        assert!(!is_reported(false, &[3], 5, &[]));
-        assert!(is_reported(true, &[3], 5, &[]), "a minority had no right to");
-        assert!(is_reported(false, &[2, 3], 5, &[]), "one of them had stored it");
-        assert!(is_reported(false, &[3], 4, &[]), "its configuration was older");
-        assert!(is_reported(false, &[3], 6, &[7]), "it had the mark");
+        assert!(!is_reported(false, &[3], true, &[]));
+        assert!(is_reported(true, &[3], true, &[]), "a minority had no right to");
+        assert!(is_reported(false, &[2, 3], true, &[]), "one of them had stored it");
+        assert!(is_reported(false, &[3], false, &[]), "only the cluster has written to it");
+        assert!(is_reported(false, &[3], true, &[7]), "it had the mark");
     }
 
     #[test]
@@ -172,13 +197,13 @@ mod tests {
             let mut marks = Marks::default();
             marks.acknowledged(
                 7,
-                Mark { time: Duration::ZERO, epoch: (0, 5), stored_by: vec![3], in_every_quorum },
+                Mark { time: Duration::ZERO, stored_by: vec![3], in_every_quorum },
                 &cib(&[7]),
                 &[1, 3],
             );
-            let later = Mark { time: Duration::ZERO, epoch: (0, 4), stored_by: vec![1, 2], in_every_quorum: true };
+            let later = Mark { time: Duration::ZERO, stored_by: vec![1, 2], in_every_quorum: true };
             marks.acknowledged(8, later, &cib(had), group);
-            marks.seen.push(Seen { epoch: (0, 4), group: vec![1], marks: [8].into() });
+            marks.seen.push(Seen { time: Duration::ZERO, group: vec![1], marks: [8].into(), is_changed: false });
             marks.lost(&cib(kept), &[1, 2, 3])
         };
         assert!(lost(false, &[1, 2], &[8], &[8]).is_empty());

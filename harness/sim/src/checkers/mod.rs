@@ -10,7 +10,6 @@ mod healthy_majority;
 mod histories;
 pub(crate) mod instances;
 mod joins;
-mod known_defects;
 pub(crate) mod oracles;
 mod outages;
 mod overlaps;
@@ -69,7 +68,6 @@ const RULES_OF_PLANS: [u8; 5] = [6, 9, 10, 13, 14];
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Checker {
     pub(crate) violations: Vec<Violation>,
-    known_defects: BTreeSet<known_defects::KnownDefect>,
     pub(crate) instances: Instances,
     /// Present with `disruptions fail`, until the first fault.
     pub(crate) disruptions: Option<disruptions::Disruptions>,
@@ -294,7 +292,7 @@ impl Checker {
     /// Invariant 2: a copy is never replaced by an earlier one, and two copies of the same version are equal.
     pub(crate) fn copies(&mut self, now: Duration, hosts: &[Host], at: NodeIx) {
         let Some(node) = hosts[at].node() else { return };
-        self.marks.inspect(hosts[at].config.id, node);
+        self.marks.inspect(now, hosts[at].config.id, node);
         if hosts[at].disk.full {
             self.marks.not_stored(hosts[at].config.id);
         }

@@ -8,7 +8,6 @@ use super::configuration::{
     attributes_of, constrained, entries, is_service, is_set, is_unmanaged, node_is, primitives_in, related, values,
 };
 use super::disruptions::is_in_maintenance;
-use super::known_defects::KnownDefect;
 use super::{durability, switches};
 use crate::scenario::{Action, Event, Step};
 use crate::{NodeIx, Simulation};
@@ -23,8 +22,8 @@ use std::time::Duration;
 /// The longest outage. With the default timeouts, watchdog fencing beside an arbiter takes about a minute.
 const LIMIT: Duration = Duration::from_secs(90);
 
-/// A primitive, the role that it could have but lacks, and the cause if that is known.
-type Outage = (String, Role, Option<KnownDefect>);
+/// A primitive, and the role that it could have but lacks.
+type Outage = (String, Role);
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Outages {
@@ -93,10 +92,11 @@ impl Simulation {
         }
         let since = |it| (self.check.outages.since.get(&it).copied().unwrap_or(self.now), it);
         self.check.outages.since = self.outages().into_iter().map(since).map(|(since, it)| (it, since)).collect();
-        for ((id, role, cause), since) in self.check.outages.since.clone() {
+        for ((id, role), since) in self.check.outages.since.clone() {
             if self.now >= since + LIMIT {
                 let verb = if role == Role::Promoted { "promoted" } else { "started" };
-                self.report(18, format!("{id} is not {verb} for {} s, although it could be", LIMIT.as_secs()), cause);
+                let text = format!("{id} is not {verb} for {} s, although it could be", LIMIT.as_secs());
+                self.check.broken(self.now, 18, text);
             }
         }
     }
@@ -114,14 +114,9 @@ impl Simulation {
             for id in primitives_in(cib, top).filter(|&it| is_service(cib, it)).filter_map(|it| cib.id(it)) {
                 if !self.effective_instances().any(|it| base_name(it.resource) == id && it.role >= role)
                     && !self.recovery_must_wait(cib)
+                    && members.iter().any(|&at| self.can_run(cib, id, at))
                 {
-                    let can_run = |members: &[NodeIx]| members.iter().any(|&at| self.can_run(cib, id, at));
-                    if can_run(members) {
-                        outages.push((id.to_owned(), role, None));
-                    } else if quorums.iter().any(|other| other.iter().any(|at| members.contains(at)) && can_run(other))
-                    {
-                        outages.push((id.to_owned(), role, Some(KnownDefect::EXCLUSION_IGNORES_SERVICES)));
-                    }
+                    outages.push((id.to_owned(), role));
                 }
             }
         }

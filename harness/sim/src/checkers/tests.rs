@@ -2,9 +2,8 @@
 //! them as faults.
 
 use super::durability::Mark;
-use super::known_defects::KnownDefect;
+use crate::Simulation;
 use crate::scenario::Script;
-use crate::{RunOptions, Simulation};
 use agents::model::{Cue, Fault, Role};
 use agents::standard::Call;
 use std::time::Duration;
@@ -131,7 +130,7 @@ fn an_outage_is_found_if_the_service_could_run() {
 fn a_lost_change_is_found_before_the_end() {
     let mut simulation = cluster("Dummy", "at 30s mark\nat 45s stop n3");
     assert!(!simulation.check.marks.is_empty());
-    let mark = Mark { time: simulation.now, epoch: (0, 9), stored_by: vec![1, 2, 3], in_every_quorum: true };
+    let mark = Mark { time: simulation.now, stored_by: vec![1, 2, 3], in_every_quorum: true };
     simulation.check.marks.acknowledged(7, mark, &harness_node::empty_cib(), &[1, 2, 3]);
     assert_eq!(finding(&mut simulation, 60), "2: acknowledged writes are lost: [7]");
 }
@@ -141,16 +140,5 @@ fn only_an_unmanaged_service_is_moved_by_hand() {
     for (command, node) in [("maintenance app on", "n2"), ("cleanup", "n1")] {
         let simulation = cluster("Dummy", &format!("at 20s crm resource {command}\nat 30s relocate app to n2"));
         assert_eq!(Vec::from_iter(simulation.world.instances().map(|it| it.node)), [node]);
-    }
-}
-
-#[test]
-fn each_known_defect_is_recognised_in_its_expected_failure() {
-    for KnownDefect(name) in KnownDefect::ALL {
-        let path = format!("{}/../tests/known-defects/{name}.scenario", env!("CARGO_MANIFEST_DIR"));
-        let text = std::fs::read_to_string(path).unwrap_or_else(|error| panic!("{name}: {error}"));
-        let script = Script { defects_fail: false, ..Script::read(&text).unwrap() };
-        let outcome = script.run(script.scenario.seed.unwrap(), &RunOptions::default()).unwrap();
-        assert_eq!((Vec::from_iter(outcome.simulation.known_defects()), outcome.broken), (vec![*name], None));
     }
 }

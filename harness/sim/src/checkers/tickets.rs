@@ -4,7 +4,6 @@
 //! have the ticket, or if a coordinator that has gained quorum since starts a resource on the strength of it.
 
 use crate::checkers::durability::Mark;
-use crate::checkers::known_defects::KnownDefect;
 use crate::scenario::Step;
 use crate::{Kind, NodeIx, Simulation};
 use cib_core::cib::Operation;
@@ -112,8 +111,6 @@ struct Unanswered {
 struct Acknowledged {
     command: Command,
     time: Duration,
-    /// Whether every later quorum has a disk with it.
-    is_owed: bool,
     /// The nodes that have gained quorum since.
     quorate_since: BTreeSet<NodeIx>,
 }
@@ -130,7 +127,7 @@ pub(crate) struct Tickets {
 impl Tickets {
     /// A node has lost its disk, so a quorum need not have one that knows of the revocations.
     pub(crate) fn erased(&mut self) {
-        self.acknowledged.iter_mut().for_each(|it| it.is_owed = false);
+        self.acknowledged.clear();
     }
 }
 
@@ -179,11 +176,10 @@ impl Simulation {
             Event::Synchronized { .. } | Event::Controller(_) if !self.check.tickets.untracked => {
                 let lost = self.check.tickets.acknowledged.iter().position(|it| self.is_ticket_lost(it, at, event));
                 if let Some(lost) = lost {
-                    let Acknowledged { command: Command { verb, ticket }, is_owed, .. } =
-                        self.check.tickets.acknowledged.remove(lost);
+                    let Command { verb, ticket } = self.check.tickets.acknowledged.remove(lost).command;
                     let what = if verb == Verb::Revoke { "revocation" } else { "standby" };
                     let text = format!("the acknowledged {what} of ticket {ticket} is lost");
-                    self.report(2, text, (!is_owed).then_some(KnownDefect::STALE_NODE_KEEPS_TICKET));
+                    self.check.broken(self.now, 2, text);
                 }
             }
             _ => {}
@@ -196,10 +192,11 @@ impl Simulation {
         let outcome = if ok { "succeeded" } else { "failed" };
         self.note(Some(at), Kind::Fault, format!("the command for ticket {} has {outcome}", command.ticket));
         let Some((node, Mark { in_every_quorum, .. })) = self.hosts[at].node().zip(self.mark_of(at)) else { return };
-        // Two quorums may lack a common disk, as with marks. A node without quorum has no such excuse.
-        let is_owed = in_every_quorum || !(node.status().quorate || self.minority_may_write(node.cib()));
-        if ok && !raced && matches!(command.verb, Verb::Revoke | Verb::Standby) {
-            let acknowledged = Acknowledged { command, time: self.now, is_owed, quorate_since: BTreeSet::new() };
+        // The product cannot know of a later quorum that lowers its votes or ignores them, and a failed disk has nothing.
+        let is_excused =
+            self.minority_may_write(node.cib()) || (node.status().quorate && !self.check.faulty_disks.is_empty());
+        if ok && !raced && (in_every_quorum || !is_excused) && matches!(command.verb, Verb::Revoke | Verb::Standby) {
+            let acknowledged = Acknowledged { command, time: self.now, quorate_since: BTreeSet::new() };
             self.check.tickets.acknowledged.push(acknowledged);
         }
     }

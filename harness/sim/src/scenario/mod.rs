@@ -41,7 +41,6 @@
 //! | `oracles on` | rules 14 to 16 apply without that model |
 //! | `disruptions fail` | rule 17: until the first fault, nothing is fenced, and only what a command concerns stops |
 //! | `outages fail` | rule 18: a service that can run does so within 90 s |
-//! | `defects fail` | a [known defect](crate::Simulation::known_defects) fails the run, instead of being reported |
 //! | `duration RESOURCE ACTION D` | how long that action takes |
 //! | `settles` | a mark is written every 10 s until the last event; in the end: stable, true status, no mark lost |
 //! | `marks off` | `settles` writes no marks, which could hide a stall: each causes a new plan |
@@ -125,8 +124,6 @@ pub struct Script {
     pub(crate) disruptions_fail: bool,
     /// `outages fail`
     pub(crate) outages_fail: bool,
-    /// `defects fail`
-    pub(crate) defects_fail: bool,
     /// `ownership off`
     pub(crate) without_record: bool,
     /// `marks off`

@@ -58,7 +58,6 @@ impl Script {
             "oracles" => self.with_oracles = words.expect("on").map(|()| true)?,
             "disruptions" => self.disruptions_fail = words.expect("fail").map(|()| true)?,
             "outages" => self.outages_fail = words.expect("fail").map(|()| true)?,
-            "defects" => self.defects_fail = words.expect("fail").map(|()| true)?,
             "ownership" => self.without_record = words.expect("off").map(|()| true)?,
             "marks" => self.without_marks = words.expect("off").map(|()| true)?,
             "reaches" => self.coverage.push(CoverageMark::read(words)?),

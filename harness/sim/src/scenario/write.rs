@@ -30,7 +30,6 @@ impl Script {
         lines.extend(self.with_oracles.then(|| "oracles on".to_owned()));
         lines.extend(self.disruptions_fail.then(|| "disruptions fail".to_owned()));
         lines.extend(self.outages_fail.then(|| "outages fail".to_owned()));
-        lines.extend(self.defects_fail.then(|| "defects fail".to_owned()));
         lines.extend(self.without_record.then(|| "ownership off".to_owned()));
         lines.extend(self.without_marks.then(|| "marks off".to_owned()));
         for ((resource, action), &duration) in &self.durations {

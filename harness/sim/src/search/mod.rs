@@ -71,7 +71,6 @@ pub struct Search {
     /// How often each kind of fault was tried in each situation.
     tried: BTreeMap<(Situation, &'static str), usize>,
     refusals: Vec<String>,
-    known_defects: BTreeMap<&'static str, usize>,
 }
 
 impl Search {
@@ -127,11 +126,6 @@ impl Search {
         std::mem::take(&mut self.refusals)
     }
 
-    /// The [known defects](crate::Simulation::known_defects) that were met, each with its number of runs.
-    pub fn known_defects(&self) -> impl Iterator<Item = (&'static str, usize)> {
-        self.known_defects.iter().map(|(name, runs)| (*name, *runs))
-    }
-
     /// For each action that can be in flight, the kinds of fault that were never injected during it.
     pub fn unreached(&self) -> Vec<(&'static str, Vec<&'static str>)> {
         let tried = self.tried.keys().flat_map(|(situation, kind)| situation.actions().map(|action| (action, *kind)));
@@ -156,9 +150,6 @@ impl Search {
             results.extend(base.run_each(&[*first], &seconds, self.jobs));
         }
         self.refusals.extend(base.refusals.into_inner().unwrap_or_default());
-        for name in base.known_defects.into_inner().unwrap_or_default() {
-            *self.known_defects.entry(name).or_default() += 1;
-        }
         Ok(results.into_iter().flatten().collect())
     }
 

@@ -34,8 +34,6 @@ pub(super) struct Base {
     from: Duration,
     /// What ownership records have refused, with the title of each run.
     pub(super) refusals: Mutex<BTreeSet<String>>,
-    /// The known defects that runs have met, once for each run.
-    pub(super) known_defects: Mutex<Vec<&'static str>>,
 }
 
 impl Base {
@@ -60,7 +58,7 @@ impl Base {
         scenario.expectations.retain(|it| {
             it.time > last && matches!(it.what, Condition::Started(_, None) | Condition::Promoted(_, None))
         });
-        Ok(Base { script, seed, from, refusals: Mutex::default(), known_defects: Mutex::default() })
+        Ok(Base { script, seed, from, refusals: Mutex::default() })
     }
 
     fn repair_time(&self, injections: &[Injection<'_>]) -> Duration {
@@ -146,7 +144,6 @@ impl Base {
         let broken = judge(script, &mut simulation);
         let refusals = simulation.refusals().map(|refusal| format!("{}: {refusal}", script.scenario.title));
         self.refusals.lock().unwrap_or_else(PoisonError::into_inner).extend(refusals);
-        self.known_defects.lock().unwrap_or_else(PoisonError::into_inner).extend(simulation.known_defects());
         Ok(broken)
     }
 }

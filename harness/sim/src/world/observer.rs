@@ -119,7 +119,7 @@ impl Simulation {
         let epoch = durability::epoch(node);
         let reliable = stored_by.iter().filter(|id| !self.check.marks.has_forgotten(**id, epoch));
         let in_every_quorum = self.is_majority(reliable.copied().collect()) && !self.minority_may_write(node.cib());
-        Some(Mark { time: self.now, epoch, stored_by, in_every_quorum })
+        Some(Mark { time: self.now, stored_by, in_every_quorum })
     }
 
     /// Whether these are most nodes, and the others have no majority of the votes.

@@ -160,8 +160,6 @@ struct Tally {
     failures: BTreeMap<u64, Broken>,
     /// What ownership records have refused, by seed.
     refusals: BTreeMap<u64, Vec<String>>,
-    /// The seeds that have met each known defect.
-    known_defects: BTreeMap<&'static str, BTreeSet<u64>>,
 }
 
 fn all(args: &Args, runs: &Runs<'_>, seeds: &[u64]) -> Tally {
@@ -181,9 +179,6 @@ fn all(args: &Args, runs: &Runs<'_>, seeds: &[u64]) -> Tally {
                 tally.deliveries += outcome.simulation.deliveries();
                 let refusals: Vec<String> = outcome.simulation.refusals().collect();
                 tally.refusals.extend((!refusals.is_empty()).then_some((seed, refusals)));
-                for name in outcome.simulation.known_defects() {
-                    tally.known_defects.entry(name).or_default().insert(seed);
-                }
                 outcome.broken.clone()
             }
             Ok(Err(error)) => unfinished(error.to_string()),
@@ -211,9 +206,6 @@ fn summary(tally: &Tally, real: Duration) {
     if !tally.refusals.is_empty() {
         let count: usize = tally.refusals.values().map(Vec::len).sum();
         println!("The ownership record refused {count} operations in {} seeds", tally.refusals.len());
-    }
-    for (name, seeds) in &tally.known_defects {
-        println!("Known defect {name}: seeds {}", abridged(seeds));
     }
     if failures.len() > 1 {
         print_failing(failures);

@@ -35,7 +35,6 @@ pub(super) fn run(args: &Args, script: Option<&Script>, seeds: &[u64]) -> ExitCo
         }
     }
     print_unreached(&search);
-    search.known_defects().for_each(|(name, runs)| println!("Known defect {name}: {runs} runs"));
     println!("{} runs in {:.1}s: {failed} failed", search.total_runs(), begin.elapsed().as_secs_f64());
     let Some((seed, whole)) = first else { return ExitCode::SUCCESS };
     let small = std::panic::catch_unwind(|| shrink_script(&whole, seed, args.shrink)).ok().flatten().unwrap_or(whole);

@@ -1,8 +1,9 @@
-//! Problems that nodes report in their attributes: failed disks, differing configurations and network faults.
+//! Problems that nodes report in their attributes: failed disks, configurations, fencing and network faults.
 
 use super::scope::View;
 use super::text::Report;
 use crate::scheduler::model::Model;
+use cib_core::replica::DISCARDED;
 use std::collections::BTreeSet;
 
 /// The node attribute with the reason why writes to the node's disk fail, as text for an administrator. It is unset
@@ -16,6 +17,14 @@ pub const CONFIGURATION_DIFFERS: &str = "configuration-differs";
 /// The prefix of the attribute in which nodes say why they have excluded another one, whose name follows it.
 pub const EXCLUDED: &str = "excluded-";
 
+/// The node attribute that names the bad paths from a node to other members, with "; " between them.
+#[doc(hidden)]
+pub const BAD_PATH: &str = "bad-paths";
+
+/// The node attribute that says why watchdogs do not count as fencing.
+#[doc(hidden)]
+pub const WATCHDOG_INEFFECTIVE: &str = "watchdog-ineffective";
+
 /// Writes a section for each kind of problem. What several nodes report is listed once.
 pub(super) fn sections(m: &Model, view: View<'_>, printed: &mut bool, report: &mut Report) {
     let online = || view.nodes(m).into_iter().filter(|&n| m[n].online());
@@ -25,11 +34,24 @@ pub(super) fn sections(m: &Model, view: View<'_>, printed: &mut bool, report: &m
     let differences = online().filter_map(|n| m.attribute(n, CONFIGURATION_DIFFERS)).flat_map(|all| all.split("; "));
     report.section("Different Configurations (corosync.conf)", BTreeSet::from_iter(differences), printed);
 
+    let discarded = |n| {
+        let (node, files) = (m.node_name(n), m.attribute(n, DISCARDED)?);
+        Some(format!(
+            "{node} had changes that the other nodes lacked, and keeps them as {files} in its state directory. To dismiss \
+            this: crm node attribute {node} delete {DISCARDED}"
+        ))
+    };
+    report.section("Discarded Configurations", view.nodes(m).into_iter().filter_map(discarded), printed);
+
+    let watchdogs = online().filter_map(|n| m.attribute(n, WATCHDOG_INEFFECTIVE));
+    report.section("Ineffective Watchdogs", BTreeSet::from_iter(watchdogs), printed);
+
     let offline = m.nodes_in_order().filter(|&n| !m[n].online() && !m[n].is_remote_type());
     let names: Vec<String> = offline.map(|n| format!("{EXCLUDED}{}", m.node_name(n))).collect();
     let members = online().filter(|&n| !m[n].is_remote_type());
     let exclusions = members.flat_map(|n| names.iter().filter_map(move |it| m.attribute(n, it.as_str())));
-    report.section("Network Faults", BTreeSet::from_iter(exclusions), printed);
+    let paths = online().filter_map(|n| m.attribute(n, BAD_PATH)).flat_map(|all| all.split("; "));
+    report.section("Network Faults", BTreeSet::from_iter(exclusions.chain(paths)), printed);
 }
 
 #[cfg(test)]

@@ -1,8 +1,12 @@
 //! Safety rule 16: no two partitions have quorum, unless the cluster is configured so.
+//!
+//! As in the model of [QG-4.12], only rings count that work: all their members run, and are in that ring.
 
 use crate::{NodeIx, Simulation};
 use std::time::Duration;
+use totem_core::quorum::Flags;
 use totem_core::ring::State;
+use totem_core::wire::NodeId;
 
 /// How long the vote of a quorum device counts without being renewed: the default of `device.timeout`.
 const VOTE_LIFETIME: Duration = Duration::from_secs(10);
@@ -66,13 +70,25 @@ impl Simulation {
     }
 
     /// The members of a node's ring, if that works and has quorum by the whole node list.
-    fn quorate_group(&self, at: NodeIx) -> Option<&[u32]> {
+    fn quorate_group(&self, at: NodeIx) -> Option<Vec<u32>> {
         let host = &self.hosts[at];
         let can_know = host.paused.is_none() && !self.may_have_stale_vote(at);
-        let node = host.node().filter(|_| can_know && self.check.has_settled(at, self.now))?;
-        let member = node.member().status();
-        // The node hears of the result of a synchronisation a moment after its member.
-        let works = member.ring.state == State::Operational && !member.synchronising && member.quorate;
-        (works && self.lists_all(node) && node.status().quorate).then(|| node.group()).filter(|group| !group.is_empty())
+        let node = host.node().filter(|node| can_know && node.member().status().quorate && self.lists_all(node))?;
+        let (ring, ids) = node.member().status().votes?.members();
+        let members = || self.hosts.iter().filter(|it| ids.iter().any(|id| id.0 == it.config.id));
+        let is_in_ring = |host: &crate::Host| {
+            let status = host.node().filter(|_| host.paused.is_none()).map(|node| node.member().status());
+            status.is_some_and(|it| {
+                it.ring.state == State::Operational
+                    && !it.synchronising
+                    && it.votes.is_some_and(|v| v.members().0 == ring)
+            })
+        };
+        // A member that has returned the vote of the device tells the others by a message, which takes a rotation.
+        let own = |host: &crate::Host| host.node()?.member().status().votes?.info(NodeId(0)).ok();
+        let has_vote = members().filter_map(own).any(|info| info.flags.has(Flags::CAST_VOTE));
+        let votes = members().filter_map(own).map(|info| info.votes).sum::<u32>();
+        let is_recounting = own(host).is_some_and(|info| info.device_votes > 0 && votes < info.quorum && !has_vote);
+        (!ids.is_empty() && members().all(is_in_ring) && !is_recounting).then(|| ids.iter().map(|id| id.0).collect())
     }
 }
