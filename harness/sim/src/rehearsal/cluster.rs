@@ -14,6 +14,7 @@ use petgraph::unionfind::UnionFind;
 use policy_core::scheduler::model::{Model, ResourceFlags, ResourceIx, Role, Task, base_name};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+use totem_core::config::Voting;
 
 const ASSUMPTIONS: [&str; 3] = [
     "All times are Metronome's, in virtual time. A machine boots in 10 s and then starts the cluster software.",
@@ -88,6 +89,8 @@ pub(super) struct Cluster {
     /// For each top-level resource, those that it is colocated with and takes along, each with the constraint.
     primaries: BTreeMap<String, Vec<(String, String)>>,
     pub(super) unchecked: Vec<String>,
+    /// Why the watchdogs do not count as fencing, if the configuration relies on them.
+    pub(super) ineffective_watchdog: Option<Cause>,
     pub(super) restrictions: BTreeMap<String, Restriction>,
     /// What is known without a run, and the resource or node that it concerns.
     pub(super) findings: Vec<(Option<String>, Cause)>,
@@ -117,6 +120,7 @@ impl Cluster {
             restrictions,
             primaries: primaries(&m),
             unchecked: Vec::new(),
+            ineffective_watchdog: None,
             findings: Vec::new(),
         };
         let mut components = UnionFind::new(m.resources.len());
@@ -136,6 +140,7 @@ impl Cluster {
         }
         cluster.script.scenario.configuration = cib.write();
         cluster.add_environment(&input.cib, &m);
+        cluster.judge_watchdogs(input);
         cluster.break_devices(&m);
         cluster.add_findings(input, &m);
         cluster.unchecked = unchecked::sentences(input, &cluster, &m);
@@ -250,6 +255,22 @@ impl Cluster {
         }
     }
 
+    /// Notes why the watchdogs do not count as fencing, or would not with another arbiter than the simulated one.
+    fn judge_watchdogs(&mut self, input: &Input) {
+        if !self.has_watchdogs() {
+            return;
+        }
+        self.ineffective_watchdog = fencing::ineffective_watchdog(input, self);
+        if self.ineffective_watchdog.is_none()
+            && let Some((cause, remedy)) = input.watchdog_obstacle(Voting { has_leases: false, ..Voting::CURRENT })
+        {
+            self.assumptions.push(format!(
+                "The arbiter is Metronome's, of this release. With {cause}, a watchdog does not count as fencing: \
+                 configure a fence device, or {remedy}."
+            ));
+        }
+    }
+
     pub(super) fn has_watchdogs(&self) -> bool {
         !self.script.supervision.watchdogs.is_empty()
     }
@@ -301,7 +322,7 @@ pub(super) fn monitor(m: &Model, r: ResourceIx, promoted: bool) -> Option<Durati
 }
 
 /// The timeout of the watchdogs, if fencing relies on them. The cluster is meant to wait twice as long.
-fn watchdog(cib: &Document) -> Option<Duration> {
+pub(super) fn watchdog(cib: &Document) -> Option<Duration> {
     option(cib, "have-watchdog").and_then(parse_boolean).unwrap_or(true).then_some(())?;
     match option(cib, "stonith-watchdog-timeout")? {
         automatic if automatic.starts_with('-') => Some(WATCHDOG),

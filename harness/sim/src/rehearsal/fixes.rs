@@ -3,13 +3,14 @@
 //! A run shows only that a finding has gone, not why a setting was there. So each kind adds a safeguard, or deletes
 //! what `move` or `ban` has left behind. None removes or softens another constraint, or ends a maintenance.
 
-use super::cluster::Cluster;
+use super::cluster::{Cluster, watchdog};
 use super::input::{Input, elements, options};
 use super::startup::append;
 use super::{Finding, Rehearsal, Report, Run, list, runner};
 use cib_core::cib::pairs;
 use cib_core::xml::Document;
 use std::fmt;
+use totem_core::config::Voting;
 
 /// At most this many fixes are tried for a report.
 const MAX_CANDIDATES: usize = 20;
@@ -85,7 +86,7 @@ impl Fix {
     }
 
     /// `None` if there is nothing to change, or the change could do harm.
-    fn apply(&self, mut input: Input) -> Option<Input> {
+    pub(super) fn apply(&self, mut input: Input) -> Option<Input> {
         let cib = &mut input.cib;
         let find = |cib: &Document, id: &str| {
             let sections = ["resources", "constraints"].into_iter().flat_map(|name| elements(cib, name));
@@ -126,8 +127,13 @@ impl Fix {
                 }
             }
             Fix::Quorum(key) => {
+                let watchdog_counts =
+                    |it: &Input| watchdog(&it.cib).is_some() && it.watchdog_obstacle(Voting::CURRENT).is_none();
+                let has_counted = watchdog_counts(&input);
                 input.script.scenario.quorum.retain(|(name, _)| name != key);
                 input.script.scenario.quorum.push(((*key).to_owned(), "1".to_owned()));
+                // No run shows that loss while a fence device works.
+                (!has_counted || watchdog_counts(&input)).then_some(())?;
             }
         }
         Some(input)

@@ -6,6 +6,7 @@ use super::ring::{Member, Ring};
 use super::{MAX_MEMBERS, MAX_SIZE, Rehearsal, RehearsalError, list, parse, redact, unchecked};
 use crate::BuildError;
 use crate::scenario::Script;
+use crate::world::corosync_conf::Corosync;
 use cib_core::cib::pairs;
 use cib_core::options::cluster_option;
 use cib_core::rules::DateTime;
@@ -13,6 +14,7 @@ use cib_core::xml::{Document, XmlNode};
 use policy_core::Options;
 use policy_core::scheduler::model::{Model, NodeKind, ResourceFlags, ResourceIx};
 use std::collections::BTreeSet;
+use totem_core::config::{Overlap, Voting};
 
 /// The parameters by which fence agents learn their targets.
 const TARGET_PARAMETERS: [&str; 5] = ["hostlist", "hostname", "nodename", "plug", "port"];
@@ -24,6 +26,8 @@ pub(super) struct Input {
     pub(super) cib: Document,
     /// The members and their ring.
     pub(super) script: Script,
+    /// See [`Ring::unsimulated_quorum`].
+    unsimulated_quorum: Vec<(String, String)>,
     /// The real numbers of the links, if they are known.
     pub(super) links: Vec<u8>,
     /// In seconds since 1970.
@@ -109,6 +113,7 @@ impl Input {
             description: describe(&cib, &ring, &script.scenario.nodes, recorded.map(|_| date)),
             cib,
             script,
+            unsimulated_quorum: ring.unsimulated_quorum(),
             links: ring.links(),
             date,
             ignored: rehearsal.ignored.clone(),
@@ -118,6 +123,16 @@ impl Input {
             findings,
             unpredictable,
         })
+    }
+
+    /// Why a watchdog does not count as fencing with these quorum options, and the remedy.
+    pub(super) fn watchdog_obstacle(&self, voting: Voting) -> Option<(&'static str, &'static str)> {
+        let mut corosync = Corosync::of(&self.script);
+        corosync.script.scenario.quorum.extend(self.unsimulated_quorum.iter().cloned());
+        match corosync.config(0, &self.script.scenario.nodes).ok()?.totem.quorum_overlap(voting) {
+            Overlap::Unbounded { cause, remedy } => Some((cause, remedy)),
+            Overlap::None | Overlap::Bounded(_) => None,
+        }
     }
 
     pub(super) fn runs_metronome(&self) -> bool {

@@ -84,6 +84,12 @@ impl Ring {
         self.0.prefixed("quorum.device.heuristics.").next().is_some()
     }
 
+    /// The keys of the section `quorum` that a run lacks, but that decide whether two partitions can have quorum.
+    pub(super) fn unsimulated_quorum(&self) -> Vec<(String, String)> {
+        let keys = self.0.prefixed("quorum.device.master_wins").chain(self.0.prefixed("quorum.device.heuristics."));
+        keys.filter_map(|(key, value)| Some((key.strip_prefix("quorum.")?.to_owned(), value.to_string()))).collect()
+    }
+
     /// A script with these members, and this ring between them.
     pub(super) fn script(&self, members: &[Member]) -> Script {
         let votes = members.iter().filter_map(|member| Some((member.name.clone(), member.votes?))).collect();

@@ -1,7 +1,7 @@
 //! Explains the state in which a fault has left the cluster.
 
 use super::causes::{Cause, by_constraints, candidates, decide, instances, location, on_fail, orderings, placement};
-use super::checks::fencing::too_few_votes;
+use super::checks::fencing::only_ineffective_watchdog;
 use super::checks::placement::idle_node;
 use super::cluster::Cluster;
 use super::failures::Fault;
@@ -58,7 +58,7 @@ impl<'a> View<'a> {
                 "requires",
                 "fencing",
             )])
-        } else if let Some(cause) = too_few_votes(self.cluster) {
+        } else if let Some(cause) = only_ineffective_watchdog(self.cluster, self.cluster.devices.keys()) {
             cause
         } else if self.cluster.has_watchdogs() && (ignores_quorum(m) || self.cluster.quorum("two_node") == Some("1")) {
             let setting = if ignores_quorum(m) { "no-quorum-policy=ignore" } else { "two_node" };
@@ -125,10 +125,10 @@ impl<'a> View<'a> {
     }
 
     pub(super) fn cannot_fence(&self, node: &str) -> Cause {
-        if let Some(cause) = too_few_votes(self.cluster) {
+        let devices = self.cluster.devices_for(node);
+        if let Some(cause) = only_ineffective_watchdog(self.cluster, devices.iter().copied()) {
             return cause;
         }
-        let devices = self.cluster.devices_for(node);
         let causes: Vec<Cause> = devices.iter().filter_map(|id| self.device(id, node)).collect();
         if causes.is_empty() {
             let unnamed = self.cluster.members().iter().filter(|it| self.cluster.devices_for(it).is_empty());

@@ -10,13 +10,15 @@ use cib_core::rules::parse_interval;
 use cib_core::xml::Document;
 use policy_core::scheduler::model::{Model, ResourceFlags};
 use std::collections::BTreeSet;
+use totem_core::config::Voting;
 
 /// The default of `quorum.device.sync_timeout`, in corosync-qdevice(8).
 const SYNC_TIMEOUT_MS: u32 = 30_000;
 
 pub(in crate::rehearsal) fn check(input: &Input, cluster: &Cluster) -> Vec<Cause> {
     if cluster.has_watchdogs() {
-        too_few_votes(cluster).into_iter().chain(short_watchdog_timeout(input, cluster)).collect()
+        let ineffective = only_ineffective_watchdog(cluster, cluster.devices.keys());
+        ineffective.into_iter().chain(short_watchdog_timeout(input, cluster)).collect()
     } else {
         shared_power(&input.cib, cluster).into_iter().collect()
     }
@@ -40,12 +42,27 @@ pub(super) fn targets(m: &Model, it: &Primitive) -> Option<Cause> {
     (!names_node(hosts)).then(|| Cause::new("its hostname or hostlist has the name of no node, so it fences none"))
 }
 
-/// Watchdogs as the only fencing of two nodes that each have quorum alone.
-pub(in crate::rehearsal) fn too_few_votes(cluster: &Cluster) -> Option<Cause> {
-    let is_only_way = cluster.has_watchdogs() && cluster.devices.values().all(|it| it.agent == "fence_watchdog");
-    let text = "watchdog fencing needs three votes, since with two_node a node that is cut off keeps its quorum and is \
-                not reset; add a quorum device, a shared disk for sbd, or a fence device";
-    (is_only_way && cluster.quorum("two_node") == Some("1")).then(|| Cause::new(text))
+/// The quorum options with which a watchdog does not count as fencing.
+pub(in crate::rehearsal) fn ineffective_watchdog(input: &Input, cluster: &Cluster) -> Option<Cause> {
+    let Some((cause, remedy)) = input.watchdog_obstacle(Voting::CURRENT) else {
+        let text = "a node does not rely on its watchdog while two_node is set; remove two_node, which \
+                    auto_tie_breaker overrides";
+        return (cluster.quorum("two_node") == Some("1") && cluster.quorum("auto_tie_breaker") == Some("1"))
+            .then(|| Cause::new(text));
+    };
+    Some(Cause::new(format!(
+        "with {cause}, both sides of a split network can have quorum, so a watchdog does not count as fencing; \
+         configure a fence device or a shared disk for sbd, or {remedy}"
+    )))
+}
+
+/// Watchdogs that do not count as fencing, if none of these devices can stand in.
+pub(in crate::rehearsal) fn only_ineffective_watchdog<'c>(
+    cluster: &Cluster,
+    devices: impl IntoIterator<Item = &'c String>,
+) -> Option<Cause> {
+    let is_only_way = devices.into_iter().all(|id| cluster.devices[id].agent == "fence_watchdog");
+    cluster.ineffective_watchdog.clone().filter(|_| is_only_way)
 }
 
 /// A node keeps its quorum while it waits for the quorum device. Metronome's own watchdog fencing allows for that.

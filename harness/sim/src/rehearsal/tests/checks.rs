@@ -139,6 +139,51 @@ fn a_watchdog_must_outlast_the_wait_for_the_quorum_device() {
     }
 }
 
+const WATCHDOG: &str = "primitive db ocf:heartbeat:pgsql op monitor interval=10s
+property stonith-watchdog-timeout=70s
+";
+const LMS: &str = "device {\nmodel: net\nnet {\nhost: q\nalgorithm: lms\n}\n}";
+
+#[test]
+fn a_watchdog_that_does_not_count_is_named_as_the_cause() {
+    for (conf, cause, remedy) in [
+        (corosync(2, 1, &format!("wait_for_all: 1\n{LMS}")), "lms and wait_for_all", "or remove wait_for_all"),
+        (corosync(4, 1, "last_man_standing: 1"), "with last_man_standing", "or remove last_man_standing"),
+    ] {
+        let report = Rehearsal::new(WATCHDOG).corosync(&conf).run().unwrap();
+        let is_named = |it: &Finding| it.cause.contains(cause) && it.cause.contains(remedy);
+        assert!(report.findings.iter().any(|it| it.problem == Problem::StaysDown && is_named(it)), "{report}");
+        assert!(!report.to_string().contains("no device can fence"), "{report}");
+    }
+}
+
+#[test]
+fn a_watchdog_that_depends_on_the_kind_of_arbiter_is_an_assumption() {
+    let heuristics = LMS.replace("model: net", "model: net\nheuristics {\nmode: on\nexec_up: /bin/true\n}");
+    for (text, nodes, quorum, expected) in
+        [(WATCHDOG, 3, LMS, true), (WATCHDOG, 2, LMS, false), (WATCHDOG, 2, &*heuristics, true), (SOUND, 3, LMS, false)]
+    {
+        let input = Input::read(&Rehearsal::new(text).corosync(&corosync(nodes, 1, quorum))).unwrap();
+        let assumptions = Cluster::new(&input).unwrap().assumptions;
+        assert_eq!(assumptions.iter().any(|it| it.contains("corosync-qnetd")), expected, "{nodes} {quorum}");
+    }
+}
+
+#[test]
+fn no_fix_ends_watchdog_fencing() {
+    for (nodes, quorum, key, is_harmless) in [
+        (2, LMS, "wait_for_all", false),
+        (3, "last_man_standing: 1\nwait_for_all: 1", "auto_tie_breaker", false),
+        (4, "", "auto_tie_breaker", true),
+    ] {
+        let is_offered = |text: &str| {
+            let input = Input::read(&Rehearsal::new(text).corosync(&corosync(nodes, 1, quorum))).unwrap();
+            fixes::Fix::Quorum(key).apply(input).is_some()
+        };
+        assert_eq!((is_offered(WATCHDOG), is_offered(SOUND)), (is_harmless, true), "{key} with {quorum}");
+    }
+}
+
 #[test]
 fn a_corosync_conf_that_cannot_work_is_an_error() {
     let sound = corosync(3, 1, "");
