@@ -10,6 +10,8 @@ use super::session::Session;
 use harness_client::clock::local_now;
 use harness_client::ignores_majority;
 use harness_shell::internal::checker::{self, Verdict};
+use harness_shell::internal::source::Source;
+use harness_shell::internal::watchdog_warning;
 
 /// The warning in the words of crmsh [SH-9.1].
 const NO_FENCING: [&str; 3] = [
@@ -28,6 +30,12 @@ const DEPRECATED_BEFORE: [&str; 3] =
 
 pub(super) const IGNORED_QUORUM: &str = "no-quorum-policy=ignore with three or more nodes: in a split network a service \
     may run twice, even with fencing, unless fenced nodes stay off. Use no-quorum-policy=stop";
+
+/// The warning if `cib` sets a watchdog timeout that has no effect, and that it did not have `before`. A file or a
+/// shadow gets none, because it may be meant for another cluster.
+pub(super) fn ineffective_watchdog(source: &Source, before: Option<&Document>, cib: &Document) -> Option<String> {
+    watchdog_warning(before, cib, source.node()?, &super::corosync::path())
+}
 
 impl Session {
     /// Commits the working copy. With `replace`, it overwrites changes of others since the copy was read.
@@ -83,6 +91,9 @@ impl Session {
         }
         if ignores_majority(&after) && !ignores_majority(before) {
             self.warn(IGNORED_QUORUM);
+        }
+        if let Some(text) = ineffective_watchdog(self.store.source(), Some(before), &after) {
+            self.warn(&text);
         }
         self.refresh_copy()?;
         super::live::wait_if_requested(self)

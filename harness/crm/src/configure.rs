@@ -4,7 +4,7 @@ use cib_core::options::{CLUSTER_OPTION_NAMES, cluster_option};
 use cib_core::rules::parse_boolean;
 use cib_core::schema::SCHEMAS;
 
-use super::commit::property;
+use super::commit::{ineffective_watchdog, property};
 use super::error::{Error, Result, fail};
 use super::session::Session;
 
@@ -114,6 +114,10 @@ pub(super) fn default_timeouts(session: &mut Session, arguments: &[String]) -> R
 pub(super) fn verify(session: &mut Session, _arguments: &[String]) -> Result {
     if harness_client::ignores_majority(session.copy().document()) {
         session.warn(super::commit::IGNORED_QUORUM);
+    }
+    let cib = session.copy().document().clone();
+    if let Some(text) = ineffective_watchdog(session.store.source(), None, &cib) {
+        session.warn(&text);
     }
     let all = session.copy().objects();
     session.verify(all)

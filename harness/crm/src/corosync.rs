@@ -20,7 +20,7 @@ use harness_tool::reading;
 const OTHER_FILE: &str = "COROSYNC_MAIN_CONFIG_FILE";
 
 /// Where `corosync.conf` is.
-fn path() -> String {
+pub(super) fn path() -> String {
     reading::variable(OTHER_FILE).unwrap_or_else(|| "/etc/corosync/corosync.conf".to_owned())
 }
 

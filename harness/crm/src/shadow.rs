@@ -145,8 +145,13 @@ pub(super) fn commit(session: &mut Session, arguments: &[String]) -> Result {
     check_name(session, &name)?;
     must_exist(&name)?;
     let content = read(&name)?;
+    let before = session.store.behind.read_configuration().ok();
+    let warning = super::commit::ineffective_watchdog(&session.store.behind, before.as_ref(), &content);
     shadow::commit(content, Part::WithSchema, &session.store.behind, "crm")
         .map_err(|text| format!("failed to commit the {name} shadow CIB: {text}"))?;
+    if let Some(text) = warning {
+        session.warn(&text);
+    }
     session.inform_with_path(&format!("committed '{name}' shadow CIB to the cluster"));
     if session.store.shadow() == Some(&name) {
         remove_temporary(session);

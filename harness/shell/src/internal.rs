@@ -44,6 +44,7 @@ pub use crate::setup::error::SetupError;
 pub use crate::setup::fence_test::test_fencing;
 pub use crate::setup::reminders::reminders;
 pub use crate::setup::service::Service;
+pub use crate::setup::watchdog::watchdog_warning;
 pub use crate::state::backup::Arguments as BackupArguments;
 pub use crate::state::restore::Arguments as RestoreArguments;
 pub use crate::state::upgrade::Arguments as UpgradeArguments;

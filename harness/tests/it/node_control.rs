@@ -322,6 +322,37 @@ fn a_node_that_cannot_write_goes_on_and_acknowledges_a_change_when_it_is_stored(
 
 #[test]
 #[cfg(feature = "shell")]
+fn crm_warns_of_a_watchdog_timeout_without_effect() {
+    let folder = tempfile::tempdir().unwrap();
+    let running = Running::start(folder.path());
+    wait("a cluster at rest", || running.status().idle);
+    // This node has no file of its own.
+    let conf = folder.path().join("corosync.conf");
+    std::fs::write(&conf, crate::nodes::conf(&["only", "other"], "", "two_node: 1")).unwrap();
+    for (line, warns) in [
+        ("configure verify", false),
+        ("configure property stonith-watchdog-timeout=10s", true),
+        ("configure property cluster-delay=50s", false),
+        ("configure verify", true),
+        ("configure property stonith-watchdog-timeout=0", false),
+        ("-c other.xml configure property stonith-watchdog-timeout=10s", false),
+        ("cib new draft", false),
+        ("-c draft configure property stonith-watchdog-timeout=10s", false),
+        ("cib commit draft", true),
+    ] {
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_metronome"));
+        command.arg("crm").args(line.split(' ')).current_dir(folder.path()).env_clear();
+        command.env("METRONOME_SOCKET", running.socket()).env("COROSYNC_MAIN_CONFIG_FILE", &conf);
+        let output = command.env("CIB_shadow_dir", folder.path()).output().unwrap();
+        assert!(output.status.success(), "{line}: {output:?}");
+        let printed = String::from_utf8(output.stdout).unwrap();
+        assert_eq!(printed.matches("has no effect: with two_node").count(), usize::from(warns), "{line}: {printed}");
+    }
+    running.leave().unwrap();
+}
+
+#[test]
+#[cfg(feature = "shell")]
 fn what_tools_accept_for_attributes_takes_effect() {
     let folder = tempfile::tempdir().unwrap();
     let running = Running::start(folder.path());

@@ -4,7 +4,7 @@ use super::files::{Bundle, Paths, check};
 use super::machines::Located;
 use super::secrets::Secrets;
 use super::transport::{self, Transport};
-use super::{Problem, SetupError, machines_of, service};
+use super::{Problem, SetupError, machines_of, service, watchdog};
 use crate::ring::{DistributionError, Members};
 use harness_client::NodeClient;
 use harness_drive::control::socket_path;
@@ -58,6 +58,10 @@ impl Cluster {
     /// A node that it adds or removes must not be running.
     pub(super) fn change(&mut self, text: String, force: bool) -> Result<(), Problem> {
         let config = check(&text, &host())?;
+        if let Some(warning) = watchdog::warning_for_change(&self.config, &config, || NodeClient::at(None).read().ok())
+        {
+            eprintln!("WARNING: after this change, {warning}");
+        }
         let nodes = machines_of(&config);
         let stay: Vec<Located> =
             self.nodes.iter().filter(|old| nodes.iter().any(|new| new.name == old.name)).cloned().collect();

@@ -19,6 +19,7 @@ mod secrets;
 pub(crate) mod service;
 mod task;
 mod transport;
+pub(crate) mod watchdog;
 
 use clap::Parser;
 use cluster::{Cluster, within};
