@@ -52,8 +52,9 @@ impl Choice {
         let term = candidates.iter().filter(|(_, o, _)| epochs(o) == epochs(newest)).map(|&(_, _, term)| term).max()?;
         let (&status_owner, best) = offers.iter().max_by_key(|(m, o)| (o.authority, o.version, first(m)))?;
         let status_owner = if newest.authority == best.authority { owner } else { status_owner };
-        let alike = candidates.iter().filter(|(_, o, _)| by_history || epochs(o) == epochs(newest));
-        let history = alike.filter_map(|(member, ..)| histories.get(member)).max_by_key(|it| it.last());
+        let alike = candidates.iter().filter(|(_, o, _)| epochs(o) == epochs(newest));
+        let history =
+            histories.get(&owner).or_else(|| alike.filter_map(|it| histories.get(&it.0)).max_by_key(|it| it.last()));
         let history = history.cloned().unwrap_or_else(|| History::unknown(newest.version));
         let highest = offers.values().map(|offer| offer.version).max().filter(|&it| by_history && it > newest.version);
         let raised = highest.map(|it| Version::new(it.admin_epoch, it.epoch, it.num_updates.saturating_add(1)));

@@ -15,7 +15,7 @@ const MAX_TERMS: usize = 64;
 /// The changes that clients have made in one membership. They are ordered by its sequence first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct Changes {
-    /// 0 for a document that came without a history.
+    /// 0 for the first entry of a document that was kept without a history, up to these epochs.
     sequence: u64,
     /// `admin_epoch` and `epoch` after the last of them.
     epochs: (i32, i32),
@@ -45,18 +45,48 @@ impl History {
         let changes = Changes { sequence, epochs: (version.admin_epoch, version.epoch), view };
         self.0.pop_if(|last| changes.includes(*last));
         self.0.push(changes);
-        self.0.drain(..self.0.len().saturating_sub(MAX_TERMS));
+        if self.0.len() > MAX_TERMS {
+            self.0.remove(usize::from(self.without_history().is_some()));
+        }
+    }
+
+    /// A member of an older release has this version, too, and stores it without a history.
+    pub(super) fn note_older_copy(&mut self, version: Version) {
+        self.0.retain(|changes| changes.sequence > 0);
+        self.0.drain(..self.0.len().saturating_sub(MAX_TERMS - 1));
+        self.0.splice(..0, History::unknown(version).0);
+    }
+
+    fn without_history(&self) -> Option<Changes> {
+        self.0.first().copied().filter(|changes| changes.sequence == 0)
     }
 
     pub(super) fn last(&self) -> Option<Changes> {
         self.0.last().copied()
     }
 
-    /// Whether this copy has all changes of the other one.
+    /// Whether this copy has all changes of the other one. Where one of them has no history, the higher version does.
     pub(super) fn contains(&self, other: &History) -> bool {
         let Some(theirs) = other.last() else { return true };
         let by_version = |ours: &Changes| (ours.sequence == 0 || theirs.sequence == 0) && ours.epochs >= theirs.epochs;
         self.0.iter().any(|ours| ours.includes(theirs) || by_version(ours))
+    }
+
+    /// The same, but a higher version is not enough if the two may have been changed apart.
+    pub(super) fn surely_contains(&self, other: &History) -> bool {
+        let Some(theirs) = other.last() else { return true };
+        match self.without_history() {
+            // An administrator has restored it on purpose.
+            Some(ours) if ours.epochs.0 > theirs.epochs.0 => true,
+            None if theirs.sequence == 0 => self.contains(other),
+            _ => self.0.iter().any(|ours| ours.includes(theirs)),
+        }
+    }
+
+    /// Whether the last change of the other copy is too old to be listed here.
+    pub(super) fn has_forgotten(&self, other: &History) -> bool {
+        let oldest = self.0.iter().find(|changes| changes.sequence > 0).copied();
+        self.0.len() == MAX_TERMS && other.last() < oldest
     }
 
     pub(super) fn parse(text: &str) -> Option<History> {
@@ -117,11 +147,27 @@ mod tests {
     }
 
     #[test]
+    fn a_higher_version_is_no_proof() {
+        let is_sure = |one, other| History::parse(one).unwrap().surely_contains(&History::parse(other).unwrap());
+        assert!(!is_sure("0.0:0.6 9.1:0.7", "0.0:0.7") && !is_sure("0.0:0.9", "0.0:0.6 9.1:0.7"));
+        assert!(
+            is_sure("0.0:0.7 9.1:0.8", "0.0:0.7") && is_sure("4.1:0.8", "0.0:0.7") && is_sure("0.0:1.1", "4.1:0.8")
+        );
+        let mut history = History::parse("0.0:0.6 9.1:0.7").unwrap();
+        history.note_older_copy(Version::new(0, 8, 0));
+        assert_eq!(history.to_string(), " 0.0:0.8 9.1:0.7");
+    }
+
+    #[test]
     fn it_is_bounded_and_stored_between_other_lines() {
         let mut history = History::default();
         assert_eq!(History::of_file(history.line().as_bytes()), Some(History::default()));
         (0..300).for_each(|n| history.record(n / 2 + 1, 7, Version::new(0, n as i32, 0)));
         assert_eq!(history.0.len(), MAX_TERMS);
+        assert_eq!(
+            ["86.7:0.171", "87.7:0.173"].map(|it| history.has_forgotten(&History::parse(it).unwrap())),
+            [true, false]
+        );
         assert!(history.line().ends_with(" 149.7:0.297 150.7:0.299 -->\n"));
         let file = format!("<cib/>\n<!-- term 3 -->\n{}<!-- cluster a -->\n", history.line()).replace('\n', "\r\n");
         assert_eq!(History::of_file(file.as_bytes()), Some(history));

@@ -68,6 +68,8 @@ pub struct Replica {
     authority: u64,
     term: Term,
     history: History,
+    /// Whether a member stores its copy without a history.
+    has_older_member: bool,
     offers: BTreeMap<MemberId, Offer>,
     /// The terms and histories of the offered copies.
     terms: BTreeMap<MemberId, Term>,
@@ -133,6 +135,7 @@ impl Replica {
             authority: 0,
             term,
             history,
+            has_older_member: false,
             offers: BTreeMap::new(),
             terms: BTreeMap::new(),
             histories: BTreeMap::new(),
@@ -412,6 +415,7 @@ impl Replica {
         self.offers.clear();
         self.terms.clear();
         self.histories.clear();
+        self.has_older_member = false;
         self.choice = None;
         self.cluster.claims.clear();
         self.cluster.verdict = None;
@@ -572,6 +576,9 @@ impl Replica {
             if rose && self.needs_quorum(request) && request.operation != Operation::Bump {
                 self.history.record(self.sequence, self.view(), after);
             }
+            if rose && self.has_older_member {
+                self.history.note_older_copy(after);
+            }
             self.minority.outdated |= writes;
             self.schedule_check(now);
             if outcome.configuration {
@@ -715,14 +722,18 @@ impl Replica {
         self.synchronized(now, Some(from));
     }
 
-    fn take_lineage(&mut self, choice: Choice) {
+    fn take_lineage(&mut self, mut choice: Choice) {
+        self.has_older_member = self.histories.len() < self.peers.len();
+        if self.has_older_member {
+            choice.history.note_older_copy(self.cib.version());
+        }
         self.set_term(choice.term);
         self.unsaved |= self.history().is_some_and(|own| *own != choice.history) && self.usable;
         self.history = choice.history;
     }
 
     fn adopt(&mut self, owner: MemberId, fresh: Cib, choice: &Choice) {
-        self.keep_if_discarded(&fresh, &choice.history);
+        self.keep_if_discarded(&fresh, choice);
         let configuration = |v: Version| (v.admin_epoch, v.epoch);
         let is_behind = self.history().is_some_and(|own| !own.contains(&choice.history));
         if is_behind

@@ -82,6 +82,10 @@ use store::Step;
 #[doc(hidden)]
 pub const DISCARDED: &str = "discarded-configuration";
 
+/// How the names of those files begin.
+#[doc(hidden)]
+pub const DISCARDED_FILE: &str = "discarded-";
+
 /// A member of the group: the cluster node's number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]

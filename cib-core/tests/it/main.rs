@@ -9,6 +9,7 @@ mod crmsh_corpus;
 mod crmsh_properties;
 mod crmsh_texts;
 mod diff_reference;
+mod members_in_maintenance;
 mod merge_cibs;
 mod merge_moves;
 mod pacemaker_tools;

@@ -185,6 +185,12 @@ impl EmbeddedNode {
         (!self.ended).then_some(first.max(self.now))
     }
 
+    /// The configurations that this node had, and that have lost against one which was changed apart from them. Each is
+    /// a name and a CIB in XML. The attribute `discarded-configuration` of this node names them until you delete it.
+    pub fn discarded_configurations(&self) -> impl Iterator<Item = (&str, &str)> {
+        self.values.discarded()
+    }
+
     fn input<T>(&mut self, now: Duration, give: impl FnOnce(&mut Node) -> T) -> T {
         // An agent that is done by now has not timed out, however late this call is.
         self.finish_runs(now);

@@ -53,6 +53,11 @@ impl Values {
         Stored::read(read, self.0.values().flat_map(Files::keys).map(|name| (name.as_str(), 0)))
     }
 
+    pub(super) fn discarded(&self) -> impl Iterator<Item = (&str, &str)> {
+        let files = self.0.get(CIB).into_iter().flatten().map(|(name, text)| (name.as_str(), text.as_str()));
+        files.filter(|(name, _)| name.starts_with(cib_core::replica::DISCARDED_FILE))
+    }
+
     /// Applies one write of the node, and returns the key and value to store for it.
     pub(super) fn apply(&mut self, steps: Vec<Persist>) -> (&'static str, Bytes) {
         let key = if steps.iter().all(storage::writes_document) { CIB } else { RING };

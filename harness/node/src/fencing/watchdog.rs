@@ -185,7 +185,7 @@ impl Services {
         let is_futile = !self.is_beside_pacemaker() && matches!(self.overlap(true), Overlap::Unbounded { .. });
         let refusal = match (setting, self.own_promise()) {
             (Setting::Off, _) => None,
-            _ if self.config.totem.quorum.two_node => {
+            _ if self.config.totem.quorum.two_node && !self.config.totem.quorum.auto_tie_breaker => {
                 Some("with `two_node` both nodes keep running in a split network".to_owned())
             }
             _ if is_futile => Some("it may keep its quorum in a split network".to_owned()),

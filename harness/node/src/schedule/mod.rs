@@ -185,6 +185,20 @@ impl Services {
         }
     }
 
+    /// The copies of the CIB are equal. A cluster that already has a coordinator with quorum has dealt with the nodes that
+    /// were listed at its start. Others in this node's list are being added by a rolling restart.
+    pub(crate) fn trust_running_cluster(&mut self) {
+        let cib = self.cib();
+        let coordinator = cib.attr(cib.root(), "dc-uuid").and_then(|id| id.parse().ok());
+        if coordinator.is_some_and(|id| id != self.config.id && self.in_group.contains(&id))
+            && cib_core::rules::is_true(cib.attr(cib.root(), "have-quorum"))
+            && !self.config.totem.quorum.two_node
+            && !self.controller.options().ignores_quorum
+        {
+            self.planning.unseen.clear();
+        }
+    }
+
     /// Adds a node to the input of the scheduler.
     pub(crate) fn add_node(&self, cib: &mut Document, id: u32) {
         if let Some(nodes) = cib.path(cib.root(), &["configuration", "nodes"]) {

@@ -598,6 +598,7 @@ impl Services {
     /// All copies are equal: parts that waited for that continue.
     fn synchronized(&mut self, now: Duration) {
         self.forget_pacemaker();
+        self.trust_running_cluster();
         self.rely_on_watchdogs(now);
         if let Some(call) = self.syncing.take() {
             self.controller.handle_synced(now, call, true);

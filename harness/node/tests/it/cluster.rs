@@ -68,7 +68,7 @@ pub(crate) struct Host {
     storage: MemoryStorage,
     /// A write, and when it becomes durable.
     writing: Option<(Duration, &'static str, Bytes)>,
-    boots_at: Duration,
+    pub(crate) boots_at: Duration,
 }
 
 #[derive(Default)]
@@ -83,6 +83,8 @@ pub(crate) struct Cluster {
     pub(crate) lost_writes: usize,
     /// A deliberate bug: writes of the CIB are confirmed before they are durable.
     pub(crate) storage_lies: bool,
+    /// Nodes that boot list only themselves.
+    pub(crate) is_alone: bool,
 }
 
 fn address(at: usize) -> SocketAddr {
@@ -139,7 +141,11 @@ impl Cluster {
 
     fn boot(&self, at: usize) -> EmbeddedNode {
         let config = NodeConfig::builder(format!("n{at}"), Duration::from_secs(1_800_000_000))
-            .members((0..NODES).map(|at| (at as u16 + 1, format!("n{at}"), address(at))))
+            .members(
+                (0..NODES)
+                    .filter(|&other| !self.is_alone || other == at)
+                    .map(|at| (at as u16 + 1, format!("n{at}"), address(at))),
+            )
             .token_timeout(Duration::from_secs(1))
             .initial_configuration(CRM);
         let (job, switch) = (Machine(at, self.world.clone()), Machine(at, self.world.clone()));

@@ -55,6 +55,25 @@ fn the_job_never_runs_twice_and_acknowledged_changes_are_kept() {
 }
 
 #[test]
+fn new_members_that_start_first_fence_the_old_one_and_take_its_configuration() {
+    let net = testnet::Network::new(1, NODES, testnet::LinkProfile::delayed(5000, 5000));
+    let mut cluster = Cluster { net, is_alone: true, ..Cluster::default() };
+    cluster.hosts[1..].iter_mut().for_each(|host| host.boots_at = testnet::ms(40_000));
+    cluster.pass(30_000);
+    cluster.request(0, change(1));
+    cluster.pass(5000);
+    assert_eq!((&cluster.acknowledged[..], cluster.world.lock().unwrap().running.len()), (&[1][..], 1));
+    // Its process ends, and the job keeps running. Only a fencing boots it again.
+    (cluster.is_alone, cluster.hosts[0].node, cluster.hosts[0].boots_at) = (false, None, testnet::ms(1_000_000));
+    cluster.pass(80_000);
+    assert_eq!(cluster.world.lock().unwrap().fenced, 1);
+    for node in cluster.hosts.iter().map(|host| host.node.as_ref().unwrap()) {
+        assert!(node.cib().find_id(node.cib().root(), "change-1").is_some(), "{node:?}");
+        assert_eq!(node.discarded_configurations().count(), 0);
+    }
+}
+
+#[test]
 #[should_panic = "an acknowledged change is lost"]
 fn the_checker_finds_storage_that_confirms_too_early() {
     for mut cluster in (0..6).map(Cluster::new) {

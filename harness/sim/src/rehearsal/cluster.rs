@@ -260,7 +260,7 @@ impl Cluster {
         if !self.has_watchdogs() {
             return;
         }
-        self.ineffective_watchdog = fencing::ineffective_watchdog(input, self);
+        self.ineffective_watchdog = fencing::ineffective_watchdog(input);
         if self.ineffective_watchdog.is_none()
             && let Some((cause, remedy)) = input.watchdog_obstacle(Voting { has_leases: false, ..Voting::CURRENT })
         {

@@ -122,7 +122,7 @@ fn probe_primitive(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
     // Unmanaged resources are probed, too.
     m[probe].flags.remove(ActionFlags::OPTIONAL);
     // A clone that was unique can be known by its old histories, while the one of its present name has been emptied.
-    if is_known && !may_be_active(m, r, node) {
+    if is_known && !reprobes::is_emptied(m, r, node) {
         reprobes::note_probe(m, probe, r, node);
     }
     if may_have_survived {

@@ -6,7 +6,7 @@
 
 use super::TransitionPlan;
 use super::presence::{is_planned, primitives};
-use crate::scheduler::actions::{is_discoverable, set_meta};
+use crate::scheduler::actions::{histories, is_discoverable, set_meta};
 use crate::scheduler::model::{
     ActionIx, Document, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Task, base_name,
 };
@@ -95,6 +95,11 @@ impl Reprobes {
 /// The name under which a node knows a resource.
 fn name(m: &Model, r: ResourceIx) -> &str {
     if m[r].is(ResourceFlags::UNIQUE) { m.id(r) } else { base_name(m.id(r)) }
+}
+
+/// Whether the history under that name has no entries.
+pub(crate) fn is_emptied(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
+    histories(m, r, node).any(|history| m[history].entries.is_empty() && m.text(m[history].id) == name(m, r))
 }
 
 /// That includes a resource that a failure on another node blocks: the usual repair is by hand, perhaps on this one.

@@ -8,6 +8,7 @@
 use super::backup::{ABOUT, About, Digested, LAYOUT, STATE, SUMS, version};
 use super::format::{FORMAT, Format, NEWEST, remove, write};
 use super::{Disk, DiskError, INCARNATION_FILE, LOCK, first_incarnation, mirror};
+use cib_core::replica::DISCARDED_FILE;
 use harness_node::Persist;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
@@ -357,7 +358,9 @@ fn steps(present: &BTreeSet<String>, new: &BTreeSet<String>) -> Vec<Persist> {
         steps.push(into_place(name));
     }
     // If the document is to go, the old copies go first: without a document, a node takes the newest copy.
-    steps.extend(present.difference(new).map(|name| Persist::Remove(name.clone())));
+    // A discarded configuration stays, because it may be the only copy of acknowledged changes.
+    let outdated = present.difference(new).filter(|name| !name.starts_with(DISCARDED_FILE));
+    steps.extend(outdated.map(|name| Persist::Remove(name.clone())));
     steps.push(Persist::SyncDirectory);
     steps
 }
@@ -423,6 +426,12 @@ mod tests {
         }
         let new = seen.iter().position(|&epoch| epoch != 5).unwrap();
         assert!(new > 0 && seen[new..].iter().all(|&epoch| epoch == 3), "{seen:?}");
+    }
+
+    #[test]
+    fn a_discarded_configuration_is_not_removed() {
+        let present = ["cib-1.raw", "discarded-0.5-0.xml"].map(str::to_owned).into();
+        assert_eq!(steps(&present, &BTreeSet::new()), [Persist::Remove("cib-1.raw".into()), Persist::SyncDirectory]);
     }
 
     #[test]

@@ -43,13 +43,8 @@ pub(super) fn targets(m: &Model, it: &Primitive) -> Option<Cause> {
 }
 
 /// The quorum options with which a watchdog does not count as fencing.
-pub(in crate::rehearsal) fn ineffective_watchdog(input: &Input, cluster: &Cluster) -> Option<Cause> {
-    let Some((cause, remedy)) = input.watchdog_obstacle(Voting::CURRENT) else {
-        let text = "a node does not rely on its watchdog while two_node is set; remove two_node, which \
-                    auto_tie_breaker overrides";
-        return (cluster.quorum("two_node") == Some("1") && cluster.quorum("auto_tie_breaker") == Some("1"))
-            .then(|| Cause::new(text));
-    };
+pub(in crate::rehearsal) fn ineffective_watchdog(input: &Input) -> Option<Cause> {
+    let (cause, remedy) = input.watchdog_obstacle(Voting::CURRENT)?;
     Some(Cause::new(format!(
         "with {cause}, both sides of a split network can have quorum, so a watchdog does not count as fencing; \
          configure a fence device or a shared disk for sbd, or {remedy}"
