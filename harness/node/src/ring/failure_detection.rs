@@ -33,7 +33,10 @@ impl Services {
         signs.no_answer = signs.silence && !self.config.totem.map.iter().any(|(key, _)| own_pings(key));
         signs.ignore_paths = self.config.ignores_paths() || self.controller.options().ignores_quorum;
         signs.priority = self.signs.priority;
-        self.heed(signs);
+        if self.signs != signs {
+            self.signs = signs;
+            self.ring_commands.push_back(Wish::Heed(signs));
+        }
     }
 
     /// Tells the ring what is lost if this node is excluded: promoted services count most, then active ones, then being
@@ -41,13 +44,14 @@ impl Services {
     pub(crate) fn update_priority(&mut self) -> bool {
         let entries = self.machines.own.inventory.entries();
         let count = |role| entries.values().filter(|entry| entry.role >= role).take(1023).count() as u32;
-        let mut signs = self.signs;
-        signs.priority = count(Role::Promoted) << 21 | count(Role::Started) << 7 | u32::from(!self.is_in_standby());
+        let mut priority = count(Role::Promoted) << 21 | count(Role::Started) << 7 | u32::from(!self.is_in_standby());
         // Older releases know no priorities, and all members have to prefer the same set.
         if self.in_group.iter().any(|&id| self.has_inventory(id) == Some(false)) {
-            signs.priority = 0;
+            priority = 0;
         }
-        self.heed(signs)
+        let is_new = std::mem::replace(&mut self.signs.priority, priority) != priority;
+        self.ring_commands.extend(is_new.then_some(Wish::Prioritise(priority)));
+        is_new
     }
 
     fn is_in_standby(&self) -> bool {
@@ -55,11 +59,5 @@ impl Services {
         let mut nodes = cib.path(cib.root(), &["configuration", "nodes"]).into_iter().flat_map(|all| cib.children(all));
         let own = nodes.find(|&node| cib.id(node).and_then(|it| it.parse().ok()) == Some(id));
         own.is_some_and(|node| is_true(fencing::value(cib, node, "instance_attributes", "standby")))
-    }
-
-    fn heed(&mut self, signs: Signs) -> bool {
-        let is_new = std::mem::replace(&mut self.signs, signs) != signs;
-        self.ring_commands.extend(is_new.then_some(Wish::Heed(signs)));
-        is_new
     }
 }

@@ -73,6 +73,8 @@ pub enum Wish {
     LeavePacemaker,
     /// Stop waiting for all nodes: the last process of this node had quorum.
     CancelWaitForAll,
+    /// Use this [priority](Signs::priority) from now on. Its order among the other commands does not matter.
+    Prioritise(u32),
 }
 
 /// What the driver has to do for a ring member that is driven on its own, in order.
@@ -115,6 +117,8 @@ pub struct RingMember {
     watch: Option<Watch>,
     /// The member's connection to its own group.
     connection: Option<ConnectionId>,
+    /// What the member was last told.
+    signs: Signs,
 }
 
 /// Pacemaker's group of controllers, with the members that the services were last told of.
@@ -145,7 +149,17 @@ impl fmt::Debug for RingMember {
 impl RingMember {
     pub(crate) fn new(member: Member, sequence: u64, observed: bool) -> Self {
         let (unsent, outputs) = (VecDeque::new(), VecDeque::new());
-        RingMember { member, unsent, observed, sequence, outputs, rolled_back: false, watch: None, connection: None }
+        RingMember {
+            member,
+            unsent,
+            observed,
+            sequence,
+            outputs,
+            rolled_back: false,
+            watch: None,
+            connection: None,
+            signs: Signs::default(),
+        }
     }
 
     /// Reserves ring sequence numbers in advance. From now on the driver reports when one is stored, and the member
@@ -296,7 +310,15 @@ impl RingMember {
                 self.send(reports);
             }
             Wish::Leave => self.member.shutdown(now),
-            Wish::Heed(signs) => self.member.heed(signs),
+            Wish::Heed(mut signs) => {
+                signs.priority = self.signs.priority;
+                self.signs = signs;
+                self.member.heed(signs);
+            }
+            Wish::Prioritise(priority) => {
+                self.signs.priority = priority;
+                self.member.heed(self.signs);
+            }
             Wish::CancelWaitForAll => _ = self.member.with_votes(VoteQuorum::cancel_wait_for_all),
             Wish::WithdrawVotes => _ = self.member.with_votes(VoteQuorum::leave),
         }

@@ -225,6 +225,12 @@ impl Simulation {
             self.tools.handle_output(at, &output);
             match output {
                 ServicesOutput::Supervisor(message) => self.send_to_supervisor(at, message),
+                // It only ranks nodes, so its delay is not worth a random number.
+                ServicesOutput::Ring(command @ Wish::Prioritise(_)) => {
+                    let host = &mut self.hosts[at];
+                    let now = host.clock.local(self.now);
+                    host.node.iter_mut().for_each(|node| node.parts().0.handle_wish(now, command.clone()));
+                }
                 ServicesOutput::Ring(command) => {
                     let arrives = self.now + latency(&mut self.rng);
                     self.hosts[at].waiting.to_ring.add(arrives, ToRing::Command(command));
