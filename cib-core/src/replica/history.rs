@@ -78,15 +78,16 @@ impl History {
         match self.without_history() {
             // An administrator has restored it on purpose.
             Some(ours) if ours.epochs.0 > theirs.epochs.0 => true,
-            None if theirs.sequence == 0 => self.contains(other),
+            // The initial document of an embedded node has no change of a client.
+            None if (theirs.sequence, theirs.epochs) == (0, (0, 0)) => self.last().is_some(),
             _ => self.0.iter().any(|ours| ours.includes(theirs)),
         }
     }
 
-    /// Whether the last change of the other copy is too old to be listed here.
+    /// Whether the last change of the other copy is too old to be listed here, or an older release has dropped the list.
     pub(super) fn has_forgotten(&self, other: &History) -> bool {
         let oldest = self.0.iter().find(|changes| changes.sequence > 0).copied();
-        self.0.len() == MAX_TERMS && other.last() < oldest
+        (self.0.len() == MAX_TERMS && other.last() < oldest) || (oldest.is_none() && self.last().is_some())
     }
 
     pub(super) fn parse(text: &str) -> Option<History> {
@@ -150,9 +151,11 @@ mod tests {
     fn a_higher_version_is_no_proof() {
         let is_sure = |one, other| History::parse(one).unwrap().surely_contains(&History::parse(other).unwrap());
         assert!(!is_sure("0.0:0.6 9.1:0.7", "0.0:0.7") && !is_sure("0.0:0.9", "0.0:0.6 9.1:0.7"));
+        assert!(!is_sure("4.1:0.8", "0.0:0.7"), "the other node was downgraded and changed alone");
         assert!(
-            is_sure("0.0:0.7 9.1:0.8", "0.0:0.7") && is_sure("4.1:0.8", "0.0:0.7") && is_sure("0.0:1.1", "4.1:0.8")
+            is_sure("0.0:0.7 9.1:0.8", "0.0:0.7") && is_sure("4.1:0.8", "0.0:0.0") && is_sure("0.0:1.1", "4.1:0.8")
         );
+        assert!(History::parse("0.0:0.9").unwrap().has_forgotten(&History::parse("0.0:0.8 9.1:0.8").unwrap()));
         let mut history = History::parse("0.0:0.6 9.1:0.7").unwrap();
         history.note_older_copy(Version::new(0, 8, 0));
         assert_eq!(history.to_string(), " 0.0:0.8 9.1:0.7");

@@ -2,6 +2,7 @@
 
 use super::Replica;
 use crate::replica::choice::Choice;
+use crate::replica::term::Term;
 use crate::replica::{DISCARDED, DISCARDED_FILE, Output, Tentative, store};
 use crate::xml::{Document, Style};
 
@@ -10,8 +11,9 @@ impl Replica {
     pub(super) fn keep_if_discarded(&mut self, winner: &Document, choice: &Choice) {
         let text = |doc: &Document| doc.child(doc.root(), "configuration").map(|it| doc.write_node(it, Style::Compact));
         // A later majority began with all that an earlier one has acknowledged.
+        let is_continued = self.term != Term::UNKNOWN && self.term <= choice.term;
         let is_contained = choice.history.surely_contains(&self.history)
-            || (choice.history.has_forgotten(&self.history) && self.term.is_before(choice.term));
+            || (choice.history.has_forgotten(&self.history) && is_continued);
         if !self.config.quorum_for_configuration || is_contained || text(winner) == text(&self.cib) {
             return;
         }
