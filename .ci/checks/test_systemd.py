@@ -349,6 +349,8 @@ class Sbd(OnSystemd):
         self.boot({**packaged("metronome"), **in_place,
                    "sbd.service.d/metronome.conf": (PACKAGING / "sbd/sbd.conf").read_text(),
                    "metronome.service.d/sbd.conf": "[Unit]\nRequires=sbd.service\n",
+                   "slow.service": "[Unit]\nAfter=corosync.service\nBefore=pacemaker.service\n"
+                                   f"{EMPTY}ExecStart=/bin/sleep 40\n",
                    "end-sbd.service": "[Service]\nExecStart=/bin/sh -c 'kill `cat /run/sbd.pid`'\n"},
                   {"sbd.service": "/lib/systemd/system/sbd.service"})
         self.lab.must(1, "ln -sf metronome /usr/sbin/corosync && ln -sf metronome /usr/sbin/pacemakerd")
@@ -374,6 +376,26 @@ class Sbd(OnSystemd):
         self.ctl("stop pacemaker")
         self.becomes("sbd", "inactive")
         self.lab.must(1, "grep -q V /run/watchdog")
+
+    def test_it_stops_with_a_node_in_maintenance(self) -> None:
+        self.boot_with("SBD_PACEMAKER=yes\nSBD_SYNC_RESOURCE_STARTUP=yes")
+        self.ctl("start pacemaker")
+        self.lab.until(self.lab.online, 60, "the node is online")
+        self.lab.load(NO_FENCING + "primitive app ocf:lab:app")
+        self.eventually("test -e /run/app")
+        self.lab.must(1, "crm_attribute -n maintenance-mode -v true && crm_resource --wait")
+        self.ctl("stop pacemaker")
+        self.becomes("sbd", "inactive")
+        self.lab.must(1, "test -e /run/app && grep -q V /run/watchdog")
+
+    def test_it_keeps_feeding_while_only_the_ring_runs(self) -> None:
+        self.boot_with("SBD_PACEMAKER=yes\nSBD_SYNC_RESOURCE_STARTUP=yes")
+        self.ctl("start --no-block slow pacemaker")
+        self.eventually("test -s /run/watchdog -a ! -e /run/sbd.starting")
+        time.sleep(20)
+        self.assertEqual(self.show("pacemaker", "ActiveState"), "inactive")
+        self.lab.must(1, "test -n \"$(find /run/watchdog -newermt '5 seconds ago')\"")
+        self.lab.until(self.lab.online, 60, "the node is online")
 
     def test_the_node_restarts_when_it_ends(self) -> None:
         self.boot_with("")

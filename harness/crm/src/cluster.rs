@@ -7,6 +7,7 @@ use super::session::Session;
 use super::unsupported::absent;
 use harness_shell::internal::Service;
 use harness_shell::setup::{self};
+use std::panic::resume_unwind;
 
 /// The default name of a cluster.
 const UNNAMED: &str = "hacluster";
@@ -134,9 +135,16 @@ pub(super) fn services(session: &mut Session, arguments: &[String]) -> Result {
     } else if nodes.is_empty() {
         nodes.push(here.clone());
     }
+    let act = |node: &String| service.act((*node != here).then_some(node.as_str()));
+    // Nodes that stopped one after the other would pass their resources on. A restart does that on purpose.
+    let mut stops = std::thread::scope(|scope| {
+        let all = nodes.iter().filter(|_| matches!(service, Service::Stop)).map(|node| scope.spawn(|| act(node)));
+        let results = Vec::from_iter(all).into_iter().map(|it| it.join().unwrap_or_else(|panic| resume_unwind(panic)));
+        Vec::from_iter(results).into_iter()
+    });
     let mut result = Ok(());
-    for node in nodes {
-        match service.act((node != here).then_some(&node)) {
+    for node in &nodes {
+        match stops.next().unwrap_or_else(|| act(node)) {
             Ok(()) => session.inform(&format!("Cluster services {done} on {node}")),
             Err(text) => result = session.report(fail(format!("{node}: {text}"))),
         }

@@ -52,6 +52,7 @@ impl Site {
         let mut command = Command::new(env!("CARGO_BIN_EXE_metronome"));
         command.envs(files.map(|(name, file)| (name, folder.join(file)))).env_remove("CIB_shadow");
         command.env("OCF_ROOT", folder).env("CIB_shadow_dir", folder).current_dir(folder).stdin(Stdio::null());
+        command.env("PATH", format!("{}:{}", folder.display(), std::env::var("PATH").unwrap()));
         let output = command.args(line.split(' ')).output().unwrap();
         let text = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         if output.status.success() { Ok(text) } else { Err(text) }
@@ -120,6 +121,16 @@ fn the_instances_of_a_unique_clone_are_stopped_one_by_one() {
     site.prints("crm configure validate-all far", "validate-all within");
     site.refuses("crm maintenance action all stop", "several instances");
     site.prints("crm maintenance action far:1 stop", "for far:1");
+}
+
+#[test]
+fn all_nodes_stop_at_once() {
+    let site = Site::new();
+    site.write("ring.conf", "nodelist {\nnode {\nname: far1\n}\nnode {\nname: far2\n}\n}\n");
+    let both = "until [ -e far1 -a -e far2 ]; do sleep 0.1; done";
+    site.write("ssh", &format!("#!/bin/sh\ntouch $2; exec timeout 60 sh -c '{both}'\n"));
+    fs::set_permissions(site.0.path().join("ssh"), fs::Permissions::from_mode(0o755)).unwrap();
+    site.prints("crm cluster stop --all", "stopped on far2");
 }
 
 #[test]

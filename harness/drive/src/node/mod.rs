@@ -414,7 +414,8 @@ impl<'g> Driver<'g> {
             let manager = self.beside.manager.as_ref().and_then(Manager::due);
             let native = self.beside.native.poll_timeout();
             let sbd = self.supervision.sbd.as_ref().map(Sbd::due);
-            let due = [self.node.poll_timeout(), watchdog, sbd, manager, native].into_iter().flatten();
+            let due =
+                [self.node.poll_timeout(), watchdog, sbd, manager, native, self.units_due()].into_iter().flatten();
             let due = due.fold(self.next_load, Duration::min);
             let due = self.clock.instant(due);
             tokio::select! {
@@ -440,6 +441,8 @@ impl<'g> Driver<'g> {
                 () = async { self.stop.as_mut().expect("checked").await }, if self.stop.is_some() => {
                     self.stop = None;
                     self.note_leaving();
+                    let keeps_ring = self.is_ring_only();
+                    self.feed(|node, now| node.keep_ring(now, keeps_ring));
                     self.feed(|node, now| node.shutdown(now));
                 }
             }
@@ -455,6 +458,7 @@ impl<'g> Driver<'g> {
             self.tell_calendar();
             self.feed_watchdog();
             self.watch_sbd();
+            self.follow_units();
             if let Some(manager) = &mut self.beside.manager {
                 manager.turn(self.clock.now(), self.ring.iterations());
             }

@@ -38,6 +38,8 @@ impl Driver<'_> {
                 time: (self.clock.epoch() + self.clock.now()).as_secs(),
                 cib_changes: self.node.cib_changes(),
                 remote: None,
+                hides_lost_quorum: self.supervision.sbd.as_ref().is_some_and(|sbd| sbd.reliable_timeout().is_some())
+                    && self.node.may_go_on(),
             })),
             ToNode::SbdKnows(phase) => self.handshake.handle_ping(phase),
             ToNode::Log(line) => self.note(Kind::Fault, line),
@@ -49,7 +51,7 @@ impl Driver<'_> {
         let Some(sbd) = self.supervision.sbd.as_mut().filter(|sbd| sbd.due() <= now) else { return };
         let is_ready = sbd.tick(now, self.ring.iterations(), self.node.may_go_on());
         if self.handshake.phase() == Phase::Waiting {
-            if is_ready {
+            if is_ready && !self.is_ring_only() {
                 self.handshake.handle_ready();
             }
             if self.handshake.phase() == Phase::Running {
@@ -66,7 +68,7 @@ impl Driver<'_> {
         if !self.supervision.may_disarm {
             return;
         }
-        self.supervision.sbd.iter().for_each(|sbd| sbd.resume());
+        self.supervision.sbd.iter().for_each(|sbd| sbd.release());
         self.handshake.handle_clean_exit();
         if !self.handshake.must_linger() {
             return;

@@ -1,10 +1,16 @@
-//! Connects the node's loop to its supervisor and its watchdog.
+//! Connects the node's loop to its supervisor, its watchdog and its units.
 
 use super::Driver;
+use crate::supervisor::ring_only;
+use harness_node::sbd::Phase;
 use harness_node::supervisor::Message;
 use harness_node::timeline::Kind;
 use std::io;
+use std::time::Duration;
 use totem_core::config::Config;
+
+/// How often a node looks at its [`ring_only`] file while it waits for a change.
+const UNIT_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 impl Driver<'_> {
     pub(super) fn begin_supervision(&mut self, config: &Config) {
@@ -36,6 +42,30 @@ impl Driver<'_> {
     pub(super) fn handle_notice(&mut self, datagram: &[u8]) {
         if let Some(notice) = self.supervision.notice_in(datagram) {
             self.feed(|node, now| node.handle_notice(now, notice));
+        }
+    }
+
+    /// Whether the units want only the ring to run.
+    pub(super) fn is_ring_only(&self) -> bool {
+        self.supervision.follows_units && ring_only::is_requested()
+    }
+
+    pub(super) fn units_due(&self) -> Option<Duration> {
+        let waits = self.supervision.follows_units && (self.node.is_held() || self.node.is_drained());
+        waits.then(|| self.clock.now() + UNIT_POLL_INTERVAL)
+    }
+
+    /// Takes the second step of a start or a stop, once nothing delays it.
+    pub(super) fn follow_units(&mut self) {
+        if self.units_due().is_none() {
+            return;
+        }
+        if self.node.is_drained() {
+            if !ring_only::is_drained() && ring_only::report_drained().is_err() {
+                self.feed(|node, now| node.keep_ring(now, false));
+            }
+        } else if self.handshake.phase() != Phase::Waiting && !self.is_ring_only() {
+            self.feed(|node, now| node.release(now));
         }
     }
 

@@ -1,10 +1,11 @@
 //! Carries the messages of one client between its shared memory, its [`Session`] and the node.
 
-use super::codec::{Output, Service, Session};
+use super::codec::{Output, Service, Session, View};
 use super::handle::RETRY;
 use super::{NodeHandle, ToNode, ended, next_refresh};
 use crate::control::Question;
 use crate::ipc::{Owner, Rings, SHARED_MEMORY};
+use crate::supervisor::is_sbd;
 use harness_node::Asker;
 use std::io::{self, ErrorKind};
 use std::os::unix::net::UnixStream as StdStream;
@@ -24,13 +25,14 @@ pub(super) struct Client {
 /// Serves a client on the calling thread, until it or the node ends.
 pub(super) fn serve(client: &Client, stream: StdStream) {
     let pid = client.peer.pid().unwrap_or(0).unsigned_abs();
+    let is_sbd = client.peer.uid() == 0 && is_sbd(pid);
     let run = async {
         let owner = Owner { uid: client.peer.uid(), gid: client.peer.gid() };
         let (rings, welcome) = Rings::create(SHARED_MEMORY.as_ref(), client.service.name(), owner)?;
         let mut stream = UnixStream::from_std(stream)?;
         stream.write_all(&welcome).await?;
         tokio::select! {
-            end = Connection { client, stream, rings, session: Session::new(client.service, pid) }.run() => end,
+            end = Connection { client, stream, rings, session: Session::new(client.service, pid), is_sbd }.run() => end,
             () = client.node.messages.closed() => Ok(()),
             () = client.node.requests.closed(), if client.service != Service::Supervisor => Ok(()),
         }
@@ -50,6 +52,7 @@ struct Connection<'c> {
     stream: UnixStream,
     rings: Rings,
     session: Session,
+    is_sbd: bool,
 }
 
 impl Connection<'_> {
@@ -61,13 +64,13 @@ impl Connection<'_> {
                 announced = self.stream.read_u8() => {
                     announced?;
                     for request in self.rings.take(1)? {
-                        let view = self.client.node.view().await?;
+                        let view = self.view().await?;
                         let question = self.session.handle_request(&request, view).map_err(io::Error::other)?;
                         self.ask(question).await?;
                     }
                 }
                 () = sleep_until(refresh), if self.session.is_subscribed() => {
-                    let (view, begun) = (self.client.node.view().await?, Instant::now());
+                    let (view, begun) = (self.view().await?, Instant::now());
                     let question = self.session.refresh(&view);
                     self.ask(question).await?;
                     refresh = next_refresh(begun);
@@ -75,6 +78,11 @@ impl Connection<'_> {
             }
             self.send().await?;
         }
+    }
+
+    async fn view(&mut self) -> io::Result<View> {
+        let view = self.client.node.view().await?;
+        Ok(View { hides_lost_quorum: view.hides_lost_quorum && self.is_sbd, ..view })
     }
 
     async fn ask(&mut self, question: Option<Question>) -> io::Result<()> {

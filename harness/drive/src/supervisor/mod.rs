@@ -8,6 +8,8 @@ pub(crate) mod notices;
 mod ports;
 mod process;
 mod record;
+#[doc(hidden)]
+pub mod ring_only;
 mod sbd;
 pub mod takeover;
 mod watchdog;
@@ -17,6 +19,7 @@ pub use process::supervise;
 pub use record::Record;
 pub(crate) use record::agents_directory;
 pub use sbd::Sbd;
+pub(crate) use sbd::is_sbd;
 pub use watchdog::Feeding;
 
 use harness_node::supervisor::Message;

@@ -41,6 +41,9 @@ pub struct Supervision {
     pub watchdog: Option<Feeding>,
     /// Watches the node from outside.
     pub sbd: Option<Sbd>,
+    /// Whether this is the node that the machine's units [start and stop](super::ring_only).
+    #[doc(hidden)]
+    pub follows_units: bool,
 }
 
 impl Supervision {

@@ -12,6 +12,8 @@ use std::time::Duration;
 const PID_FILE: &str = "/run/sbd.pid";
 /// The packaged unit has this file until sbd feeds the watchdog, which without a disk needs the node's ring.
 const STARTING: &str = "/run/sbd.starting";
+/// The node creates this file when the packaged unit may stop sbd, although resources stay active.
+const RELEASED: &str = "/run/sbd.released";
 
 /// An sbd that runs or is starting.
 #[derive(Debug)]
@@ -26,6 +28,8 @@ pub struct Sbd {
 impl Sbd {
     /// Looks for it. The node's environment has its settings.
     pub fn find() -> Option<Sbd> {
+        // Usually there is none.
+        let _ = fs::remove_file(RELEASED);
         (Path::new(STARTING).exists() || daemon().is_some()).then(|| {
             let mut settings = Settings::read(|name| std::env::var(name).ok());
             settings.watchdog.take_if(|(device, _)| Watchdog::check(device.as_ref()).is_err());
@@ -59,7 +63,9 @@ impl Sbd {
     }
 
     /// The node has left cleanly, and sbd has to outlive it.
-    pub(crate) fn resume(&self) {
+    pub(crate) fn release(&self) {
+        // Without the file, the machine is reset under its unmanaged resources.
+        let _ = fs::write(RELEASED, "");
         // It may have ended.
         let _ = self.daemon.map(|pid| kill_process(pid, Signal::CONT));
     }
@@ -67,6 +73,9 @@ impl Sbd {
 
 fn daemon() -> Option<Pid> {
     let pid: u32 = fs::read_to_string(PID_FILE).ok()?.trim().parse().ok()?;
-    let is_sbd = fs::read_to_string(format!("/proc/{pid}/comm")).ok()? == "sbd\n";
-    Pid::from_raw(pid.try_into().ok()?).filter(|_| is_sbd)
+    Pid::from_raw(pid.try_into().ok()?).filter(|_| is_sbd(pid))
+}
+
+pub(crate) fn is_sbd(pid: u32) -> bool {
+    fs::read_to_string(format!("/proc/{pid}/comm")).is_ok_and(|name| name == "sbd\n")
 }

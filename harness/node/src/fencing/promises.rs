@@ -110,7 +110,11 @@ impl Services {
 
     /// The present quorum, if its loss would reset machines.
     pub(crate) fn quorum_for_watchdogs(&self) -> Option<Quorum> {
-        (self.quorate && self.promises.are_in_use()).then(|| Quorum {
+        self.promises.are_in_use().then(|| self.present_quorum())?
+    }
+
+    pub(crate) fn present_quorum(&self) -> Option<Quorum> {
+        self.quorate.then(|| Quorum {
             votes: self.promises.votes().clone(),
             members: self.members.iter().copied().collect(),
             needed: self.watchdogs.departures.needed_votes,

@@ -23,6 +23,10 @@ use std::time::Duration;
 const IGNORED_QUORUM: &str = "with no-quorum-policy=ignore and more than two nodes, a service may run twice in a split \
     network although fencing is enabled. Set no-quorum-policy=stop, or stonith-action=off";
 
+/// How long a coordinator waits for more requests to shut down before it lets the quorum go. Tools stop the nodes of a
+/// cluster one after the other, with hardly a pause.
+const DEPARTURE_DELAY: Duration = Duration::from_secs(3);
+
 /// A plan of the coordinator: its input and the resulting graph.
 #[derive(Clone, Debug)]
 pub struct Plan {
@@ -56,6 +60,16 @@ pub(crate) struct Planning {
     last: Option<Plan>,
     /// The nodes that were listed when this one started, and have not been in its CIB since.
     pub(crate) unseen: Vec<u32>,
+    /// While the requested shutdowns would end the quorum: when the [`DEPARTURE_DELAY`] ends.
+    departures_at: Option<Duration>,
+    /// The request that waits for that.
+    delayed: Option<Box<ScheduleRequest>>,
+}
+
+impl Planning {
+    pub(crate) fn poll_timeout(&self) -> Option<Duration> {
+        self.departures_at.filter(|_| self.delayed.is_some())
+    }
 }
 
 /// Why there is no plan.
@@ -154,6 +168,12 @@ pub(crate) fn plan(
 impl Services {
     /// Runs the scheduler for the controller.
     pub(crate) fn schedule(&mut self, now: Duration, request: ScheduleRequest) {
+        let at = self.strands_members(&request).then(|| self.planning.departures_at.unwrap_or(now + DEPARTURE_DELAY));
+        (self.planning.departures_at, self.planning.delayed) = (at, None);
+        if at.is_some_and(|at| now < at) {
+            self.planning.delayed = Some(Box::new(request));
+            return;
+        }
         let (mut stored, options) = (self.replica.trusted().document().clone(), self.scheduling(now));
         self.add_unseen_nodes(now, &mut stored);
         let mut context = PlanContext::default();
@@ -162,6 +182,22 @@ impl Services {
         context.unfinished = self.controller.unfinished_actions();
         let quorum = self.quorum_for_watchdogs().filter(|_| !request.leaving.is_empty());
         self.offload(now, Task::Schedule { request: Box::new(request), stored, context, options, quorum });
+    }
+
+    /// Whether the leaving nodes would take the quorum from a member that has not asked to leave.
+    fn strands_members(&self, request: &ScheduleRequest) -> bool {
+        let leaving: BTreeSet<u32> = request.leaving.iter().map(|(id, _)| *id).collect();
+        !leaving.is_empty()
+            && !self.controller.options().ignores_quorum
+            && self.in_group.iter().any(|id| !leaving.contains(id))
+            && self.present_quorum().is_some_and(|quorum| quorum.ends_without(&leaving))
+    }
+
+    pub(crate) fn take_planning_timeout(&mut self, now: Duration) {
+        let is_due = self.planning.departures_at.is_some_and(|at| at <= now);
+        if let Some(request) = self.planning.delayed.take_if(|_| is_due) {
+            self.schedule(now, *request);
+        }
     }
 
     /// A listed node that the CIB lacks may run services. With an entry, it is fenced before anything starts, and the

@@ -149,6 +149,8 @@ pub struct Services {
     pub(crate) ring_commands: VecDeque<Wish>,
     /// Whether they are [held](crate::Node::held) back.
     pub(crate) held: bool,
+    /// Whether other programs [need the ring](Services::keep_ring) after the resources have stopped.
+    pub(crate) keeps_ring: bool,
     pub(crate) durable: Durable,
     pub(crate) mismatches: Mismatches,
     /// Whether the driver does long computations.
@@ -253,6 +255,7 @@ impl Services {
             outputs: VecDeque::new(),
             ring_commands: VecDeque::from_iter((!config.emulates_pacemaker()).then_some(Wish::Join)),
             held: false,
+            keeps_ring: false,
             durable: Durable::default(),
             mismatches: Mismatches::default(),
             offloads_work: false,
@@ -329,6 +332,7 @@ impl Services {
         self.take_peers_timeout(now);
         self.expire_notices(now);
         self.take_refusals_timeout(now);
+        self.take_planning_timeout(now);
         for (run, agent) in self.runs.late(now) {
             self.output(Output::Kill { run, scope: KillScope::Group });
             self.controller.handle_agent(now, agent, None);
@@ -376,6 +380,7 @@ impl Services {
             self.durable.poll_timeout(),
             self.peers.as_deref().and_then(Peers::poll_timeout),
             self.shutdown.poll_timeout(),
+            self.planning.poll_timeout(),
             self.watchdogs.departures.deadline,
         ]
         .into_iter()

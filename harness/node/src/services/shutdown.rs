@@ -72,6 +72,19 @@ impl Services {
         self.advance_shutdown(now);
     }
 
+    /// While this is set, a shutdown pauses before the node leaves the ring.
+    #[doc(hidden)]
+    pub fn keep_ring(&mut self, now: Duration, keeps: bool) {
+        self.keeps_ring = keeps;
+        self.pump(now);
+    }
+
+    /// Whether the node has stopped all that it will stop, and is ready to leave the ring.
+    #[doc(hidden)]
+    pub fn is_drained(&self) -> bool {
+        matches!(self.shutdown, Shutdown::Withdrawing { .. }) && self.watchdogs.departures.awaited.is_empty()
+    }
+
     /// The controller has ended without an error.
     pub(super) fn exit_cleanly(&mut self, now: Duration) {
         self.shutdown = Shutdown::Withdrawing { until: now + DEPARTURE_TIMEOUT };
@@ -89,9 +102,7 @@ impl Services {
                 self.shutdown = Shutdown::Draining;
                 self.controller.shutdown(now);
             }
-            Shutdown::Withdrawing { .. } if is_overdue || self.watchdogs.departures.awaited.is_empty() => {
-                self.resign(now)
-            }
+            Shutdown::Withdrawing { .. } if is_overdue || (self.is_drained() && !self.keeps_ring) => self.resign(now),
             Shutdown::Resigning { early, .. } if is_overdue || (early && self.ownership.has_resigned()) => {
                 (self.shutdown, self.ending) = (Shutdown::Ended, Some(0));
             }

@@ -13,7 +13,7 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 /// Without the package, Pacemaker's directory may vanish with Pacemaker while the cluster goes on.
-fn is_installed() -> bool {
+pub(super) fn is_installed() -> bool {
     fs::read_link("/usr/sbin/pacemakerd").is_ok_and(|target| target.ends_with("metronome"))
 }
 

@@ -13,6 +13,7 @@ mod printer;
 pub(crate) mod release;
 pub(crate) mod remote;
 pub(crate) mod remoted;
+mod settings;
 pub(crate) mod tools;
 
 pub use super::attributes::{crm_attribute, crm_master};

@@ -1,6 +1,7 @@
 //! `metronome node`: a whole cluster node on this machine.
 
 use super::printer::Printer;
+use super::settings::{self, BadSetting};
 use super::{in_place, nowayout, tools};
 use crate::ring::conf;
 use crate::ring::logger::{Logger, Terminal};
@@ -20,7 +21,7 @@ use harness_drive::priority;
 use harness_drive::remote::{Key, KeyError};
 use harness_drive::ring::RingError;
 use harness_drive::supervisor::takeover::{self, TakeoverSocket};
-use harness_drive::supervisor::{Feeding, Record, Sbd, Supervision, step_aside};
+use harness_drive::supervisor::{Feeding, Record, Sbd, Supervision, ring_only, step_aside};
 use harness_drive::transport::{Transport, check_addresses, random};
 use harness_node::timeline::{Kind, Line};
 use harness_node::{Node, NodeConfig, RECORDS, empty_cib};
@@ -85,18 +86,19 @@ pub struct Arguments {
     /// The directory of fence agents.
     #[arg(long, value_name = "DIR", default_value = "/usr/sbin")]
     fence_dir: PathBuf,
-    /// The key shared with remote hosts (`metronome remote`); not needed if there are none.
-    #[arg(long, value_name = "FILE", default_value = super::REMOTE_KEY)]
-    remote_key: PathBuf,
+    /// The key shared with remote hosts (`metronome remote`), if there are any; the default is
+    /// $PCMK_authkey_location or /etc/pacemaker/authkey.
+    #[arg(long, value_name = "FILE")]
+    remote_key: Option<PathBuf>,
     /// The socket for tools; the default is $METRONOME_SOCKET or /run/metronome/control.sock.
     #[arg(long, value_name = "PATH")]
     socket: Option<PathBuf>,
     /// Whether the node joins in standby or online; the default is $PCMK_node_start_state, or else its last state.
     #[arg(long, value_enum)]
     start_state: Option<StartState>,
-    /// What to do if this machine has to be reset at once.
-    #[arg(long, value_enum, default_value_t = Reset::End)]
-    on_reset: Reset,
+    /// What to do if this machine has to be reset at once; the default is `end`, unless $PCMK_panic_action is `reboot`.
+    #[arg(long, value_enum)]
+    on_reset: Option<Reset>,
     /// The watchdog device. It resets this machine if the node hangs, or has lost its cluster while services run. The
     /// other nodes rely on `stonith-watchdog-timeout` only for nodes that have one.
     #[arg(long, value_name = "DEVICE")]
@@ -114,6 +116,19 @@ pub struct Arguments {
 }
 
 impl Arguments {
+    fn settings(&self) -> settings::Settings {
+        if self.check { settings::Settings::of_files() } else { settings::Settings::of_environment() }
+    }
+
+    fn remote_key(&self) -> PathBuf {
+        self.remote_key.clone().unwrap_or_else(|| self.settings().remote_key())
+    }
+
+    fn on_reset(&self) -> OnReset {
+        let reboots = self.on_reset.map_or_else(|| self.settings().reboots(), |it| matches!(it, Reset::Reboot));
+        if reboots { OnReset::Reboot } else { OnReset::End }
+    }
+
     fn node_name(&self) -> Option<String> {
         self.name.clone().or_else(|| nix::unistd::gethostname().ok()?.into_string().ok())
     }
@@ -214,6 +229,7 @@ pub(super) type Problem = Box<dyn std::error::Error>;
 /// Why a node or a remote host cannot start. What is not known to be permanent is tried again.
 pub(super) fn cause(error: &Problem) -> Cause {
     let permanent = error.is::<KeyError>()
+        || error.is::<BadSetting>()
         || matches!(error.downcast_ref(), Some(TakeoverError::Untried(_) | TakeoverError::LongKey { .. }))
         || matches!(error.downcast_ref(), Some(RingError::Config(_)))
         || matches!(error.downcast_ref(), Some(DiskError::Newer { .. } | DiskError::Unnumbered(_)));
@@ -227,7 +243,11 @@ pub(super) fn cause(error: &Problem) -> Cause {
 /// `--check`.
 fn check(arguments: &Arguments) -> Result<(), Problem> {
     let conf = conf::read(&arguments.config, arguments.name.as_deref())?;
-    conf.remarks.iter().for_each(|remark| eprintln!("node: {remark}"));
+    conf.remarks.iter().chain(&arguments.settings().unused()).for_each(|remark| eprintln!("node: {remark}"));
+    for file in settings::drop_ins().iter().filter(|_| !in_place::is_installed()) {
+        eprintln!("node: {} applies only once the package metronome-in-place is installed", file.display());
+    }
+    arguments.settings().remote_port()?;
     keys::protection(&conf.config)?;
     check_addresses(&conf.config)?;
     let file = cib_folder(arguments).map(|folder| folder.join("cib.xml"));
@@ -252,7 +272,7 @@ fn check(arguments: &Arguments) -> Result<(), Problem> {
 fn takes_over(arguments: &Arguments, config: &Config) -> Result<bool, TakeoverError> {
     let Some(folder) = cib_folder(arguments) else { return Ok(false) };
     let (cluster, node) = (config.totem.cluster_name.as_deref(), config.local_node().id);
-    check_takeover(&arguments.state_dir, &folder, cluster, node, arguments.untried_pacemaker, &arguments.remote_key)
+    check_takeover(&arguments.state_dir, &folder, cluster, node, arguments.untried_pacemaker, &arguments.remote_key())
 }
 
 /// Runs the node. The outer error is about starting it, and the inner result says how it ended.
@@ -266,6 +286,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     let conf = conf::read(&arguments.config, arguments.name.as_deref())?;
     let config = conf.config.clone();
     takes_over(arguments, &config)?;
+    let remote_port = arguments.settings().remote_port()?;
     let mut logger = open_log(arguments, &conf);
     let Some(mut disk) = claim_state(arguments, locked, &mut logger)? else { return Ok(Ok(())) };
     let (transport, links) = open_ring(&config)?;
@@ -294,9 +315,13 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
         ..NodeConfig::of(config.clone(), name.as_deref().unwrap_or("localhost"), clock.epoch())
     };
     // A node that inherits active resources has to look after them at once.
-    let start = if sbd.is_some() && record.is_empty() { Node::held } else { Node::new };
+    let waits = sbd.is_some() || (is_main && ring_only::is_requested());
+    let start = if waits && record.is_empty() { Node::held } else { Node::new };
     let mut node = start(node_config, disk.stored()?, clock.now())?;
     node.parts().1.allow_untried_pacemaker(arguments.untried_pacemaker);
+    if let Some(port) = remote_port {
+        node.parts().1.with_controller(clock.now(), |controller| controller.set_remote_port(port));
+    }
     let places = places(arguments, &socket)?;
     priority::of_process(&config).iter().for_each(|refused| logger.warn(refused));
     let again = conf::reader(arguments.config.clone(), arguments.name.clone(), conf.clone());
@@ -321,14 +346,11 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
         places,
         desk: Desk::new(config),
         control,
-        remote_key: Some(Key::in_file(&arguments.remote_key)),
+        remote_key: Some(Key::in_file(&arguments.remote_key())),
         log: Box::new(|_| ()),
         reread: Box::new(move || again().map(|read| read.config)),
         stop,
-        on_reset: match arguments.on_reset {
-            Reset::End => OnReset::End,
-            Reset::Reboot => OnReset::Reboot,
-        },
+        on_reset: arguments.on_reset(),
     };
     let (started_by, takeover) = match arguments.role {
         Some(_) => (Some(other_process()?), TakeoverSocket::open(&arguments.state_dir)),
@@ -336,7 +358,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     };
     Ok(runtime.block_on(async {
         let mut supervision = Supervision::open(started_by, ports, record, Arc::new(launch_supervisor));
-        (supervision.watchdog, supervision.sbd) = (watchdog, sbd);
+        (supervision.watchdog, supervision.sbd, supervision.follows_units) = (watchdog, sbd, is_main);
         let end = tokio::select! {
             end = drive_supervised(node, adapters, &mut supervision, beside) => end,
             _caller = takeover.wanted() => {
@@ -356,8 +378,8 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
 /// Opens the log, and writes the warnings about the configuration and the keys to it.
 fn open_log(arguments: &Arguments, conf: &conf::Conf) -> Logger {
     let (mut logger, problem) = Logger::open(&conf.config, Terminal::Node, arguments.verbose);
-    conf.remarks.iter().chain(&problem).for_each(|remark| logger.warn(remark));
-    let exposed = [keys::ring_exposure(&conf.config), keys::exposure(&arguments.remote_key)];
+    conf.remarks.iter().chain(&problem).chain(&arguments.settings().unused()).for_each(|remark| logger.warn(remark));
+    let exposed = [keys::ring_exposure(&conf.config), keys::exposure(&arguments.remote_key())];
     exposed.iter().flatten().for_each(|warning| logger.warn(warning));
     logger
 }

@@ -2,11 +2,13 @@
 //! `metronome-in-place`.
 //!
 //! `NAME --placeholder-for UNIT` lives as long as the main process of that unit, and passes requests to end or reload
-//! on to it. So stopping its own unit takes as long as stopping the node.
+//! on to it. So stopping its own unit takes as long as stopping the node. Only where other units need the ring for
+//! longer does `pacemakerd` end [as soon as the resources have stopped](ring_only).
 
 use crate::signals;
 use crate::startup::name_process;
 use harness_drive::notify::Manager;
+use harness_drive::supervisor::ring_only;
 use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 use std::io::{self, Read, Write};
 use std::os::unix::process::CommandExt;
@@ -17,6 +19,7 @@ const OPTION: &str = "--placeholder-for";
 /// The option of a child of `pacemakerd`. It lives until its standard input closes.
 const CHILD_OPTION: &str = "--placeholder";
 const CHILDREN: [&str; 6] = ["based", "fenced", "execd", "attrd", "schedulerd", "controld"];
+const RING_UNIT: &str = "corosync.service";
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs a placeholder called `name`, if the arguments ask for one.
@@ -36,13 +39,34 @@ fn main_process(unit: &str) -> io::Result<Option<Pid>> {
     number.map(Pid::from_raw).ok_or_else(problem)
 }
 
+/// The output of `systemctl` about the unit of the ring; empty if it fails.
+fn about_ring(arguments: &[&str]) -> String {
+    let output = Command::new("systemctl").args(arguments).arg(RING_UNIT).output();
+    output.map(|it| String::from_utf8_lossy(&it.stdout).into_owned()).unwrap_or_default()
+}
+
+/// Whether a unit may stop between Pacemaker and Corosync, or Corosync's has a command for its stop.
+fn ring_has_users() -> bool {
+    let said = about_ring(&["show", "--property=Before,ExecStop", "--value"]);
+    said.split_whitespace().any(|word| word != "pacemaker.service" && !word.ends_with(".target"))
+}
+
+/// A start cancels a stop that waits for other units.
+fn ring_will_stop() -> bool {
+    about_ring(&["list-jobs", "--no-legend"]).split_whitespace().any(|word| matches!(word, "stop" | "restart"))
+}
+
 fn follow(name: &str, unit: &str) -> io::Result<()> {
     let runtime = crate::runtime()?;
     let _inside = runtime.enter();
     signals::hold()?;
     let (mut end, mut hangup) = (signals::ends(1)?, signals::hangup()?);
     let node = main_process(unit)?;
-    let names: &[&str] = if name == "pacemakerd" { &CHILDREN } else { &[] };
+    let (is_pacemaker, is_ring) = (name == "pacemakerd", name == "corosync");
+    if is_pacemaker {
+        ring_only::end();
+    }
+    let names: &[&str] = if is_pacemaker { &CHILDREN } else { &[] };
     // A child that cannot start must not keep the node from running. It is tried again below.
     let mut children: Vec<_> = names.iter().map(|name| start_child(name).ok()).collect();
     Manager::of_environment().iter_mut().for_each(Manager::ready);
@@ -56,8 +80,19 @@ fn follow(name: &str, unit: &str) -> io::Result<()> {
                 _ = hangup.recv() => Some(Signal::HUP),
                 () = tokio::time::sleep(POLL_INTERVAL) => None,
             };
+            let stops = request == Some(Signal::TERM);
+            if is_pacemaker && stops && ring_has_users() {
+                // Without the file the node stops in one step.
+                let _ = ring_only::request();
+            }
             // This fails only if the node has just ended.
             let _ = request.map(|signal| kill_process(node, signal));
+            if is_pacemaker && ring_only::is_drained() {
+                break;
+            }
+            if is_ring && (stops || (ring_only::is_drained() && !ring_will_stop())) {
+                ring_only::end();
+            }
             for (name, child) in names.iter().zip(&mut children) {
                 if child.as_mut().is_none_or(|child| !matches!(child.try_wait(), Ok(None))) {
                     *child = start_child(name).ok();

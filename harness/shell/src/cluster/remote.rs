@@ -1,6 +1,7 @@
 //! `metronome remote`: a host that runs agents for a cluster without being a member of it.
 
 use super::node::{Problem, StartState, cause, listener, log};
+use super::settings::{BadSetting, Settings};
 use super::tools;
 use crate::signals;
 use agents::process::Places;
@@ -9,7 +10,7 @@ use harness_drive::control::socket_path;
 use harness_drive::keys;
 use harness_drive::node::Clock;
 use harness_drive::remote::{HostAdapters, Key, PORT, listen, serve};
-use std::net::{IpAddr, Ipv6Addr, SocketAddr};
+use std::net::{IpAddr, Ipv6Addr, SocketAddr, ToSocketAddrs};
 use std::path::PathBuf;
 use std::process::ExitCode;
 
@@ -21,15 +22,16 @@ use std::process::ExitCode;
 #[derive(Parser)]
 #[command(name = "metronome remote")]
 pub struct Arguments {
-    /// The address that nodes connect to; the default is all addresses of the machine.
+    /// The address that nodes connect to; the default is $PCMK_remote_address, or else all addresses of the machine.
     #[arg(long, value_name = "ADDRESS")]
     address: Option<IpAddr>,
-    /// The port that nodes connect to.
-    #[arg(long, default_value_t = PORT)]
-    port: u16,
-    /// The key file, which must be the same as on the cluster's nodes.
-    #[arg(long, value_name = "FILE", default_value = super::REMOTE_KEY)]
-    key: PathBuf,
+    /// The port that nodes connect to; the default is $PCMK_remote_port or 3121.
+    #[arg(long)]
+    port: Option<u16>,
+    /// The key file, which must be the same as on the cluster's nodes; the default is $PCMK_authkey_location or
+    /// /etc/pacemaker/authkey.
+    #[arg(long, value_name = "FILE")]
+    key: Option<PathBuf>,
     /// The directory for links to tools that agents use.
     #[arg(long, value_name = "DIR", default_value = "/var/lib/metronome")]
     state_dir: PathBuf,
@@ -61,13 +63,22 @@ pub fn remote(args: &[String]) -> ExitCode {
 }
 
 fn run(arguments: &Arguments) -> Result<(), Problem> {
-    Key::read(&arguments.key)?;
-    keys::exposure(&arguments.key).into_iter().for_each(|warning| eprintln!("remote: {warning}"));
-    let key = Key::in_file(&arguments.key);
-    let address = SocketAddr::new(arguments.address.unwrap_or(Ipv6Addr::UNSPECIFIED.into()), arguments.port);
+    let settings = Settings::of_environment();
+    let key = arguments.key.clone().unwrap_or_else(|| settings.remote_key());
+    Key::read(&key)?;
+    keys::exposure(&key).into_iter().chain(settings.unused()).for_each(|warning| eprintln!("remote: {warning}"));
+    let key = Key::in_file(&key);
+    let port = arguments.port.map_or_else(|| Ok(settings.remote_port()?.unwrap_or(PORT)), Ok::<_, BadSetting>)?;
+    let chosen = match (arguments.address, settings.remote_address()) {
+        (None, Some(name)) => {
+            (name, port).to_socket_addrs().map_err(|error| format!("PCMK_remote_address={name}: {error}"))?.next()
+        }
+        (address, _) => address.map(|address| SocketAddr::new(address, port)),
+    };
+    let address = chosen.unwrap_or(SocketAddr::new(Ipv6Addr::UNSPECIFIED.into(), port));
     // Without IPv6 on this machine, listens with IPv4.
     let socket = match listen(address) {
-        Err(_) if arguments.address.is_none() => listen(SocketAddr::new([0, 0, 0, 0].into(), arguments.port)),
+        Err(_) if chosen.is_none() => listen(SocketAddr::new([0, 0, 0, 0].into(), port)),
         socket => socket,
     };
     let socket = socket.map_err(|error| format!("{address}: {error}"))?;

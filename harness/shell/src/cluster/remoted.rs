@@ -36,16 +36,9 @@ pub fn pacemaker_remoted(args: &[String]) -> ExitCode {
 }
 
 fn run(arguments: &Arguments) -> io::Result<ExitCode> {
-    let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
-    let options = [
-        ("port", arguments.port.map(|port| port.to_string()).or_else(|| variable("PCMK_remote_port"))),
-        ("address", variable("PCMK_remote_address")),
-        ("key", variable("PCMK_authkey_location")),
-        ("start-state", variable("PCMK_node_start_state").filter(|state| state != "default")),
-    ];
     let mut command = Command::new(harness_tool::program::path()?);
     command.arg0("metronome").arg("remote");
-    command.args(options.into_iter().filter_map(|(name, value)| Some(format!("--{name}={}", value?))));
+    command.args(arguments.port.map(|port| format!("--port={port}")));
     if let Some(path) = &arguments.logfile {
         let log = File::options().create(true).append(true).open(path);
         let log = log.map_err(|error| io::Error::other(format!("{}: {error}", path.display())))?;

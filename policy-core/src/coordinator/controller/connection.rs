@@ -148,13 +148,14 @@ impl Controller {
     pub(super) fn run_connection(&mut self, now: Duration, operation: &Operation) {
         let name = operation.resource.clone();
         let call = operation.call;
+        let port = self.connections.default_port.unwrap_or(PORT);
         let connection = self.connections.get_or_new(&name);
         let timeout = Duration::from_millis(operation.timeout_ms);
         let in_flight = |until| InFlight { call, task: operation.task.clone(), until, began: now };
         match operation.task.as_str() {
             "start" | "migrate_from" => {
                 connection.address = operation.parameter(&["server", "addr"]).unwrap_or(&name).to_owned();
-                connection.port = operation.parameter(&["port"]).and_then(|p| p.parse().ok()).unwrap_or(PORT);
+                connection.port = operation.parameter(&["port"]).and_then(|p| p.parse().ok()).unwrap_or(port);
                 (connection.expected, connection.taken) = (false, false);
                 connection.in_flight = Some(in_flight(now + timeout));
                 self.try_connection(now, &name);
@@ -178,6 +179,12 @@ impl Controller {
             "reload" | "reload-agent" => self.end_connection(now, &name, call, 0, op_status::DONE, ""),
             _ => self.end_connection(now, &name, call, 3, op_status::NOT_SUPPORTED, ""),
         }
+    }
+
+    /// Connects to this port where a connection names none.
+    #[doc(hidden)]
+    pub fn set_remote_port(&mut self, port: u16) {
+        self.connections.default_port = Some(port);
     }
 
     /// An operation goes to a remote node. If no monitor would notice a dead host, a ping follows its timeout.

@@ -13,6 +13,8 @@ pub(super) struct Connections {
     by_time: BTreeSet<(Duration, String)>,
     /// Those that may have changed since their time was noted. They are not in `by_time`.
     changed: BTreeSet<String>,
+    /// The port of those that have no such parameter, unless it is the usual one.
+    pub(super) default_port: Option<u16>,
 }
 
 impl Connections {

@@ -214,11 +214,20 @@ impl Safeguards {
         probes.filter(|&a| m[a].node == m[shutdown].node).for_each(|a| self.order(a, shutdown));
     }
 
-    /// With watchdogs, a coordinator plans without quorum while the leaving nodes still provide it ([OW-10.3]).
+    /// A node takes its votes along, so it waits for the stops on all leaving nodes: those may need quorum. With
+    /// watchdogs, a coordinator plans without quorum while the leaving nodes still provide it, and every stop comes first
+    /// ([OW-10.3]).
     fn leave_after_stops(&mut self, m: &Model, graph: &CompactGraph, shutdown: ActionIx) {
-        let actions = graph.steps.iter().map(action_of).filter(|_| m.options.have_watchdog && !m.quorate);
+        let ends_quorum = m.options.have_watchdog && !m.quorate;
+        let actions = || graph.steps.iter().map(action_of);
+        // The coordinator is fenced only after the shutdowns, and stops can depend on that.
+        let follows = |a: ActionIx| m[a].task == Task::Stonith && m[a].before.iter().any(|it| it.first == shutdown);
+        if !ends_quorum && actions().any(follows) {
+            return;
+        }
         let is_stop = |&a: &ActionIx| m[a].task == Task::Stop && !m[a].pseudo() && m[a].runnable();
-        actions.filter(is_stop).for_each(|stop| self.order(stop, shutdown));
+        let is_leaving = |&a: &ActionIx| ends_quorum || m[a].node.is_some_and(|node| m[node].is(NodeFlags::SHUTDOWN));
+        actions().filter(is_stop).filter(is_leaving).for_each(|stop| self.order(stop, shutdown));
     }
 
     /// A migration that counts as failed can still complete, until the resource is stopped on its source.

@@ -5,6 +5,7 @@ use crate::cluster::{self, Answer};
 use crate::control::Question;
 use cib_core::cib::{CallOptions, Code, Operation, Request, peer, presence};
 use cib_core::patch::{self, Ordered};
+use cib_core::rules::is_true;
 use cib_core::schema;
 use cib_core::xml::{Document, Limits};
 use harness_node::peers::codec::element::Draft;
@@ -29,11 +30,14 @@ pub(super) struct Client {
     copy: Option<Document>,
     /// The node's count of changes when that was asked for.
     changes: Option<u64>,
+    /// As in the last [`View`].
+    hides_lost_quorum: bool,
 }
 
 impl Client {
     pub(super) fn request(&mut self, call: Call<'_>, may_write: bool) -> Step {
         let root = call.root;
+        self.hides_lost_quorum = call.view.hides_lost_quorum;
         self.is_old |= root.attr("cib_async_id").is_some();
         match root.attr("cib_op") {
             Some("register") => {
@@ -81,6 +85,7 @@ impl Client {
     }
 
     pub(super) fn refresh(&mut self, view: &View) -> Option<Question> {
+        self.hides_lost_quorum = view.hides_lost_quorum;
         let changed = self.subscribed && self.changes.replace(view.cib_changes) != Some(view.cib_changes);
         changed.then(|| self.question(Request::new(Operation::Query)))
     }
@@ -102,6 +107,10 @@ impl Client {
         let root = doc.root();
         if doc.name(root) == "cib" && doc.attr(root, "crm_feature_set").is_some() {
             doc.set_attr(root, "crm_feature_set", peer::FEATURE_SET);
+        }
+        let had_quorum = self.copy.as_ref().is_some_and(|old| is_true(old.attr(old.root(), "have-quorum")));
+        if self.hides_lost_quorum && had_quorum && doc.name(root) == "cib" {
+            doc.set_attr(root, "have-quorum", "1");
         }
         let is_newer = |name: &str| name != "none" && schema::index(name) > schema::index(peer::HIGHEST_SCHEMA);
         if self.is_old && doc.attr(root, "validate-with").is_some_and(is_newer) {

@@ -80,6 +80,9 @@ pub struct View {
     pub cib_changes: u64,
     /// The remote node on which the client runs, if it is not local.
     pub remote: Option<String>,
+    /// The client is sbd, and must not reset the machine for a loss of quorum: the node knows that to be harmless, and
+    /// suspends sbd when it no longer is.
+    pub(crate) hides_lost_quorum: bool,
 }
 
 impl View {
