@@ -226,7 +226,9 @@ impl Safeguards {
             return;
         }
         let is_stop = |&a: &ActionIx| m[a].task == Task::Stop && !m[a].pseudo() && m[a].runnable();
-        let is_leaving = |&a: &ActionIx| ends_quorum || m[a].node.is_some_and(|node| m[node].is(NodeFlags::SHUTDOWN));
+        let is_leaving = |&a: &ActionIx| {
+            ends_quorum || m[a].node.is_some_and(|node| m[node].is(NodeFlags::SHUTDOWN) && !m[node].is_remote_type())
+        };
         actions().filter(is_stop).filter(is_leaving).for_each(|stop| self.order(stop, shutdown));
     }
 

@@ -7,7 +7,7 @@ use super::presence::action_of;
 use crate::scheduler::actions::launcher;
 use crate::scheduler::graph::{Action, CompactGraph, ElementKind};
 use crate::scheduler::model::{
-    ActionIx, ActionKey, End, Model, NodeIx, PlacementStrategy, ResourceFlags, ResourceIx, Task,
+    ActionIx, ActionKey, End, Model, NodeFlags, NodeIx, PlacementStrategy, ResourceFlags, ResourceIx, Task,
 };
 use crate::scheduler::status::entry::status;
 use crate::scheduler::survivors;
@@ -330,13 +330,16 @@ impl<'a> Search<'a> {
         facts
     }
 
-    /// The shutdowns that have to wait. The graph orders only stops before them.
+    /// The shutdowns that have to wait. The graph orders only stops before them. A leaving node that is still busy may
+    /// need the votes of all others.
     fn shutdowns(&self) -> Vec<Fact> {
         let m = self.m;
         let real = self.withheld().filter(|action| action.element.kind != ElementKind::Pseudo);
-        let needed: BTreeSet<NodeIx> =
-            real.flat_map(|action| involved(m, action)).chain(self.busy.nodes.iter().copied()).chain(m.dc).collect();
-        let waits = |a: ActionIx| m[a].task == Task::DoShutdown && m[a].node.is_some_and(|node| needed.contains(&node));
+        let busy: BTreeSet<NodeIx> =
+            real.flat_map(|action| involved(m, action)).chain(self.busy.nodes.iter().copied()).collect();
+        let needs_votes = busy.iter().any(|&node| m[node].is(NodeFlags::SHUTDOWN) && !m[node].is_remote_type());
+        let is_needed = |node: NodeIx| needs_votes || busy.contains(&node) || m.dc == Some(node);
+        let waits = |a: ActionIx| m[a].task == Task::DoShutdown && m[a].node.is_some_and(is_needed);
         (0..self.graph.steps.len()).filter(|&at| waits(action_of(&self.graph.steps[at]))).map(Fact::Step).collect()
     }
 
