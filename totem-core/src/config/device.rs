@@ -90,6 +90,17 @@ pub struct HeuristicsSettings {
 /// Most commands.
 const COMMANDS: usize = 32;
 
+/// Reads a switch as `corosync-qdevice` and `corosync-qnetd` do: `on`, `yes` or `1`, and `off`, `no` or `0`, in any
+/// letter case. Corosync itself is stricter.
+#[must_use]
+pub fn parse_device_switch(text: &str) -> Option<bool> {
+    match text.to_ascii_lowercase().as_str() {
+        "on" | "yes" | "1" => Some(true),
+        "off" | "no" | "0" => Some(false),
+        _ => None,
+    }
+}
+
 struct Keys<'a>(&'a Cmap);
 
 impl Keys<'_> {
@@ -119,14 +130,9 @@ impl Keys<'_> {
     }
 
     fn switch(&self, key: &str, default: bool) -> Result<bool, Invalid> {
-        match self.text(key) {
-            None => Ok(default),
-            Some("on") => Ok(true),
-            Some("off") => Ok(false),
-            Some(other) => {
-                Err(Keys::wrong(key, other, "on or off", format!("quorum.device.{key} value is not valid.")))
-            }
-        }
+        let Some(text) = self.text(key) else { return Ok(default) };
+        parse_device_switch(text)
+            .ok_or_else(|| Keys::wrong(key, text, "on or off", format!("quorum.device.{key} value is not valid.")))
     }
 }
 
@@ -178,7 +184,8 @@ fn read_net(keys: &Keys<'_>, config: &Config, timeout: Duration) -> Result<NetSe
         })?,
     };
     // The driver takes care of encryption.
-    if let Some(other) = keys.text("net.tls").filter(|text| !matches!(*text, "on" | "off" | "required")) {
+    let is_mode = |text: &str| parse_device_switch(text).is_some() || text.eq_ignore_ascii_case("required");
+    if let Some(other) = keys.text("net.tls").filter(|text| !is_mode(text)) {
         let text = "quorum.device.net.tls value is not valid.";
         return Err(Keys::wrong("net.tls", other, "on, off or required", text));
     }
@@ -213,19 +220,10 @@ fn read_net(keys: &Keys<'_>, config: &Config, timeout: Duration) -> Result<NetSe
             })?
         }
     };
-    let ip_version = match keys.text("net.force_ip_version") {
-        None | Some("0") => 0,
-        Some("4") => 4,
-        Some("6") => 6,
-        Some(other) => {
-            return Err(Keys::wrong(
-                "net.force_ip_version",
-                other,
-                "0, 4 or 6",
-                "force_ip_version must be one of 0|4|6",
-            ));
-        }
-    };
+    let version = keys.text("net.force_ip_version").unwrap_or("0");
+    let ip_version = version.parse::<u8>().ok().filter(|version| [0, 4, 6].contains(version)).ok_or_else(|| {
+        Keys::wrong("net.force_ip_version", version, "0, 4 or 6", "force_ip_version must be one of 0|4|6")
+    })?;
     Ok(NetSettings {
         host: host.to_owned(),
         port,
@@ -295,13 +293,14 @@ fn read_heuristics(
     timeout: Duration,
     sync_timeout: Duration,
 ) -> Result<Option<HeuristicsSettings>, Invalid> {
-    let regular = match keys.text("heuristics.mode") {
-        None | Some("off") => return Ok(None),
-        Some("on") => true,
-        Some("sync") => false,
-        Some(other) => {
+    let mode = keys.text("heuristics.mode").unwrap_or("off");
+    let regular = match parse_device_switch(mode) {
+        Some(false) => return Ok(None),
+        Some(true) => true,
+        None if mode.eq_ignore_ascii_case("sync") => false,
+        None => {
             let text = "quorum.device.heuristics.mode must be on, sync or off";
-            return Err(Keys::wrong("heuristics.mode", other, "on, sync or off", text));
+            return Err(Keys::wrong("heuristics.mode", mode, "on, sync or off", text));
         }
     };
     let range = (1000, 120_000);
@@ -477,5 +476,29 @@ mod tests {
         let words: Vec<_> = heuristics.commands.iter().map(|(name, words)| (name.as_str(), words.join("|"))).collect();
         assert_eq!(words, [("a", "/bin/true".to_owned()), ("b", "/bin/test|-f|/a b|c d".to_owned())]);
         assert_eq!(super::words("a \"\" b"), ["a", "", "b"]);
+    }
+
+    /// Recorded with corosync-qdevice 3.0.3.
+    #[test]
+    fn spellings_are_those_of_corosync_qdevice() {
+        let heuristics = |mode: &str| net(&format!("}}\nheuristics {{\nmode: {mode}\nexec_a: /bin/true\n"));
+        for (words, meaning) in
+            [("on ON On yes YES 1", Some(true)), ("off Off no No 0", Some(false)), ("true false y n 01 2", None)]
+        {
+            for word in words.split(' ') {
+                assert_eq!(net(&format!("tls: {word}\n")).is_ok(), meaning.is_some(), "{word}");
+                assert_eq!(heuristics(word).ok().flatten().map(|it| it.heuristics.is_some()), meaning, "{word}");
+                let settings = net(&format!("keep_active_partition_tie_breaker: {word}\n")).ok().flatten();
+                let keeps = settings.map(|it| matches!(it.model, DeviceModel::Net(net) if net.keep_active));
+                assert_eq!(keeps, meaning, "{word}");
+            }
+        }
+        assert_eq!(heuristics("SYNC").unwrap().unwrap().heuristics.unwrap().interval, None);
+        for good in ["tls: Required", "port: +2000", "port: 02000", "force_ip_version: 04", "tie_breaker: +1"] {
+            assert!(net(&format!("{good}\n")).is_ok(), "{good}");
+        }
+        for bad in ["tls: req", "port: 0x7d0", "connect_timeout: 2000s", "algorithm: LMS", "tie_breaker: LOWEST"] {
+            assert!(net(&format!("{bad}\n")).is_err(), "{bad}");
+        }
     }
 }

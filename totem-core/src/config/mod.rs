@@ -41,7 +41,7 @@ use std::fmt;
 pub use cmap::{Cmap, KeyChange, Value, ValueError};
 pub use codes::CsError;
 pub(crate) use device::heartbeat;
-pub use device::{DeviceModel, DeviceSettings, HeuristicsSettings, NetSettings};
+pub use device::{DeviceModel, DeviceSettings, HeuristicsSettings, NetSettings, parse_device_switch};
 pub use directives::Remark;
 pub use error::{Error, Invalid, ParseError, ParseErrorKind, Problem};
 pub use host::{Host, HostAddress, IpVersion, names_to_resolve};

@@ -19,7 +19,7 @@ use rustls::{
     CertificateError, ClientConfig, ClientConnection, DigitallySignedStruct, RootCertStore, SignatureScheme,
     StreamOwned,
 };
-use totem_core::config::Config;
+use totem_core::config::{Config, parse_device_switch};
 use totem_core::quorum::arbiter::{Framing, Kind, Message};
 
 /// `quorum.device.net.tls`.
@@ -36,8 +36,8 @@ pub(super) enum TlsMode {
 impl TlsMode {
     pub(super) fn of(config: &Config) -> TlsMode {
         match config.map.get_str("quorum.device.net.tls") {
-            Some("off") => TlsMode::Off,
-            Some("required") => TlsMode::Required,
+            Some(text) if parse_device_switch(text) == Some(false) => TlsMode::Off,
+            Some(text) if text.eq_ignore_ascii_case("required") => TlsMode::Required,
             _ => TlsMode::On,
         }
     }

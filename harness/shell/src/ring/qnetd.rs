@@ -8,6 +8,7 @@ use crate::command_line::{flag, valued};
 use crate::signals;
 use crate::startup::Cause;
 use harness_drive::device::{ArbiterServer, ArbiterServerOptions, ArbiterTls};
+use totem_core::config::parse_device_switch;
 
 /// What is wrong with the command line.
 #[derive(Debug, thiserror::Error)]
@@ -79,16 +80,14 @@ fn read(args: &[String]) -> Result<Invocation, UsageError> {
             Word::Valued('p', text) => {
                 port = text.parse().ok().filter(|p| *p != 0).ok_or(UsageError::Port)?;
             }
-            Word::Valued('s', text) => match text.as_str() {
-                "on" | "off" => (offered, tls.required) = (text == "on", false),
+            Word::Valued('s', text) => match text.to_ascii_lowercase().as_str() {
+                mode @ ("on" | "off") => (offered, tls.required) = (mode == "on", false),
                 "req" | "required" => (offered, tls.required) = (true, true),
                 _ => return Err(UsageError::Tls),
             },
-            Word::Valued('c', text) => match text.as_str() {
-                "on" | "yes" | "1" => tls.client_certificates = true,
-                "off" | "no" | "0" => tls.client_certificates = false,
-                _ => return Err(UsageError::ClientCertificates),
-            },
+            Word::Valued('c', text) => {
+                tls.client_certificates = parse_device_switch(&text).ok_or(UsageError::ClientCertificates)?;
+            }
             Word::Valued('m', text) => {
                 max_clients = text.parse().map_err(|_| UsageError::MaxClients { text: text.to_owned() })?;
             }
