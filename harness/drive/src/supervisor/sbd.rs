@@ -42,6 +42,11 @@ impl Sbd {
         self.settings.watchdog.as_ref().map(|(_, timeout)| *timeout)
     }
 
+    /// What is wrong with its settings, for the log.
+    pub fn warnings(&self) -> &[String] {
+        &self.settings.warnings
+    }
+
     pub(crate) fn due(&self) -> Duration {
         self.feeder.poll_timeout()
     }

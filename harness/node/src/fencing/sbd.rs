@@ -3,11 +3,28 @@
 //! sbd asks the node for its [`Phase`] every second. Without a disk, it feeds the machine's watchdog only while it gets
 //! answers. The settings are those of sbd(8).
 
-use cib_core::rules::parse_boolean;
+use cib_core::rules::{parse_boolean, parse_integer, parse_milliseconds};
 use std::time::Duration;
 
 /// How long sbd continues feeding after the node's last answer.
 const DETECTION: Duration = Duration::from_secs(5);
+/// The default of `SBD_WATCHDOG_TIMEOUT`.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The variables of sbd(8).
+const VARIABLES: [&str; 11] = [
+    "SBD_DELAY_START",
+    "SBD_DEVICE",
+    "SBD_MOVE_TO_ROOT_CGROUP",
+    "SBD_OPTS",
+    "SBD_PACEMAKER",
+    "SBD_STARTMODE",
+    "SBD_SYNC_RESOURCE_STARTUP",
+    "SBD_TIMEOUT_ACTION",
+    "SBD_WATCHDOG",
+    "SBD_WATCHDOG_DEV",
+    "SBD_WATCHDOG_TIMEOUT",
+];
+const UNRELIABLE: &str = "sbd does not count as this node's watchdog (stonith-watchdog-timeout)";
 
 /// How far the start or the shutdown of a node has come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -33,39 +50,90 @@ pub struct Settings {
     /// The device and the timeout for [`NodeConfig::watchdog`](crate::NodeConfig::watchdog), if sbd resets a machine
     /// whose node hangs. With a disk it does not.
     pub watchdog: Option<(String, Duration)>,
+    /// For the log: values that are invalid, or that keep sbd from counting as the watchdog.
+    pub warnings: Vec<String>,
 }
 
 impl Settings {
-    /// Reads the variables `SBD_*`.
+    /// Reads the variables `SBD_*`. The options in `SBD_OPTS` overrule the others.
     pub fn read(variable: impl Fn(&str) -> Option<String>) -> Settings {
-        let text = |name| variable(name).filter(|text| !text.trim().is_empty());
-        let is = |name, default| text(name).map_or(default, |text| parse_boolean(&text) == Some(true));
-        // Options overrule the variables.
-        let watches = is("SBD_PACEMAKER", true) && keeps_defaults(&text("SBD_OPTS").unwrap_or_default());
-        let device = text("SBD_WATCHDOG_DEV").unwrap_or_else(|| "/dev/watchdog".to_owned());
-        let resets = watches && text("SBD_DEVICE").is_none() && is("SBD_WATCHDOG", true) && device != "/dev/null";
-        let seconds = text("SBD_WATCHDOG_TIMEOUT").and_then(|text| text.trim().parse::<u32>().ok());
-        let timeout = seconds.filter(|&seconds| resets && seconds > 0).map(|n| Duration::from_secs(n.into()));
-        Settings {
-            waits_for_ping: watches && is("SBD_SYNC_RESOURCE_STARTUP", false),
-            // A node promises twice its timeout, which has to cover the detection, too.
-            watchdog: timeout.map(|timeout| (device, timeout.max(DETECTION))),
+        let text = |name: &str| variable(name).filter(|text| !text.trim().is_empty());
+        // sbd's defaults say nothing about an sbd whose file the node has not been given.
+        if VARIABLES.iter().all(|name| variable(name).is_none()) {
+            return Settings::unreliable("the node's environment has no variables SBD_*");
         }
+        let options = match options(&text("SBD_OPTS").unwrap_or_default()) {
+            Ok(options) => options,
+            Err(word) => return Settings::unreliable(&format!("SBD_OPTS has '{word}'")),
+        };
+        let given = |letter| options.iter().filter(move |(it, _)| *it == letter).map(|(_, value)| value.as_str());
+        let mut warnings = Vec::new();
+        let mut is = |name: &str, default| {
+            let Some(text) = text(name) else { return default };
+            parse_boolean(&text).unwrap_or_else(|| {
+                warnings.push(format!("{name}='{text}' is neither yes nor no, and sbd reads it as no"));
+                false
+            })
+        };
+        // Given twice, an option turns its feature off.
+        let by_option = |letter| Some(given(letter).count()).filter(|&count| count > 0).map(|count| count % 2 == 1);
+        let watches = by_option('P').unwrap_or_else(|| is("SBD_PACEMAKER", true));
+        let feeds = by_option('W').unwrap_or_else(|| is("SBD_WATCHDOG", true));
+        let waits_for_ping = watches && is("SBD_SYNC_RESOURCE_STARTUP", false);
+        let device = given('w').next_back().map(str::to_owned).or_else(|| text("SBD_WATCHDOG_DEV"));
+        let device = device.unwrap_or_else(|| "/dev/watchdog".to_owned());
+        let has_disk = given('d').next().is_some() || text("SBD_DEVICE").is_some();
+        let mut watchdog = None;
+        if watches && feeds && !has_disk && device != "/dev/null" {
+            match timeout(given('1').next_back(), text("SBD_WATCHDOG_TIMEOUT").as_deref()) {
+                // A node promises twice its timeout, which has to cover the detection, too.
+                Ok(timeout) => watchdog = Some((device, timeout.max(DETECTION))),
+                Err(setting) => warnings.push(format!("{UNRELIABLE}: {setting} is no time of a second or more")),
+            }
+        }
+        Settings { waits_for_ping, watchdog, warnings }
+    }
+
+    fn unreliable(why: &str) -> Settings {
+        Settings { warnings: vec![format!("{UNRELIABLE}: {why}")], ..Settings::default() }
     }
 }
 
-/// Whether these options only name the node, log more, or turn on what is on. Given twice, `-W` and `-P` turn it off.
-fn keeps_defaults(options: &str) -> bool {
-    let mut words = options.split_whitespace();
+/// The timeout that sbd gives the watchdog, from the option `-1` or the variable. The error names the setting.
+fn timeout(option: Option<&str>, variable: Option<&str>) -> Result<Duration, String> {
+    let (seconds, setting) = match (option, variable) {
+        (Some(text), _) => (parse_integer(text), format!("'-1 {text}' in SBD_OPTS")),
+        (None, Some(text)) => {
+            // With the libraries of Pacemaker 2, sbd reads a number with a sign as 0.
+            let ms = parse_milliseconds(text).ok().filter(|_| !text.trim_start().starts_with('+'));
+            (ms.map(|ms| ms / 1000), format!("SBD_WATCHDOG_TIMEOUT='{text}'"))
+        }
+        (None, None) => return Ok(DEFAULT_TIMEOUT),
+    };
+    let seconds = seconds.and_then(|seconds| u32::try_from(seconds).ok()).filter(|&seconds| seconds > 0);
+    seconds.map(|seconds| Duration::from_secs(seconds.into())).ok_or(setting)
+}
+
+/// Splits options as `getopt` does, into letters and their values. The error is the first word with an option that may
+/// delay or prevent a reset, or that is unknown.
+fn options(line: &str) -> Result<Vec<(char, String)>, String> {
+    let mut found = Vec::new();
+    let mut words = line.split_whitespace();
     while let Some(word) = words.next() {
-        match word {
-            "-n" => _ = words.next(),
-            "-v" | "-vv" | "-vvv" => {}
-            "-W" | "-P" if !words.clone().any(|later| later == word) => {}
-            _ => return false,
+        let mut letters = word.strip_prefix('-').filter(|rest| !rest.is_empty()).ok_or(word)?.chars();
+        while let Some(letter) = letters.next() {
+            if "vPRW".contains(letter) {
+                found.push((letter, String::new()));
+            } else if "1245dnrsSw".contains(letter) {
+                let value = Some(letters.as_str()).filter(|rest| !rest.is_empty()).or_else(|| words.next());
+                found.push((letter, value.ok_or(word)?.to_owned()));
+                break;
+            } else {
+                return Err(word.to_owned());
+            }
         }
     }
-    true
+    Ok(found)
 }
 
 /// The start and the shutdown of a node, in step with sbd. By default there is no sbd to wait for.
@@ -135,13 +203,13 @@ mod tests {
             assert_eq!(seconds(same), Some(5), "{same}");
         }
         assert_eq!(seconds("SBD_WATCHDOG_TIMEOUT=40"), Some(40));
-        let variables =
-            ["SBD_DEVICE=/dev/b", "SBD_PACEMAKER=no", "SBD_WATCHDOG_DEV=/dev/null", "SBD_WATCHDOG_TIMEOUT="];
+        let variables = ["SBD_DEVICE=/dev/b", "SBD_PACEMAKER=no", "SBD_WATCHDOG_DEV=/dev/null", "SBD_WATCHDOG=no"];
         for none in variables.into_iter().chain(["SBD_OPTS=-W -W", "SBD_OPTS=-d /dev/b", "SBD_OPTS=-Z"]) {
             assert_eq!(seconds(none), None, "{none}");
         }
         assert!(!settings("SBD_PACEMAKER=no").waits_for_ping);
-        assert_eq!(Settings::read(|_| None), Settings::default());
+        let unknown = Settings::read(|_| None);
+        assert_eq!((unknown.waits_for_ping, unknown.watchdog, unknown.warnings.len()), (false, None, 1));
     }
 
     #[test]
@@ -162,5 +230,40 @@ mod tests {
         let mut alone = Handshake::default();
         alone.handle_clean_exit();
         assert!(!alone.must_linger());
+    }
+
+    /// Recorded from the timeout that sbd 1.5.2 gives its watchdog.
+    #[test]
+    fn the_timeout_is_read_as_by_sbd() {
+        let read = |text: &str| settings(&format!("SBD_WATCHDOG_TIMEOUT={text}"));
+        for (texts, seconds) in [
+            ("7|7s|7S|7 s| 7|7 |7.9|7seconds|7500ms|7000000us", 7),
+            ("1m|1min", 60),
+            ("1h", 3600),
+            ("010", 10),
+            ("", 5),
+        ] {
+            for text in texts.split('|') {
+                assert_eq!(read(text).watchdog.map(|it| it.1.as_secs()), Some(seconds), "{text}");
+            }
+        }
+        for text in ["+7", "500ms", "7x", "PT7S", "0", "-7", "x", "0x10"] {
+            let Settings { watchdog, warnings, .. } = read(text);
+            assert!(watchdog.is_none() && warnings[0].contains(&format!("'{text}'")), "{text}");
+        }
+    }
+
+    #[test]
+    fn options_overrule_variables() {
+        let read = |text: &str| settings(&format!("SBD_OPTS={text}"));
+        for text in ["-1 9", "-19", "-v1 +9", "-1 20 -1 9 -WWW -nn1 -5 3"] {
+            assert_eq!(read(text).watchdog, Some(("/dev/watchdog".to_owned(), Duration::from_secs(9))), "{text}");
+        }
+        assert_eq!(read("-w /dev/dog").watchdog.unwrap().0, "/dev/dog");
+        for text in ["-vW -W", "-PP", "-1 0", "-w/dev/null", "-T", "-cc", "-1", "watch"] {
+            assert_eq!(read(text).watchdog, None, "{text}");
+        }
+        assert!(read("-vT").warnings[0].contains("'-vT'"));
+        assert!(settings("SBD_PACEMAKER=2").warnings[0].contains("SBD_PACEMAKER='2'"));
     }
 }

@@ -302,6 +302,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
     // A node with another socket may be one of several on this machine, and must not answer for the real one.
     let is_main = socket == Path::new(DEFAULT_SOCKET);
     let sbd = is_main.then(Sbd::find).flatten();
+    sbd.iter().flat_map(Sbd::warnings).for_each(|warning| logger.warn(warning));
     let node_config = NodeConfig {
         watchdog: watchdog.as_ref().map_or_else(|| sbd.as_ref()?.reliable_timeout(), Feeding::reliable_timeout),
         seed: u64::from_le_bytes(random()?[..8].try_into().expect("eight bytes")),
