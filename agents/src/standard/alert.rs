@@ -144,7 +144,7 @@ impl AlertEvent {
             ],
             Self::Resource { node, resource, task, interval_ms, rc, target_rc, status, exec_time_ms, timeout_ms } => {
                 let unknown_time = *status == ExecutionStatus::Timeout && *exec_time_ms == 0;
-                let text = if *status == ExecutionStatus::Done { rc.text() } else { status.text() };
+                let text = if *status == ExecutionStatus::Done { rc.script_text() } else { status.script_text() };
                 vec![
                     ("node", node.clone()),
                     ("desc", text.to_owned()),
@@ -173,7 +173,7 @@ impl AlertEvent {
         let status = match (result.is_ok(), result.status) {
             (true, _) => "OK",
             (false, ExecutionStatus::Done) => "Error",
-            (false, other) => other.text(),
+            (false, other) => other.script_text(),
         };
         let reason = result.reason.as_deref().map(|r| format!(" ({r})")).unwrap_or_default();
         format!(
@@ -311,7 +311,7 @@ mod tests {
             timeout_ms: 20_000,
         };
         let expected = [
-            "CRM_alert_desc=Timed out",
+            "CRM_alert_desc=Timed Out",
             "CRM_alert_exec_time=20000",
             "CRM_alert_interval=0",
             "CRM_alert_kind=resource",
@@ -384,5 +384,23 @@ mod tests {
         assert_eq!(timestamp("%Ey %Od %-Om %EY%%Ey", at).as_deref(), Some("69 31 12 1969%Ey"));
         assert_eq!(timestamp("%", at), None);
         assert_eq!(timestamp("é%1Né", at).as_deref(), Some("é1é"));
+    }
+
+    #[test]
+    fn results_have_the_words_of_pacemaker_2() {
+        for (rc, word) in [(0, "ok"), (1, "error"), (7, "not running"), (9, "promoted (failed)"), (42, "unknown")] {
+            let event = AlertEvent::Resource {
+                node: "n1".into(),
+                resource: "db".into(),
+                task: "monitor".into(),
+                interval_ms: 0,
+                rc: ExitStatus(rc),
+                target_rc: ExitStatus::OK,
+                status: ExecutionStatus::Done,
+                exec_time_ms: 1,
+                timeout_ms: 20_000,
+            };
+            assert_eq!(environment(&event, &AlertTarget::new("a", "/x"))[0], format!("CRM_alert_desc={word}"));
+        }
     }
 }

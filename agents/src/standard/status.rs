@@ -54,6 +54,25 @@ impl ExitStatus {
             _ => "Unknown exit status",
         }
     }
+
+    /// The text of Pacemaker 2, which scripts compare.
+    pub fn script_text(self) -> &'static str {
+        match self.0 {
+            0 => "ok",
+            1 => "error",
+            2 => "invalid parameter",
+            3 => "unimplemented feature",
+            4 => "insufficient privileges",
+            5 => "not installed",
+            6 => "not configured",
+            7 => "not running",
+            8 => "promoted",
+            9 => "promoted (failed)",
+            190 => "OCF_DEGRADED",
+            191 => "promoted (degraded)",
+            _ => "unknown",
+        }
+    }
 }
 
 impl fmt::Display for ExitStatus {
@@ -136,6 +155,17 @@ impl ExecutionStatus {
             Self::Invalid => "Cannot execute now",
             Self::NoFenceDevice => "No fence device",
             Self::NoSecrets => "CIB secrets unavailable",
+        }
+    }
+
+    /// The text of Pacemaker 2, which agents and alert scripts compare.
+    pub fn script_text(self) -> &'static str {
+        match self {
+            Self::Pending => "pending",
+            Self::Done => "complete",
+            Self::Timeout => "Timed Out",
+            Self::NotSupported => "NOT SUPPORTED",
+            other => other.text(),
         }
     }
 }

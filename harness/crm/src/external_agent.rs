@@ -3,13 +3,14 @@
 //! The results come from the journals of the members, because the CIB keeps only the last one of each resource.
 
 use super::monitor::{IN_BACKGROUND, Refused};
+use agents::standard::ExitStatus;
 use cib_core::cib::{CallOptions, Operation, Request};
 use harness_client::history::{HistoryError, read_entries};
 use harness_client::{ClientError, NodeClient, fencing_history};
 use harness_node::RecordQuestion;
 use harness_node::journal::{Entry, Outcome};
 use harness_shell::cib_tools::tool::Arguments;
-use policy_core::display::report::{Fencing, FencingState, result_text};
+use policy_core::display::report::{Fencing, FencingState};
 use std::collections::{BTreeMap, VecDeque};
 use std::os::unix::fs::PermissionsExt;
 use std::path::PathBuf;
@@ -159,11 +160,12 @@ impl Results {
     /// The event for an entry, unless it has no result or repeats that of another member.
     fn event(&mut self, entry: &Entry) -> Option<Event> {
         let result @ Outcome { code, expected, status, took_ms, .. } = entry.result.as_ref()?;
+        let failure = u8::try_from(*code).map_or(ExitStatus::UNKNOWN, ExitStatus).script_text();
         let event = vec![
             ("node", entry.target.clone()?),
             ("rsc", entry.resource.clone()?),
             ("task", entry.operation.clone()?),
-            ("desc", if result.is_failure() { result_text(*code) } else { "OK" }.to_owned()),
+            ("desc", if result.is_failure() { failure } else { "OK" }.to_owned()),
             ("rc", code.to_string()),
             ("target_rc", expected.to_string()),
             ("status", status.to_string()),

@@ -3,6 +3,7 @@
 use super::super::state::date;
 use super::{Call, Subject};
 use crate::failure::{Failure, NO_SUCH};
+use agents::standard::ExecutionStatus;
 use cib_core::xml::{Document, Style, XmlNode as Element};
 use policy_core::display::report::{self, execution_status_text, printable};
 use policy_core::scheduler::config::constraints;
@@ -147,7 +148,9 @@ fn operation(
     let state = resource.map_or_else(|| "Unknown resource".to_owned(), |r| report::resource_line(m, r));
     let state = if resource.is_some() { state } else { format!("{state} {}", m.text(m[entry.history].id)) };
     let when = change.as_ref().map(|change| format!(", last-rc-change='{change}', exec={exec}ms")).unwrap_or_default();
-    let line = format!("{state}: {key} (node={node}, call={number}, rc={rc}{when}): {status}");
+    // Agents compare the last word.
+    let word = ExecutionStatus::from_code(entry.status.unwrap_or(0)).map_or(status, ExecutionStatus::script_text);
+    let line = format!("{state}: {key} (node={node}, call={number}, rc={rc}{when}): {word}");
     call.output.line(&printable(&line));
     let name = resource.map(|r| report::displayed_id(m, r));
     let agent = resource.map(|r| {
