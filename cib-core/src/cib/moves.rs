@@ -54,7 +54,8 @@ impl<'a> Order<'a> {
     #[must_use]
     pub fn id(&self) -> String {
         let Order { resource, node, .. } = self;
-        if self.ban { format!("cli-ban-{resource}-on-{node}") } else { format!("cli-prefer-{resource}") }
+        let id = if self.ban { format!("cli-ban-{resource}-on-{node}") } else { format!("cli-prefer-{resource}") };
+        crate::xml::sanitize_id(&id)
     }
 
     /// The ids of the earlier orders that this one replaces: one of the same kind, and a ban from its node.
@@ -149,9 +150,12 @@ pub fn given(cib: &Document) -> impl Iterator<Item = Order<'_>> {
         let by_rule = || cib.attr(parts().find(|&part| cib.attr(part, "attribute") == Some("#uname"))?, "value");
         let (id, resource) = (cib.id(constraint)?, cib.attr(constraint, "rsc")?);
         let banned = id.strip_prefix(&format!("cli-ban-{resource}-on-"));
+        let named = cib.attr(constraint, "node").or_else(by_rule);
+        // The id lacks some characters of a name, such as the colons of an address.
+        let exact = named.filter(|node| Order::ban(resource, node).id() == id);
         let order = Order {
             resource,
-            node: banned.or(cib.attr(constraint, "node")).or_else(by_rule).unwrap_or_default(),
+            node: exact.or(banned).or(named).unwrap_or_default(),
             ban: banned.is_some(),
             promoted: matches!(cib.attr(constraint, "role"), Some("Promoted" | "Master")),
             end: parts()

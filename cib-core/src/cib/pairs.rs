@@ -1,6 +1,6 @@
 //! Name/value pairs (`nvpair`), and the sets that hold them.
 
-use crate::xml::{Document, XmlNode};
+use crate::xml::{Document, XmlNode, sanitize_id};
 
 /// Adds a pair to the end of `set`, and returns it.
 pub fn append(doc: &mut Document, set: XmlNode, id: &str, name: &str, value: &str) -> XmlNode {
@@ -9,9 +9,17 @@ pub fn append(doc: &mut Document, set: XmlNode, id: &str, name: &str, value: &st
     pair
 }
 
-/// Appends a pair to `set` with the usual id: that of the set, a hyphen, and the name.
+/// The usual id of a new pair: that of the set, a hyphen, and the name. Names such as `a:0` and `a.0` give the same id,
+/// so one that is taken gets a number.
+pub fn new_id(set_id: &str, name: &str, is_taken: impl Fn(&str) -> bool) -> String {
+    let usual = sanitize_id(&format!("{set_id}-{name}"));
+    let numbered = (0..=u16::MAX).map(|number| format!("{usual}-{number}"));
+    core::iter::once(usual.clone()).chain(numbered).find(|id| !is_taken(id)).unwrap_or_else(|| usual.clone())
+}
+
+/// Appends a pair to `set` with the [usual id](new_id).
 pub fn add(doc: &mut Document, set: XmlNode, name: &str, value: &str) -> XmlNode {
-    let id = format!("{}-{name}", doc.id(set).unwrap_or("set"));
+    let id = new_id(doc.id(set).unwrap_or("set"), name, |id| doc.children(set).any(|pair| doc.id(pair) == Some(id)));
     append(doc, set, &id, name, value)
 }
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::keyword::Keyword;
-use crate::xml::{Document, XmlNode};
+use crate::xml::{Document, XmlNode, sanitize_id};
 
 /// Elements that never get an id.
 const WITHOUT_ID: [&str; 15] = [
@@ -135,7 +135,7 @@ impl Assignment<'_, '_, '_> {
             | "deny" => format!("{prefix}-{tag}"),
             _ => prefix,
         };
-        self.taken.free(wanted)
+        self.taken.free(if tag == "node" { wanted } else { sanitize_id(&wanted) })
     }
 
     /// The old element that this one replaces [SH-5.3].

@@ -62,7 +62,7 @@ impl Tentative {
                 name: name.to_owned(),
                 value: Some(word.to_owned()),
                 base: None,
-                id: format!("nodes-{node}-{name}"),
+                id: crate::xml::sanitize_id(&format!("nodes-{node}-{name}")),
                 kind: "instance_attributes".to_owned(),
                 set: format!("nodes-{node}"),
             },

@@ -55,7 +55,7 @@ pub use xpath::{Found, XPath, XPathError};
 #[allow(deprecated, reason = "the released path")]
 pub use crate::compat::NodeIx;
 #[doc(hidden)]
-pub use names::{is_name_char, is_name_start};
+pub use names::{is_name_char, is_name_start, sanitize_id};
 
 pub(crate) use names::is_name;
 pub(crate) use text::comment;

@@ -160,6 +160,27 @@ pub fn is_name_char(c: char) -> bool {
     is_name_start(c) || matches!(c, '-' | '.' | '0'..='9' | '\u{B7}' | '\u{300}'..='\u{36F}' | '\u{203F}'..='\u{2040}')
 }
 
+/// Turns a text into an id that the schema accepts. Each byte of an invalid character, such as a colon, becomes a dot,
+/// and the very first one an underscore [CT-8.6].
+///
+/// ```
+/// assert_eq!(cib_core::xml::sanitize_id("nodes-1-master-app:0"), "nodes-1-master-app.0");
+/// assert_eq!(cib_core::xml::sanitize_id("#x y"), "_x.y");
+/// ```
+#[must_use]
+pub fn sanitize_id(text: &str) -> String {
+    let mut id = String::with_capacity(text.len());
+    for (at, c) in text.char_indices() {
+        if c != ':' && if at == 0 { is_name_start(c) } else { is_name_char(c) } {
+            id.push(c);
+        } else {
+            id.push(if at == 0 { '_' } else { '.' });
+            id.extend(core::iter::repeat_n('.', c.len_utf8() - 1));
+        }
+    }
+    id
+}
+
 /// The ASCII characters that are allowed in a name. Nearly all names consist only of these.
 const PLAIN: [bool; 128] = {
     let mut plain = [false; 128];

@@ -4,9 +4,9 @@ use super::declaration::{Declaration, Edit, Object};
 use super::error::require;
 use super::names::{Names, clone_around, within};
 use super::{ClusterError, INFINITY, Origin, removal, settings};
-use crate::scheduler::config::valid_id;
 use cib_core::Document;
 use cib_core::crmsh::{self, Configuration, ConfigureError, Level};
+use cib_core::xml::sanitize_id;
 use std::collections::BTreeSet;
 
 /// Adds the declarations to a CIB. Between two edits, each comes after those that it refers to.
@@ -164,7 +164,7 @@ impl Shell {
     /// The id of a constraint, such as `web-after-db`. Different names can give the same id, which then gets a number.
     /// An earlier constraint with such an id is replaced if it has these attributes.
     fn id(&mut self, wanted: &str, attributes: [(&str, &str); 2]) -> String {
-        let wanted = valid_id(&wanted.replace(':', "-"));
+        let wanted = sanitize_id(&wanted.replace(':', "-"));
         let (cib, stem) = (self.copy.document(), wanted.to_ascii_lowercase());
         let has = |n, (name, value): (&str, &str)| {
             cib.attr(n, name).is_some_and(|old| old == value || name == "node" && old.eq_ignore_ascii_case(value))

@@ -4,9 +4,9 @@ use super::ClusterError;
 use super::declaration::{Set, Setting};
 use super::error::require;
 use super::names::{Names, clone_around, within};
-use crate::scheduler::config::valid_id;
 use cib_core::options::cluster_option;
 use cib_core::xml::check_text;
+use cib_core::xml::sanitize_id;
 use cib_core::{Document, XmlNode};
 use rustc_hash::FxHashSet;
 
@@ -36,7 +36,7 @@ pub(super) fn repair_ids(cib: &mut Document) {
         .descendants(cib.root())
         .filter(|&n| matches!(cib.name(n), "nvpair" | "instance_attributes" | "utilization"));
     let ids = derived.filter_map(|n| Some((n, cib.id(n)?.to_owned())));
-    let invalid: Vec<_> = ids.filter(|(_, id)| id.contains(':') || valid_id(id) != *id).collect();
+    let invalid: Vec<_> = ids.filter(|(_, id)| sanitize_id(id) != *id).collect();
     let mut sets = Sets::new(cib);
     invalid.into_iter().for_each(|(element, id)| sets.identify(element, &id));
 }
@@ -167,7 +167,7 @@ impl<'a> Sets<'a> {
 
     fn identify(&mut self, element: XmlNode, wanted: &str) {
         let number = if wanted.starts_with(|c: char| c.is_ascii_digit()) { "num-" } else { "" };
-        let wanted = valid_id(&format!("{number}{wanted}").replace(':', "."));
+        let wanted = sanitize_id(&format!("{number}{wanted}"));
         let mut candidates = [wanted.clone()].into_iter().chain((0u32..).map(|number| format!("{wanted}-{number}")));
         let id = candidates.find(|id| self.ids.insert(id.clone())).unwrap_or_default();
         self.cib.set_attr(element, "id", &id);

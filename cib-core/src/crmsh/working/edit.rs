@@ -232,7 +232,7 @@ impl Configuration<'_> {
     /// An id for a new element: `wanted`, if necessary with a number that makes it unique.
     #[must_use]
     pub fn free_id(&self, wanted: &str) -> String {
-        Taken::new(&self.taken).free(wanted.to_owned())
+        Taken::new(&self.taken).free(crate::xml::sanitize_id(wanted))
     }
 
     /// Whether a meta attribute of the element is set to a true word.

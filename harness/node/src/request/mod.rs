@@ -17,7 +17,7 @@ use cib_core::cib::{Code, Operation, Request as CibRequest, pairs, settings};
 use cib_core::crmsh::{Circumstances, Line, command};
 use cib_core::patch::Ordered;
 use cib_core::rules::DateTime;
-use cib_core::xml::{Document, TextError, check_text};
+use cib_core::xml::{Document, TextError, check_text, sanitize_id};
 use policy_core::coordinator::attributes::{self, Update};
 use policy_core::coordinator::controller::CibWrite;
 use std::time::Duration;
@@ -422,7 +422,7 @@ impl Services {
 
     /// Deletes the unconditional values of a node attribute that have another id than [`node_attribute`] gives it.
     fn remove_other_values(&self, node_id: &str, name: &str) -> Vec<CibWrite> {
-        let (doc, own) = (self.cib(), format!("nodes-{node_id}-{name}"));
+        let (doc, own) = (self.cib(), sanitize_id(&format!("nodes-{node_id}-{name}")));
         let nodes = doc.path(doc.root(), &["configuration", "nodes"]).into_iter().flat_map(|all| doc.children(all));
         let values = nodes
             .filter(|&it| doc.id(it) == Some(node_id))
@@ -521,8 +521,8 @@ impl Services {
 
 /// Sets or removes a permanent attribute of a node.
 pub(crate) fn node_attribute(id: &str, node: &str, remote: bool, name: &str, value: Option<&str>) -> CibWrite {
-    let set = format!("nodes-{id}");
-    let pair = format!("{set}-{name}");
+    let set = sanitize_id(&format!("nodes-{id}"));
+    let pair = sanitize_id(&format!("{set}-{name}"));
     let Some(value) = value else {
         return CibWrite::Delete { xpath: format!("//nodes/node[@id='{id}']//nvpair[@id='{pair}']") };
     };

@@ -312,10 +312,13 @@ impl Call<'_> {
 
     fn create(&mut self, place: &Place, name: &str, value: &str) -> Result<(), Failure> {
         let block = self.args.value("set-name").map_or_else(|| place.block_id(), str::to_owned);
-        let id = self
-            .args
-            .value("id")
-            .map_or_else(|| policy_core::scheduler::config::valid_id(&format!("{block}-{name}")), str::to_owned);
+        let id = match self.args.value("id") {
+            Some(id) => id.to_owned(),
+            None => {
+                let others = place.pairs(&self.source, None)?;
+                cib_core::cib::pairs::new_id(&block, name, |id| others.iter().any(|pair| pair.id == id))
+            }
+        };
         let pair = Pair { id, name: name.to_owned(), value: value.to_owned() };
         if let Some((live, node)) = self.manager(place) {
             return self.tell_manager(&live, place, &node, &pair, Some(value));

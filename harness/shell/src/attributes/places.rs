@@ -2,9 +2,8 @@
 
 use crate::source::{Source, Unavailable};
 use cib_core::cib::{CallOptions, Code, Operation, Request, pairs};
-use cib_core::xml::{Document, XmlNode};
+use cib_core::xml::{Document, XmlNode, sanitize_id};
 use harness_client::xpath_literal;
-use policy_core::scheduler::config::valid_id;
 
 /// A node as the CIB knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -82,9 +81,9 @@ impl Place {
             Place::Cluster => "cib-bootstrap-options".to_owned(),
             Place::Defaults(name) => format!("{name}-options"),
             Place::Permanent { node, utilization } => {
-                valid_id(&format!("nodes-{}{}", node.id, if *utilization { "-utilization" } else { "" }))
+                sanitize_id(&format!("nodes-{}{}", node.id, if *utilization { "-utilization" } else { "" }))
             }
-            Place::Transient(node) | Place::Capacity(node) => valid_id(&format!("status-{}", node.id)),
+            Place::Transient(node) | Place::Capacity(node) => sanitize_id(&format!("status-{}", node.id)),
             Place::Tickets => "status-tickets".to_owned(),
         }
     }

@@ -4,6 +4,7 @@ use super::{Attribute, Attributes, Message, Output, Request, Value};
 use crate::coordinator::controller::{CibWrite, ElectionState};
 use cib_core::cib::pairs;
 use cib_core::xml::Document;
+use cib_core::xml::sanitize_id;
 use std::time::Duration;
 
 /// How long to wait after a failed write of an undampened attribute.
@@ -191,10 +192,10 @@ fn erasure(node: &str) -> CibWrite {
 fn write_value(name: &str, attribute: &Attribute, id: &str, of: &Value) -> CibWrite {
     let kind = if attribute.utilization { "utilization" } else { "instance_attributes" };
     let (set, prefix) = match &attribute.set {
-        Some(set) => (xml_id(set), set.clone()),
-        None => (xml_id(&format!("status-{id}")), format!("status-{id}")),
+        Some(set) => (sanitize_id(set), set.clone()),
+        None => (sanitize_id(&format!("status-{id}")), format!("status-{id}")),
     };
-    let pair = xml_id(&format!("{prefix}-{name}"));
+    let pair = sanitize_id(&format!("{prefix}-{name}"));
     let Some(value) = &of.value else {
         // Selects exactly one pair by the ids and the name. The name is in the kind of quotes that it does not contain.
         let quoted = ['\'', '"'].into_iter().find(|quote| !name.contains(*quote));
@@ -214,31 +215,4 @@ fn write_value(name: &str, attribute: &Attribute, id: &str, of: &Value) -> CibWr
         let set = pairs::set(doc, transient, kind, &set);
         pairs::append(doc, set, &pair, name, value);
     })
-}
-
-/// Turns a text into an XML id: each byte of an invalid character becomes a dot ([CT-8.6]).
-fn xml_id(text: &str) -> String {
-    let mut out = String::with_capacity(text.len());
-    for (i, c) in text.chars().enumerate() {
-        let letter = c.is_alphabetic() || c == '_';
-        let inner = letter || c.is_numeric() || matches!(c, '-' | '.');
-        if (i == 0 && letter) || (i > 0 && inner) {
-            out.push(c);
-        } else {
-            out.push(if i == 0 { '_' } else { '.' });
-            out.extend(std::iter::repeat_n('.', c.len_utf8() - 1));
-        }
-    }
-    out
-}
-
-#[cfg(test)]
-mod tests {
-    use super::xml_id;
-
-    #[test]
-    fn ids_hold_only_what_a_name_may() {
-        assert_eq!(xml_id("status-1-fail-count-r#start_0"), "status-1-fail-count-r.start_0");
-        assert_eq!(xml_id("#x"), "_x");
-    }
 }

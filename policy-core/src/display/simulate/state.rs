@@ -2,10 +2,10 @@
 
 use super::{Copy, Histories, InjectError};
 use crate::display::report::Report;
-use crate::scheduler::config::valid_id;
 use crate::scheduler::model::Element;
 use cib_core::cib::pairs;
 use cib_core::rules::parse_integer;
+use cib_core::xml::sanitize_id;
 
 /// The new state of a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -240,7 +240,7 @@ impl Copy<'_> {
             Some(pair) => pair,
             None => {
                 let set_id = self.cib.id(set).unwrap_or_default().to_owned();
-                pairs::append(self.cib, set, &valid_id(&format!("{set_id}-{name}")), name, value)
+                pairs::append(self.cib, set, &sanitize_id(&format!("{set_id}-{name}")), name, value)
             }
         };
         self.cib.set_attr(pair, "value", value);

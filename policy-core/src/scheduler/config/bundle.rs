@@ -1,6 +1,6 @@
 //! Bundles and their expansion into replicas [IN-12.3] to [IN-12.7] [ST-19.3].
 
-use cib_core::xml::{is_name_char, is_name_start};
+use cib_core::xml::sanitize_id;
 
 use super::bundle_settings::{Settings, add_defaults, addresses, control_port, host_entries, settings};
 use super::implied::{Connection, append_connection, append_op, append_set};
@@ -320,21 +320,11 @@ fn bundle_node(m: &mut Model, name: &str) -> NodeIx {
     node
 }
 
-/// Makes a valid XML id: each byte of an invalid character becomes a dot [IN-12.7].
+/// Makes the id of a bundle's resource: as [`sanitize_id`], but colons stay [IN-12.7].
 #[must_use]
 pub fn valid_id(text: &str) -> String {
-    let mut id = String::with_capacity(text.len());
-    for (at, c) in text.char_indices() {
-        if at == 0 && !is_name_start(c) {
-            id.push('_');
-            id.extend(std::iter::repeat_n('.', c.len_utf8() - 1));
-        } else if is_name_char(c) {
-            id.push(c);
-        } else {
-            id.extend(std::iter::repeat_n('.', c.len_utf8()));
-        }
-    }
-    id
+    // Sanitizing keeps the position of every byte.
+    sanitize_id(text).char_indices().map(|(at, c)| if text.as_bytes()[at] == b':' { ':' } else { c }).collect()
 }
 
 #[cfg(test)]

@@ -204,7 +204,8 @@ impl Change<'_, '_> {
             }
             ([], Some(value)) => {
                 let set = wanted.set.map_or_else(|| format!("{id}-{}", wanted.kind), str::to_owned);
-                let pair = wanted.pair.map_or_else(|| format!("{set}-{}", wanted.name), str::to_owned);
+                let is_taken = |id: &str| cib.descendants(owner).any(|it| cib.id(it) == Some(id));
+                let pair = wanted.pair.map_or_else(|| pairs::new_id(&set, wanted.name, is_taken), str::to_owned);
                 let mut input = Document::new(cib.name(owner));
                 let root = input.root();
                 input.set_attr(root, "id", &id);
