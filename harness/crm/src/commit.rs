@@ -119,13 +119,16 @@ impl Session {
     /// Checks the structure of the whole copy. Returns whether it is valid [SH-9.1].
     fn verify_structure(&mut self) -> bool {
         let mut doc = self.copy().document().clone();
-        // Without a status, all nodes would seem lost.
         let root = doc.root();
         let now = self.store.last_read();
-        match now.as_ref().and_then(|cib| Some((cib, cib.child(cib.root(), "status")?))) {
-            Some((cib, status)) => doc.copy(root, cib, status),
-            None => doc.append(root, "status"),
-        };
+        let status = now.as_ref().and_then(|cib| Some((cib, cib.child(cib.root(), "status")?)));
+        if let Some((cib, status)) = status.filter(|(cib, status)| cib.child(*status, "node_state").is_some()) {
+            doc.copy(root, cib, status);
+        } else {
+            // No cluster has run on this CIB, so neither unseen nodes nor quorum say anything about it.
+            checker::add_states(&mut doc);
+            doc.set_attr(root, "have-quorum", "1");
+        }
         let mut findings = checker::check(&mut doc, "-", local_now());
         findings.messages.retain(|message| {
             !message.text.contains(DEPRECATED) || DEPRECATED_BEFORE.iter().any(|part| message.text.contains(part))

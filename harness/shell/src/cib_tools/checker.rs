@@ -58,6 +58,23 @@ pub fn is_deprecation(message: &Message) -> bool {
 pub(crate) const NO_SCHEMA: &str = "Schema validation of configuration is disabled (support for validate-with set to \
     \"none\" is deprecated and will be removed in a future release)";
 
+/// Adds a status section in which every node is online. Without it, all would seem lost, and the messages would not
+/// be about the configuration.
+pub fn add_states(doc: &mut Document) {
+    let root = doc.root();
+    let nodes = doc.path(root, &["configuration", "nodes"]);
+    let nodes = nodes.into_iter().flat_map(|nodes| doc.children_named(nodes, "node"));
+    let members: Vec<[String; 2]> = nodes
+        .filter(|&node| doc.attr(node, "type") != Some("remote"))
+        .filter_map(|node| Some([doc.id(node)?.to_owned(), doc.attr(node, "uname")?.to_owned()]))
+        .collect();
+    let status = doc.append(root, "status");
+    for [id, name] in &members {
+        let up = [("in_ccm", "true"), ("crmd", "online"), ("join", "member"), ("expected", "member")];
+        doc.append_with(status, "node_state", &[&[("id", id.as_str()), ("uname", name)][..], &up].concat());
+    }
+}
+
 /// Checks a document from `name`, which has a status section, for the time `now`.
 pub fn check(doc: &mut Document, name: &str, now: DateTime) -> Findings {
     let wrong = |schema, text: String| Findings { schema, messages: vec![Message { level: Level::ConfigError, text }] };

@@ -96,23 +96,6 @@ fn present(args: &Arguments, around: &Surroundings) -> Result<(String, Document)
     }
 }
 
-/// Gives every node of the configuration a state. Without one, all would seem lost, and the messages would not be about
-/// the configuration.
-fn add_states(doc: &mut Document) {
-    let root = doc.root();
-    let nodes = doc.path(root, &["configuration", "nodes"]);
-    let nodes = nodes.into_iter().flat_map(|nodes| doc.children_named(nodes, "node"));
-    let members: Vec<[String; 2]> = nodes
-        .filter(|&node| doc.attr(node, "type") != Some("remote"))
-        .filter_map(|node| Some([doc.id(node)?.to_owned(), doc.attr(node, "uname")?.to_owned()]))
-        .collect();
-    let status = doc.append(root, "status");
-    for [id, name] in &members {
-        let up = [("in_ccm", "true"), ("crmd", "online"), ("join", "member"), ("expected", "member")];
-        doc.append_with(status, "node_state", &[&[("id", id.as_str()), ("uname", name)][..], &up].concat());
-    }
-}
-
 /// Checks the configuration and prints what is wrong. Returns the exit code.
 fn verify(args: &Arguments, around: &Surroundings, output: &mut Output) -> Result<u8, Failure> {
     let (name, mut doc) = read(args, around)?;
@@ -124,7 +107,7 @@ fn verify(args: &Arguments, around: &Surroundings, output: &mut Output) -> Resul
         write_configuration(around.path(file), doc.write()).map_err(|error| (format!("{file}: {error}"), 73))?;
     }
     if doc.child(doc.root(), "status").is_none() {
-        add_states(&mut doc);
+        checker::add_states(&mut doc);
     }
     let quiet = args.has("quiet");
     let verbosity = if output.is_xml() { 1 } else { args.count("verbose").saturating_sub(usize::from(quiet)) };
@@ -136,8 +119,10 @@ fn verify(args: &Arguments, around: &Surroundings, output: &mut Output) -> Resul
     let verdict = findings.verdict();
     // Outdated names still work, so they are only shown with `-VVV`: crmsh asks with `-VV`, and takes every line after
     // the first for an error.
+    let is_text = !output.is_xml();
     let is_shown = |message: &&policy_core::scheduler::model::Message| match message.level {
         Level::ConfigError | Level::ConfigWarning => verbosity > if verdict == Verdict::Fine { 2 } else { 0 },
+        Level::Error if is_text => verbosity > 0,
         level => verbosity > 1 && checker::verbosity(level) <= verbosity,
     };
     for message in shown.iter().filter(is_shown).filter(|_| !unfit) {
