@@ -2,6 +2,7 @@
 
 use super::Executor;
 use super::queue::{Op, OpKey};
+use crate::standard::interval::leading_integer;
 use core::time::Duration;
 use serde::{Deserialize, Serialize};
 
@@ -30,7 +31,8 @@ impl Op {
         let parameters = &self.request.parameters;
         let setting = parameters.get("timeout-retries").or_else(|| parameters.get("CRM_meta_timeout_retries"));
         let applies = self.request.action == "monitor" && self.is_recurring() && !self.cancelled && !self.deleted;
-        setting.filter(|_| applies).and_then(|text| text.trim().parse().ok()).map_or(0, |n| MAX_RETRIES.min(n))
+        let retries = setting.filter(|_| applies).and_then(|text| u64::try_from(leading_integer(text)?.0).ok());
+        retries.map_or(0, |n| MAX_RETRIES.min(n))
     }
 }
 

@@ -148,7 +148,7 @@ impl Device {
     }
 
     pub(super) fn host_check(&self, capabilities: &Capabilities) -> HostCheck {
-        match self.parameters.get("pcmk_host_check").map(String::as_str) {
+        match self.parameters.get("pcmk_host_check").map(|check| check.to_ascii_lowercase()).as_deref() {
             Some("none") => HostCheck::None,
             Some("static-list") => HostCheck::StaticList,
             Some("dynamic-list") => HostCheck::DynamicList,

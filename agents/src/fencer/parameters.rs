@@ -1,6 +1,6 @@
-//! The `pcmk_*` parameters of a device [CT-9.2].
+//! The `pcmk_*` parameters of a device [CT-9.2]. An invalid value counts as unset; the scheduler reports it.
 
-use crate::standard::interval::rounded_seconds;
+use crate::standard::interval::{leading_integer, parse_timeout_ms, rounded_seconds};
 use crate::standard::{Parameters, parse_interval_ms};
 
 /// How a device tells which nodes it can fence.
@@ -60,9 +60,14 @@ pub(super) fn host_list(text: &str) -> Vec<String> {
 /// `pcmk_delay_base` for a target, milliseconds.
 pub(super) fn delay_base_ms(parameters: &Parameters, target: &str) -> u64 {
     let Some(text) = parameters.get("pcmk_delay_base") else { return 0 };
-    let pairs = text.split([';', ' ', '\t']).filter_map(|pair| pair.split_once(':'));
-    let own = pairs.filter(|(node, _)| node.eq_ignore_ascii_case(target)).map(|(_, value)| value).next();
-    parse_interval_ms(own.unwrap_or(text)).unwrap_or(0)
+    if !text.contains(':') {
+        return parse_interval_ms(text).unwrap_or(0);
+    }
+    let mut words = text.split([';', ' ', '\t']).filter(|word| !word.is_empty());
+    let mut pairs = words.clone().filter_map(|pair| pair.split_once(':'));
+    let own = pairs.find(|(node, _)| node.eq_ignore_ascii_case(target)).map(|(_, value)| value);
+    // A first word without a node is the delay of all others.
+    own.or_else(|| words.next().filter(|word| !word.contains(':'))).and_then(parse_interval_ms).unwrap_or(0)
 }
 
 /// `pcmk_delay_max`, milliseconds.
@@ -77,7 +82,7 @@ pub(super) fn delay_bounds(base: u64, max: u64) -> (u64, u64) {
 
 /// How many jobs of a device may run at once; `None` = any number.
 pub(super) fn action_limit(parameters: &Parameters) -> Option<usize> {
-    match parameters.get("pcmk_action_limit").and_then(|v| v.trim().parse::<i64>().ok()) {
+    match parameters.get("pcmk_action_limit").and_then(|v| leading_integer(v)).map(|(limit, _)| limit) {
         Some(limit) if limit < 0 => None,
         Some(limit) if limit > 0 => Some(usize::try_from(limit).unwrap_or(usize::MAX)),
         _ => Some(1),
@@ -87,12 +92,13 @@ pub(super) fn action_limit(parameters: &Parameters) -> Option<usize> {
 /// `pcmk_ACTION_timeout`, milliseconds in whole seconds.
 pub(super) fn action_timeout_ms(parameters: &Parameters, action: &str) -> Option<u64> {
     let value = parameters.get(&format!("pcmk_{action}_timeout"))?;
-    parse_interval_ms(value).map(|ms| rounded_seconds(ms).saturating_mul(1000))
+    parse_timeout_ms(value).filter(|&ms| ms > 0).map(|ms| rounded_seconds(ms).saturating_mul(1000))
 }
 
 /// How often an action is tried in total.
 pub(super) fn action_tries(parameters: &Parameters, action: &str) -> u64 {
-    parameters.get(&format!("pcmk_{action}_retries")).and_then(|v| v.trim().parse().ok()).unwrap_or(2)
+    let value = parameters.get(&format!("pcmk_{action}_retries"));
+    value.and_then(|v| u64::try_from(leading_integer(v)?.0).ok()).unwrap_or(2)
 }
 
 /// What the agent is told to do for an action.
@@ -193,5 +199,25 @@ mod tests {
         none.insert("pcmk_host_argument".into(), "none".into());
         assert!(!lines(&none, "fence_x", Some("plug"), Some("n1"), Some("7")).contains_key("plug"));
         assert!(!lines(&p, "fence_legacy", Some("plug"), Some("n1"), Some("7")).contains_key("plug"));
+    }
+
+    #[test]
+    fn delays_are_read_as_by_pacemakers_fencer() {
+        let delay = |text| delay_base_ms(&of(&[("pcmk_delay_base", text)]), "n1");
+        for text in ["PT3S", "3S", "3.5s", "3 s", "3seconds", "n1:PT3S", "a:1;n1:3S", "3;a:1"] {
+            assert_eq!(delay(text), 3000, "{text}");
+        }
+        for text in ["3x", "n1=3", "a:1,n1:3", "1host:5"] {
+            assert_eq!(delay(text), 0, "{text}");
+        }
+        assert_eq!(delay_max_ms(&of(&[("pcmk_delay_max", "PT3S")])), 3000);
+    }
+
+    #[test]
+    fn timeouts_and_counts_are_read_as_by_pacemakers_fencer() {
+        let timeout = |text| action_timeout_ms(&of(&[("pcmk_off_timeout", text)]), "off");
+        assert_eq!(["3S", "3.5", "0", "x", "PT3S"].map(timeout), [Some(3000), Some(3000), None, None, None]);
+        assert_eq!(action_limit(&of(&[("pcmk_action_limit", "3x")])), Some(3));
+        assert_eq!(action_tries(&of(&[("pcmk_off_retries", "5.0")]), "off"), 5);
     }
 }

@@ -188,5 +188,5 @@ fn enabled(doc: &Document) -> bool {
     let mut pairs = sets.iter().flat_map(|&set| doc.children_named(set, "nvpair"));
     let value =
         pairs.find(|&pair| doc.attr(pair, "name") == Some("enable-acl")).and_then(|pair| doc.attr(pair, "value"));
-    value.is_some_and(|v| ["true", "on", "yes", "y", "1"].iter().any(|t| v.eq_ignore_ascii_case(t)))
+    crate::rules::is_true(value)
 }

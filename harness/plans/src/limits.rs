@@ -1,6 +1,7 @@
 //! No start, migration or promotion can exceed a limit on instances, promotions or capacity.
 
 use crate::execution::{Copy, Execution};
+use cib_core::rules::parse_integer;
 use policy_core::scheduler::model::{NodeIx, PlacementStrategy, ResourceFlags, ResourceIx, Role, base_name};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -38,8 +39,12 @@ fn limits<'e>(x: &'e Execution<'_>) -> Limits<'e> {
             add(("replicas-per-host", m.id(parent), here), m[parent].bundle().map_or(1, |it| it.replicas_per_host), 1);
         }
         for (what, need) in it.utilization.iter().filter(|_| m.options.placement != PlacementStrategy::Default) {
-            let capacity = m[copy.node].utilization.iter().find(|it| it.0 == *what).and_then(|it| it.1.parse().ok());
-            add(("capacity", m.text(*what), here), capacity.unwrap_or(0), need.parse().unwrap_or(0));
+            let capacity = m[copy.node]
+                .utilization
+                .iter()
+                .find(|it| it.0 == *what)
+                .and_then(|it| parse_integer(&it.1)?.try_into().ok());
+            add(("capacity", m.text(*what), here), capacity.unwrap_or(0), parse_integer(need).unwrap_or(0));
         }
     }
     limits

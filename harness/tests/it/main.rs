@@ -57,5 +57,7 @@ mod sites;
 mod state_directory;
 #[cfg(feature = "shell")]
 mod typed_commands;
+#[cfg(feature = "shell")]
+mod values;
 #[cfg(feature = "sim")]
 mod whole_cluster;

@@ -2,7 +2,7 @@
 
 use super::Release;
 use crate::cib::{INFINITY, score};
-use crate::rules::parse_integer;
+use crate::rules::{Score, parse_integer};
 
 /// The new value of attribute `name`, if `value` is an increment.
 pub(super) fn sum(release: Release, name: &str, value: &str, old: Option<&str>) -> Option<String> {
@@ -19,13 +19,5 @@ pub(super) fn successor(text: &str) -> Option<i32> {
 
 /// The score with which a text begins, or 0.
 fn number(text: &str) -> i32 {
-    match text {
-        "INFINITY" | "+INFINITY" => return INFINITY,
-        "-INFINITY" => return -INFINITY,
-        _ => {}
-    }
-    let text = text.trim_ascii_start();
-    let sign = usize::from(text.starts_with(['+', '-']));
-    let digits = text[sign..].bytes().take_while(u8::is_ascii_digit).count();
-    text[..sign + digits].parse::<i64>().map_or(0, |n| n.clamp((-INFINITY).into(), INFINITY.into()) as i32)
+    text.parse().map_or(0, Score::get)
 }

@@ -80,8 +80,7 @@ impl Agents for SystemAgents {
 
 /// Reads the part of the meta-data that the language uses.
 fn read(doc: &Document) -> AgentMetaData {
-    let is =
-        |node: XmlNode, name: &str| doc.attr(node, name).is_some_and(|value| matches!(value, "1" | "true" | "yes"));
+    let is = |node: XmlNode, name: &str| cib_core::rules::is_true(doc.attr(node, name));
     let parameters = inside(doc, "parameters", "parameter").into_iter().filter_map(|node| {
         Some(AgentParameter {
             name: doc.attr(node, "name")?.to_owned(),

@@ -133,7 +133,8 @@ pub(crate) struct Inputs {
 impl Inputs {
     /// The number of an input in its series, and the number after it; `None` if this series is not kept.
     fn place(&mut self, series: Series, document: &Document, epoch: u64) -> Option<(u32, u32)> {
-        let limit: i64 = ControllerOptions::value(document, epoch, series.limit()).parse().unwrap_or(-1);
+        let limit = ControllerOptions::value(document, epoch, series.limit());
+        let limit = cib_core::rules::parse_integer(&limit).unwrap_or(-1);
         if limit == 0 {
             return None;
         }

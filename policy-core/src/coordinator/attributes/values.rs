@@ -2,6 +2,7 @@
 
 use super::{AttributeError, Attributes, Message, Output, Request, SyncPoint, Update};
 use crate::coordinator::controller::NodeId;
+use cib_core::rules::Score;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -349,12 +350,7 @@ fn increment_of(text: &str) -> Option<i64> {
 }
 
 fn score_of(text: &str) -> Option<i64> {
-    match text {
-        "INFINITY" | "+INFINITY" => Some(INFINITY),
-        "-INFINITY" => Some(-INFINITY),
-        "" => None,
-        _ => text.trim().parse::<i64>().ok().map(|n| n.clamp(-INFINITY, INFINITY)),
-    }
+    text.parse::<Score>().ok().map(|score| score.get().into())
 }
 
 fn is_failure_of(name: &str, resource: Option<&str>, operation: Option<&(String, u64)>) -> bool {

@@ -155,7 +155,8 @@ impl Controller {
         match operation.task.as_str() {
             "start" | "migrate_from" => {
                 connection.address = operation.parameter(&["server", "addr"]).unwrap_or(&name).to_owned();
-                connection.port = operation.parameter(&["port"]).and_then(|p| p.parse().ok()).unwrap_or(port);
+                let port = operation.parameter(&["port"]).and_then(cib_core::rules::parse_integer);
+                connection.port = port.and_then(|port| port.try_into().ok()).unwrap_or(port);
                 (connection.expected, connection.taken) = (false, false);
                 connection.in_flight = Some(in_flight(now + timeout));
                 self.try_connection(now, &name);

@@ -32,7 +32,8 @@ impl Operation {
         let device_timeout = action
             .attribute("pcmk_monitor_timeout")
             .filter(|_| watches_device)
-            .and_then(|text| u64::try_from(cib_core::rules::parse_milliseconds(text).ok()?).ok());
+            .and_then(|text| u64::try_from(cib_core::rules::parse_milliseconds(text).ok()?).ok())
+            .filter(|&ms| ms > 0);
         Operation {
             call: 0,
             remote: None,

@@ -56,7 +56,8 @@ impl Action {
         let named = |wanted: &str| self.attributes.iter().chain(&self.params).find(|(name, _)| name == wanted);
         let setting = named("timeout-retries").or_else(|| named("CRM_meta_timeout_retries"));
         let setting = setting.filter(|_| self.element.operation == "monitor" && self.interval_ms() > 0);
-        setting.and_then(|(_, value)| value.trim().parse().ok()).map_or(0, |retries| MAX_RETRIES.min(retries))
+        let retries = setting.and_then(|(_, value)| u64::try_from(cib_core::rules::parse_integer(value)?).ok());
+        retries.map_or(0, |retries| MAX_RETRIES.min(retries))
     }
 
     /// The result that is expected.

@@ -31,7 +31,7 @@ pub use key::{KeyError, TransitionKey, TransitionMagic};
 pub use load::{Limits, LoadMode, NodeLimit};
 
 use crate::scheduler::graph::{Action, CompactGraph, ElementKind, Graph, Step, Steps};
-use cib_core::rules::parse_milliseconds;
+use cib_core::rules::{parse_integer, parse_interval};
 use queue::Queue;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -210,9 +210,9 @@ impl Transition {
                 cancelling.entry(synapse.action.element.key.clone()).or_default().push(i);
             }
         }
-        let migration_limit = header.migration_limit.as_deref().and_then(|t| t.trim().parse().ok());
+        let migration_limit = header.migration_limit.as_deref().and_then(|t| usize::try_from(parse_integer(t)?).ok());
         let queue = Queue::new(&synapses, migration_limit.filter(|&limit| limit > 0).unwrap_or(usize::MAX));
-        let parse = |text: &str| parse_milliseconds(text).ok().map(|ms| ms.max(0) as u64);
+        let parse = |text: &str| parse_interval(text).ok().map(u64::from);
         let infinite = |text: &str| text != "1";
         let network_delay_ms = parse(&header.cluster_delay).unwrap_or(60_000);
         let mut transition = Transition {
@@ -235,7 +235,7 @@ impl Transition {
             complete: false,
             superseded: false,
             tally: Tally::default(),
-            batch_limit: header.batch_limit.trim().parse().unwrap_or(0),
+            batch_limit: parse_integer(&header.batch_limit).unwrap_or(0),
             sends_ahead: false,
             network_delay_ms,
             fencing_timeout_ms: parse(&header.fencing_timeout).unwrap_or(network_delay_ms),
@@ -557,5 +557,20 @@ impl Transition {
     /// Leaves the DC's own shutdown to the next transition.
     pub(super) fn postpone_shutdown(&mut self) {
         self.completion = self.completion.min(Completion::Restart);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_header_has_the_spellings_of_the_cluster_options() {
+        let mut graph = Graph::default();
+        graph.header.cluster_delay = "PT90S".into();
+        graph.header.fencing_timeout = "PT5M".into();
+        graph.header.batch_limit = "4.0".into();
+        let it = Transition::new(graph);
+        assert_eq!((it.network_delay_ms, it.fencing_timeout_ms, it.batch_limit), (90_000, 300_000, 4));
     }
 }

@@ -20,6 +20,7 @@ mod settings;
 mod tags;
 mod template;
 mod topology;
+mod values;
 
 pub use parameters::{op_meta_sets, op_parameters, parameters};
 pub use sets::Scope;
@@ -64,6 +65,7 @@ pub fn unpack(cib: &Document, options: &Options) -> Result<Model, Error> {
     m.rsc_defaults = section(&m.config, "rsc_defaults");
     m.op_defaults = section(&m.config, "op_defaults");
     options::unpack(&mut m);
+    values::check(&mut m);
     nodes::unpack(&mut m);
     resources::unpack(&mut m);
     topology::check(&mut m);

@@ -2,6 +2,7 @@
 
 use core::cmp::Ordering;
 
+use cib_core::rules::{Integer, scan_integer};
 use hashbrown::HashSet;
 use rustc_hash::FxBuildHasher;
 
@@ -17,19 +18,10 @@ type Need = Vec<(Symbol, i64)>;
 /// The amount in a configured text: its leading integer; without digits -2147483648, as in Pacemaker [PL-20.1].
 #[must_use]
 pub(crate) fn amount(text: &str) -> i64 {
-    let text = text.trim_start();
-    let (negative, digits) = match text.as_bytes().first() {
-        Some(b'-') => (true, &text[1..]),
-        Some(b'+') => (false, &text[1..]),
-        _ => (false, text),
-    };
-    let length = digits.bytes().take_while(u8::is_ascii_digit).count();
-    if length == 0 {
-        return i64::from(i32::MIN);
+    match scan_integer(text).0 {
+        Integer::Value(value) | Integer::Clipped(value) => value.clamp(i32::MIN.into(), i32::MAX.into()),
+        Integer::Missing => i32::MIN.into(),
     }
-    let value = digits[..length].parse::<i64>().unwrap_or(i64::MAX);
-    let value = if negative { -value } else { value };
-    value.clamp(i64::from(i32::MIN), i64::from(i32::MAX))
 }
 
 fn capacity(node: &Node, name: Symbol) -> i64 {
