@@ -168,6 +168,26 @@ pub(super) fn agree(
     Err(Conflict { clusters, refused: refused.collect() })
 }
 
+/// The identity that ends a conflict if the copies that nobody has configured give theirs up. A side that ranks highest
+/// alone keeps its identity: an empty cluster does not take the services of a foreign node.
+pub(super) fn without_blank(
+    offers: &BTreeMap<MemberId, Offer>,
+    claims: &BTreeMap<MemberId, Claim>,
+    conflict: &Conflict,
+    is_blank: impl Fn(&MemberId) -> bool,
+) -> Option<ClusterId> {
+    let stays = |members: &[MemberId]| members.iter().any(|member| !conflict.refused.contains(member));
+    let is_tie = conflict.clusters.iter().filter(|(_, members)| stays(members)).count() > 1;
+    let mut claims = claims.clone();
+    for (_, claim) in
+        claims.iter_mut().filter(|(member, _)| is_blank(member) && (is_tie || conflict.refused.contains(member)))
+    {
+        claim.state = IdentityState::New;
+    }
+    // If none is left, they need one at once: each would otherwise keep its own.
+    agree(offers, &claims).ok()?.or(claims.values().next().map(|claim| claim.id))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

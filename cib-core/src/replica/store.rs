@@ -232,6 +232,15 @@ pub fn initial_files(text: &str) -> Result<Vec<Stored>, Broken> {
     first_files(&format!("{}\n{}", text.trim_end(), history.line()))
 }
 
+/// The label of a stored document that no client has ever configured.
+#[doc(hidden)]
+pub fn unconfigured_label(files: &[Stored]) -> Option<Label> {
+    let file = find(files, FILE).filter(|file| History::of_file(&file.content) == Some(History::default()))?;
+    // Somebody may have edited the file.
+    let doc = read(files, file, &mut Vec::new())?;
+    Label::of_file(&file.content).filter(|_| doc.select("/cib/configuration/resources/*").is_empty())
+}
+
 fn find<'a>(files: &'a [Stored], name: &str) -> Option<&'a Stored> {
     files.iter().find(|f| f.name == name)
 }

@@ -220,7 +220,7 @@ impl Node {
         config.begin_incarnation(stored, now);
         config.check_names()?;
         let releases = config.releases(stored)?;
-        let files = stored.cib_files(config.initial_cib.as_deref())?;
+        let files = storage::cluster_identity::starting_files(stored, &config)?;
         let ring = RingMember::new(config.member(stored, now)?, stored.usable_sequence(), config.observed);
         let mut node = Node { ring, services: Services::new(config, &files, stored, releases, now) };
         node.services.check_cluster_name()?;

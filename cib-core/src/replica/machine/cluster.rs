@@ -73,13 +73,19 @@ impl Replica {
     /// All offers are there. Returns whether they are of one cluster, and reports it if not.
     pub(super) fn compare_clusters(&mut self) -> bool {
         // A copy that nobody has configured has nothing to lose, however often the cluster has written to it.
+        let is_blank = |member: &MemberId| self.histories.get(member).is_some_and(|history| history.last().is_none());
         let mut offers = self.offers.clone();
-        for (member, offer) in &mut offers {
-            if self.histories.get(member).is_some_and(|history| history.last().is_none()) {
-                offer.version = Version::new(0, 0, 0);
-            }
+        for (_, offer) in offers.iter_mut().filter(|(member, _)| is_blank(member)) {
+            offer.version = Version::new(0, 0, 0);
         }
-        self.cluster.verdict = Some(identity::agree(&offers, &self.cluster.claims));
+        let verdict = match identity::agree(&offers, &self.cluster.claims) {
+            // Older releases send no history, and would decide otherwise.
+            Err(conflict) if offers.keys().all(|member| self.histories.contains_key(member)) => {
+                identity::without_blank(&offers, &self.cluster.claims, &conflict, is_blank).map(Some).ok_or(conflict)
+            }
+            verdict => verdict,
+        };
+        self.cluster.verdict = Some(verdict);
         self.outputs.extend(self.conflict().cloned().map(Output::Conflict));
         self.conflict().is_none()
     }

@@ -1,19 +1,34 @@
 //! Keeps a node whose state directory comes from another cluster out of this one ([CB-14.9]).
 
 use crate::upgrade::STAY_DOWN;
-use crate::{NodeError, Services};
+use crate::{NodeConfig, NodeError, Services, Stored};
+use cib_core::replica::store;
 use cib_core::replica::{ClusterId, Conflict, Label, MemberId};
 
 /// What to do on a node that has another cluster's state directory.
 pub(crate) const REMEDY: &str =
     "move the state directory away and start the node again: it then takes the configuration from the other members";
 
+/// The name in a label whose document an administrator has left without `cluster-name`, as `pcs cluster rename` does.
+pub(super) const ANY_NAME: &str = "(unnamed)";
+
+/// The files of the CIB with which a node starts. If it has run under another cluster name without ever being
+/// configured, as with the example `corosync.conf` of a distribution, it starts like a new node.
+pub(crate) fn starting_files(stored: &Stored, config: &NodeConfig) -> Result<Vec<store::Stored>, NodeError> {
+    let initial = config.initial_cib.as_deref();
+    let files = stored.cib_files(initial)?;
+    match store::unconfigured_label(&files) {
+        Some(label) if label.name != Label::named(&config.cluster_name).name => Stored::default().cib_files(initial),
+        _ => Ok(files),
+    }
+}
+
 impl Services {
     /// Refuses a CIB that was stored under another cluster name, unless its option `cluster-name` has the current one.
     pub(crate) fn check_cluster_name(&self) -> Result<(), NodeError> {
         let (doc, configured) = (self.cib(), &self.config.cluster_name);
         let other = self.replica.stored_label().filter(|label| label.name != Label::named(configured).name);
-        let Some(other) = other else { return Ok(()) };
+        let Some(other) = other.filter(|label| label.name != ANY_NAME) else { return Ok(()) };
         let options = doc.select("/cib/configuration/crm_config//nvpair[@name='cluster-name']");
         if options.into_iter().filter_map(|found| doc.attr(found.element()?, "value")).any(|name| name == configured) {
             return Ok(());

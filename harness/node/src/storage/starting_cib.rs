@@ -1,5 +1,6 @@
 //! Chooses the CIB with which a node starts: its own, one that an administrator has restored, or Pacemaker's.
 
+use super::cluster_identity::ANY_NAME;
 use cib_core::cib::peer::Release;
 use cib_core::replica::Label;
 use cib_core::replica::store::{Stored, first_files};
@@ -46,6 +47,11 @@ fn parse(file: &[u8]) -> Option<Document> {
     Document::parse_bytes(file, &Limits::file()).ok()
 }
 
+fn cluster_name(doc: &Document) -> Option<&str> {
+    let pairs = doc.select("/cib/configuration/crm_config//nvpair[@name='cluster-name']");
+    pairs.into_iter().find_map(|pair| doc.attr(pair.element()?, "value"))
+}
+
 /// Whether Pacemaker has written a file. A node's copy has a label, and a restored file has no signature.
 pub fn is_pacemakers(file: &[u8], is_signed: bool) -> bool {
     is_signed && Label::of_file(file).is_none()
@@ -71,8 +77,7 @@ impl Candidates {
 
     fn takeover(&self, Member { cluster, node, allows_untried }: Member<'_>) -> Option<Choice> {
         let doc = is_pacemakers(&self.found, self.is_signed).then(|| parse(&self.found))??;
-        let names = doc.select("/cib/configuration/crm_config//nvpair[@name='cluster-name']");
-        let name = names.into_iter().find_map(|pair| doc.attr(pair.element()?, "value"));
+        let name = cluster_name(&doc);
         let is_listed = !doc.select(&format!("/cib/configuration/nodes/node[@id='{node}']")).is_empty();
         if name != cluster || !is_listed || self.has_written.is_some() || self.own.as_deref().is_some_and(is_in_use) {
             return None;
@@ -84,9 +89,17 @@ impl Candidates {
 
     /// The files of the state directory when the found file replaces the node's own. Fails if that is no valid CIB.
     pub fn files(&self) -> Result<Vec<Stored>, Box<dyn std::error::Error + Send + Sync>> {
-        let mut text = Document::parse_with(&cib_core::encoding::xml(&self.found)?, &Limits::file())?.write();
+        let doc = Document::parse_with(&cib_core::encoding::xml(&self.found)?, &Limits::file())?;
+        let mut text = doc.write();
         // The directory stays that of its cluster, wherever the file comes from.
-        text.extend(self.own.as_deref().and_then(Label::of_file).map(|label| label.to_string()));
+        if let Some(mut label) = self.own.as_deref().and_then(Label::of_file) {
+            if cluster_name(&doc).is_none()
+                && self.own.as_deref().and_then(parse).is_some_and(|own| cluster_name(&own).is_some())
+            {
+                ANY_NAME.clone_into(&mut label.name);
+            }
+            text += &label.to_string();
+        }
         Ok(first_files(&text)?)
     }
 
@@ -126,5 +139,19 @@ mod tests {
         assert!(matches!(choose(None, true, None, Member { node: 3, ..us() }), Choice::Own));
         assert!(matches!(choose(None, true, None, Member { cluster: Some("other"), ..us() }), Choice::Own));
         assert!(matches!(choose(None, true, None, Member { allows_untried: false, ..us() }), Choice::Untried(_)));
+    }
+
+    #[test]
+    fn deleting_the_option_releases_the_name_but_not_the_identity() {
+        let (nameless, mut named) = (crate::empty_cib(), crate::empty_cib());
+        cib_core::crmsh::configure(&mut named, "property cluster-name=lab").unwrap();
+        let label = |found: &Document| {
+            let own = Some(format!("{}<!-- cluster lab 00000000000000ab -->\n", named.write()).into_bytes());
+            let files = Candidates { own, found: found.write().into_bytes(), ..Candidates::default() }.files().unwrap();
+            Label::of_file(&files[0].content).unwrap()
+        };
+        let (kept, released) = (label(&named), label(&nameless));
+        assert_eq!((&*kept.name, &*released.name), ("lab", ANY_NAME));
+        assert!(kept.id.is_some() && kept.id == released.id);
     }
 }
