@@ -46,6 +46,8 @@ pub mod crmsh;
 pub mod encoding;
 pub mod options;
 pub mod patch;
+#[doc(hidden)]
+pub mod quoting;
 pub mod replica;
 pub mod rules;
 pub mod schema;

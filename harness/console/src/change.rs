@@ -10,6 +10,7 @@ use cib_core::crmsh::{
     Running, Said, Strictness, command, logical_lines,
 };
 use cib_core::options::cluster_option;
+use cib_core::quoting;
 use cib_core::rules::parse_boolean;
 use cib_core::schema;
 use cib_core::xml::{Document, XmlNode};
@@ -48,7 +49,7 @@ impl Plan {
         if plan.lines.is_empty() { Err(t!("no-command")) } else { Ok(plan) }
     }
 
-    /// The lines without values that are secret by their names, to be kept and shown later.
+    /// The commands for a shell, without values that are secret by their names, to be kept and shown later.
     pub(super) fn without_secrets(&self) -> Vec<String> {
         let hidden = |words: &[String]| {
             let mut shown: Vec<String> = Vec::new();
@@ -58,23 +59,12 @@ impl Plan {
                 shown.push(match word.split_once('=') {
                     _ if named => HIDDEN.to_owned(),
                     Some((name, _)) if is_secret(name) => format!("{name}={HIDDEN}"),
-                    _ => quoted(word),
+                    _ => word.clone(),
                 });
             }
-            shown.join(" ")
+            quoting::crm_command(&shown)
         };
         self.words.iter().map(|words| hidden(words)).collect()
-    }
-}
-
-/// A word as it has to be typed.
-pub(super) fn quoted(word: &str) -> String {
-    let plain = |c: char| !c.is_whitespace() && !"\"'\\#;".contains(c);
-    match word {
-        "" => "\"\"".to_owned(),
-        _ if word.chars().all(plain) => word.to_owned(),
-        _ if !word.contains('\'') => format!("'{word}'"),
-        _ => format!("\"{}\"", word.replace('\\', "\\\\").replace('"', "\\\"")),
     }
 }
 
@@ -382,7 +372,7 @@ mod tests {
     #[test]
     fn quoted_words_are_read_as_they_were() {
         for word in ["web", "a b", "it's", "\"", "both ' and \"", "back\\slash", "#1", "a;b", ""] {
-            let plan = Plan::read(&format!("crm configure set x {}", quoted(word))).unwrap();
+            let plan = Plan::read(&format!("crm configure set x {}", quoting::crm(word))).unwrap();
             assert_eq!(plan.words, [["configure", "set", "x", word]], "{word}");
         }
         assert!(Plan::read("# only a remark\n\n").is_err());
@@ -439,7 +429,16 @@ mod tests {
         let kept = Plan::read(text).unwrap().without_secrets();
         assert_eq!(
             kept,
-            ["resource param db set password ****", "configure primitive db pgsql params password=**** pgport=5432"]
+            [
+                "crm resource param db set password '****'",
+                "crm configure primitive db pgsql params password='****' pgport=5432"
+            ]
         );
+    }
+
+    #[test]
+    fn shown_commands_are_quoted_for_a_shell() {
+        let plan = Plan::read("resource param web set url http://web/?a&b=$(uname)").unwrap();
+        assert_eq!(plan.without_secrets(), ["crm resource param web set url 'http://web/?a&b=$(uname)'"]);
     }
 }

@@ -1,7 +1,7 @@
 //! Constraints as people think of them: sentences such as "web runs where address runs", and what depends on what.
 
-use super::change::quoted;
 use cib_core::crmsh::Configuration;
+use cib_core::quoting;
 use cib_core::xml::{Document, XmlNode};
 use std::collections::BTreeMap;
 
@@ -89,7 +89,7 @@ pub(super) struct Relation {
 impl Relation {
     /// The shell's line that makes it.
     pub(super) fn line(&self, id: &str) -> String {
-        let (id, resource, other) = (quoted(id), quoted(&self.resource), quoted(&self.other));
+        let (id, resource, other) = (quoting::crm(id), quoting::crm(&self.resource), quoting::crm(&self.other));
         let Verb { kind, draws, binds, .. } = *self.verb;
         let size = if binds { "inf".to_owned() } else { self.weight.to_string() };
         let sign = if draws { "" } else { "-" };

@@ -1,8 +1,8 @@
 //! The usual set-ups: questions, and the shell's lines that the answers make. To add one, add a [`SetUp`] to [`ALL`].
 
-use super::change::quoted;
 use super::tasks::{Check, Field, Form};
 use super::texts::{self, t};
+use cib_core::quoting;
 
 /// A set-up. Its title and what it is good for have the keys `setup.NAME` and `setup.NAME.about`.
 #[derive(Debug)]
@@ -137,7 +137,7 @@ impl SetUp {
                     }
                     filled = filled.replace(&place, &given);
                 }
-                words.push(quoted(&filled));
+                words.push(quoting::crm(&filled).into_owned());
             }
             text += &words.join(" ");
             text.push('\n');
@@ -181,6 +181,6 @@ mod tests {
     #[test]
     fn answers_stay_one_word() {
         let text = ALL[0].lines(&|name| if name == "unit" { "a b; c" } else { "x" }.to_owned());
-        assert!(text.contains("'systemd:a b; c'"), "{text}");
+        assert!(text.contains(r#""systemd:a b; c""#), "{text}");
     }
 }

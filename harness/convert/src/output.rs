@@ -1,5 +1,6 @@
 //! Writes the result to a directory, or prints it without secrets.
 
+use cib_core::quoting::crm_command;
 use std::collections::BTreeSet;
 use std::io::Write as _;
 use std::path::Path;
@@ -120,7 +121,8 @@ pub(super) fn print_summary(folder: &Path, texts: &[Text], conversion: &Conversi
     }
     if conversion.resources.is_some() {
         out.push_str(", and load the resources on one node:\n");
-        out.push_str(&format!("  metronome crm configure load replace {}\n", folder.join("cluster.crm").display()));
+        let file = folder.join("cluster.crm").display().to_string();
+        out.push_str(&format!("  metronome {}\n", crm_command(&["configure", "load", "replace", &file])));
     } else {
         out.push_str(".\n");
     }

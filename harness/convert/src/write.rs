@@ -1,7 +1,7 @@
 //! Makes the texts of the result: `corosync.conf`, the configuration for `crm configure load`, and the notes.
 
 use agents::redact;
-use std::borrow::Cow;
+use cib_core::quoting;
 use std::fmt::Write as _;
 
 use super::model::{Cluster, Container, Kind, Logging, Notes, Pairs, Primitive, Resources, Ring};
@@ -145,7 +145,7 @@ fn set(word: &str, values: &Pairs) -> Vec<String> {
 }
 
 fn pairs(values: &Pairs) -> String {
-    values.iter().map(|(name, value)| format!("{name}={}", quoted(value))).collect::<Vec<_>>().join(" ")
+    values.iter().map(|(name, value)| format!("{name}={}", quoting::crm(value))).collect::<Vec<_>>().join(" ")
 }
 
 fn statement(out: &mut String, head: &str, parts: &[String]) {
@@ -155,15 +155,6 @@ fn statement(out: &mut String, head: &str, parts: &[String]) {
         let _ = write!(out, " \\\n\t{part}");
     }
     out.push('\n');
-}
-
-/// A value as a word of the crm language.
-fn quoted(value: &str) -> Cow<'_, str> {
-    let bare = |c: char| c.is_alphanumeric() || "_.-/:,;@%+=#".contains(c);
-    if !value.is_empty() && value.chars().all(bare) {
-        return value.into();
-    }
-    format!("\"{}\"", value.replace('\\', "\\\\").replace('"', "\\\"")).into()
 }
 
 /// One line for each note [OS-2.6].

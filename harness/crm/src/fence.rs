@@ -5,6 +5,7 @@ use super::live::{known_node, require_node, transient};
 use super::session::Session;
 use cib_core::cib::settings::cluster_value;
 use cib_core::crmsh::Configuration;
+use cib_core::quoting;
 use cib_core::rules::parse_boolean;
 use harness_client::clock::Timer;
 use harness_client::{ClientError, NodeClient, fencing_history};
@@ -37,7 +38,7 @@ pub(super) fn fence(session: &mut Session, arguments: &[String]) -> Result {
             cluster_value(&cib, "stonith-action").filter(|action| *action != "reboot").map_or("reboot", |_| "off");
         return match live.ask(Request::Fence { target: target.to_owned(), action: action.to_owned() })? {
             Answer::Fenced { ok: true, .. } => Ok(()),
-            _ => fail(format!("{target} was not fenced: see `stonith_admin --history {target}`")),
+            _ => fail(format!("{target} was not fenced: see `stonith_admin --history {}`", quoting::shell(target))),
         };
     }
     let earlier = fencing_history(live, Some(target))?;
@@ -47,8 +48,8 @@ pub(super) fn fence(session: &mut Session, arguments: &[String]) -> Result {
         return Ok(());
     }
     fail(format!(
-        "{target} was not fenced: see `crm status`. The request stays until it is, or until \
-             `crm node status-attr {target} delete terminate`"
+        "{target} was not fenced: see `crm status`. The request stays until it is, or until `{}`",
+        quoting::crm_command(&["node", "status-attr", target, "delete", "terminate"])
     ))
 }
 

@@ -110,8 +110,7 @@ pub fn crm(args: &[String]) -> ExitCode {
         return ExitCode::SUCCESS;
     }
     if !invocation.words.is_empty() {
-        let line: Vec<String> = invocation.words.iter().map(|word| requoted(word)).collect();
-        session.run_one_shot(&line.join(" "));
+        session.run_one_shot(&cib_core::quoting::crm_line(&invocation.words));
         if session.levels.is_empty() {
             return session.finish();
         }
@@ -128,15 +127,6 @@ pub fn crm(args: &[String]) -> ExitCode {
         None => batch_from_stdin(&mut session),
     }
     session.finish()
-}
-
-/// Quotes a word of the command line again if it has a blank, to make it part of a line.
-fn requoted(word: &str) -> String {
-    match (word.contains(' '), word.contains('"'), word.contains('\'')) {
-        (true, false, _) => format!("\"{word}\""),
-        (true, true, false) => format!("'{word}'"),
-        _ => word.to_owned(),
-    }
 }
 
 fn batch_from_stdin(session: &mut Session) {

@@ -229,7 +229,7 @@ impl Output {
     }
 }
 
-/// Quotes a word of the command line for a shell [TD-3.2].
+/// A word as Pacemaker writes it in the attribute `request` [TD-3.2]. Commands for a shell use `cib_core::quoting`.
 fn quoted(word: &str) -> String {
     let blank = |c: char| c.is_ascii_whitespace();
     let (mut open, mut escaped, mut split) = (None, false, word.is_empty() || word.starts_with('#'));

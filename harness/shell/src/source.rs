@@ -52,7 +52,7 @@ pub enum Unavailable {
     #[error("{file}: {error}")]
     Unreadable { file: String, error: Unreadable },
     /// It does not follow its schema.
-    #[error("{file}: it does not follow its schema; crm_verify -x {file} shows the errors")]
+    #[error("{file}: it does not follow its schema; crm_verify -x {} shows the errors", cib_core::quoting::shell(.file))]
     Invalid { file: String },
     /// The change could not be written to disk.
     #[error("{file}: {error}")]

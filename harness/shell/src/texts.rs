@@ -48,11 +48,6 @@ pub fn error_text(error: &std::io::Error) -> String {
     error.to_string().split(" (os error").next().unwrap_or_default().to_owned()
 }
 
-/// Quotes a path as one word of a shell.
-pub(crate) fn quoted(path: &std::path::Path) -> String {
-    format!("'{}'", path.display().to_string().replace('\'', r"'\''"))
-}
-
 /// The lines of the transition summary in the output of `crm_simulate`.
 pub fn actions(text: &str) -> impl Iterator<Item = &str> {
     text.lines().skip_while(|line| *line != "Transition Summary:").skip(1).take_while(|line| line.starts_with("  * "))

@@ -54,6 +54,7 @@ impl<'a> Runs<'a> {
     /// Prints the command that repeats a run.
     pub(super) fn print_replay(&self, seed: u64) {
         let mutation = self.mutation.map_or_else(String::new, |name| format!(" --mutation {name}"));
-        println!("\nReplay: metronome simulate {} --seed {seed}{}{mutation} --verbose", self.source, self.mix.flag());
+        let source = if self.script.is_some() { cib_core::quoting::shell(self.source) } else { self.source.into() };
+        println!("\nReplay: metronome simulate {source} --seed {seed}{}{mutation} --verbose", self.mix.flag());
     }
 }

@@ -5,6 +5,7 @@ use super::nodes::node_name;
 use super::{Circumstances, Outcome};
 use crate::cib::moves::{self, NoSourceNode, Order};
 use crate::crmsh::running::Running;
+use crate::quoting::crm_command;
 use crate::rules::{DateTime, IsoDuration};
 use crate::xml::Document;
 
@@ -68,7 +69,7 @@ pub(super) fn constrain(
     let what = if ban { "Ban" } else { "Move" };
     let place = target.map(|node| format!(" to {node}")).unwrap_or_default();
     outcome.inform(format!("{what} constraint created for {id}{place}"));
-    outcome.inform(format!("Use `crm resource clear {id}` to remove this constraint"));
+    outcome.inform(format!("Use `{}` to remove this constraint", crm_command(&["resource", "clear", id])));
     outcome.done()
 }
 

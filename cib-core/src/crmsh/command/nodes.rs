@@ -3,6 +3,7 @@
 use super::attributes::{Change, Request, request};
 use super::{Circumstances, Level, Outcome};
 use crate::cib::{pairs, settings};
+use crate::quoting::crm_command;
 use crate::xml::{Document, XmlNode};
 
 pub(super) fn command(
@@ -90,7 +91,7 @@ fn permanent(cib: &mut Document, verb: &str, arguments: &[&str], tag: &str, suff
         let transient = settings::transient(cib, cib.id(node).unwrap_or_default(), request.name);
         if let Some(other) = transient.iter().find_map(|&pair| cib.attr(pair, "value")).filter(|other| other != value) {
             let Request { of, name, .. } = request;
-            let remedy = format!("`crm node status-attr {of} delete {name}` removes it");
+            let remedy = format!("`{}` removes it", crm_command(&["node", "status-attr", of, "delete", name]));
             outcome.message(
                 Level::Warning,
                 format!("{of} has {name}={other} until its reboot, which takes precedence: {remedy}"),

@@ -2,9 +2,9 @@
 
 use super::parts::{self, Mark};
 use super::{Context, constraints};
-use crate::change::quoted;
 use crate::snapshot::{Failure, Form, Resource, Snapshot, State};
 use crate::texts::{self, t};
+use cib_core::quoting;
 use harness_node::journal::sentence::Sentence;
 use maud::{Markup, html};
 use policy_core::display::report::{Explanation, Outcome};
@@ -87,7 +87,7 @@ fn issue(visit: &Context<'_>, state: &State, resource: &Resource) -> Markup {
     let id = resource.configured_id();
     let last =
         state.failures.iter().filter(|failure| failure.resource == resource.id).max_by_key(|failure| failure.time);
-    let clean_up = parts::command(t!("clean-up"), &format!("resource cleanup {}", quoted(id)));
+    let clean_up = parts::command(t!("clean-up"), &format!("resource cleanup {}", quoting::crm(id)));
     let (what, advice, button) = match last {
         Some(last) => {
             let advice = if resource.blocked { "advice-blocked" } else { "advice-failed" };
@@ -98,7 +98,7 @@ fn issue(visit: &Context<'_>, state: &State, resource: &Resource) -> Markup {
             let why = resource.reason.iter().flatten().next();
             let has = |is: &dyn Fn(&Cause) -> bool| why.is_some_and(|why| why.causes().any(is));
             let moved = state.constraints.iter().find(|c| c.is_leftover() && has(&|it| it.constraint() == Some(&c.id)));
-            let clear = |id: &String| parts::command(t!("remove"), &format!("resource clear {}", quoted(id)));
+            let clear = |id: &String| parts::command(t!("remove"), &format!("resource clear {}", quoting::crm(id)));
             let depends = has(&|it| matches!(it, Cause::Colocation { .. } | Cause::ImplicitColocation { .. }));
             let advice = match () {
                 () if moved.is_some() => "advice-moved",

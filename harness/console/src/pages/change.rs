@@ -2,7 +2,7 @@
 
 use super::parts::{self, MONTH, Mark, section};
 use super::{Context, Page, task};
-use crate::change::{self, Draft, Plan, quoted};
+use crate::change::{self, Draft, Plan};
 use crate::exchange::Reply;
 use crate::forecast::{Forecast, Nodes, Shift, predict};
 use crate::revisions;
@@ -10,6 +10,7 @@ use crate::snapshot::Snapshot;
 use crate::tasks::Form;
 use crate::texts::{self, t};
 use crate::undo::{self, ApplyError, Description, UndoRecord};
+use cib_core::quoting;
 use cib_core::xml::Document;
 use harness_client::history::day_and_time;
 use harness_node::journal::Change;
@@ -122,7 +123,7 @@ impl ChangeRequest {
 pub(super) fn subject(what: &Description) -> Markup {
     html! {
         @match what {
-            Description::Commands(lines) => pre.command { @for line in lines { "crm " (line) "\n" } },
+            Description::Commands(lines) => pre.command { @for line in lines { (line) "\n" } },
             Description::Recorded(sentence) => p.command { (texts::with_links(sentence)) "." },
         }
     }
@@ -237,7 +238,7 @@ fn stays(moved: &[Shift], foreseen: &Forecast, snapshot: &Snapshot) -> Markup {
         @for (id, home) in away.into_iter().take(ROWS) {
             p {
                 (t!("stays-away", resource = parts::resource(id), node = parts::node(home))) " "
-                (parts::command(t!("move-to", node = home), &format!("resource move {} {}", quoted(id), quoted(home))))
+                (parts::command(t!("move-to", node = home), &format!("resource move {} {}", quoting::crm(id), quoting::crm(home))))
             }
         }
     }
@@ -384,7 +385,7 @@ fn carry_out(visit: &Context<'_>, snapshot: &Snapshot) -> Result<usize, Markup> 
     if let Some(who) = visit.who {
         let time = day_and_time(parts::milliseconds(record.begun));
         let what = match &record.what {
-            Description::Commands(lines) => format!("crm {}", lines.join("; ")),
+            Description::Commands(lines) => lines.join("; "),
             Description::Recorded(sentence) => sentence.english(&day_and_time),
         };
         let undo = if record.undoes { "takes back " } else { "" };

@@ -2,10 +2,10 @@
 
 use super::search::Search;
 use super::{Context, Page, parts};
-use crate::change::quoted;
 use crate::constraints::{Constraint, Dependency, Relation};
 use crate::snapshot::State;
 use crate::texts::t;
+use cib_core::quoting;
 use maud::{Markup, html};
 
 /// The maximum number of dependencies shown for a constraint with sets.
@@ -101,7 +101,7 @@ pub(super) fn rows(visit: &Context<'_>, constraints: &[&Constraint]) -> Markup {
     let buttons = |constraint: &Constraint| {
         html! {
             @if constraint.is_editable() { (parts::task(t!("edit"), "constraint", &constraint.id)) }
-            (parts::command(t!("remove"), &format!("configure delete {}", quoted(&constraint.id))))
+            (parts::command(t!("remove"), &format!("configure delete {}", quoting::crm(&constraint.id))))
         }
     };
     html! {

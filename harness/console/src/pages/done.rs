@@ -116,7 +116,7 @@ fn made_here(visit: &Context<'_>, number: usize, record: &UndoRecord) -> Markup 
                 @if record.undoes { (t!("taken-back")) " " }
                 a href={ "/done?number=" (number) } {
                     @match &record.what {
-                        Description::Commands(lines) => code { "crm " (lines.join("; ")) },
+                        Description::Commands(lines) => code { (lines.join("; ")) },
                         Description::Recorded(sentence) => (texts::without_links(sentence)),
                     }
                 }

@@ -3,9 +3,9 @@
 use super::parts::{self, node_state, section};
 use super::status::resource_state;
 use super::{Context, Page};
-use crate::change::quoted;
 use crate::snapshot::{Form, Resource, Snapshot};
 use crate::texts::t;
+use cib_core::quoting;
 use maud::html;
 
 /// The maximum number of resources listed. The search on the status page finds all.
@@ -17,7 +17,7 @@ pub(super) fn page(visit: &Context<'_>, snapshot: &Snapshot) -> Option<Page> {
     let all = snapshot.state.resources.iter().flat_map(Resource::all);
     let here: Vec<_> =
         all.filter(|one| one.form == Form::Primitive && one.nodes.iter().any(|node| node == name)).collect();
-    let command = |key: &str, verb: &str| parts::command(t!(key), &format!("node {verb} {}", quoted(name)));
+    let command = |key: &str, verb: &str| parts::command(t!(key), &format!("node {verb} {}", quoting::crm(name)));
     let content = html! {
         h1 { (name) }
         p { (node_state(node)) @if node.kind != "member" { " " small { (node.kind) } } }

@@ -104,7 +104,8 @@ pub(super) fn section(key: &str, content: Markup) -> Markup {
 
 /// A button that leads to the preview of a command.
 pub(super) fn command(label: Markup, line: &str) -> Markup {
-    html! { a.button href=(address("/change", &[("do", line)])) title={ "crm " (line) } { (label) } }
+    let command = crate::change::Plan::read(line).ok().map(|plan| plan.without_secrets().join("; "));
+    html! { a.button href=(address("/change", &[("do", line)])) title=[command] { (label) } }
 }
 
 /// A button that leads to the form of a task.

@@ -3,9 +3,9 @@
 use super::parts::{self, section};
 use super::status::{self, fail_counts, resource_state};
 use super::{Context, Page, constraints};
-use crate::change::quoted;
 use crate::snapshot::{Form, Resource, Snapshot, State};
 use crate::texts::t;
+use cib_core::quoting;
 use maud::{Markup, html};
 
 /// Up to this number of nodes, each gets a button that moves a resource there.
@@ -49,7 +49,7 @@ pub(super) fn page(visit: &Context<'_>, snapshot: &Snapshot) -> Option<Page> {
 /// `family`: its id and those of all that it is part of, the outermost first.
 fn actions(state: &State, resource: &Resource, family: &[&str]) -> Markup {
     let own = resource.configured_id();
-    let command = |key: &str, verb: &str| parts::command(t!(key), &format!("resource {verb} {}", quoted(own)));
+    let command = |key: &str, verb: &str| parts::command(t!(key), &format!("resource {verb} {}", quoting::crm(own)));
     // The copies of a clone are placed as a whole.
     let has_copies = |id: &&str| state.resource(id).is_some_and(|one| matches!(one.form, Form::Clone | Form::Bundle));
     let whole = family.iter().copied().find(has_copies);
@@ -64,7 +64,7 @@ fn actions(state: &State, resource: &Resource, family: &[&str]) -> Markup {
                 @for node in others {
                     (parts::command(
                         t!("move-to", node = node.name),
-                        &format!("resource move {} {}", quoted(own), quoted(&node.name))
+                        &format!("resource move {} {}", quoting::crm(own), quoting::crm(&node.name))
                     ))
                 }
             }

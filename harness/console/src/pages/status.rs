@@ -3,11 +3,11 @@
 use super::parts::{self, DAY, Mark, SECOND, node_state, section};
 use super::search::Search;
 use super::{Context, Page, banner, constraints, playground};
-use crate::change::quoted;
 use crate::constraints::INFINITE;
 use crate::locked;
 use crate::snapshot::{Failure, Form, Resource, Snapshot, State};
 use crate::texts::{self, t};
+use cib_core::quoting;
 use harness_node::journal::sentence::Sentence;
 use maud::{Markup, html};
 use std::time::Duration;
@@ -273,7 +273,7 @@ fn failures(visit: &Context<'_>, state: &State) -> Markup {
                         @if visit.has_buttons() {
                             (parts::command(
                                 t!("clean-up"),
-                                &format!("resource cleanup {} {}", quoted(&failure.resource), quoted(&failure.node))
+                                &format!("resource cleanup {} {}", quoting::crm(&failure.resource), quoting::crm(&failure.node))
                             ))
                         }
                         @if let Some(at) = failure.time {

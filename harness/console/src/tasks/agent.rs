@@ -1,13 +1,13 @@
 //! Forms for the parameters of any agent, made from its meta-data.
 
 use super::{Check, Field, Form, Input};
-use crate::change::quoted;
 use crate::pages::parts::resource_address;
 use crate::snapshot::Snapshot;
 use crate::texts::t;
 use agents::process::{Listing, Places};
 use agents::standard::metadata::Parameter;
 use agents::standard::{AgentName, Metadata, Standard};
+use cib_core::quoting;
 use harness_client::history::is_secret;
 use harness_client::resource_agents::metadata;
 use maud::{Markup, html};
@@ -135,7 +135,7 @@ fn parameters(fields: &[Field]) -> Vec<(String, String, bool)> {
 /// Makes a resource, with the timeouts that its agent advises.
 pub(super) fn create<'s>(places: &Places, name: &str) -> Option<Form<'s>> {
     let agent = described(places, name.trim())?;
-    let advice = |action: &str, name: &str| Some(quoted(agent.action(action)?.attribute(name)?));
+    let advice = |action: &str, name: &str| Some(quoting::crm(agent.action(action)?.attribute(name)?));
     let timeout = |action: &str| advice(action, "timeout").map(|time| format!(" timeout={time}")).unwrap_or_default();
     let once = ["start", "stop"].into_iter().filter(|action| advice(action, "timeout").is_some());
     let once: String = once.map(|action| format!(" op {action} interval=0s{}", timeout(action))).collect();
@@ -148,17 +148,18 @@ pub(super) fn create<'s>(places: &Places, name: &str) -> Option<Form<'s>> {
         required: false,
         ..Field::new("interval", t!("field-interval"), Check::Duration)
     });
-    let (known, agent_name) = (parameters(&all), quoted(name.trim()));
+    let (known, agent_name) = (parameters(&all), quoting::crm(name.trim()).into_owned());
     let lines = move |answer: &dyn Fn(&str) -> String| {
         let given = known.iter().map(|(name, ..)| (name, answer(&format!("{PARAMETER}{name}"))));
         let given = given.filter(|(_, value)| !value.is_empty());
-        let pairs: String = given.map(|(name, value)| format!(" {}", quoted(&format!("{name}={value}")))).collect();
+        let pairs: String =
+            given.map(|(name, value)| format!(" {}", quoting::crm(&format!("{name}={value}")))).collect();
         let params = if pairs.is_empty() { pairs } else { format!(" params{pairs}") };
         let monitor = match answer("interval") {
             interval if interval.is_empty() => interval,
-            interval => format!(" op monitor {}{monitor}", quoted(&format!("interval={interval}"))),
+            interval => format!(" op monitor {}{monitor}", quoting::crm(&format!("interval={interval}"))),
         };
-        Ok(format!("configure primitive {} {agent_name}{params}{once}{monitor}", quoted(&answer("id"))))
+        Ok(format!("configure primitive {} {agent_name}{params}{once}{monitor}", quoting::crm(&answer("id"))))
     };
     let title = t!("create-title", agent = name);
     Some(Form { title, about: about(&agent), fields: all, back: "/set-up".to_owned(), lines: Box::new(lines) })
@@ -173,12 +174,12 @@ pub(super) fn edit<'s>(places: &Places, snapshot: &Snapshot, id: &str) -> Option
     let pair = |pair| Some((cib.attr(pair, "name")?.to_owned(), cib.attr(pair, "value")?.to_owned()));
     let set = sets.flat_map(|set| cib.children_named(set, "nvpair")).filter_map(pair).collect();
     let fields = fields(&name, &agent, &set);
-    let (known, resource) = (parameters(&fields), quoted(id));
+    let (known, resource) = (parameters(&fields), quoting::crm(id).into_owned());
     let lines = move |answer: &dyn Fn(&str) -> String| {
         let line = |(name, old, is_hidden): &(String, String, bool)| match answer(&format!("{PARAMETER}{name}")) {
             new if new == old.trim() || *is_hidden && new.is_empty() => None,
-            new if new.is_empty() => Some(format!("resource param {resource} delete {}\n", quoted(name))),
-            new => Some(format!("resource param {resource} set {} {}\n", quoted(name), quoted(&new))),
+            new if new.is_empty() => Some(format!("resource param {resource} delete {}\n", quoting::crm(name))),
+            new => Some(format!("resource param {resource} set {} {}\n", quoting::crm(name), quoting::crm(&new))),
         };
         Some(known.iter().filter_map(line).collect::<String>())
             .filter(|it| !it.is_empty())

@@ -1,11 +1,11 @@
 //! The forms for a constraint: a sentence of three parts, or the shell's line where that says more.
 
 use super::{Check, Field, Form, Input, Lines};
-use crate::change::quoted;
 use crate::constraints::{Constraint, INFINITE, Kind, Relation, VERBS};
 use crate::snapshot::{Snapshot, State};
 use crate::texts::t;
 use cib_core::crmsh::Configuration;
+use cib_core::quoting;
 use maud::Markup;
 
 /// The default weight of a preference.
@@ -35,7 +35,7 @@ pub(super) fn form<'s>(snapshot: &'s Snapshot, of: &str) -> Option<Form<'s>> {
 
 /// The lines that put another constraint in the place of one.
 fn replacing(old: &Constraint, line: &str) -> String {
-    format!("configure delete {}\n{line}", quoted(&old.id))
+    format!("configure delete {}\n{line}", quoting::crm(&old.id))
 }
 
 fn line(old: &Constraint) -> (Vec<Field>, Lines<'_>) {

@@ -1,10 +1,10 @@
 //! The form for an option of the cluster.
 
 use super::{Check, Field, Form, Input};
-use crate::change::quoted;
 use crate::snapshot::State;
 use crate::texts::{self, t};
 use cib_core::options::{ClusterOption, Kind, cluster_option};
+use cib_core::quoting;
 use cib_core::rules::parse_interval;
 use maud::{Markup, html};
 
@@ -51,7 +51,7 @@ pub(super) fn form<'s>(state: &State, name: &str) -> Option<Form<'s>> {
         fields: vec![Field { value, input, help, ..Field::new("value", t!("field-value"), Check::Option(option)) }],
         back: "/options".to_owned(),
         lines: Box::new(move |answer| {
-            Ok(format!("configure property {}", quoted(&format!("{name}={}", answer("value")))))
+            Ok(format!("configure property {}", quoting::crm(&format!("{name}={}", answer("value")))))
         }),
     })
 }

@@ -1,15 +1,15 @@
 //! Forms that move, ban, group, clone and delete resources.
 
 use super::{Check, Field, Form, Input};
-use crate::change::quoted;
 use crate::pages::parts::resource_address;
 use crate::snapshot::{self, Resource, State};
 use crate::texts::t;
+use cib_core::quoting;
 use maud::{Markup, html};
 
 /// Moves a resource to a node, or bans it from one.
 pub(super) fn place<'s>(state: &State, resource: &Resource, ban: bool) -> Option<Form<'s>> {
-    let (id, here) = (quoted(&resource.id), state.places(&resource.id));
+    let (id, here) = (quoting::crm(&resource.id).into_owned(), state.places(&resource.id));
     let mut nodes: Vec<&str> = state.nodes.iter().map(|node| node.name.as_str()).collect();
     // The likeliest first.
     nodes.sort_by_cached_key(|node| (here.contains(node) != ban, state.node(node).is_some_and(|node| !node.online)));
@@ -32,17 +32,17 @@ pub(super) fn place<'s>(state: &State, resource: &Resource, ban: bool) -> Option
         ],
         back: resource_address(&resource.id),
         lines: Box::new(move |answer| {
-            Ok(format!("resource {verb} {id} {} {}", quoted(&answer("node")), answer("time")))
+            Ok(format!("resource {verb} {id} {} {}", quoting::crm(&answer("node")), answer("time")))
         }),
     })
 }
 
 /// The lines that delete a resource with everything in it.
 fn deletion(resource: &Resource) -> String {
-    let mut ids = vec![quoted(&resource.id)];
+    let mut ids = vec![quoting::crm(&resource.id)];
     // What a bundle is made of has no objects of its own.
     let parts = resource.all().into_iter().filter(|_| resource.form != snapshot::Form::Bundle);
-    for id in parts.map(|part| quoted(part.configured_id())) {
+    for id in parts.map(|part| quoting::crm(part.configured_id())) {
         if !ids.contains(&id) {
             ids.push(id);
         }
@@ -53,10 +53,10 @@ fn deletion(resource: &Resource) -> String {
 
 /// Deletes a resource; a group or clone with or without its members.
 pub(super) fn delete<'s>(resource: &Resource) -> Option<Form<'s>> {
-    let (whole, shell) = (deletion(resource), format!("configure delete {}", quoted(&resource.id)));
+    let (whole, shell) = (deletion(resource), format!("configure delete {}", quoting::crm(&resource.id)));
     // The members of a group go on running by themselves; those of a clone are too many for that.
     let stops = resource.form == snapshot::Form::Clone && resource.is_active();
-    let shell = if stops { format!("resource stop {0}\n{shell}", quoted(&resource.id)) } else { shell };
+    let shell = if stops { format!("resource stop {0}\n{shell}", quoting::crm(&resource.id)) } else { shell };
     let choices = vec![("keep".to_owned(), t!("members-keep")), ("delete".to_owned(), t!("members-delete"))];
     let has_members = matches!(resource.form, snapshot::Form::Group | snapshot::Form::Clone);
     Some(Form {
@@ -73,13 +73,13 @@ pub(super) fn group<'s>(state: &'s State, id: &str) -> Form<'s> {
     let is_group = |resource: &&Resource| resource.form == snapshot::Form::Group;
     let groups = state.resources.iter().filter(is_group).map(|group| group.id.clone()).collect();
     let field = Field { input: Input::Proposed(groups), ..Field::new("group", t!("field-group"), Check::Any) };
-    let member = quoted(id);
+    let member = quoting::crm(id).into_owned();
     let lines = move |answer: &dyn Fn(&str) -> String| -> Result<String, (&'static str, Markup)> {
         let group = answer("group");
         match state.resource(&group) {
-            Some(found) if is_group(&found) => Ok(format!("configure modgroup {} add {member}", quoted(&group))),
+            Some(found) if is_group(&found) => Ok(format!("configure modgroup {} add {member}", quoting::crm(&group))),
             Some(_) => Err(("group", t!("wrong-taken", value = group))),
-            None => Ok(format!("configure group {} {member}", quoted(&group))),
+            None => Ok(format!("configure group {} {member}", quoting::crm(&group))),
         }
     };
     let (title, about) = (t!("group-title", resource = id), t!("group-about"));
@@ -88,7 +88,7 @@ pub(super) fn group<'s>(state: &'s State, id: &str) -> Form<'s> {
 
 /// Lets a resource run on all nodes.
 pub(super) fn clone<'s>(resource: &Resource) -> Form<'s> {
-    let id = quoted(&resource.id);
+    let id = quoting::crm(&resource.id).into_owned();
     let kinds = vec![(String::new(), t!("clone-equal")), ("meta promotable=true".to_owned(), t!("clone-promotable"))];
     Form {
         title: t!("clone-title", resource = resource.id),
@@ -98,6 +98,8 @@ pub(super) fn clone<'s>(resource: &Resource) -> Form<'s> {
             Field::choice("kind", t!("field-copies"), kinds),
         ],
         back: resource_address(&resource.id),
-        lines: Box::new(move |answer| Ok(format!("configure clone {} {id} {}", quoted(&answer("id")), answer("kind")))),
+        lines: Box::new(move |answer| {
+            Ok(format!("configure clone {} {id} {}", quoting::crm(&answer("id")), answer("kind")))
+        }),
     }
 }

@@ -1,6 +1,7 @@
 //! Converts properties of the cluster, and defaults [OS-11.2].
 
 use cib_core::cib::pairs::add;
+use cib_core::quoting::crm_command;
 use cib_core::xml::{Document, XmlNode};
 
 use super::super::agents::parse_bool;
@@ -138,7 +139,7 @@ pub(super) fn node_attributes(doc: &mut Document, configuration: XmlNode, notes:
             if !is_usual {
                 let is_capacity = doc.parent(pair).is_some_and(|set| doc.name(set) == "utilization");
                 let verb = if is_capacity { "utilization" } else { "attribute" };
-                let command = format!("crm node {verb} {name} set {attribute} {value}");
+                let command = crm_command(&["node", verb, name, "set", attribute, value]);
                 notes.lost("attributes", format!("{name}: set {attribute} again: {command}"));
             }
         }

@@ -52,7 +52,7 @@ pub fn exposure(path: &Path) -> Option<String> {
     (mode & 0o006 != 0).then(|| {
         let path = path.display();
         format!(
-            "all users of this machine can read {path}: run chmod 400 {path}, and make a new key if others may \
+            "all users of this machine can read {path}: protect it with chmod 400, and make a new key if others may \
             have read it"
         )
     })

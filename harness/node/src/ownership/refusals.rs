@@ -83,7 +83,8 @@ impl Services {
             if self.is_deleted_host(now, host) {
                 self.call_attention(format!(
                     "{host} is no longer configured, so the cluster can neither probe nor fence it. Add its connection \
-                    again, or stop its resources by hand and run `stonith_admin --confirm {host}`"
+                    again, or stop its resources by hand and run `stonith_admin --confirm {}`",
+                    cib_core::quoting::shell(host)
                 ));
             }
         }

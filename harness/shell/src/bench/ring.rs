@@ -4,6 +4,7 @@
 
 use benches::PEER_CLIENT;
 use bytes::Bytes;
+use cib_core::quoting::shell_path;
 use clap::Parser;
 use harness_drive::ring::{RingDriver, host};
 use std::error::Error;
@@ -268,8 +269,8 @@ impl Members {
         let program = harness_tool::program::path()?;
         let base = format!(
             "exec {} bench ring --member {} --nodes {} --sizes {size} --seconds {seconds}",
-            program.display(),
-            self.directory.display(),
+            shell_path(&program),
+            shell_path(&self.directory),
             self.nodes
         );
         for node in 2..=self.nodes {
@@ -285,20 +286,20 @@ impl Members {
         let source = self.directory.join("cpg_bench.c");
         std::fs::write(&source, PEER_CLIENT)?;
         let build =
-            format!("command -v corosync && cc -O2 -o {} {} -l:libcpg.so.4", client.display(), source.display());
+            format!("command -v corosync && cc -O2 -o {} {} -l:libcpg.so.4", shell_path(&client), shell_path(&source));
         if system(&build).is_err() {
             println!("skipped: corosync (needs the packages corosync, libcpg4 and a C compiler)");
             return Ok(None);
         }
         let conf = self.directory.join("corosync.conf");
-        let daemon = format!("corosync -c {}", conf.display());
+        let daemon = format!("corosync -c {}", shell_path(&conf));
         for node in 2..=self.nodes {
-            let script = format!("{daemon}; {} {size} {seconds} 0; kill $(cat /run/corosync.pid)", client.display());
+            let script = format!("{daemon}; {} {size} {seconds} 0; kill $(cat /run/corosync.pid)", shell_path(&client));
             let child = self.inside(node, &script, Stdio::null())?;
             self.children.push(child);
         }
         let script =
-            format!("{daemon}; {} {size} {seconds} {}; kill $(cat /run/corosync.pid)", client.display(), self.nodes);
+            format!("{daemon}; {} {size} {seconds} {}; kill $(cat /run/corosync.pid)", shell_path(&client), self.nodes);
         let sender = self.inside(1, &script, Stdio::piped())?;
         parse(sender).map(Some)
     }

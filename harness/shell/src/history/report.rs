@@ -189,7 +189,9 @@ fn collected(arguments: &Arguments, args: &[String]) -> Result<String, ReportErr
         logs: arguments.logfile.clone(),
         as_directory: arguments.as_directory,
         replace: arguments.replace,
-        by: format!("crm_report {}", args.join(" ")),
+        by: args
+            .iter()
+            .fold("crm_report".to_owned(), |line, word| format!("{line} {}", cib_core::quoting::shell(word))),
         dest: PathBuf::from(dest.strip_suffix(".tar.bz2").unwrap_or(&dest)),
     };
     write(&history, &options)

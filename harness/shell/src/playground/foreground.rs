@@ -181,7 +181,7 @@ fn welcome(place: &Folder, snapshot: &Status, console: Option<&Page>, seconds: f
          removed on exit.\n",
         MACHINES.join(", "),
         snapshot.web,
-        socket.display(),
+        cib_core::quoting::shell_path(&socket),
         place.path().display(),
     )
 }

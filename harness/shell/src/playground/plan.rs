@@ -1,6 +1,6 @@
 //! Creates a playground: chooses its addresses, and writes its configurations and agents.
 
-use crate::texts::quoted;
+use cib_core::quoting::shell_path;
 use harness_client::playground::Folder;
 use serde::{Deserialize, Serialize};
 use std::fs::{self, Permissions};
@@ -118,7 +118,7 @@ pub(super) fn populate(place: &Folder) -> io::Result<()> {
     fs::create_dir(place.path().join("disk"))?;
     let program = harness_tool::program::path()?;
     let script = |path: PathBuf, text: &str| {
-        let text = text.replace("@PROGRAM@", &quoted(&program)).replace("@PLACE@", &quoted(place.path()));
+        let text = text.replace("@PROGRAM@", &shell_path(&program)).replace("@PLACE@", &shell_path(place.path()));
         fs::write(&path, text)?;
         fs::set_permissions(&path, Permissions::from_mode(0o755))
     };
@@ -161,10 +161,5 @@ mod tests {
         place.remove();
         assert!(!place.path().exists());
         assert_eq!(Folder::of_socket(&place.socket("n2")), Some(place));
-    }
-
-    #[test]
-    fn a_path_is_one_word_for_a_shell() {
-        assert_eq!(quoted(Path::new("/it's here/x")), r"'/it'\''s here/x'");
     }
 }

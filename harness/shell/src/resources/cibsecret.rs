@@ -8,9 +8,9 @@ use super::output::Output;
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
 use crate::failure::{BAD_DATA, EXISTS, Failure, NO_SUCH};
 use crate::source::Source;
-use crate::texts::quoted;
 use agents::process::Places;
 use cib_core::patch::digest::md5_hex;
+use cib_core::quoting::shell_path;
 use harness_client::playground::current;
 use harness_tool::file;
 use std::fs::{self, DirBuilder};
@@ -237,7 +237,7 @@ impl Secrets<'_> {
         if !peers.is_empty() {
             self.output.info(&format!("Deleting {} from {} ...", path.display(), peers.join(" ")));
         }
-        let order = format!("rm -f {} {}", quoted(&path), quoted(&Self::sign(&path)));
+        let order = format!("rm -f {} {}", shell_path(&path), shell_path(&Self::sign(&path)));
         self.order(&peers, &order, None)
     }
 
@@ -276,7 +276,7 @@ impl Secrets<'_> {
         if peers.is_empty() {
             return Ok(());
         }
-        self.order(&peers, &format!("rm -rf {}", quoted(&self.folder)), None)?;
+        self.order(&peers, &format!("rm -rf {}", shell_path(&self.folder)), None)?;
         let folders = fs::read_dir(&self.folder).into_iter().flatten().flatten();
         let files = folders.filter_map(|folder| fs::read_dir(folder.path()).ok()).flatten().flatten();
         let mut files: Vec<PathBuf> = files.map(|file| file.path()).collect();
@@ -293,7 +293,7 @@ impl Secrets<'_> {
             let content =
                 fs::read(file).map_err(|error| Failure::new(format!("{}: {error}", file.display()), NO_SUCH))?;
             let folder = file.parent().unwrap_or(&self.folder);
-            let order = format!("umask 077 && mkdir -p {} && cat >{}", quoted(folder), quoted(file));
+            let order = format!("umask 077 && mkdir -p {} && cat >{}", shell_path(folder), shell_path(file));
             self.order(peers, &order, Some(&content))?;
         }
         Ok(())
@@ -324,8 +324,11 @@ impl Secrets<'_> {
         if failed.is_empty() {
             return Ok(());
         }
-        let text =
-            format!("{} has not accepted it: check that `ssh {}` works, and try again", failed.join(", "), failed[0]);
+        let text = format!(
+            "{} has not accepted it: check that `ssh {}` works, and try again",
+            failed.join(", "),
+            cib_core::quoting::shell(failed[0])
+        );
         Err(Failure::new(text, 1))
     }
 }

@@ -306,7 +306,7 @@ impl Shadows<'_> {
         }
         let Some(shell) = self.around.variable("SHELL").filter(|_| !self.args.has("batch")) else {
             let how = if why.ends_with(':') { "" } else { " To begin using it, enter the following into your shell:" };
-            self.instruct(&format!("{why}{how}\n\texport CIB_shadow={name}"));
+            self.instruct(&format!("{why}{how}\n\texport CIB_shadow={}", cib_core::quoting::shell(name)));
             return None;
         };
         self.output.info("Setting up shadow instance");

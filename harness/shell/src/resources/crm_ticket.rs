@@ -375,11 +375,12 @@ fn grant_warning(id: &str) -> String {
 }
 
 fn revoke_warning(id: &str) -> String {
+    let word = cib_core::quoting::shell(id);
     format!(
         "Revoking '{id}' can trigger the specified 'loss-policy'(s) relating to '{id}'.\n\n\
-         You can check that with:\ncrm_ticket --ticket {id} --constraints\n\n\
+         You can check that with:\ncrm_ticket --ticket {word} --constraints\n\n\
          Otherwise before revoking '{id}', you may want to make '{id}'standby with:\n\
-         crm_ticket --ticket {id} --standby\n\n\
+         crm_ticket --ticket {word} --standby\n\n\
          If you really want to revoke '{id}' from this site now, and you know what you are doing,\n\
          please specify --force."
     )

@@ -97,7 +97,7 @@ fn nodes(args: &Arguments, source: &Source, types: &str, output: &mut Output) ->
     for Configured { kind, name, id } in &found {
         output.line(&match (args.has("quiet"), args.has("bash-export")) {
             (true, _) => name.clone(),
-            (_, true) => format!("export {name}={id}"),
+            (_, true) => format!("export {}", cib_core::quoting::shell(&format!("{name}={id}"))),
             _ => format!("{kind} node: {name} ({id})"),
         });
         output.element_in(list, "node", &[("type", kind), ("name", name), ("id", id)]);

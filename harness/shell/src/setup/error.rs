@@ -96,7 +96,7 @@ pub enum SetupError {
     StartFailed { error: Box<SetupError> },
     #[error("ssh: {error}")]
     Ssh { error: io::Error },
-    #[error("`ssh {target}` does not work. With --code you do not need it")]
+    #[error("`ssh {}` does not work. With --code you do not need it", cib_core::quoting::shell(.target))]
     SshUnreachable { target: String },
     #[error("{output}")]
     Remote { output: String },

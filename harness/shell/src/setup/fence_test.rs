@@ -2,6 +2,7 @@
 
 use super::cluster::{crm, within};
 use super::{Problem, cib};
+use cib_core::quoting::crm_command;
 use cib_core::rules::is_true;
 use harness_client::NodeClient;
 use harness_drive::cluster::{Answer, Request};
@@ -54,7 +55,7 @@ pub fn test_fencing(node: &str) -> Result<(), Problem> {
     let tested = reboot(&live, node, &report.online);
     let restored = if in_standby { Ok(()) } else { crm(&format!("node online {node}")) };
     if restored.is_err() {
-        println!("{node} is still in standby: `crm node online {node}` ends that.");
+        println!("{node} is still in standby: `{}` ends that.", crm_command(&["node", "online", node]));
     }
     tested.and(restored)?;
     crm(&format!("node attribute {node} set {TESTED} {}", jiff::Zoned::now().date()))?;
@@ -128,7 +129,7 @@ fn fence(live: &NodeClient, node: &str) -> Result<(), Problem> {
         Reply::Fencing(FencingReply::Ended(result)) if result.is_ok() => Ok(()),
         Reply::Fencing(FencingReply::Ended(result)) => {
             let why = result.reason.unwrap_or_else(|| "no device has succeeded".to_owned());
-            Err(format!("{node} was not fenced: {why}. `crm history node {node}` says more").into())
+            Err(format!("{node} was not fenced: {why}. `{}` says more", crm_command(&["history", "node", node])).into())
         }
         _ => Err("unexpected reply".into()),
     }

@@ -167,7 +167,8 @@ fn slots(machines: &[String]) -> Result<Vec<Device>, Problem> {
         };
         if !(clear() && sbd(&["message", machine, "test"]).is_ok() && within(Duration::from_secs(wait + 10), clear)) {
             return Err(format!(
-                "{machine} does not read its messages on {disk}: does sbd run there? See `sbd -d {disk} list`"
+                "{machine} does not read its messages on {disk}: does sbd run there? See `sbd -d {} list`",
+                cib_core::quoting::shell(&disk)
             )
             .into());
         }

@@ -79,7 +79,11 @@ pub(super) fn add(cluster: &Cluster, machine: &Machine, replace: bool) -> Result
         crm(&format!("resource cleanup {name}"))?;
     }
     if !within(CONNECT_TIMEOUT, || cib::is_online_now(name)) {
-        return Err(format!("the cluster has not connected {name}: `metronome why {name}` says why").into());
+        return Err(format!(
+            "the cluster has not connected {name}: `metronome why {}` says why",
+            cib_core::quoting::shell(name)
+        )
+        .into());
     }
     println!("{name} is online as a remote host.");
     Ok(())

@@ -8,6 +8,7 @@ use super::input::{Input, elements, options};
 use super::startup::append;
 use super::{Finding, Rehearsal, Report, Run, list, runner};
 use cib_core::cib::pairs;
+use cib_core::quoting;
 use cib_core::xml::Document;
 use std::fmt;
 use totem_core::config::Voting;
@@ -58,31 +59,40 @@ impl Fix {
         (id.starts_with("cli-ban-") || id.starts_with("cli-prefer-")).then(|| Fix::DeleteLeftover(id.to_owned()))
     }
 
-    /// The commands for crm and for pcs. `None` if an id would need quotes; no valid one does.
+    /// The commands for crm and for pcs. `None` if they have a control character, which crm refuses.
     fn commands(&self) -> Option<[String; 2]> {
+        let both = |crm: &[&str], pcs: &[&str]| {
+            let pcs = pcs.iter().fold("pcs".to_owned(), |line, word| format!("{line} {}", quoting::shell(word)));
+            [quoting::crm_command(crm), pcs]
+        };
         let commands = match self {
-            Fix::DeleteLeftover(id) => [format!("crm configure delete {id}"), format!("pcs constraint remove {id}")],
+            Fix::DeleteLeftover(id) => both(&["configure", "delete", id], &["constraint", "remove", id]),
             Fix::Option(name, value) => {
-                [format!("crm configure property {name}={value}"), format!("pcs property set {name}={value}")]
+                let pair = format!("{name}={value}");
+                both(&["configure", "property", &pair], &["property", "set", &pair])
             }
-            Fix::Meta(id, name, value) => {
-                [format!("crm resource meta {id} set {name} {value}"), format!("pcs resource meta {id} {name}={value}")]
-            }
-            Fix::Delay(id, value) => [
-                format!("crm resource param {id} set pcmk_delay_base {value}"),
-                format!("pcs stonith update {id} pcmk_delay_base={value}"),
-            ],
+            Fix::Meta(id, name, value) => both(
+                &["resource", "meta", id, "set", name, value],
+                &["resource", "meta", id, &format!("{name}={value}")],
+            ),
+            Fix::Delay(id, value) => both(
+                &["resource", "param", id, "set", "pcmk_delay_base", value],
+                &["stonith", "update", id, &format!("pcmk_delay_base={value}")],
+            ),
             Fix::Monitor(id, promoted) => {
                 let (interval, timeout) = MONITOR;
-                let (suffix, role) = if *promoted { (":Promoted", " role=Promoted") } else { ("", "") };
-                [
-                    format!("crm configure monitor {id}{suffix} {interval}:{timeout}"),
-                    format!("pcs resource op add {id} monitor interval={interval} timeout={timeout}{role}"),
-                ]
+                let (suffix, role) = if *promoted { (":Promoted", &["role=Promoted"][..]) } else { ("", &[][..]) };
+                let times = [format!("interval={interval}"), format!("timeout={timeout}")];
+                both(
+                    &["configure", "monitor", &format!("{id}{suffix}"), &format!("{interval}:{timeout}")],
+                    &[&["resource", "op", "add", id, "monitor", &times[0], &times[1]], role].concat(),
+                )
             }
-            Fix::Quorum(key) => [format!("crm corosync set quorum.{key} 1"), format!("pcs quorum update {key}=1")],
+            Fix::Quorum(key) => {
+                both(&["corosync", "set", &format!("quorum.{key}"), "1"], &["quorum", "update", &format!("{key}=1")])
+            }
         };
-        commands[0].chars().all(|c| c.is_alphanumeric() || " -_.:=".contains(c)).then_some(commands)
+        (!commands[0].contains(char::is_control)).then_some(commands)
     }
 
     /// `None` if there is nothing to change, or the change could do harm.

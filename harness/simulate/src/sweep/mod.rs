@@ -145,7 +145,7 @@ pub fn sweep_with(args: &[String], launcher: Option<Launcher>) -> ExitCode {
     if let (Some(file), Some(small)) = (&args.record, small)
         && record("sweep", file, &small).is_ok()
     {
-        println!("The shrunk scenario: metronome replay {file}");
+        println!("The shrunk scenario: metronome replay {}", cib_core::quoting::shell(file));
     }
     ExitCode::FAILURE
 }

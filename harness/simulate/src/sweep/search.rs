@@ -41,7 +41,7 @@ pub(super) fn run(args: &Args, script: Option<&Script>, seeds: &[u64]) -> ExitCo
     if let (Some(file), None) = (&args.record, directory)
         && record("sweep", file, &small).is_ok()
     {
-        println!("The shrunk scenario: metronome replay {file}");
+        println!("The shrunk scenario: metronome replay {}", cib_core::quoting::shell(file));
     }
     ExitCode::FAILURE
 }

@@ -38,7 +38,8 @@ pub(super) fn sections(m: &Model, view: View<'_>, printed: &mut bool, report: &m
         let (node, files) = (m.node_name(n), m.attribute(n, DISCARDED)?);
         Some(format!(
             "{node} had changes that the other nodes lacked, and keeps them as {files} in its state directory. To dismiss \
-            this: crm node attribute {node} delete {DISCARDED}"
+            this: {}",
+            cib_core::quoting::crm_command(&["node", "attribute", node, "delete", DISCARDED])
         ))
     };
     report.section("Discarded Configurations", view.nodes(m).into_iter().filter_map(discarded), printed);

@@ -23,8 +23,9 @@ pub enum TakeoverError {
     /// No node could connect to the hosts with `pacemaker-remoted` once Pacemaker has gone.
     #[error(
         "{path} has {length} bytes, but Metronome connects to pacemaker-remoted with at most {LONGEST_TLS_KEY}, so it \
-         cannot take over {ids}. Run `truncate -s {LONGEST_TLS_KEY} {path}` on all nodes, remote hosts and \
+         cannot take over {ids}. Run `truncate -s {LONGEST_TLS_KEY} {word}` on all nodes, remote hosts and \
          guests, and wait two minutes: the services keep running",
+        word = cib_core::quoting::shell(.path),
         ids = .resources.join(", ")
     )]
     LongKey {
