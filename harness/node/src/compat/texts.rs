@@ -13,7 +13,12 @@ pub(super) fn typed(event: &Event) -> NodeEvent {
 
 fn warning(text: &str) -> Option<NodeEvent> {
     let attention = || Some(NodeEvent::Attention(text.strip_prefix(ATTENTION)?.to_owned()));
-    tolerated_timeout(text).or_else(|| refusal(text)).or_else(attention)
+    tolerated_timeout(text).or_else(|| refusal(text)).or_else(attention).or_else(|| fencing_cause(text))
+}
+
+fn fencing_cause(text: &str) -> Option<NodeEvent> {
+    let (target, cause) = text.strip_prefix("Node ")?.split_once(" will be fenced: ")?;
+    Some(NodeEvent::FencingCause { target: target.to_owned(), cause: cause.to_owned() })
 }
 
 fn tolerated_timeout(text: &str) -> Option<NodeEvent> {

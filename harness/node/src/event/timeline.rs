@@ -3,7 +3,7 @@
 pub use crate::compat::headline;
 use crate::{Event, NodeEvent};
 use agents::transcript::{Level, Program, Transcript};
-use policy_core::coordinator::controller::{Event as ControllerEvent, State};
+use policy_core::coordinator::controller::{Event as ControllerEvent, State, op_status};
 use std::fmt;
 use std::time::Duration;
 
@@ -68,6 +68,7 @@ impl NodeEvent {
         let kind = match self {
             NodeEvent::Basic(event) => return basic_headline(event, is_dc),
             NodeEvent::ToleratedTimeout(..) => Kind::Resource,
+            NodeEvent::FencingCause { .. } => Kind::Fencing,
             NodeEvent::Refused(refused) if !refused.needs_attention() => Kind::Detail,
             _ => Kind::Fault,
         };
@@ -90,7 +91,9 @@ fn basic_headline(event: &Event, is_dc: bool) -> (Kind, String) {
             }
             ControllerEvent::FencingAsked { .. } => (Kind::Fencing, event.to_string()),
             ControllerEvent::Fenced { .. } if is_dc => (Kind::Fencing, event.to_string()),
-            ControllerEvent::Result { report, target_rc, .. } if report.rc != *target_rc => {
+            ControllerEvent::Result { report, target_rc, .. }
+                if report.rc != *target_rc && report.op_status != op_status::CANCELLED =>
+            {
                 (Kind::Resource, event.to_string())
             }
             _ => (Kind::Detail, event.to_string()),

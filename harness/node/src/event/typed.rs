@@ -17,6 +17,14 @@ pub enum NodeEvent {
     ToleratedTimeout(String, ToleratedTimeout),
     /// The ownership record has refused an operation.
     Refused(RefusedOperation),
+    /// A plan, a tool or the node itself has decided to fence a node.
+    #[non_exhaustive]
+    FencingCause {
+        /// The node, remote host or guest.
+        target: String,
+        /// Why.
+        cause: String,
+    },
     /// The driver has started the node.
     Started,
     /// The driver has asked the node to leave the cluster.
@@ -106,6 +114,7 @@ impl fmt::Display for NodeEvent {
             ),
             NodeEvent::Refused(refused) if refused.needs_attention() => write!(f, "{ATTENTION}Refused the {refused}"),
             NodeEvent::Refused(refused) => write!(f, "Refused the {refused}"),
+            NodeEvent::FencingCause { target, cause } => write!(f, "Node {target} will be fenced: {cause}"),
             NodeEvent::Started => f.write_str("boots"),
             NodeEvent::Leaving => f.write_str("leaves the cluster"),
             NodeEvent::Ended(code) => write!(f, "cluster software has ended (code {code})"),

@@ -1,7 +1,8 @@
 //! Administrative fencing queries and commands that [`Request`](crate::Request) does not cover.
 
-use crate::{Asker, RequestError, Services};
+use crate::{Asker, NodeEvent, RequestError, Services};
 use agents::fencer::{self, FenceResult, Found, Level, LevelTarget, Source};
+use policy_core::display::report::printable;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -171,6 +172,7 @@ impl Services {
                     token: format!("{TOKEN}{number}"),
                     ..fencer::Request::new(&order.client, &order.target, &order.action, order.timeout_s.max(1))
                 };
+                self.log_fencing_order(&order.client, &order.target, &order.action);
                 self.fencer.request(now, request);
                 return Ok(None);
             }
@@ -211,6 +213,15 @@ impl Services {
             FencingQuestion::Fence(_) => {}
         }
         Ok(Some(FencingReply::Accepted))
+    }
+
+    /// Logs who has asked for a fencing, as its cause.
+    pub(crate) fn log_fencing_order(&mut self, client: &str, target: &str, action: &str) {
+        if action != "on" {
+            let user = self.caller.user.as_ref().map(|user| format!(" as user {user}")).unwrap_or_default();
+            let cause = printable(&format!("{client} has requested it ({action}){user}")).to_string();
+            self.emit(NodeEvent::FencingCause { target: printable(target).to_string(), cause });
+        }
     }
 
     /// Keeps the result of an operation for the client that ordered it by [`FencingQuestion::Fence`]. Returns whether

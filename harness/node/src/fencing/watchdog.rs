@@ -255,7 +255,8 @@ impl Services {
             self.call_attention(format!(
                 "{name} is in the CIB, but not in this node's corosync.conf. A node that starts with this list does \
                 not rely on the watchdog of {name}, which can block all resources. Correct the list, or run \
-                `crm node delete {name}` if it is off for good"
+                `{}` if it is off for good",
+                cib_core::quoting::crm_command(&["node", "delete", &name])
             ));
         }
         self.watchdogs.unlisted = unlisted;
@@ -378,7 +379,8 @@ impl Services {
     }
 
     /// If the driver only ends the node, its supervisor stops the resources, and its watchdog resets the machine.
-    pub(crate) fn reset_machine(&mut self) {
+    pub(crate) fn reset_machine(&mut self, cause: &str) {
+        self.emit(crate::NodeEvent::FencingCause { target: self.config.name.clone(), cause: cause.to_owned() });
         // Without this the supervisor would treat the exit as a crash, and restart the node.
         self.report_exit(STAY_DOWN);
         self.output(Output::Reset);

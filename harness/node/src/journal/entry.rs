@@ -169,9 +169,9 @@ pub struct Outcome {
 }
 
 impl Outcome {
-    /// Whether the result is not the expected one.
+    /// Whether the result is not the expected one. A cancelled operation has no result, whatever its code.
     pub fn is_failure(&self) -> bool {
-        self.code != self.expected || self.status > 1
+        self.status != controller::op_status::CANCELLED && (self.code != self.expected || self.status > 1)
     }
 }
 

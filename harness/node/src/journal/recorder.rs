@@ -145,6 +145,8 @@ impl Recorder {
             | NodeEvent::Refused(RefusedOperation { resource, node, .. }) => {
                 entry(Kind::Resource, Severity::Warning, text).about(resource).on(node)
             }
+            // It is part of a decision, not a further fencing.
+            NodeEvent::FencingCause { target, .. } => entry(Kind::Node, Severity::Warning, text).on(target),
             NodeEvent::Started | NodeEvent::Leaving | NodeEvent::Ended(0) => {
                 entry(Kind::Engine, Severity::Notice, text)
             }
@@ -445,5 +447,17 @@ mod tests {
         );
         let whole = "web stopped running on n2 at 00:00:01 UTC; started on n3 after 0.3 s";
         assert_eq!(after(1300, "start", "n3", 0).as_deref(), Some(whole));
+    }
+
+    #[test]
+    fn a_cancelled_monitor_is_no_failure() {
+        use policy_core::coordinator::controller::{Report, op_status};
+        let report = Report { op_status: op_status::CANCELLED, ..Report::default() };
+        let [task, resource, node] = ["monitor", "db", "n1"].map(str::to_owned);
+        let result =
+            ControllerEvent::Result { task, interval_ms: 9, resource, node, timeout_ms: 9, target_rc: 8, report };
+        let event = NodeEvent::Basic(Event::Controller(result));
+        let entry = Recorder::new("n1", 1).typed_event(Moment::new(1, 0), &event).unwrap();
+        assert!(!entry.is_failure() && entry.severity == Severity::Detail && event.headline(true).0.is_detail());
     }
 }

@@ -349,6 +349,9 @@ impl Services {
         let token = if number == 0 { String::new() } else { format!("{TOKEN}{number}") };
         let request = fencer::Request::new("stonith_admin", target, action, 60);
         let allow_self = self.is_only_fencer();
+        if !manual {
+            self.log_fencing_order("a tool", target, action);
+        }
         self.fencer.request(now, fencer::Request { token, manual, allow_self, ..request });
         Ok(())
     }

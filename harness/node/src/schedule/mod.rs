@@ -6,7 +6,7 @@ use crate::fencing::promises::Quorum;
 use crate::schedule::saved_inputs::{Series, record_context};
 use crate::services::Writer;
 use crate::services::work::Task;
-use crate::{Services, Snapshot};
+use crate::{NodeEvent, Services, Snapshot};
 use cib_core::cib::pairs;
 use cib_core::rules::DateTime;
 use cib_core::xml::Document;
@@ -46,6 +46,8 @@ pub struct Plan {
     pub(crate) series: Series,
     /// What the scheduler finds wrong in the configuration, and which actions are blocked.
     complaints: BTreeSet<String>,
+    /// The nodes that it fences, each with the cause.
+    fencings: Vec<(String, String)>,
     reprobes: Reprobes,
 }
 
@@ -139,7 +141,7 @@ pub(crate) fn plan(
         Some(quorum) => plan_before_departures(stored, request, &context, options, quorum)?,
         None => prepare_and_plan(stored, request, &context, options)?,
     };
-    let reprobes = plan.reprobes();
+    let (reprobes, fencings, shutdowns) = (plan.reprobes(), plan.fencing_causes(), plan.blocked_shutdowns());
     let TransitionPlan { model, mut graph, blocked, .. } = plan;
     graph.header.transition_id = request.transition;
     record_context(&mut input, &context);
@@ -161,7 +163,8 @@ pub(crate) fn plan(
         clock: options.clock,
         series,
         reprobes,
-        complaints: wrong.map(|message| message.text).chain(blocked).chain(warning).collect(),
+        fencings,
+        complaints: wrong.map(|message| message.text).chain(blocked).chain(shutdowns).chain(warning).collect(),
     })
 }
 
@@ -252,6 +255,9 @@ impl Services {
                 let known = std::mem::take(&mut self.planning.complaints);
                 plan.complaints.difference(&known).for_each(|text| self.call_attention(text));
                 self.planning.complaints = std::mem::take(&mut plan.complaints);
+                for (target, cause) in std::mem::take(&mut plan.fencings) {
+                    self.emit(NodeEvent::FencingCause { target, cause });
+                }
                 // An older release would record such a probe, and so hide a change of parameters.
                 let mut reprobes = std::mem::take(&mut plan.reprobes);
                 if self.in_group.iter().any(|&id| self.has_inventory(id) == Some(false)) {

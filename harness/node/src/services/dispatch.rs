@@ -73,7 +73,7 @@ impl Services {
             fencer::Output::Done(verdict) => self.fencing_done(now, &verdict),
             fencer::Output::Notify { record, .. } => self.fencing_ended(now, record),
             fencer::Output::Device { run, exit } => self.executor.handle_exit(now, run, exit),
-            fencer::Output::Panic { .. } => self.reset_machine(),
+            fencer::Output::Panic { .. } => self.reset_machine("it was asked to fence itself by its watchdog"),
             fencer::Output::TimeoutUpdate { .. } => {}
         }
     }

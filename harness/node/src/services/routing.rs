@@ -676,7 +676,10 @@ impl Services {
             }
             controller::Output::Exit { code: 0 } => self.exit_cleanly(now),
             controller::Output::Exit { code } => self.ending = Some(code),
-            controller::Output::Panic => self.reset_machine(),
+            controller::Output::Panic if !self.quorate && self.config.watchdog.is_some() => {
+                self.reset_machine("it has lost quorum, and the others rely on its watchdog");
+            }
+            controller::Output::Panic => self.reset_machine("it was reported as fenced, and fence-reaction is panic"),
         }
     }
 

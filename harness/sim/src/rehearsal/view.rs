@@ -118,7 +118,8 @@ impl<'a> View<'a> {
 
     /// The nodes that a partition with the right to do so has failed to fence.
     pub(super) fn unfenced(&self) -> Vec<String> {
-        let has_tried = self.simulation.timeline().iter().any(|line| line.kind == Kind::Fencing);
+        let mut fencing = self.simulation.timeline().iter().filter(|line| line.kind == Kind::Fencing);
+        let has_tried = fencing.any(|line| !line.text.contains(" will be fenced: "));
         let may_fence = |m: &&Model| m.quorate || ignores_quorum(m);
         let Some(m) = has_tried.then(|| self.model()).flatten().filter(may_fence) else { return Vec::new() };
         m.nodes_in_order().filter(|&n| m[n].unclean() && !m[n].is_guest()).map(|n| m.node_name(n).to_owned()).collect()

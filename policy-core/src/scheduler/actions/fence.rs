@@ -58,6 +58,7 @@ fn recover_guest(m: &mut Model, node: NodeIx, reason: &str) {
     }
     let text = format!("Guest node {name} will be fenced (by recovering its guest resource {by}): {reason}");
     m.tell(Level::Warning, text);
+    m.decisions.guest_fencings.insert(node, reason.to_owned());
     m[node].flags.insert(NodeFlags::REMOTE_RESET);
     m[launcher].flags.insert(ResourceFlags::FAILED | ResourceFlags::STOP_IF_FAILED);
 }

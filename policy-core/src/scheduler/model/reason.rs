@@ -189,7 +189,7 @@ impl Cause {
     }
 }
 
-/// What explanations need besides [`Model::reasons`]. Empty unless a trace is wanted.
+/// What explanations need besides [`Model::reasons`]. Most are empty unless a trace is wanted.
 #[derive(Debug, Default)]
 pub(crate) struct Decisions {
     /// How each resource's node was chosen among equal ones.
@@ -198,6 +198,8 @@ pub(crate) struct Decisions {
     pub(crate) actions: FxHashMap<ActionIx, Cause>,
     /// The ids of the colocations that have changed a resource's scores.
     pub(crate) colocations: Vec<(ResourceIx, Symbol)>,
+    /// Why guests are fenced whose resources have not failed. This is always recorded.
+    pub(crate) guest_fencings: FxHashMap<NodeIx, String>,
 }
 
 impl Model {

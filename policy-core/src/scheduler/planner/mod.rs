@@ -6,6 +6,7 @@
 //! on unfinished actions.
 
 mod blocked;
+mod causes;
 mod colocations;
 mod deadlocks;
 mod dependencies;
