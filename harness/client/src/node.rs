@@ -46,6 +46,13 @@ pub enum ClientError {
         /// Why connecting failed.
         error: io::Error,
     },
+    /// This user may not use the control socket.
+    #[error("permission denied for {}: run this as root, for example with sudo", socket.display())]
+    #[non_exhaustive]
+    Denied {
+        /// The control socket.
+        socket: PathBuf,
+    },
     /// The connection ended, or the answer did not come in time.
     #[error("no answer from the node{}", in_words(.0))]
     Connection(io::Error),
@@ -85,7 +92,7 @@ impl ClientError {
     /// The error code for tools of the CIB.
     pub fn code(&self) -> Code {
         match self {
-            ClientError::NotRunning { .. } => Code::Enotconn,
+            ClientError::NotRunning { .. } | ClientError::Denied { .. } => Code::Enotconn,
             ClientError::Connection(error) if error.kind() == io::ErrorKind::WouldBlock => Code::Etime,
             ClientError::Connection(_) => Code::Ecomm,
             ClientError::OlderRelease(_) | ClientError::Refused(_) => Code::Eopnotsupp,
@@ -154,7 +161,10 @@ impl NodeClient {
     }
 
     fn client(&self) -> Result<Client, ClientError> {
-        let nobody = |error| ClientError::NotRunning { socket: self.socket.clone(), error };
+        let nobody = |error: io::Error| match error.kind() {
+            io::ErrorKind::PermissionDenied => ClientError::Denied { socket: self.socket.clone() },
+            _ => ClientError::NotRunning { socket: self.socket.clone(), error },
+        };
         let mut client = Client::reach(&self.socket).map_err(nobody)?;
         // A simulation has its own timeout, in virtual time.
         if clock::calendar().is_none() {

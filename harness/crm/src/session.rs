@@ -142,7 +142,12 @@ impl Session {
 
     /// Asks the user, and fails unless the answer is yes.
     pub(super) fn confirm(&mut self, question: &str) -> Result {
-        ok_if(self.ask(question))
+        match self.ask(question) {
+            false if !self.no && !self.at_terminal => {
+                Err(Error::general(format!("{question}? There is no terminal to ask on. `crm --force` answers yes")))
+            }
+            is_agreed => ok_if(is_agreed),
+        }
     }
 
     /// Runs lines from a file. They continue after an error.
@@ -411,6 +416,8 @@ impl Session {
 
     /// Changes the working copy and prints its messages.
     pub(super) fn with_copy<T>(&mut self, change: impl FnOnce(&mut Configuration<'static>) -> T) -> T {
+        let force = self.force();
+        self.copy().require_members(!force);
         let result = change(self.copy());
         let messages = self.copy().take_messages();
         self.print(messages);

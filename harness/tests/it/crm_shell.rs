@@ -439,3 +439,32 @@ fn ignoring_quorum_gets_a_warning_from_three_members_on() {
         assert_eq!(printed.matches("a service may run twice").count(), usize::from(warns), "{line}: {printed}");
     }
 }
+
+#[test]
+fn a_shown_command_stores_its_value_when_it_is_pasted() {
+    let shell = Shell::new();
+    for value in
+        ["a b", "a;b", "c$/Data$2024", "?a&b=1", "$(uname)", "it's `uname`", "a>b", "it's", r#"a \\ "b's""#, r"a\b"]
+    {
+        let command = cib_core::quoting::crm_command(&["resource", "param", "A", "set", "fake", value]);
+        let mut sh = Command::new("sh");
+        sh.args(["-c", &format!("\"$0\" {command}"), env!("CARGO_BIN_EXE_metronome")]).current_dir(shell.folder());
+        assert!(sh.env("CIB_file", "cib.xml").output().unwrap().status.success(), "{command}");
+        assert_eq!(shell.out(&["crm_resource", "-r", "A", "-g", "fake"]).trim_end(), value, "{command}");
+    }
+}
+
+#[test]
+fn slips_are_refused_and_explained() {
+    let shell = Shell::new();
+    for (line, said) in [
+        ("configure group web adress A", "web refers to missing object adress"),
+        ("configure clone all B", "all refers to missing object B"),
+        ("configure order first Mandatory: adress A", "There is no terminal"),
+        ("cluster remove n2", "There is no terminal"),
+    ] {
+        let output = shell.metronome(&Vec::from_iter(["crm"].into_iter().chain(line.split(' '))));
+        assert!(!output.status.success() && String::from_utf8_lossy(&output.stderr).contains(said), "{output:?}");
+        assert_eq!(std::fs::read_to_string(shell.folder().join("cib.xml")).unwrap(), CIB, "{line}");
+    }
+}

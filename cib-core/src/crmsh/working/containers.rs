@@ -6,15 +6,25 @@ use crate::crmsh::parse::{REFERENCE, Statement};
 use crate::xml::XmlNode;
 
 impl Configuration<'_> {
-    /// Checks that no member is in another container than `own`. Missing members are reported and left out.
+    /// Sets whether a group or clone with a member that does not exist is refused. By default it is made without that
+    /// member, as crmsh does.
+    #[doc(hidden)]
+    pub fn require_members(&mut self, is_required: bool) {
+        self.requires_members = is_required;
+    }
+
+    /// Checks that no member is in another container than `own`. Missing members are reported.
     pub(super) fn check_members(&mut self, statement: &Statement, own: Option<Object>) -> Result<(), Failed> {
         let container = format!("{}:{}", statement.keyword.word(), statement.id());
         let (present, missing): (Vec<&str>, Vec<&str>) =
             statement.members().partition(|id| self.find_resource(id).is_some());
-        for id in missing {
+        for id in &missing {
             self.error(format!("{} refers to missing object {id}", statement.id()));
-            self.incomplete = true;
         }
+        if self.requires_members && !missing.is_empty() {
+            return Err(Failed);
+        }
+        self.incomplete |= !missing.is_empty();
         if present.contains(&statement.id()) {
             self.error(format!("{container} cannot contain itself"));
             return Err(Failed);

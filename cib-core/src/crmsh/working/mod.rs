@@ -79,6 +79,8 @@ pub struct Configuration<'a> {
     messages: Vec<Message>,
     /// Whether a container was made or changed without a member that does not exist.
     incomplete: bool,
+    /// Whether such a container is refused instead.
+    requires_members: bool,
     running: Running,
     /// Ids that references in the present text name.
     referred: BTreeSet<String>,
@@ -106,6 +108,7 @@ impl<'a> Configuration<'a> {
             changed: BTreeSet::new(),
             messages: Vec::new(),
             incomplete: false,
+            requires_members: false,
             running: Running::default(),
             referred: BTreeSet::new(),
         };
