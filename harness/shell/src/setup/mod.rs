@@ -11,6 +11,7 @@ mod fencing;
 pub(crate) mod files;
 mod firewall;
 mod hosts;
+mod links;
 mod machines;
 mod nodes;
 mod prompts;

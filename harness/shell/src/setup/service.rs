@@ -1,7 +1,7 @@
 //! Node, remote host and arbiter as systemd services: installed, enabled and started. Without systemd, the
 //! administrator has to start them.
 
-use super::SetupError;
+use super::{SetupError, links};
 use harness_client::NodeClient;
 use harness_client::playground::current;
 use harness_drive::control::{Answer, Client, Request, socket_path};
@@ -62,13 +62,28 @@ pub(super) struct Unit {
 }
 
 impl Unit {
-    fn enable(&self) -> Result<(), SetupError> {
+    /// Writes the unit file, unless systemd has one.
+    fn install(&self) -> Result<(), SetupError> {
         if systemctl(&["cat", self.name]).is_err() {
             let program = harness_tool::program::path()?;
             let path = format!("{OWN}/{}", self.name);
             let text = self.text.replace(PACKAGED, &program.display().to_string());
             file::write(&path, text).map_err(|error| SetupError::File { path: path.into(), error })?;
             systemctl(&["daemon-reload"])?;
+        }
+        Ok(())
+    }
+
+    /// Installs what a package would have, and starts the service whenever the machine starts.
+    fn enable(&self) -> Result<(), SetupError> {
+        self.install()?;
+        let program = harness_tool::program::path()?;
+        if Path::new(OWN).join(self.name).is_file() && program != Path::new(PACKAGED) {
+            match links::make(&program) {
+                Ok(true) => eprintln!("{}: `crm` and the other commands are now links to this program", links::FOLDER),
+                Ok(false) => {}
+                Err(error) => eprintln!("{}: {error}. Type `metronome crm` for `crm`, and so on", links::FOLDER),
+            }
         }
         systemctl(&["enable", self.name])
     }
@@ -131,7 +146,7 @@ impl Service {
         match self {
             Service::Stop if !is_there() => shut_down(),
             _ if !is_there() => Err(SetupError::NoSystemd),
-            Service::Start => start().map(drop),
+            Service::Start => start_after(Unit::install).map(drop),
             _ => systemctl(&[verb, UNIT]),
         }
     }
@@ -173,6 +188,10 @@ pub(super) fn reload() -> Result<(), SetupError> {
 /// # Errors
 /// The message of systemd.
 pub(super) fn start() -> Result<&'static str, SetupError> {
+    start_after(Unit::enable)
+}
+
+fn start_after(prepare: fn(&Unit) -> Result<(), SetupError>) -> Result<&'static str, SetupError> {
     let ran = runs();
     if !is_there() {
         return Ok(if ran { "the node runs" } else { BY_HAND });
@@ -184,7 +203,7 @@ pub(super) fn start() -> Result<&'static str, SetupError> {
             return Err(SetupError::PortInUse { unit });
         }
     }
-    NODE.enable()?;
+    prepare(&NODE)?;
     if ran {
         return Ok("the node runs");
     }

@@ -105,6 +105,9 @@ pub(super) fn target(machine: &Located) -> String {
     }
 }
 
+/// A command by ssh runs without the profile that adds the folder of `cargo install` to `PATH`.
+const WITH_CARGO: &str = r#"env PATH="$PATH":"$HOME"/.cargo/bin"#;
+
 /// Runs `metronome setup WORDS` on another machine with this input. `on_line` gets the lines of its output. `ssh`
 /// itself talks to the terminal.
 ///
@@ -118,7 +121,9 @@ pub(super) fn ssh(
     on_line: &mut dyn FnMut(&str),
 ) -> Result<(), SetupError> {
     let mut command = Command::new("ssh");
-    command.args(["-o", "ConnectTimeout=10", "--", target, "metronome", "setup"]).args(words);
+    // ssh joins the words, and gives them to a shell.
+    let words = words.iter().map(|word| cib_core::quoting::shell(word).into_owned());
+    command.args(["-o", "ConnectTimeout=10", "--", target, WITH_CARGO, "metronome", "setup"]).args(words);
     let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
     let mut child = child.map_err(|error| SetupError::Ssh { error })?;
     // An error means that it has ended. Its status says why.
