@@ -177,27 +177,27 @@ fn another_name_is_refused_at_the_start_unless_the_cluster_was_renamed() {
     cluster.expect(None);
 }
 
-/// A machine that has run alone with a `corosync.conf` of this name, and was never configured.
+/// A machine of a cluster with this name that was never configured.
 fn unused(name: &str, seed: u32) -> Machine {
-    let conf = conf(&NAMES[..1], &format!("cluster_name: {name}"), "two_node: 0");
-    let mut alone = Cluster { seed, ..Cluster::stopped(1, conf, 2000) };
-    alone.start(&[0]);
-    assert!(alone.machines[0].id().is_some());
-    Machine { files: alone.machines.remove(0).files, ..Machine::default() }
+    let conf = conf(&NAMES[..2], &format!("cluster_name: {name}"), "two_node: 1");
+    let mut other = Cluster { seed, ..Cluster::stopped(2, conf, 2000) };
+    other.start(&[0, 1]);
+    assert!(other.machines[0].id().is_some());
+    Machine { files: other.machines.remove(0).files, ..Machine::default() }
 }
 
 #[test]
 fn a_directory_that_was_never_configured_blocks_no_start() {
     for name in ["debian", "web"] {
         let mut cluster = Cluster::stopped(2, conf(&NAMES[..2], "cluster_name: web", "two_node: 1"), 2000);
-        (cluster.machines[0], cluster.machines[1]) = (unused(name, 7), unused(name, 8));
+        (cluster.machines[0], cluster.machines[1]) = (unused(name, 10), unused(name, 20));
         cluster.start(&[0, 1]);
         cluster.configure("property stonith-enabled=false\nprimitive ours ocf:lab:web");
         cluster.expect(None);
         assert!(!cluster.machines[0].files["cib.xml"].contains("debian"));
 
         cluster.crash(&[1]);
-        cluster.machines[1] = unused(name, 9);
+        cluster.machines[1] = unused(name, 30);
         cluster.start(&[1]);
         cluster.expect(None);
         assert_eq!(cluster.machines[0].id(), cluster.machines[1].id());

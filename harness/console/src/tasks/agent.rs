@@ -135,7 +135,7 @@ fn parameters(fields: &[Field]) -> Vec<(String, String, bool)> {
 /// Makes a resource, with the timeouts that its agent advises.
 pub(super) fn create<'s>(places: &Places, name: &str) -> Option<Form<'s>> {
     let agent = described(places, name.trim())?;
-    let advice = |action: &str, name: &str| Some(quoting::crm(agent.action(action)?.attribute(name)?));
+    let advice = |action: &str, name: &str| Some(quoting::crm(agent.action(action)?.attribute(name)?).into_owned());
     let timeout = |action: &str| advice(action, "timeout").map(|time| format!(" timeout={time}")).unwrap_or_default();
     let once = ["start", "stop"].into_iter().filter(|action| advice(action, "timeout").is_some());
     let once: String = once.map(|action| format!(" op {action} interval=0s{}", timeout(action))).collect();
