@@ -39,21 +39,25 @@ fn main_process(unit: &str) -> io::Result<Option<Pid>> {
     number.map(Pid::from_raw).ok_or_else(problem)
 }
 
-/// The output of `systemctl` about the unit of the ring; empty if it fails.
-fn about_ring(arguments: &[&str]) -> String {
-    let output = Command::new("systemctl").args(arguments).arg(RING_UNIT).output();
+/// What `systemctl` prints; nothing if it fails.
+fn systemctl(arguments: &[&str]) -> String {
+    let output = Command::new("systemctl").args(arguments).output();
     output.map(|it| String::from_utf8_lossy(&it.stdout).into_owned()).unwrap_or_default()
 }
 
 /// Whether a unit may stop between Pacemaker and Corosync, or Corosync's has a command for its stop.
 fn ring_has_users() -> bool {
-    let said = about_ring(&["show", "--property=Before,ExecStop", "--value"]);
-    said.split_whitespace().any(|word| word != "pacemaker.service" && !word.ends_with(".target"))
+    let property = |name| systemctl(&["show", "--value", "--property", name, RING_UNIT]);
+    let later = property("Before");
+    let units = later.split_whitespace().filter(|unit| *unit != "pacemaker.service" && !unit.ends_with(".target"));
+    let states = systemctl(&Vec::from_iter(["is-active", "--"].into_iter().chain(units)));
+    states.lines().any(|state| !matches!(state, "inactive" | "failed")) || !property("ExecStop").trim().is_empty()
 }
 
 /// A start cancels a stop that waits for other units.
 fn ring_will_stop() -> bool {
-    about_ring(&["list-jobs", "--no-legend"]).split_whitespace().any(|word| matches!(word, "stop" | "restart"))
+    let jobs = systemctl(&["list-jobs", "--no-legend", RING_UNIT]);
+    jobs.split_whitespace().any(|word| matches!(word, "stop" | "restart"))
 }
 
 fn follow(name: &str, unit: &str) -> io::Result<()> {

@@ -148,7 +148,7 @@ impl Controller {
     pub(super) fn run_connection(&mut self, now: Duration, operation: &Operation) {
         let name = operation.resource.clone();
         let call = operation.call;
-        let port = self.connections.default_port.unwrap_or(PORT);
+        let default_port = self.connections.default_port.unwrap_or(PORT);
         let connection = self.connections.get_or_new(&name);
         let timeout = Duration::from_millis(operation.timeout_ms);
         let in_flight = |until| InFlight { call, task: operation.task.clone(), until, began: now };
@@ -156,7 +156,7 @@ impl Controller {
             "start" | "migrate_from" => {
                 connection.address = operation.parameter(&["server", "addr"]).unwrap_or(&name).to_owned();
                 let port = operation.parameter(&["port"]).and_then(cib_core::rules::parse_integer);
-                connection.port = port.and_then(|port| port.try_into().ok()).unwrap_or(port);
+                connection.port = port.and_then(|port| port.try_into().ok()).unwrap_or(default_port);
                 (connection.expected, connection.taken) = (false, false);
                 connection.in_flight = Some(in_flight(now + timeout));
                 self.try_connection(now, &name);
