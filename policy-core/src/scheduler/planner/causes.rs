@@ -37,8 +37,11 @@ fn cause(m: &Model, node: NodeIx, reason: Option<&str>) -> String {
     if let Some(guest) = launcher(m, node) {
         let lost_host = m[guest].active.iter().find(|&&host| m[host].unclean());
         let cause = match (m.decisions.guest_fencings.get(&node), lost_host) {
-            (Some(reason), _) => with_operation(m, node, reason),
-            (None, Some(&host)) => format!("its host {} is fenced", m.node_name(host)),
+            (_, Some(&host)) => format!("its host {} is fenced", m.node_name(host)),
+            (Some(reason), None) if reason.ends_with(" active there") => {
+                format!("its connection is down, and {reason}")
+            }
+            (Some(reason), None) => with_operation(m, node, reason),
             (None, None) if m[node].connection.is_some_and(|it| has_failed(m, it)) && !has_failed(m, guest) => {
                 "its connection has failed".to_owned()
             }
