@@ -7,6 +7,7 @@
 
 Node i is called n<i>. The network between the nodes has no route to anything else. Everything here needs root.
 """
+from .booted import Booted
 from .debian import Lab12, Lab13
 from .guests import Guests
 from .host import Failure, needs
@@ -17,5 +18,6 @@ from .settings import binary, packages, stack
 from .systemd import Systemd
 
 __all__ = [
-    "Failure", "Guests", "Lab", "Lab12", "Lab13", "Machines", "Systemd", "binary", "group", "needs", "packages", "stack"
+    "Booted", "Failure", "Guests", "Lab", "Lab12", "Lab13", "Machines", "Systemd",
+    "binary", "group", "needs", "packages", "stack",
 ]

@@ -33,9 +33,9 @@ class Lab(Machines):
         for name in {"metronome", *names} - {"help", "node", "remote"}:
             (self.commands / name).symlink_to(binary())
         self.paths = dict.fromkeys(self.nodes, f"{self.commands}:{PATH}")
-        switch = ["nsenter", f"--target={self._new_namespaces()}", "--net", "ip", "link", "add"]
+        self._ip_link = ["nsenter", f"--target={self._new_namespaces()}", "--net", "ip", "link"]
         for link in self.links:
-            host.must(*switch, f"br{link}", "up", "type", "bridge", "mcast_snooping", "0")
+            host.must(*self._ip_link, "add", f"br{link}", "up", "type", "bridge", "mcast_snooping", "0")
         for i in self.nodes:
             self.holders[i] = self._new_namespaces()
             (self.folder / f"holder.n{i}").write_text(str(self.holders[i]))
@@ -43,7 +43,7 @@ class Lab(Machines):
             self.must(i, f"hostname n{i} && ip link set lo up")
             for link in self.links:
                 cable = f"n{i}e{link} up master br{link} type veth peer name e{link} netns {self.holders[i]}"
-                host.must(*switch, *cable.split())
+                host.must(*self._ip_link, "add", *cable.split())
                 self.must(i, f"ip addr add 10.97.{link}.{i}/24 dev e{link} && ip link set e{link} up")
             host.must(*self.enter(i), SCRIPTS / "mount-node", root, self.folder / f"overlay{i}")
             self.write(i, "/etc/hosts", "127.0.0.1 localhost\n" + "".join(f"10.97.0.{j} n{j}\n" for j in self.nodes))
@@ -60,9 +60,12 @@ class Lab(Machines):
         """The system whose files the nodes start with."""
         return Path("/")
 
+    def _namespaces(self, i: int) -> list[str]:
+        return [f"--target={self.holders[i]}"]
+
     def enter(self, i: int) -> list[str]:
         """The prefix that runs a command on a node, without the right to reset this machine."""
-        return ["nsenter", f"--target={self.holders[i]}", "--mount", "--net", "--uts", "--ipc",
+        return ["nsenter", *self._namespaces(i), "--mount", "--net", "--uts", "--ipc",
                 "setpriv", "--bounding-set=-sys_boot",
                 "env", "-i", "--chdir=/run", f"PATH={self.paths[i]}", "HOME=/run", "TERM=dumb", "LC_ALL=C.UTF-8"]
 
@@ -115,6 +118,11 @@ class Lab(Machines):
     def kill(self, i: int) -> None:
         """Kills all processes of a node, as a power failure would."""
         host.must(SCRIPTS / "kill-node", str(self.holders[i]))
+
+    def connect(self, i: int, connected: bool = True) -> None:
+        """Makes the switch pass a node's packets, or drop them. The node's interfaces stay up."""
+        for link in self.links:
+            host.must(*self._ip_link, "set", f"n{i}e{link}", *(["master", f"br{link}"] if connected else ["nomaster"]))
 
     def agent(self, name: str, text: str) -> None:
         """Installs a script as ocf:lab:<name> on all nodes."""

@@ -18,6 +18,16 @@ BASE_UNITS = {
 }
 
 
+def new_cgroup(lab: Lab, name: str, cleanup: ExitStack) -> Path:
+    """A control group for one boot of systemd, which takes it as its root."""
+    cgroups = host.must("findmnt", "--first-only", "--noheadings", "--types=cgroup2", "--output=TARGET").strip()
+    cgroup = Path(cgroups, f"{lab.folder.name}-{name}")
+    cgroup.mkdir()
+    cleanup.callback(lab.until, lambda: host.run("find", cgroup, "-depth", "-type", "d", "-delete").returncode == 0,
+                     30, "the processes of systemd have ended")
+    return cgroup
+
+
 class Systemd:
     """It knows only the given units and their aliases (`links`), and has its own PID and mount namespaces.
 
@@ -46,16 +56,9 @@ class Systemd:
             self.lab.write(i, f"/run/systemd/system/{name}", text)
         for name, target in self.links.items():
             self.lab.must(i, shlex.join(["ln", "-s", target, f"/run/systemd/system/{name}"]))
-        cgroups = host.must("findmnt", "--first-only", "--noheadings", "--types=cgroup2", "--output=TARGET").strip()
-        cgroup = Path(cgroups, f"{self.lab.folder.name}-n{i}")
-        cgroup.mkdir()
-        cleanup.callback(self._remove, cgroup)
+        cgroup = new_cgroup(self.lab, f"n{i}", cleanup)
         cleanup.callback(self.lab.spawn(i, shlex.join([str(host.SCRIPTS / "boot-systemd"), str(cgroup)])).kill)
         self.lab.until(lambda: self.state(i, "dbus.service") == "active", 60, f"systemd runs on n{i}")
-
-    def _remove(self, cgroup: Path) -> None:
-        self.lab.until(lambda: host.run("find", cgroup, "-depth", "-type", "d", "-delete").returncode == 0,
-                       30, "the processes of systemd have ended")
 
     def ctl(self, i: int, words: str, seconds: int = 30) -> host.Result:
         return self.lab.run(i, f"SYSTEMD_IGNORE_CHROOT=1 SYSTEMCTL_FORCE_BUS=1 systemctl {words}", seconds=seconds)

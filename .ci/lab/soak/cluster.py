@@ -1,0 +1,132 @@
+"""The clusters of the soak test, and what an administrator does with their machines."""
+import time
+from collections.abc import Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+
+from ..booted import Booted
+from ..host import SCRIPTS, Failure, needs
+from ..namespaces import CONF
+from .ledger import Ledger
+
+STACKS = ("metronome", "pacemaker")
+# Three nodes with diskless sbd, or two with a power switch and an arbiter on n3.
+SHAPES = ("three", "arbiter")
+HOME = {"web": 1, "vm": 2}
+PATIENCE = 240  # seconds for any one step
+
+RESOURCES = """
+property load-threshold=10000% node-action-limit=8 dc-deadtime=10s {watchdog} \\
+    pe-input-series-max=50 pe-warn-series-max=50 pe-error-series-max=50
+rsc_defaults resource-stickiness=100
+op_defaults timeout=40s
+primitive db {agent} op monitor interval=4s role=Promoted op monitor interval=5s role=Unpromoted
+primitive disk {agent} op monitor interval=4s
+primitive web {agent} op monitor interval=4s
+primitive vm {agent} meta allow-migrate=true op monitor interval=4s
+clone dbs db meta promotable=true notify=true interleave=true
+group shop disk web
+order db-first Mandatory: dbs:promote shop:start
+colocation shop-with-db inf: shop dbs:Promoted
+location db-home dbs role=Promoted 20: n1
+location vm-home vm 20: n2
+"""
+SWITCH = 'primitive power stonith:fence_booted params pcmk_host_list="n1 n2" op monitor interval=60s'
+DEVICE = "device {\nmodel: net\nvotes: 1\nnet {\nhost: 10.97.0.3\ntls: off\nalgorithm: ffsplit\n}\n}"
+ARBITER = """[Service]
+ExecStart={program} -f -s off
+Restart=on-failure
+RuntimeDirectory=corosync-qnetd
+[Install]
+WantedBy=multi-user.target
+"""
+
+
+class Cluster(Booted):
+    poll_seconds = 0.5
+
+    def __init__(self, stack: str, shape: str) -> None:
+        super().__init__(3)
+        self.is_ours, self.shape = stack == "metronome", shape
+        self.members = [1, 2, 3] if shape == "three" else [1, 2]
+        # Our node has the client of the arbiter built in.
+        self.units = ["corosync", *["corosync-qdevice"] * (shape == "arbiter" and not self.is_ours), "pacemaker"]
+
+    def _set_up(self) -> None:
+        needs("sbd", "crmsh", "corosync-qdevice", "corosync-qnetd")
+        self.ledger = Ledger(self.folder / "ledger")
+        super()._set_up()
+        if self.is_ours:
+            self.in_place()
+        self.agent("service", (SCRIPTS / "slow-service").read_text())
+        conf = self.conf(self.members, "token: 5000", DEVICE if self.shape == "arbiter" else "",
+                         "system {\nsched_rr: no\nmove_to_root_cgroup: no\n}\n")
+        for i in self.members:
+            self.write(i, CONF, conf)
+            if self.shape == "three":
+                self._install_sbd(i)
+        if self.shape == "arbiter":
+            program = "/usr/sbin/metronome corosync-qnetd" if self.is_ours else "/usr/bin/corosync-qnetd"
+            self.write(3, "/etc/systemd/system/arbiter.service", ARBITER.format(program=program))
+            self.must(3, "systemctl enable arbiter")
+
+    def _install_sbd(self, i: int) -> None:
+        settings = (f"SBD_WATCHDOG_DEV={self.watchdogs[i].path}\nSBD_WATCHDOG_TIMEOUT={self.watchdog_seconds}\n"
+                    "SBD_PACEMAKER=yes\nSBD_SYNC_RESOURCE_STARTUP=yes\nSBD_MOVE_TO_ROOT_CGROUP=no\n"
+                    "SBD_TIMEOUT_ACTION=noflush,reboot\nMETRONOME_TEST_WATCHDOG=1\n")
+        # A pipe has no timeout to set, so sbd needs -T. With that in SBD_OPTS our node would not rely on it, while
+        # Pacemaker does not recognise an sbd that has another path.
+        if self.is_ours:
+            self.must(i, "mv /usr/sbin/sbd /usr/lib/sbd")
+            self.write(i, "/usr/sbin/sbd", '#!/bin/sh\nexec /usr/lib/sbd -T "$@"\n')
+        self.write(i, "/etc/default/sbd", settings + "SBD_OPTS=-T\n" * (not self.is_ours))
+        self.must(i, "SYSTEMCTL_SKIP_SYSV=1 systemctl enable sbd")
+
+    def form(self) -> None:
+        self.start_cluster(*self.members)
+        self.wait(lambda: len(self.online()) == len(self.members), "a new cluster forms")
+        has_sbd = self.shape == "three"
+        text = RESOURCES.format(agent=f"ocf:lab:service params folder={self.folder}",
+                                watchdog=f"stonith-watchdog-timeout={2 * self.watchdog_seconds}" if has_sbd else "")
+        self.must(1, "crm -F configure load update -", text if has_sbd else text + SWITCH)
+
+    def has_lost_power(self, i: int) -> None:
+        self.ledger.add(f"{time.time()} n{i} machine power ends")
+
+    def without(self, *nodes: int) -> list[int]:
+        return [i for i in self.members if i not in nodes]
+
+    def at_once(self, nodes: Iterable[int], action: Callable[[int], object]) -> None:
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(action, nodes))
+
+    def start_cluster(self, *nodes: int) -> None:
+        """Boots the nodes that are off, and starts the cluster's units without waiting for them."""
+        if self.shape == "arbiter":
+            self.boot(3)
+        self.at_once(nodes, self.boot)
+        self.at_once(nodes, lambda i: self.run(i, f"systemctl start --no-block {' '.join(self.units)}"))
+
+    def stop_cluster(self, *nodes: int) -> None:
+        """As pcs does it: each unit on all nodes at once, and then the next. A node may be reset meanwhile."""
+        def stop(unit: str, i: int) -> None:
+            if self.run(i, f"systemctl stop {unit}", seconds=PATIENCE).returncode == 124:
+                raise Failure(f"not within {PATIENCE} s: {unit} stops on n{i}")
+        for unit in reversed(self.units):
+            self.at_once(nodes, partial(stop, unit))
+
+    def crash_service(self, i: int, name: str) -> None:
+        self.ledger.add(f"{time.time()} n{i} {name} crash ends")
+        self.must(i, f"rm /run/service.{name}")
+
+    def wait(self, holds: Callable[[], object], what: str) -> None:
+        self.until(holds, PATIENCE, what)
+
+    def serves_from(self, members: list[int]) -> bool:
+        """Whether these members, and no others, run everything."""
+        nodes = self.ledger.nodes
+        return (nodes("db") == members and len(nodes("primary")) == 1 and nodes("web") == nodes("primary")
+                and len(nodes("vm")) == 1 and nodes("vm")[0] in members)
+
+    def await_services(self, members: list[int]) -> None:
+        self.wait(lambda: self.serves_from(members), f"all services run on the nodes {members}")
