@@ -67,6 +67,8 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(testkit::seeded_cases!(256))]
+
         #[test]
         fn words_arrive_as_they_are(words in prop::collection::vec("[a= \t'\"\\\\$`#;*!~ä“’–\u{A0}]{0,6}", 1..4)) {
             let line: Vec<_> = words.iter().map(|word| crm(word)).collect();

@@ -8,8 +8,8 @@ use std::time::Duration;
 
 /// How long sbd continues feeding after the node's last answer.
 const DETECTION: Duration = Duration::from_secs(5);
-/// The default of `SBD_WATCHDOG_TIMEOUT`.
-const DEFAULT_TIMEOUT: Duration = Duration::from_secs(5);
+/// The default of `SBD_WATCHDOG_TIMEOUT`. On IBM Z, the watchdog `diag288` cannot count less than 15 s.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(if cfg!(target_arch = "s390x") { 15 } else { 5 });
 /// The variables of sbd(8).
 const VARIABLES: [&str; 11] = [
     "SBD_DELAY_START",
