@@ -79,7 +79,8 @@ class Booted(Lab12):
         for name in "fence_booted", "fence_lab":
             shutil.copy(SCRIPTS / name, self.folder)
         self.all(f"{ONLY_NEEDED_UNITS}ln -s {self.folder}/fence_booted /usr/sbin")
-        self.all("cat >/etc/systemd/system/resets.service && systemctl enable resets", RESETS.format(folder=self.folder))
+        resets = RESETS.format(folder=self.folder)
+        self.all("cat >/etc/systemd/system/resets.service && systemctl enable resets", resets)
         self._cleanup.callback(self.power_off, *self.nodes)
         ended = threading.Event()
         thread = threading.Thread(target=self._serve, args=[ended])
@@ -114,7 +115,8 @@ class Booted(Lab12):
                 parent = self.spawn(i, shlex.join(map(str, [SCRIPTS / "boot-systemd", cgroup, self.folder])))
                 cleanup.callback(parent.wait)
                 cleanup.callback(parent.kill)
-                init = self.until(lambda: host.run("pgrep", "-xP", str(parent.pid), "systemd").stdout, 60, f"n{i} boots")
+                search = ["pgrep", "--exact", f"--parent={parent.pid}", "systemd"]
+                init = self.until(lambda: host.run(*search).stdout, 60, f"n{i} boots")
                 self.boots[i] = Boot(int(init), cleanup.pop_all())
         self.until(lambda: i not in self.boots or self.succeeds(i, "systemctl is-active multi-user.target"),
                    60, f"systemd runs on n{i}")
