@@ -135,7 +135,9 @@ impl Assignment<'_, '_, '_> {
             | "deny" => format!("{prefix}-{tag}"),
             _ => prefix,
         };
-        self.taken.free(if tag == "node" { wanted } else { sanitize_id(&wanted) })
+        // A strange word without a value is a typing error, as in `passwd= secret!`. Its invalid id gets it refused.
+        let is_bare = tag == "nvpair" && self.doc.attr(node, "value").is_none();
+        self.taken.free(if tag == "node" || is_bare { wanted } else { sanitize_id(&wanted) })
     }
 
     /// The old element that this one replaces [SH-5.3].
