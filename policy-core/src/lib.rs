@@ -45,7 +45,7 @@ pub mod display;
 mod plan;
 pub mod scheduler;
 
-pub use cluster::{Cluster, ClusterError, INFINITY, Time};
+pub use cluster::{Cluster, ClusterError, INFINITY, Time, decode_name, encode_name};
 pub use plan::{Change, Circle, Difference, Place, Plan, Problem, Shift, Step};
 pub use scheduler::{
     Error, Options, PlanContext, PrepareError, Schedule, TransitionPlan, plan_transition, prepare, prepare_for,

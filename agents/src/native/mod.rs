@@ -147,6 +147,14 @@ pub trait Agent: Send {
     /// A run was killed: its timeout passed or it was cancelled.
     fn killed(&mut self, _context: &Context<'_>) {}
 
+    /// How fit this copy of a promotable clone is for promotion. The copy with the highest score is promoted; one with
+    /// a negative score or none is not, unless a constraint prefers it.
+    ///
+    /// A cluster node asks after each action, also after each monitor, and withdraws the score after a stop.
+    fn promotion_score(&self) -> Option<i32> {
+        None
+    }
+
     /// The meta-data document, if the agent has one.
     fn meta_data(&self) -> Option<String> {
         None

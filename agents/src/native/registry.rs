@@ -1,9 +1,9 @@
 //! The registered native agents, and their pending runs.
 
 use super::{Agent, Context, FenceAgent, Progress, fence, perform};
-use crate::standard::{AgentName, Call, Exit, RunId, Standard};
+use crate::standard::{AgentName, Call, Exit, ExitStatus, RunId, Standard};
 use core::time::Duration;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 
 type Factory = Box<dyn FnMut(&str) -> Box<dyn Agent> + Send>;
@@ -14,14 +14,25 @@ struct PendingRun {
     next: Duration,
 }
 
-/// The native agents of one node: made on first use, one per resource.
+struct Instance {
+    agent: Box<dyn Agent>,
+    may_be_active: bool,
+    has_score: bool,
+}
+
+/// The native agents of one node: made on first use, one per resource. A cluster node drops an agent when its resource
+/// is stopped and no longer configured.
 #[derive(Default)]
 pub struct Registry {
     factories: BTreeMap<AgentName, Factory>,
     /// By resource and agent: a resource can be redefined with another agent.
-    agents: BTreeMap<(String, AgentName), Box<dyn Agent>>,
+    agents: BTreeMap<(String, AgentName), Instance>,
     pending: BTreeMap<RunId, PendingRun>,
     done: VecDeque<(RunId, Exit)>,
+    /// Promotion scores that the node has not taken yet, by resource.
+    scores: BTreeMap<String, Option<i32>>,
+    /// The version of the configuration, and its resources.
+    configured: Option<((i64, i64), BTreeSet<String>)>,
 }
 
 impl fmt::Debug for Registry {
@@ -67,8 +78,10 @@ impl Registry {
     /// Begins a run; `false` if its agent is not a native one. [`Self::poll`] returns its end.
     pub fn begin(&mut self, now: Duration, call: &Call) -> bool {
         let Some(make) = self.factories.get_mut(&call.agent) else { return false };
-        let agent = self.agents.entry(key(call)).or_insert_with(|| make(&call.resource));
-        let progress = perform(agent.as_mut(), &context(now, now, call));
+        let new = || Instance { agent: make(&call.resource), may_be_active: false, has_score: false };
+        let instance = self.agents.entry(key(call)).or_insert_with(new);
+        instance.may_be_active |= call.agent.standard != Standard::Stonith && call.action != "meta-data";
+        let progress = perform(instance.agent.as_mut(), &context(now, now, call));
         self.note(now, call.clone(), now, progress);
         true
     }
@@ -76,7 +89,7 @@ impl Registry {
     /// SIGKILL: the run ends now.
     pub fn kill(&mut self, now: Duration, run: RunId) {
         let Some(pending) = self.pending.remove(&run) else { return };
-        if let Some(agent) = self.agents.get_mut(&key(&pending.call)) {
+        if let Some(Instance { agent, .. }) = self.agents.get_mut(&key(&pending.call)) {
             agent.killed(&context(now, pending.since, &pending.call));
         }
         self.done.push_back((run, Exit::killed()));
@@ -88,7 +101,11 @@ impl Registry {
         self.done.extend(runs.map(|(run, _)| (*run, Exit::killed())));
         self.pending.retain(|_, pending| pending.call.resource != resource);
         let keys: Vec<_> = self.agents.keys().filter(|(id, _)| id == resource).cloned().collect();
-        keys.iter().fold(None, |_, key| self.agents.remove(key))
+        let lost = keys.iter().fold(None, |_, key| self.agents.remove(key))?;
+        if lost.has_score {
+            self.scores.insert(resource.to_owned(), None);
+        }
+        Some(lost.agent)
     }
 
     /// Something has happened that unfinished runs of a resource may wait for: the next poll resumes them.
@@ -103,7 +120,7 @@ impl Registry {
         let due: Vec<RunId> = self.pending.iter().filter(|(_, g)| g.next <= now).map(|(run, _)| *run).collect();
         for run in due {
             let Some(pending) = self.pending.remove(&run) else { continue };
-            let Some(agent) = self.agents.get_mut(&key(&pending.call)) else { continue };
+            let Some(Instance { agent, .. }) = self.agents.get_mut(&key(&pending.call)) else { continue };
             let progress = agent.resume(&context(now, pending.since, &pending.call));
             self.note(now, pending.call, pending.since, progress);
         }
@@ -115,9 +132,54 @@ impl Registry {
         if self.done.is_empty() { self.pending.values().map(|g| g.next).min() } else { Some(Duration::ZERO) }
     }
 
+    /// The next promotion score to set or withdraw, as the name and the value of a node attribute.
+    #[doc(hidden)]
+    pub fn poll_score(&mut self) -> Option<(String, Option<String>)> {
+        let (resource, score) = self.scores.pop_first()?;
+        Some((format!("master-{resource}"), score.map(|score| score.to_string())))
+    }
+
+    /// Drops the agents of other resources than these, now and whenever they become idle. `resources` is called only if
+    /// the version of the configuration has changed.
+    #[doc(hidden)]
+    pub fn keep_only(&mut self, version: (i64, i64), resources: impl FnOnce() -> BTreeSet<String>) {
+        if !self.factories.is_empty() && self.configured.as_ref().is_none_or(|(known, _)| *known != version) {
+            self.configured = Some((version, resources()));
+            self.agents.keys().cloned().collect::<Vec<_>>().iter().for_each(|key| self.drop_if_unused(key));
+        }
+    }
+
+    fn drop_if_unused(&mut self, key: &(String, AgentName)) {
+        // The copies of a unique clone are called `id:number`.
+        let id = key.0.split(':').next().unwrap_or_default();
+        if self.configured.as_ref().is_some_and(|(_, resources)| !resources.contains(id))
+            && self.agents.get(key).is_some_and(|instance| !instance.may_be_active)
+            && !self.pending.values().any(|pending| pending.call.resource == key.0)
+        {
+            self.agents.remove(key);
+        }
+    }
+
+    fn finish(&mut self, call: &Call, rc: ExitStatus) {
+        let key = key(call);
+        let Some(instance) = self.agents.get_mut(&key) else { return };
+        if matches!((call.action.as_str(), rc), ("stop", ExitStatus::OK) | ("monitor", ExitStatus::NOT_RUNNING)) {
+            instance.may_be_active = false;
+        }
+        let score = instance.agent.promotion_score().filter(|_| instance.may_be_active);
+        // A score that is unchanged is repeated, because the cluster forgets the attributes of a node that it has lost.
+        if std::mem::replace(&mut instance.has_score, score.is_some()) || score.is_some() {
+            self.scores.insert(call.resource.clone(), score);
+        }
+        self.drop_if_unused(&key);
+    }
+
     fn note(&mut self, now: Duration, call: Call, since: Duration, progress: Progress) {
         match progress {
-            Progress::Done(answer) => self.done.push_back((call.run, Exit::Answered(answer))),
+            Progress::Done(answer) => {
+                self.finish(&call, answer.rc);
+                self.done.push_back((call.run, Exit::Answered(answer)));
+            }
             // Strictly later than now, or `poll` would loop forever.
             Progress::Later(next) => {
                 let next = next.max(now.saturating_add(Duration::from_millis(1)));
@@ -146,7 +208,7 @@ fn context(now: Duration, since: Duration, call: &Call) -> Context<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::standard::{Answer, ExitStatus};
+    use crate::standard::Answer;
 
     /// Needs three seconds to start.
     struct Slow;

@@ -30,7 +30,8 @@
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
 //!
-//! The guide is `docs/embedding-a-node.md` in the repository. Its example `embed` has fencing and restarts.
+//! The guide is `docs/embedding-a-node.md` in the repository. Its example `embed` has a replicated
+//! service, fencing, restarts and new members.
 //!
 //! [`Node`] is the layer below, for drivers that keep Pacemaker's files in a directory, as `harness::drive` does. It
 //! splits into a [`RingMember`] and [`Services`], so that the ring can have a thread of its own.
@@ -70,7 +71,7 @@ pub mod wire;
 pub use compat::Mutation;
 pub use config::builder::{ConfigError, NodeConfigBuilder};
 pub use config::{NodeConfig, NodeError};
-pub use embedded::{EmbeddedNode, EmbeddedOutput, MemoryStorage};
+pub use embedded::{EmbeddedNode, EmbeddedOutput, MemoryStorage, Outcome, RequestId};
 pub use event::cib_changes::{CibNews, ConfigurationChange};
 #[doc(hidden)]
 pub use event::typed::{EventOr, NodeEvent, RefusalReason, RefusedOperation};
@@ -463,6 +464,10 @@ impl Node {
             EventOr::Output(RingOutput::Transmit { link, to, datagram }) => {
                 self.services.output(Output::Transmit { link: usize::from(link.0), to, datagram });
                 return false;
+            }
+            // The admin server is the driver's.
+            EventOr::Output(RingOutput::Tell(output)) if admin::concerns(&output) => {
+                self.services.output(Output::Member(output));
             }
             EventOr::Output(RingOutput::Tell(output)) => self.services.take_ring(now, output),
             EventOr::Output(RingOutput::Store(sequence)) => self.services.store_ring(sequence),

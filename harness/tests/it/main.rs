@@ -19,6 +19,8 @@ mod crm_tutorials;
 mod date_tools;
 #[cfg(feature = "shell")]
 mod elements;
+#[cfg(feature = "sim")]
+mod embedded_service;
 #[cfg(all(feature = "drive", feature = "sim"))]
 mod fleet_services;
 mod generated_clusters;

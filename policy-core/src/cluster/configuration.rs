@@ -8,6 +8,7 @@ use cib_core::Document;
 use cib_core::crmsh::{self, Configuration, ConfigureError, Level};
 use cib_core::xml::sanitize_id;
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// Adds the declarations to a CIB. Between two edits, each comes after those that it refers to.
 pub(super) fn write(
@@ -34,6 +35,13 @@ pub(super) fn write(
 
 pub(super) fn score_text(score: i32) -> String {
     cib_core::rules::Score::from(score).to_string()
+}
+
+pub(super) fn duration_text(duration: Duration) -> String {
+    match duration.subsec_millis() {
+        0 => format!("{}s", duration.as_secs()),
+        _ => format!("{}ms", duration.as_millis()),
+    }
 }
 
 fn create(cib: &mut Document, mut objects: Vec<&Object>) -> Result<(), ClusterError> {
@@ -94,15 +102,15 @@ impl Shell {
     fn create(&mut self, object: &Object) -> Result<(), ClusterError> {
         let points = |score: &i32| format!("{}:", score_text(*score));
         let qualified = |name: String, promoted: &bool, word| if *promoted { format!("{name}:{word}") } else { name };
+        if let Object::Service { name, .. } | Object::Group { name, .. } | Object::Clone { name, .. } = object {
+            let needed = "a valid name of a resource: `policy_core::encode_name` makes one from any text";
+            require(!name.is_empty() && sanitize_id(name) == *name, name, needed)?;
+        }
         match object {
             Object::Service { name, agent } => self.run(["primitive", name, agent]),
-            Object::Monitor { service, every } => {
+            Object::Monitor { service, every, promoted } => {
                 self.names.resource(service)?;
-                let interval = match every.subsec_millis() {
-                    0 => format!("{}s", every.as_secs()),
-                    _ => format!("{}ms", every.as_millis()),
-                };
-                self.run(["monitor", service, &interval])
+                self.run(["monitor", &qualified(service.clone(), promoted, "Promoted"), &duration_text(*every)])
             }
             Object::Group { name, members } => {
                 members.iter().try_for_each(|member| self.names.resource(member).map(drop))?;

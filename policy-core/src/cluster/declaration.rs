@@ -16,7 +16,7 @@ pub(super) enum Declaration {
 #[derive(Clone, Debug)]
 pub(super) enum Object {
     Service { name: String, agent: String },
-    Monitor { service: String, every: Duration },
+    Monitor { service: String, every: Duration, promoted: bool },
     Group { name: String, members: Vec<String> },
     Clone { name: String, of: String, promotable: bool },
     Location { resource: String, node: String, score: i32, promoted: bool },
@@ -53,6 +53,8 @@ pub(super) enum Set {
     Meta(String),
     CloneMeta(String),
     Needs(String),
+    /// The timeouts of a service, by action.
+    Timeouts(String),
     Attributes(String),
     /// The attributes of a node, only if they have the name already.
     PresentAttributes(String),

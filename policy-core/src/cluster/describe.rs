@@ -1,6 +1,6 @@
 //! The builder methods that describe a cluster.
 
-use super::configuration::score_text;
+use super::configuration::{duration_text, score_text};
 use super::declaration::{Declaration, Edit, Fact, Object, Set, Setting};
 use super::{Cluster, INFINITY};
 use crate::display::simulate::{Condition, Target};
@@ -55,6 +55,9 @@ impl Cluster {
 impl Cluster {
     /// A service that runs on one node (Pacemaker's *primitive*), with its agent: `ocf:heartbeat:nginx`,
     /// `systemd:nginx`. The agent need not be installed.
+    ///
+    /// The name of a resource has letters, digits, `-`, `_` and `.`, and begins with a letter or `_`.
+    /// [`encode_name`](crate::encode_name) makes one from any text, such as `ns/pod` or a UUID.
     pub fn service(self, name: impl Into<String>, agent: impl Into<String>) -> Self {
         self.object(Object::Service { name: name.into(), agent: agent.into() })
     }
@@ -95,9 +98,22 @@ impl Cluster {
         self.set(Set::Parameters(resource.into()), name, value)
     }
 
-    /// The service is checked at this interval while it runs.
+    /// The service is checked at this interval while it runs. A promoted copy needs
+    /// [`monitor_promoted`](Self::monitor_promoted).
     pub fn monitor(self, service: impl Into<String>, every: Duration) -> Self {
-        self.object(Object::Monitor { service: service.into(), every })
+        self.object(Object::Monitor { service: service.into(), every, promoted: false })
+    }
+
+    /// The promoted copy of a service is checked at this interval, which must differ from that of
+    /// [`monitor`](Self::monitor).
+    pub fn monitor_promoted(self, service: impl Into<String>, every: Duration) -> Self {
+        self.object(Object::Monitor { service: service.into(), every, promoted: true })
+    }
+
+    /// How long an action of a service, such as `"start"`, `"stop"`, `"monitor"` or `"promote"`, may take before it
+    /// counts as failed; 20 seconds by default. A node on which a stop fails is fenced.
+    pub fn timeout(self, service: impl Into<String>, action: impl Into<String>, limit: Duration) -> Self {
+        self.set(Set::Timeouts(service.into()), action, duration_text(limit))
     }
 
     /// How much of a node's [`capacity`](Self::capacity) a service takes. It sets `placement-strategy` in the same way.
@@ -258,7 +274,7 @@ impl Cluster {
         self.set(Set::Options, name, value)
     }
 
-    /// Adds a text of `crm configure`, for what has no call: rules, resource sets, bundles, tickets, timeouts.
+    /// Adds a text of `crm configure`, for what has no call: rules, resource sets, bundles, tickets.
     pub fn configure(self, text: impl Into<String>) -> Self {
         self.declare(Declaration::Edit(Edit::Text(text.into())))
     }

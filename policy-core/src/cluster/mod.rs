@@ -3,6 +3,7 @@
 mod configuration;
 mod declaration;
 mod describe;
+mod encoding;
 mod error;
 mod names;
 mod removal;
@@ -11,12 +12,16 @@ mod status;
 mod text;
 mod time;
 
+pub use encoding::{decode_name, encode_name};
 pub use error::ClusterError;
 pub use time::Time;
 
+use crate::display::simulate::Target;
 use crate::{Plan, prepare};
 use cib_core::Document;
 use declaration::{Declaration, Edit, Fact};
+use error::require;
+use names::Names;
 use std::sync::Arc;
 
 /// The score that means "must"; its negative means "never".
@@ -141,6 +146,34 @@ impl Cluster {
     /// As [`plan`](Self::plan).
     pub fn to_cib(&self) -> Result<Document, ClusterError> {
         Ok(self.build(0)?.0)
+    }
+
+    /// The CIB of a running cluster with the configuration that `change` gives it. Its schema stays as it is.
+    #[doc(hidden)]
+    pub fn reconfigured(
+        cib: &Document,
+        now: impl Into<Time>,
+        change: impl FnOnce(Cluster) -> Cluster,
+    ) -> Result<Document, ClusterError> {
+        let before = Cluster::of(cib.clone(), Origin::Cib);
+        let after = change(before.clone());
+        require(Arc::ptr_eq(&before.base, &after.base), "another cluster", "the one that the change was given")?;
+        let names = Names::of(cib);
+        for fact in &after.facts {
+            let state = match fact {
+                // `online` and `standby` also set an attribute.
+                Fact::Node { name, state: Target::Up } => {
+                    names.node(name)?;
+                    continue;
+                }
+                Fact::Node { name, .. } | Fact::Resource { name, .. } => format!("the state of {name}"),
+                Fact::Quorum(_) => "quorum".to_owned(),
+            };
+            require(false, &state, "a part of the configuration: a running cluster finds it out")?;
+        }
+        let mut cib = cib.clone();
+        configuration::write(&mut cib, &after.declarations, Origin::Cib, now.into().0)?;
+        Ok(cib)
     }
 
     /// The CIB, and the function that makes a cluster of it again, or of a later state of it.

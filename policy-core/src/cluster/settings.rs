@@ -10,6 +10,9 @@ use cib_core::xml::sanitize_id;
 use cib_core::{Document, XmlNode};
 use rustc_hash::FxHashSet;
 
+const ACTIONS: [&str; 10] =
+    ["start", "stop", "monitor", "promote", "demote", "notify", "migrate_to", "migrate_from", "reload", "reload-agent"];
+
 pub(super) fn write(cib: &mut Document, settings: &[&Setting]) -> Result<(), ClusterError> {
     let mut sets = Sets::new(cib);
     settings.iter().try_for_each(|setting| sets.write(setting))
@@ -83,6 +86,7 @@ impl<'a> Sets<'a> {
                 self.option_unless_set("placement-strategy", "balanced");
                 (element, "utilization")
             }
+            Set::Timeouts(service) => return self.timeout(service, name, value),
             Set::Attributes(node) => (self.node(node)?, "instance_attributes"),
             Set::PresentAttributes(node) => match self.names.node(node)? {
                 Some(node) if self.pair(node, "instance_attributes", name).is_some() => (node, "instance_attributes"),
@@ -99,6 +103,22 @@ impl<'a> Sets<'a> {
 
     fn node(&mut self, name: &str) -> Result<XmlNode, ClusterError> {
         Ok(self.names.node(name)?.unwrap_or_else(|| self.names.add_node(self.cib, name)))
+    }
+
+    /// Sets the timeout of all operations with this action, or adds one.
+    fn timeout(&mut self, service: &str, action: &str, timeout: &str) -> Result<(), ClusterError> {
+        let element = self.names.resource(service)?;
+        require(self.cib.name(element) == "primitive", service, "a single service")?;
+        require(ACTIONS.contains(&action), action, &format!("one of the actions {}", ACTIONS.join(", ")))?;
+        require(timeout != "0s", timeout, "a timeout of a millisecond or more")?;
+        let all = self.cib.child(element, "operations").unwrap_or_else(|| self.cib.append(element, "operations"));
+        let mut found: Vec<_> = self.cib.children(all).filter(|&n| self.cib.attr(n, "name") == Some(action)).collect();
+        if found.is_empty() {
+            found.push(self.cib.append_with(all, "op", &[("name", action), ("interval", "0s")]));
+            self.identify(found[0], &format!("{service}-{action}-0s"));
+        }
+        found.into_iter().for_each(|operation| self.cib.set_attr(operation, "timeout", timeout));
+        Ok(())
     }
 
     fn checked_option(&mut self, name: &str, value: &str) -> Result<(), ClusterError> {

@@ -21,6 +21,7 @@ use cib_core::Document;
 use core::fmt;
 use places::{Places, joined};
 use std::sync::{Arc, OnceLock};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// Where everything will run, what changes, and the steps that lead there. [`Cluster::plan`] makes it.
 ///
@@ -51,6 +52,7 @@ pub struct Plan {
     /// The number of steps in each stage.
     stages: Vec<usize>,
     problems: Vec<Problem>,
+    valid_until: Option<SystemTime>,
     input: Arc<Input>,
     applied: Cluster,
 }
@@ -60,6 +62,7 @@ struct Input {
     cib: Document,
     options: Options,
     with_reasons: OnceLock<Option<Model>>,
+    places: OnceLock<Places>,
 }
 
 impl Plan {
@@ -84,13 +87,15 @@ impl Plan {
         Copy::new(&mut after, now, false).tidy_up(&model, sequence.order.iter().map(|&at| &graph.steps[at].action));
         let result = Model::read(&after, &options)?;
         problems.extend(capacity::problems(&result));
+        let expiry = graph.header.recheck_by;
         Ok(Plan {
             places: Places::read(&result),
             changes,
             stages: stages.iter().map(Vec::len).collect(),
             steps: stages.into_iter().flatten().chain(stuck.steps).collect(),
             problems,
-            input: Arc::new(Input { cib, options, with_reasons: OnceLock::new() }),
+            valid_until: expiry.and_then(|at| UNIX_EPOCH.checked_add(Duration::from_secs(at.try_into().ok()?))),
+            input: Arc::new(Input { cib, options, with_reasons: OnceLock::new(), places: OnceLock::new() }),
             applied: resume(after),
         })
     }
@@ -132,6 +137,21 @@ impl Plan {
         self.services().filter(|(_, places)| places.is_empty()).map(|(name, _)| name).collect()
     }
 
+    /// Where a resource runs before any step is taken, by the name of the node. That includes lost nodes that are not
+    /// fenced yet.
+    #[must_use]
+    pub fn running(&self, resource: &str) -> &[Place] {
+        let Input { cib, options, places, .. } = &*self.input;
+        places.get_or_init(|| Model::read(cib, options).map(|m| Places::read(&m)).unwrap_or_default()).of(resource)
+    }
+
+    /// When to plan again if nothing else happens, because a failure expires or a rule with dates changes its result.
+    /// `None` if time alone changes nothing.
+    #[must_use]
+    pub fn valid_until(&self) -> Option<SystemTime> {
+        self.valid_until
+    }
+
     /// The nodes that are fenced.
     #[must_use]
     pub fn fenced(&self) -> Vec<&str> {
@@ -170,7 +190,7 @@ impl Plan {
     /// `None` if it is not known.
     #[must_use]
     pub fn why(&self, resource: &str) -> Option<String> {
-        let Input { cib, options, with_reasons } = &*self.input;
+        let Input { cib, options, with_reasons, .. } = &*self.input;
         let schedule = || {
             let options = Options { wants: Wants { trace: true, ..Wants::default() }, ..options.clone() };
             Some(plan_transition(cib, &PlanContext::default(), &options).ok()?.model)

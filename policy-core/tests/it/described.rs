@@ -214,3 +214,35 @@ fn calls_text_and_cib_are_the_same_document() {
         assert_eq!(again.unwrap().plan(NOW).unwrap(), calls.plan(NOW).unwrap());
     }
 }
+
+#[test]
+fn a_plan_says_what_runs_and_when_to_plan_again() {
+    let plan = with(&["db"]).running("db", "m2").ban("db", "m2").plan(NOW).unwrap();
+    assert_eq!((&*plan.running("db")[0].node, plan.place("db"), plan.valid_until()), ("m2", Some("m1"), None));
+
+    let failed = with(&["db"]).prefers("db", "m1", 10).meta("db", "failure-timeout", "60s").failed_to_start("db", "m1");
+    let first = failed.plan(NOW).unwrap();
+    let (later, second) = (first.valid_until().unwrap(), Duration::from_secs(1));
+    assert_eq!(first.apply().plan(later - 2 * second).unwrap().place("db"), Some("m2"));
+    assert_eq!(first.apply().plan(later).unwrap().apply().plan(later).unwrap().place("db"), Some("m1"));
+}
+
+#[test]
+fn operations_get_their_timeouts_and_are_declared_once() {
+    let seconds = Duration::from_secs;
+    let cluster = with(&["db"]).promotable("all", "db").timeout("db", "monitor", seconds(3));
+    let cluster =
+        cluster.monitor("db", seconds(5)).monitor_promoted("db", seconds(4)).timeout("db", "stop", seconds(1));
+    let again = cluster.plan(NOW).unwrap().apply().timeout("db", "stop", Duration::from_millis(1500));
+    let text = again.monitor("db", seconds(5)).to_crm().unwrap();
+    let operations: Vec<&str> =
+        text.lines().filter_map(|line| line.trim_matches([' ', '\t', '\\']).strip_prefix("op ")).collect();
+    assert_eq!(
+        operations,
+        [
+            "monitor interval=5s timeout=3s",
+            "monitor interval=4s role=Promoted timeout=3s",
+            "stop interval=0s timeout=1500ms"
+        ]
+    );
+}

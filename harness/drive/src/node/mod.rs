@@ -452,8 +452,10 @@ impl<'g> Driver<'g> {
                 self.feed(|node, now| node.handle_timeout(now));
             }
             while let Some((run, exit)) = self.beside.native.poll(self.clock.now()) {
+                self.node.serve_agents(self.clock.now(), &mut self.beside.native);
                 self.agent_ended(run, exit);
             }
+            self.node.serve_agents(self.clock.now(), &mut self.beside.native);
             self.measure_load();
             self.tell_calendar();
             self.feed_watchdog();

@@ -45,6 +45,7 @@ pub use undo::recover;
 
 use std::time::Duration;
 use totem_core::groups::GroupName;
+use totem_core::member::{GroupChange, Output};
 
 /// How long a participant waits for the next step before it rolls back.
 pub const ROLLBACK_TIMEOUT: Duration = Duration::from_secs(60);
@@ -56,4 +57,9 @@ pub const GROUP: &[u8] = b"metronome-errands";
 /// [`GROUP`], for joining and sending.
 pub fn group() -> GroupName {
     GroupName::new(GROUP).expect("short enough")
+}
+
+/// Whether an output of the ring member is a message or a change of the [`group`].
+pub(crate) fn concerns(output: &Output) -> bool {
+    matches!(output, Output::Message { group, .. } | Output::Group(GroupChange { group, .. }) if group.as_bytes() == GROUP)
 }

@@ -5,7 +5,7 @@ use cib_core::crmsh::{self, ConfigureError};
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::time::Duration;
-use totem_core::config::{Config, Host, Invalid, Mode, Parsed, Value};
+use totem_core::config::{Cmap, Config, Host, Invalid, Mode, Parsed, Value};
 use totem_core::link::Settings;
 use totem_core::wire::NodeId;
 
@@ -13,6 +13,10 @@ use totem_core::wire::NodeId;
 const MTU: u32 = 1500;
 /// The longest name of a node or cluster, in bytes.
 const MAX_NAME_LEN: usize = 255;
+
+type Ports = BTreeMap<(NodeId, u8), u16>;
+/// A member's id, name and address.
+pub(crate) type Listed = (u16, String, SocketAddr);
 
 /// Builds a [`NodeConfig`] with one unencrypted link and majority quorum. Made by [`NodeConfig::builder`].
 ///
@@ -22,7 +26,7 @@ const MAX_NAME_LEN: usize = 255;
 pub struct NodeConfigBuilder {
     name: String,
     epoch: Duration,
-    members: Vec<(u16, String, SocketAddr)>,
+    members: Vec<Listed>,
     cluster_name: String,
     token_timeout: Duration,
     two_node: bool,
@@ -37,7 +41,10 @@ pub enum ConfigError {
     #[error("this node, '{0}', is not among the members")]
     NotAMember(String),
     /// The name of a member or of the cluster cannot be used.
-    #[error("{0:?} is not a valid name: use 1 to {MAX_NAME_LEN} ASCII letters, digits, '-', '_' or '.'")]
+    #[error(
+        "{0:?} is not a valid name: use 1 to {MAX_NAME_LEN} ASCII letters, digits, '-', '_' or '.'. \
+        `policy_core::encode_name` makes one from any short text"
+    )]
     InvalidName(String),
     /// The member of this name has id 0.
     #[error("member '{0}' has id 0: ids begin at 1")]
@@ -81,10 +88,40 @@ impl NodeConfig {
             configuration: String::new(),
         }
     }
+
+    /// The members, if the configuration is like those of the builder: one link, and one vote for each.
+    pub(crate) fn members(&self) -> Option<Vec<Listed>> {
+        let ([link], Some(_), None) = (&self.totem.links[..], &self.links, &self.totem.quorum.device) else {
+            return None;
+        };
+        let listed = |node: &totem_core::config::Node| {
+            let port = self.ports.get(&(NodeId(node.id), 0)).copied().unwrap_or(link.port);
+            let address = SocketAddr::new(*node.addresses.get(&0).filter(|_| node.votes == 1)?, port);
+            Some((node.id.try_into().ok()?, node.name.clone()?, address))
+        };
+        self.totem.nodes.iter().map(listed).collect()
+    }
+
+    /// This configuration with other members, of which a majority has quorum.
+    pub(crate) fn with_members(&self, members: &[Listed]) -> Result<NodeConfig, ConfigError> {
+        let builder = NodeConfig::builder(&self.name, self.epoch).members(members.iter().cloned());
+        builder.check()?;
+        let mut parsed = Parsed::default();
+        let is_kept = |key: &str| !key.starts_with("nodelist.") && key != "quorum.two_node";
+        for (key, value) in self.totem.map.iter().filter(|(key, _)| is_kept(key)) {
+            set(&mut parsed.map, key, value.clone());
+        }
+        let (totem, ports) = builder.resolve(parsed)?;
+        let links = self.links.clone().map(|links| Settings { config: totem.clone(), ..links });
+        Ok(NodeConfig { totem, ports, links, ..self.clone() })
+    }
 }
 
 impl NodeConfigBuilder {
     /// Adds members by id, name and address. This node is one of them. A member must keep its id and name.
+    ///
+    /// Once a node has taken part in [adding](crate::EmbeddedNode::add_member) or removing a member, it uses the list
+    /// that it has stored instead.
     pub fn members(
         mut self,
         members: impl IntoIterator<Item = (u16, impl Into<String>, impl Into<SocketAddr>)>,
@@ -120,20 +157,33 @@ impl NodeConfigBuilder {
     /// The first setting that cannot be used.
     pub fn build(self) -> Result<NodeConfig, ConfigError> {
         self.check()?;
-        let own = self.members.iter().find(|(_, name, _)| *name == self.name);
-        let port = own.ok_or_else(|| ConfigError::NotAMember(self.name.clone()))?.2.port();
-        let totem = Config::resolve(self.keys(port), Mode::Strict, &Host::new(self.name.as_str(), []))
-            .map_err(|invalid| ConfigError::Ring(Box::new(invalid)))?;
+        let (totem, ports) = self.resolve(self.keys())?;
         let mut cib = empty_cib();
         crmsh::configure(&mut cib, &self.configuration)?;
-        let other_ports = self.members.iter().filter(|(.., address)| address.port() != port);
         let interface_mtu = BTreeMap::from([(0, MTU)]);
         Ok(NodeConfig {
             initial_cib: Some(cib.write()),
             links: Some(Settings { config: totem.clone(), protection: None, interface_mtu, seed: [0; 32] }),
-            ports: other_ports.map(|&(id, _, address)| ((NodeId(id.into()), 0), address.port())).collect(),
+            ports,
             ..NodeConfig::of(totem, &self.name, self.epoch)
         })
+    }
+
+    /// Adds the members to the other keys. Also returns the ports that differ from this node's.
+    fn resolve(&self, mut parsed: Parsed) -> Result<(Config, Ports), ConfigError> {
+        let own = self.members.iter().find(|(_, name, _)| *name == self.name);
+        let port = own.ok_or_else(|| ConfigError::NotAMember(self.name.clone()))?.2.port();
+        set(&mut parsed.map, "totem.interface.0.mcastport", Value::U16(port));
+        for (index, (id, name, address)) in self.members.iter().enumerate() {
+            let mut set = |key, value| set(&mut parsed.map, &format!("nodelist.node.{index}.{key}"), value);
+            set("nodeid", Value::U32((*id).into()));
+            set("name", Value::Str(name.clone()));
+            set("ring0_addr", Value::Str(address.ip().to_string()));
+        }
+        let totem = Config::resolve(parsed, Mode::Strict, &Host::new(self.name.as_str(), []))
+            .map_err(|invalid| ConfigError::Ring(Box::new(invalid)))?;
+        let others = self.members.iter().filter(|(.., address)| address.port() != port);
+        Ok((totem, others.map(|&(id, _, address)| ((NodeId(id.into()), 0), address.port())).collect()))
     }
 
     fn check(&self) -> Result<(), ConfigError> {
@@ -162,25 +212,23 @@ impl NodeConfigBuilder {
         Ok(())
     }
 
-    /// The keys that a `corosync.conf` with these settings would have.
-    fn keys(&self, port: u16) -> Parsed {
+    /// The keys that a `corosync.conf` with these settings would have, apart from the members.
+    fn keys(&self) -> Parsed {
         let mut parsed = Parsed::default();
-        let mut set = |key: &str, value| parsed.map.set(key, value).expect("the names of these keys are valid");
+        let mut set = |key, value| set(&mut parsed.map, key, value);
         set("totem.version", Value::U32(2));
         set("totem.transport", Value::Str("knet".to_owned()));
         set("totem.cluster_name", Value::Str(self.cluster_name.clone()));
         set("totem.token", Value::U32(self.token_timeout.as_millis().try_into().unwrap_or(u32::MAX)));
         set("totem.token_coefficient", Value::U32(0));
-        set("totem.interface.0.mcastport", Value::U16(port));
         set("quorum.provider", Value::Str("corosync_votequorum".to_owned()));
         set("quorum.two_node", Value::U8(self.two_node.into()));
-        for (index, (id, name, address)) in self.members.iter().enumerate() {
-            set(&format!("nodelist.node.{index}.nodeid"), Value::U32((*id).into()));
-            set(&format!("nodelist.node.{index}.name"), Value::Str(name.clone()));
-            set(&format!("nodelist.node.{index}.ring0_addr"), Value::Str(address.ip().to_string()));
-        }
         parsed
     }
+}
+
+fn set(map: &mut Cmap, key: &str, value: Value) {
+    map.set(key, value).expect("the names of these keys are valid");
 }
 
 fn check_name(name: &str) -> Result<(), ConfigError> {

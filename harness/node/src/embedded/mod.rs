@@ -1,7 +1,10 @@
 //! A node with key-value storage and agents written in Rust, as one state machine.
 
+mod members;
+mod requests;
 mod storage;
 
+pub use requests::{Outcome, RequestId};
 pub use storage::MemoryStorage;
 
 use crate::inventory;
@@ -12,12 +15,16 @@ use agents::executor::KillScope;
 use agents::native::Registry;
 use agents::standard::{Call, Exit, RunId};
 use bytes::Bytes;
+use members::{MemberChange, Members};
+use policy_core::{Cluster, ClusterError};
+use requests::{Requests, Task};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::net::SocketAddr;
 use std::ops::Deref;
 use std::time::Duration;
 use storage::Values;
+use totem_core::member;
 
 /// What the driver of an [`EmbeddedNode`] has to do or to know.
 #[derive(Clone, Debug)]
@@ -74,6 +81,13 @@ pub enum EmbeddedOutput {
     },
     /// The node fences itself: end all its resources at once, by resetting the machine or aborting the process.
     Reset,
+    /// A request that has a [`RequestId`] has ended. Each ends once, at the latest just before `Exit` or `Reset`.
+    Ended {
+        /// The request.
+        request: RequestId,
+        /// Whether it has taken effect.
+        outcome: Outcome,
+    },
 }
 
 /// A whole cluster node for a program that brings its own network, storage and clock.
@@ -81,6 +95,9 @@ pub enum EmbeddedOutput {
 /// After [`new`](Self::new) and after every input, call [`poll_output`](Self::poll_output) until it returns `None`.
 /// Then wait for the next input, at most until [`poll_timeout`](Self::poll_timeout). `now` is monotonic time since any
 /// origin. Agents in the registry are called from within the methods that take `now`.
+///
+/// [`change`](Self::change) changes the configuration, and [`cluster`](Self::cluster) tells what runs where. All
+/// requests to one node take effect in the order of their calls.
 ///
 /// It dereferences to [`Node`] for its status. The [front page](crate) has an example.
 pub struct EmbeddedNode {
@@ -90,6 +107,10 @@ pub struct EmbeddedNode {
     /// Starts and promotions whose entries are not stored yet.
     unrecorded: BTreeMap<RunId, Call>,
     values: Values,
+    requests: Requests,
+    /// Those of [`EmbeddedNode::request`], which has no ids.
+    unanswered: BTreeSet<RequestId>,
+    members: Members,
     outputs: VecDeque<EmbeddedOutput>,
     /// The time of the last input.
     now: Duration,
@@ -114,12 +135,26 @@ impl EmbeddedNode {
         let stored = values.stored();
         let entries: BTreeMap<_, _> =
             stored.file(INVENTORY_FILE).map_err(|_| NodeError::UnreadableValue(storage::RING.to_owned()))?;
-        let mut node = Node::assemble(config, &stored, now)?;
+        let mut node = Node::assemble(members::restore(config, &stored)?, &stored, now)?;
         node.services.inherit(entries, false);
         node.confirm_writes();
         node.services.name_directory("storage");
-        let (native_runs, unrecorded, outputs) = Default::default();
-        let mut embedded = EmbeddedNode { node, agents, native_runs, unrecorded, values, outputs, now, ended: false };
+        node.services.write_results = Some(Vec::new());
+        let (members, ended) = (Members::new(&mut node), false);
+        let (native_runs, unrecorded, requests, unanswered, outputs) = Default::default();
+        let mut embedded = EmbeddedNode {
+            node,
+            agents,
+            native_runs,
+            unrecorded,
+            values,
+            requests,
+            unanswered,
+            members,
+            outputs,
+            now,
+            ended,
+        };
         embedded.input(now, |node| node.pump(now));
         Ok(embedded)
     }
@@ -160,12 +195,78 @@ impl EmbeddedNode {
         self.finish_runs(now);
     }
 
-    /// Submits a request. `Ok` does not mean that a change is durable: the reply to a [`Request::Cib`] does.
+    /// Changes the configuration. `change` is called once the earlier requests have ended, with the cluster as it is
+    /// then. It may use all methods of [`Cluster`] that configure something, and none that declare a state, such as
+    /// `running` or `lost`. Either all its calls take effect, or none. [`EmbeddedOutput::Ended`] says which.
+    ///
+    /// ```
+    /// # fn add(node: &mut harness_node::EmbeddedNode, now: std::time::Duration) {
+    /// use std::time::Duration;
+    ///
+    /// let request = node.change(now, |cluster| {
+    ///     cluster.service("job", "ocf:demo:Job").monitor("job", Duration::from_secs(5)).prefers("job", "n2", 100)
+    /// });
+    /// # }
+    /// ```
+    pub fn change(&mut self, now: Duration, change: impl FnOnce(Cluster) -> Cluster + Send + 'static) -> RequestId {
+        self.enqueue(now, Task::Change(Box::new(change)))
+    }
+
+    /// The configuration and the status as this node knows them; without quorum they may be stale. Its
+    /// [`plan`](Cluster::plan) tells [what runs where](policy_core::Plan::running), what will, and
+    /// [why](policy_core::Plan::why).
+    ///
+    /// # Errors
+    /// The stored configuration does not follow its schema.
+    pub fn cluster(&self) -> Result<Cluster, ClusterError> {
+        Cluster::from_cib(self.node.cib().clone())
+    }
+
+    /// Adds a member to the lists of all members, which must all be present. Start it after [`Outcome::Stored`], with
+    /// empty storage and a configuration that lists all members. After [`Outcome::Unknown`], repeat the call.
+    ///
+    /// It is refused if the others would lose quorum until the new member runs, as a single one would.
+    pub fn add_member(
+        &mut self,
+        now: Duration,
+        (id, name, address): (u16, impl Into<String>, impl Into<SocketAddr>),
+    ) -> RequestId {
+        self.enqueue(now, Task::Members(MemberChange::Add((id, name.into(), address.into()))))
+    }
+
+    /// Removes a member that was shut down or fenced, with its attributes. Erase its storage afterwards. If there is no
+    /// such member, nothing changes. Repeat the call after [`Outcome::Unknown`], and when a member that was absent has
+    /// returned.
+    pub fn remove_member(&mut self, now: Duration, name: impl Into<String>) -> RequestId {
+        self.enqueue(now, Task::Members(MemberChange::Remove(name.into())))
+    }
+
+    /// Submits a request that [`change`](Self::change) cannot express, such as a cleanup or a line of `crm`.
+    /// [`EmbeddedOutput::Ended`] says how it has ended. One that stores nothing, such as fencing, ends as
+    /// [`Outcome::Stored`] when the node has begun it.
+    pub fn submit(&mut self, now: Duration, request: Request) -> RequestId {
+        self.enqueue(now, Task::Request(request))
+    }
+
+    /// Like [`submit`](Self::submit), without an [`Outcome`]. `Ok` does not mean that a change is durable: if it fails
+    /// later, that is an [`Event::Warning`].
     ///
     /// # Errors
     /// It was refused at once, and nothing is changed.
     pub fn request(&mut self, now: Duration, request: Request) -> Result<(), RequestError> {
-        self.input(now, |node| node.request(now, request))
+        // Their replies have the errors of the CIB.
+        let has_reply = matches!(request, Request::Cib { .. } | Request::Write { .. });
+        let id = self.submit(now, request);
+        let has_ended = |output: &_| matches!(output, EmbeddedOutput::Ended { request, .. } if *request == id);
+        match self.outputs.iter().rposition(has_ended).and_then(|at| self.outputs.remove(at)) {
+            Some(EmbeddedOutput::Ended { outcome: Outcome::Refused(error), .. }) => match error {
+                RequestError::NoQuorum | RequestError::Configuration(_) if has_reply => {}
+                error => return Err(error),
+            },
+            Some(_) => {}
+            None => _ = self.unanswered.insert(id),
+        }
+        Ok(())
     }
 
     /// Leaves the cluster cleanly: the resources move away, then comes [`EmbeddedOutput::Exit`].
@@ -181,7 +282,8 @@ impl EmbeddedNode {
 
     /// When to call [`handle_timeout`](Self::handle_timeout), also if datagrams keep arriving. `None` after its end.
     pub fn poll_timeout(&self) -> Option<Duration> {
-        let first = self.node.poll_timeout().into_iter().chain(self.agents.poll_timeout()).min()?;
+        let parts = [self.agents.poll_timeout(), self.requests.poll_timeout(), self.members.poll_timeout()];
+        let first = parts.into_iter().chain([self.node.poll_timeout()]).flatten().min()?;
         (!self.ended).then_some(first.max(self.now))
     }
 
@@ -191,11 +293,18 @@ impl EmbeddedNode {
         self.values.discarded()
     }
 
+    fn enqueue(&mut self, now: Duration, task: Task) -> RequestId {
+        self.finish_runs(now);
+        let id = self.requests.add(task);
+        self.advance(now);
+        id
+    }
+
     fn input<T>(&mut self, now: Duration, give: impl FnOnce(&mut Node) -> T) -> T {
         // An agent that is done by now has not timed out, however late this call is.
         self.finish_runs(now);
         let result = give(&mut self.node);
-        self.route_outputs(now);
+        self.advance(now);
         result
     }
 
@@ -206,15 +315,60 @@ impl EmbeddedNode {
             && let Some((run, exit)) = self.agents.poll(now)
         {
             self.native_runs.remove(&run);
+            self.node.services.serve_agents(now, &mut self.agents);
             self.node.handle_exit(now, run, exit);
         }
-        self.route_outputs(now);
+        self.node.services.serve_agents(now, &mut self.agents);
+        self.advance(now);
     }
 
-    fn route_outputs(&mut self, now: Duration) {
+    /// Lets requests and changes of the members go on, until the node has no more outputs.
+    fn advance(&mut self, now: Duration) {
+        self.route_outputs(now);
+        while !self.ended {
+            self.members.advance(now, &mut self.node);
+            self.requests.advance(now, &mut self.node, &mut self.members);
+            if !self.route_outputs(now) {
+                break;
+            }
+        }
+        self.report_outcomes();
+    }
+
+    fn report_outcomes(&mut self) {
+        if self.ended {
+            self.requests.abandon();
+        }
+        while let Some((request, outcome)) = self.requests.poll_outcome() {
+            let warning = match outcome {
+                outcome if !self.unanswered.remove(&request) => {
+                    self.outputs.push_back(EmbeddedOutput::Ended { request, outcome });
+                    continue;
+                }
+                Outcome::Stored => continue,
+                Outcome::Refused(error) => format!("a request was refused: {error}"),
+                Outcome::Unknown => "it is unknown whether a request has taken effect".to_owned(),
+            };
+            self.outputs.push_back(EmbeddedOutput::Event(Event::Warning(warning)));
+        }
+    }
+
+    fn end(&mut self, last: EmbeddedOutput) {
+        self.ended = true;
+        self.report_outcomes();
+        self.outputs.push_back(last);
+    }
+
+    /// Returns whether the node had any outputs.
+    fn route_outputs(&mut self, now: Duration) -> bool {
+        let mut had_outputs = false;
         while let Some(output) = self.node.poll_output() {
+            had_outputs = true;
             match output {
                 _ if self.ended => {}
+                Output::Member(member::Output::Message { from, payload, .. }) => {
+                    self.members.handle_message(now, &mut self.node, from.0, &payload);
+                }
                 Output::Run(call) if call.changes_resource() && inventory::role_given_by(&call.action).is_some() => {
                     self.unrecorded.insert(call.run, call);
                 }
@@ -225,13 +379,11 @@ impl EmbeddedNode {
                 Output::Kill { run, .. } if self.native_runs.contains(&run) => self.agents.kill(now, run),
                 // No supervisor stops what was never probed.
                 Output::Exit { code: 0 } if self.node.services.exit_reason(0) != ExitReason::Left => {
-                    self.ended = true;
-                    self.outputs.push_back(EmbeddedOutput::Exit { code: 1 });
+                    self.end(EmbeddedOutput::Exit { code: 1 });
                 }
-                output => {
-                    self.ended = matches!(output, Output::Exit { .. } | Output::Reset);
-                    self.outputs.extend(for_driver(output));
-                }
+                Output::Exit { code } => self.end(EmbeddedOutput::Exit { code }),
+                Output::Reset => self.end(EmbeddedOutput::Reset),
+                output => self.outputs.extend(for_driver(output)),
             }
         }
         let services = &mut self.node.services;
@@ -241,6 +393,7 @@ impl EmbeddedNode {
         if services.durable.has_stored(INVENTORY_FILE) && !self.ended {
             std::mem::take(&mut self.unrecorded).into_values().for_each(|call| self.run(now, call));
         }
+        had_outputs
     }
 
     fn run(&mut self, now: Duration, call: Call) {

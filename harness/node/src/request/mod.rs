@@ -196,6 +196,9 @@ pub enum RequestError {
     /// A name or value that the configuration cannot hold.
     #[error(transparent)]
     Text(#[from] TextError),
+    /// The node has no quorum, or has not joined its cluster yet. Try again later, or on another node.
+    #[error("this node has no quorum")]
+    NoQuorum,
 }
 
 impl Services {
@@ -364,8 +367,11 @@ impl Services {
 
     /// Writes only the differences between `doc` and this node's copy, so that changes others have made in the meantime
     /// stay.
-    fn change_configuration(&mut self, now: Duration, doc: &Document) -> Result<(), RequestError> {
-        let Some(patch) = cib_core::patch::diff_without_version(self.cib(), doc, Ordered::Yes) else { return Ok(()) };
+    pub(crate) fn change_configuration(&mut self, now: Duration, doc: &Document) -> Result<(), RequestError> {
+        let Some(patch) = cib_core::patch::diff_without_version(self.cib(), doc, Ordered::Yes) else {
+            self.confirm_configuration(now);
+            return Ok(());
+        };
         let request = CibRequest::new(Operation::Patch).input(patch.document().clone());
         self.permit(&request)?;
         for (node, name) in settings::lapsed(self.cib(), doc) {
@@ -374,6 +380,14 @@ impl Services {
         let request = self.with_rights(request).from(&self.config.name, "crm");
         self.submit_for_client(now, Writer::Client(0), request);
         Ok(())
+    }
+
+    /// Makes a write that changes nothing, if its result is taken. It succeeds when the configuration is stored with
+    /// quorum, after all earlier writes of this node. The local copy alone may be stale, or on no disk yet.
+    pub(crate) fn confirm_configuration(&mut self, now: Duration) {
+        if self.write_results.is_some() {
+            self.write_cib(now, Writer::Client(0), &[CibWrite::merge("crm_config", |_, _| {})]);
+        }
     }
 
     /// Whether there is a remote node of that name: it was connected before, or a resource is to connect to it.
@@ -498,7 +512,11 @@ impl Services {
             let said: Vec<String> = outcome.said.iter().map(ToString::to_string).collect();
             return Err(RequestError::Refused(said.join("\n")));
         }
-        if outcome.changed { self.change_configuration(now, &doc) } else { Ok(()) }
+        if !outcome.changed {
+            self.confirm_configuration(now);
+            return Ok(());
+        }
+        self.change_configuration(now, &doc)
     }
 
     /// Passes on a tool's request as one from this node, never as one from the cluster's own components.

@@ -3,6 +3,7 @@
 mod dispatch;
 mod forced_stop;
 pub(crate) mod metadata_runs;
+mod native_agents;
 pub(crate) mod outputs;
 pub(crate) mod routing;
 mod shutdown;
@@ -29,6 +30,7 @@ use crate::{
 use agents::executor::{self, Executor, KillScope};
 use agents::fencer::{self, Fencer};
 use agents::standard::{Exit, RunId};
+use cib_core::cib::Code;
 use cib_core::patch::Patch;
 use cib_core::replica::store::Stored as CibFile;
 use cib_core::replica::{self, MemberId, Replica};
@@ -95,6 +97,8 @@ pub struct Services {
     pub(crate) departed: BTreeSet<u32>,
     pub(crate) next_request: u64,
     pub(crate) writing: BTreeMap<u64, Writer>,
+    /// The results of clients' writes by their keys in `writing`, if the driver takes them.
+    pub(crate) write_results: Option<Vec<(u64, Result<(), Code>)>>,
     pub(crate) syncing: Option<u64>,
     pub(crate) sent: u32,
     /// Batched operation requests, by target node.
@@ -219,6 +223,7 @@ impl Services {
             departed: BTreeSet::new(),
             next_request: 1,
             writing: BTreeMap::new(),
+            write_results: None,
             syncing: None,
             runs: MetadataRuns::default(),
             taking_over: BTreeSet::new(),

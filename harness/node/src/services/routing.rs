@@ -506,6 +506,11 @@ impl Services {
                 if result == Err(Code::NoQuorum) && self.quorate {
                     self.explain_rivals();
                 }
+                if let Some(results) = &mut self.write_results
+                    && matches!(self.writing.get(&id.0), Some(Writer::Client(_) | Writer::Tool { .. }))
+                {
+                    results.push((id.0, result));
+                }
                 if let Some(&Writer::Tool { number, .. }) = self.writing.get(&id.0) {
                     self.writing.remove(&id.0);
                     let reply = Reply::Cib { result, output };

@@ -22,6 +22,8 @@ const FORMAT_FILE: &str = "format";
 pub(crate) const PROMISES_FILE: &str = "ringid.watchdogs";
 /// The same for the inventory of an embedded node.
 pub(crate) const INVENTORY_FILE: &str = "ringid.inventory";
+/// The members of an embedded node's cluster, once they have changed.
+pub(crate) const MEMBERS_FILE: &str = "ringid.members";
 
 /// The files found on disk when a node starts.
 #[derive(Clone, Debug, Default)]
@@ -48,7 +50,7 @@ impl Stored {
                 stored.tracked_votes = u32::try_from(number()).unwrap_or(0);
             } else if name == FORMAT_FILE {
                 stored.format = Some(u32::try_from(number()).unwrap_or(u32::MAX));
-            } else if [PROMISES_FILE, INVENTORY_FILE].contains(&name) {
+            } else if [PROMISES_FILE, INVENTORY_FILE, MEMBERS_FILE].contains(&name) {
                 stored.json.insert(name.to_owned(), content);
             } else if !holds_number(name) {
                 stored.files.push(CibFile { name: name.to_owned(), content, changed });

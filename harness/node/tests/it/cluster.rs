@@ -2,18 +2,19 @@
 
 use agents::{Agent, Context, ExitStatus, FenceAgent, Progress, native::Registry};
 use bytes::Bytes;
-use harness_node::{EmbeddedNode, EmbeddedOutput, MemoryStorage, NodeConfig, Reply, Request};
+use harness_node::{EmbeddedNode, EmbeddedOutput, MemoryStorage, NodeConfig, Outcome, Reply, Request, RequestId};
 use rand::RngExt;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use testnet::{Driver, LinkProfile, Network, ms};
 
 pub(crate) const NODES: usize = 3;
+pub(crate) const NEVER: Duration = ms(1_000_000_000);
 const TICK: Duration = ms(5);
 const CRM: &str = "primitive job ocf:demo:Job op monitor interval=2s\n\
-    primitive switch stonith:fence_demo params pcmk_host_map=\"n0:0;n1:1;n2:2\"";
+    primitive switch stonith:fence_demo params pcmk_host_map=\"n0:0;n1:1;n2:2;n3:3;n4:4\"";
 
 /// What agents act on.
 #[derive(Default)]
@@ -23,6 +24,10 @@ pub(crate) struct World {
     pub(crate) fenced: usize,
     /// A deliberate bug: the fence device reports success and does nothing.
     pub(crate) fencing_lies: bool,
+    /// Each agent of `ocf:demo:Copy` has a clone of this.
+    pub(crate) copies: Arc<()>,
+    /// Their promotion scores, by machine.
+    pub(crate) scores: BTreeMap<usize, i32>,
 }
 
 #[derive(Clone)]
@@ -50,6 +55,46 @@ impl Agent for Machine {
     }
 }
 
+/// A service that is as quick as can be, and keeps its state in its agent.
+struct Copy {
+    machine: Machine,
+    state: ExitStatus,
+    _alive: Arc<()>,
+}
+
+impl Copy {
+    fn enter(&mut self, state: ExitStatus) -> Progress {
+        self.state = state;
+        ExitStatus::OK.into()
+    }
+}
+
+impl Agent for Copy {
+    fn start(&mut self, _: &Context<'_>) -> Progress {
+        self.enter(ExitStatus::OK)
+    }
+
+    fn stop(&mut self, _: &Context<'_>) -> Progress {
+        self.enter(ExitStatus::NOT_RUNNING)
+    }
+
+    fn promote(&mut self, _: &Context<'_>) -> Progress {
+        self.enter(ExitStatus::RUNNING_PROMOTED)
+    }
+
+    fn demote(&mut self, _: &Context<'_>) -> Progress {
+        self.enter(ExitStatus::OK)
+    }
+
+    fn monitor(&mut self, _: &Context<'_>) -> Progress {
+        self.state.into()
+    }
+
+    fn promotion_score(&self) -> Option<i32> {
+        self.machine.1.lock().unwrap().scores.get(&self.machine.0).copied()
+    }
+}
+
 impl FenceAgent for Machine {
     fn off(&mut self, plug: &str, context: &Context<'_>) -> Progress {
         let mut world = self.1.lock().unwrap();
@@ -69,16 +114,20 @@ pub(crate) struct Host {
     /// A write, and when it becomes durable.
     writing: Option<(Duration, &'static str, Bytes)>,
     pub(crate) boots_at: Duration,
+    /// The members that it is configured with, if they are more than [`NODES`].
+    pub(crate) listed: usize,
 }
 
 #[derive(Default)]
 pub(crate) struct Cluster {
     /// Carries datagrams with their senders.
     pub(crate) net: Network<(usize, Bytes)>,
-    pub(crate) hosts: [Host; NODES],
+    pub(crate) hosts: Vec<Host>,
     pub(crate) world: Arc<Mutex<World>>,
     /// Numbers of the requests that have succeeded.
     pub(crate) acknowledged: Vec<u64>,
+    /// How requests have ended, by node, since its last boot.
+    pub(crate) outcomes: BTreeMap<(usize, RequestId), Outcome>,
     pub(crate) log: Vec<(usize, String)>,
     pub(crate) lost_writes: usize,
     /// A deliberate bug: writes of the CIB are confirmed before they are durable.
@@ -87,17 +136,45 @@ pub(crate) struct Cluster {
     pub(crate) is_alone: bool,
 }
 
-fn address(at: usize) -> SocketAddr {
+pub(crate) fn address(at: usize) -> SocketAddr {
     ([10, 0, 0, 1], 7000 + at as u16).into()
 }
 
 impl Cluster {
     /// A cluster that runs the job.
     pub(crate) fn new(seed: u64) -> Cluster {
-        let net = Network::new(seed, NODES, LinkProfile::delayed(5000, 5000));
-        let mut cluster = Cluster { net, ..Cluster::default() };
+        Cluster::with_spares(seed, 0)
+    }
+
+    /// The same with further machines, which stay off.
+    pub(crate) fn with_spares(seed: u64, spares: usize) -> Cluster {
+        let mut cluster = Cluster::unstarted(seed, NODES + spares);
+        cluster.hosts[NODES..].iter_mut().for_each(|host| host.boots_at = NEVER);
         cluster.pass(8000);
         cluster
+    }
+
+    pub(crate) fn unstarted(seed: u64, machines: usize) -> Cluster {
+        let net = Network::new(seed, machines, LinkProfile::delayed(5000, 5000));
+        Cluster { net, hosts: (0..machines).map(|_| Host::default()).collect(), ..Cluster::default() }
+    }
+
+    pub(crate) fn node(&self, at: usize) -> &EmbeddedNode {
+        self.hosts[at].node.as_ref().expect("the node is up")
+    }
+
+    /// Calls a node, without letting time pass.
+    pub(crate) fn call<T>(&mut self, at: usize, call: impl FnOnce(&mut EmbeddedNode, Duration) -> T) -> T {
+        let result = call(self.hosts[at].node.as_mut().expect("the node is up"), self.net.now);
+        self.drain(at);
+        result
+    }
+
+    /// Submits a request, and waits for its end.
+    pub(crate) fn ask(&mut self, at: usize, call: impl FnOnce(&mut EmbeddedNode, Duration) -> RequestId) -> Outcome {
+        let key = (at, self.call(at, call));
+        self.pass_until(120_000, |cluster| cluster.outcomes.contains_key(&key));
+        self.outcomes.remove(&key).expect("each request ends")
     }
 
     /// Cuts the power for some seconds. A write in progress may or may not survive.
@@ -142,7 +219,7 @@ impl Cluster {
     fn boot(&self, at: usize) -> EmbeddedNode {
         let config = NodeConfig::builder(format!("n{at}"), Duration::from_secs(1_800_000_000))
             .members(
-                (0..NODES)
+                (0..NODES.max(self.hosts[at].listed))
                     .filter(|&other| !self.is_alone || other == at)
                     .map(|at| (at as u16 + 1, format!("n{at}"), address(at))),
             )
@@ -150,6 +227,11 @@ impl Cluster {
             .initial_configuration(CRM);
         let (job, switch) = (Machine(at, self.world.clone()), Machine(at, self.world.clone()));
         let mut agents = Registry::default();
+        let machine = job.clone();
+        agents.register("demo", "Copy", move |_| {
+            let _alive = machine.1.lock().unwrap().copies.clone();
+            Box::new(Copy { machine: machine.clone(), state: ExitStatus::NOT_RUNNING, _alive })
+        });
         agents.register("demo", "Job", move |_| Box::new(job.clone()));
         agents.register_fence_agent("fence_demo", move |_| Box::new(switch.clone()));
         EmbeddedNode::new(config.build().unwrap(), agents, self.hosts[at].storage.load(), self.net.now).unwrap()
@@ -177,6 +259,7 @@ impl Driver for Cluster {
     fn handle_timeout(&mut self, at: usize) {
         if self.hosts[at].node.is_none() {
             self.hosts[at].node = Some(self.boot(at));
+            self.outcomes.retain(|(node, _), _| *node != at);
         }
         let Host { node: Some(node), storage, writing, .. } = &mut self.hosts[at] else { return };
         if let Some((_, key, value)) = writing.take_if(|(due, ..)| *due <= self.net.now) {
@@ -207,6 +290,9 @@ impl Driver for Cluster {
                 EmbeddedOutput::Reply { number, reply } => {
                     let ok = matches!(reply, Reply::Cib { result: Ok(()), .. } | Reply::Fenced { ok: true, .. });
                     self.acknowledged.extend(ok.then_some(number));
+                }
+                EmbeddedOutput::Ended { request, outcome } => {
+                    assert!(self.outcomes.insert((at, request), outcome).is_none(), "a request has ended twice");
                 }
                 EmbeddedOutput::Event(event) => self.log.push((at, event.to_string())),
                 EmbeddedOutput::Exit { code: 0 } if self.world.lock().unwrap().running.contains(&at) => {

@@ -56,8 +56,7 @@ fn the_job_never_runs_twice_and_acknowledged_changes_are_kept() {
 
 #[test]
 fn new_members_that_start_first_fence_the_old_one_and_take_its_configuration() {
-    let net = testnet::Network::new(1, NODES, testnet::LinkProfile::delayed(5000, 5000));
-    let mut cluster = Cluster { net, is_alone: true, ..Cluster::default() };
+    let mut cluster = Cluster { is_alone: true, ..Cluster::unstarted(1, NODES) };
     cluster.hosts[1..].iter_mut().for_each(|host| host.boots_at = testnet::ms(40_000));
     cluster.pass(30_000);
     cluster.request(0, change(1));

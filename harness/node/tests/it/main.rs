@@ -2,6 +2,8 @@
 
 mod cluster;
 mod faults;
+mod members;
+mod requests;
 mod restarts;
 mod under_turmoil;
 

@@ -6,9 +6,9 @@
 use crate::application::Opaque;
 use crate::world::driver::Input;
 use crate::{NodeIx, SimEvent, Simulation};
-use agents::model::{Fault, Role};
-use agents::native::{Agent, Registry};
-use agents::standard::{Call, Exit, ExitStatus, RunId};
+use agents::model::{Effect, Fault, Role};
+use agents::native::{Agent, FenceAgent, Registry};
+use agents::standard::{Call, Exit, ExitStatus, RunId, Standard};
 use rand::RngExt;
 use std::any::{Any, type_name};
 use std::collections::BTreeMap;
@@ -56,14 +56,13 @@ impl Shared {
 /// Makes a shared value for a run.
 pub(crate) type SharedMaker = Opaque<dyn Fn() -> Arc<dyn Any + Send + Sync> + Send + Sync>;
 
-type Make = Opaque<dyn Fn(&Place<'_>) -> Box<dyn Agent> + Send + Sync>;
+type Make<A> = Opaque<dyn Fn(&Place<'_>) -> Box<A> + Send + Sync>;
 
 /// Makes one kind of agents.
 #[derive(Clone, Debug)]
-pub(crate) struct Maker {
-    pub(crate) provider: String,
-    pub(crate) type_name: String,
-    pub(crate) make: Make,
+pub(crate) enum Maker {
+    Resource { provider: String, type_name: String, make: Make<dyn Agent> },
+    Fence { type_name: String, make: Make<dyn FenceAgent> },
 }
 
 /// A scheduled event of such an agent.
@@ -109,11 +108,18 @@ impl Simulation {
     pub(crate) fn own_start(&mut self, at: NodeIx) {
         let host = &mut self.hosts[at];
         host.own = NativeAgents::default();
-        for Maker { provider, type_name, make } in &self.builder.own {
-            let (make, node, shared) = (make.0.clone(), host.name.clone(), self.shared.clone());
-            host.own.registry().register(provider, type_name, move |resource| {
-                make(&Place { node: &node, resource, version: 0, shared: &shared })
-            });
+        for maker in self.builder.own.clone() {
+            let (registry, node, shared) = (host.own.registry(), host.name.clone(), self.shared.clone());
+            match maker {
+                Maker::Resource { provider, type_name, make } => {
+                    registry.register(&provider, &type_name, move |resource| {
+                        make.0(&Place { node: &node, resource, version: 0, shared: &shared })
+                    })
+                }
+                Maker::Fence { type_name, make } => registry.register_fence_agent(&type_name, move |resource| {
+                    make.0(&Place { node: &node, resource, version: 0, shared: &shared })
+                }),
+            }
         }
     }
 
@@ -215,6 +221,18 @@ impl Simulation {
         let Some(Run { call, lie }) = self.hosts[at].own.runs.remove(&run) else { return };
         let name = self.hosts[at].name.clone();
         self.check.pending_actions.run_ends(self.now, &name, run);
+        while let Some((attribute, value)) = self.hosts[at].own.registry().poll_score() {
+            let node = name.clone();
+            self.effect(at, Effect::Attribute { node, name: attribute, value, dampen_ms: None, permanent: false });
+        }
+        if call.agent.standard == Standard::Stonith {
+            let has_succeeded = matches!(&exit, Exit::Answered(answer) if answer.rc == ExitStatus::OK);
+            self.reach(at, Input::Exit(run, lie.map_or(exit, Exit::code)));
+            return power_changes(&call)
+                .into_iter()
+                .filter(|_| has_succeeded)
+                .for_each(|effect| self.effect(at, effect));
+        }
         if let Exit::Answered(answer) = &exit
             && let Some(role) = role_after(&call.action, answer.rc)
         {
@@ -227,6 +245,18 @@ impl Simulation {
         }
         let exit = lie.map_or(exit, Exit::code);
         self.reach(at, Input::Exit(run, exit));
+    }
+}
+
+/// What a successful run of a fence agent has done to its target.
+fn power_changes(call: &Call) -> Vec<Effect> {
+    let Some(node) = call.parameters.get("nodename") else { return Vec::new() };
+    let (off, on) = (Effect::PowerOff { node: node.clone() }, Effect::PowerOn { node: node.clone() });
+    match call.action.as_str() {
+        "off" => vec![off],
+        "on" => vec![on],
+        "reboot" => vec![off, on],
+        _ => Vec::new(),
     }
 }
 

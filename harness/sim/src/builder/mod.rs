@@ -12,7 +12,7 @@ use crate::runner::rules::{Rule, Verdict, World};
 use crate::scenario::{At, Event, NetworkSetting, Remote, Script, Step};
 use crate::world::pacemaker;
 use crate::{Bug, Faults, Ordinary};
-use agents::native::Agent;
+use agents::native::{Agent, FenceAgent};
 use bytes::Bytes;
 use cib_core::cib::Cib;
 use cib_core::xml::{Document, Limits};
@@ -146,7 +146,21 @@ impl Builder {
         make: impl Fn(&Place<'_>) -> A + Send + Sync + 'static,
     ) -> Self {
         let make = Arc::new(move |place: &Place<'_>| Box::new(make(place)) as Box<dyn Agent>);
-        self.own.push(Maker { provider: provider.to_owned(), type_name: type_name.to_owned(), make: Opaque(make) });
+        let (provider, type_name) = (provider.to_owned(), type_name.to_owned());
+        self.own.push(Maker::Resource { provider, type_name, make: Opaque(make) });
+        self
+    }
+
+    /// Uses your own agent for fence devices with the agent `stonith:TYPE`. When it reports success, the simulator cuts
+    /// the power of its target; after a reboot it also restores it.
+    #[must_use]
+    pub fn fence_agent<A: FenceAgent + 'static>(
+        mut self,
+        type_name: &str,
+        make: impl Fn(&Place<'_>) -> A + Send + Sync + 'static,
+    ) -> Self {
+        let make = Arc::new(move |place: &Place<'_>| Box::new(make(place)) as Box<dyn FenceAgent>);
+        self.own.push(Maker::Fence { type_name: type_name.to_owned(), make: Opaque(make) });
         self
     }
 

@@ -1,5 +1,6 @@
 //! The names in a simulation. A test that uses another name has a typing mistake, and would test nothing.
 
+use crate::application::native_agents::Maker;
 use crate::scenario::{Between, Condition, Event, Step};
 use crate::{BuildError, Builder};
 use cib_core::xml::Document;
@@ -44,8 +45,12 @@ impl Builder {
         scenario.remotes.iter().filter_map(|it| it.container.as_ref()).try_for_each(|id| known.resource(id))?;
         scenario.events.iter().try_for_each(|event| known.event(&event.what).map_err(|e| e.on(event.line)))?;
         script.steps.iter().try_for_each(|step| known.step(&step.what).map_err(|e| e.on(step.line)))?;
-        let served = self.own.iter().map(|own| format!("ocf:{}:{}", own.provider, own.type_name)).collect();
-        self.own.iter().try_for_each(|own| known.agent(&own.provider, &own.type_name, &served))?;
+        let mut own = self.own.iter().filter_map(|maker| match maker {
+            Maker::Resource { provider, type_name, .. } => Some((provider, type_name)),
+            Maker::Fence { .. } => None,
+        });
+        let served = own.clone().map(|(provider, type_name)| format!("ocf:{provider}:{type_name}")).collect();
+        own.try_for_each(|(provider, type_name)| known.agent(provider, type_name, &served))?;
         script.durations.keys().try_for_each(|(resource, _)| known.resource(resource))?;
         Ok(known)
     }

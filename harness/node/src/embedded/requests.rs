@@ -1,0 +1,264 @@
+//! Executes the requests of a program in order, and finds out how each has ended.
+//!
+//! Most changes are computed from the node's copy of the configuration. So they wait until the earlier writes have
+//! ended: a start that is computed before the stop has arrived would find nothing to change.
+
+use super::members::{MemberChange, Members};
+use crate::services::Writer;
+use crate::{Asker, Node, Request, RequestError};
+use cib_core::cib::Code;
+use cib_core::replica;
+use policy_core::Cluster;
+use std::collections::{BTreeSet, VecDeque};
+use std::time::Duration;
+
+/// How many requests may wait for their turn.
+const MAX_WAITING: usize = 10_000;
+/// After this time, the outcome of a write counts as unknown.
+const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Identifies a request to one [`EmbeddedNode`](super::EmbeddedNode), until that is dropped. Later ones are greater.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct RequestId(u64);
+
+/// How a request has ended.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Outcome {
+    /// The change is in the storage of all present members, and survives their crash. The cluster may still be working
+    /// on it, such as starting a service.
+    Stored,
+    /// Nothing was changed.
+    Refused(RequestError),
+    /// The change may have been made, or may still be: the node has lost the others, has waited for a minute, or has
+    /// ended. Later requests to this node take effect after it.
+    Unknown,
+}
+
+pub(super) enum Task {
+    Request(Request),
+    Change(Box<dyn FnOnce(Cluster) -> Cluster + Send>),
+    Members(MemberChange),
+}
+
+impl Task {
+    fn reads_configuration(&self) -> bool {
+        match self {
+            Task::Request(Request::Cib { request, .. }) => !request.operation.modifies(),
+            Task::Request(Request::Attribute { permanent, .. }) => *permanent,
+            Task::Request(request) => matches!(
+                request,
+                Request::Configure(_) | Request::Crm(_) | Request::Standby { .. } | Request::CleanUp { .. }
+            ),
+            Task::Change(_) | Task::Members(_) => true,
+        }
+    }
+}
+
+/// What a group of writes is for.
+#[derive(Clone, Copy)]
+enum Purpose {
+    Request(RequestId),
+    /// Brings the local copy up to date for the next request.
+    Barrier,
+}
+
+struct Writes {
+    purpose: Purpose,
+    /// Keys in [`Services::writing`](crate::Services::writing).
+    pending: BTreeSet<u64>,
+    error: Option<RequestError>,
+    /// Whether a part of the request has taken effect, or may.
+    has_effect: bool,
+    deadline: Duration,
+}
+
+impl Writes {
+    fn outcome(self) -> Outcome {
+        match self.error {
+            None if self.pending.is_empty() => Outcome::Stored,
+            Some(error) if self.pending.is_empty() && !self.has_effect => Outcome::Refused(error),
+            _ => Outcome::Unknown,
+        }
+    }
+
+    /// `was_sent` says whether others may have seen the write.
+    fn note(&mut self, result: Result<(), Code>, was_sent: bool) {
+        self.has_effect |= result.is_ok() || (was_sent && result == Err(Code::Ecomm));
+        self.error = self.error.take().or(result.err().map(|code| match code {
+            Code::Ecomm | Code::NoQuorum => RequestError::NoQuorum,
+            code => RequestError::Configuration(code.text().to_owned()),
+        }));
+    }
+}
+
+#[derive(Default)]
+pub(super) struct Requests {
+    last_id: u64,
+    waiting: VecDeque<(RequestId, Task)>,
+    writing: Vec<Writes>,
+    /// The change of members that is in progress, and the member that it removes.
+    pushing: Option<(RequestId, Option<String>)>,
+    /// Set after an unknown outcome: that write may still arrive.
+    needs_barrier: bool,
+    ended: VecDeque<(RequestId, Outcome)>,
+}
+
+impl Requests {
+    pub(super) fn add(&mut self, task: Task) -> RequestId {
+        self.last_id += 1;
+        let id = RequestId(self.last_id);
+        if self.waiting.len() < MAX_WAITING {
+            self.waiting.push_back((id, task));
+        } else {
+            self.refuse(id, RequestError::Refused(format!("{MAX_WAITING} requests are waiting")));
+        }
+        id
+    }
+
+    /// Takes the results that have arrived, and starts the requests whose turn it is.
+    pub(super) fn advance(&mut self, now: Duration, node: &mut Node, members: &mut Members) {
+        loop {
+            self.take_results(now, node);
+            if let Some(outcome) = members.poll_outcome()
+                && let Some((id, removed)) = self.pushing.take()
+            {
+                self.finish_push(now, node, id, outcome, removed);
+            }
+            let Some((_, task)) = self.waiting.front().filter(|_| self.pushing.is_none()) else { return };
+            if task.reads_configuration() {
+                if !self.writing.is_empty() {
+                    return;
+                }
+                if self.needs_barrier || !node.cib_is_synchronized() {
+                    let confirm = |node: &mut Node| {
+                        node.services.confirm_configuration(now);
+                        Ok(())
+                    };
+                    let barrier = write(now, node, Purpose::Barrier, confirm);
+                    // If it is refused at once, so is a change. Other requests, such as fencing, need no quorum.
+                    if !barrier.pending.is_empty() {
+                        return self.writing.push(barrier);
+                    }
+                }
+            }
+            let Some((id, task)) = self.waiting.pop_front() else { return };
+            self.start(now, node, members, id, task);
+        }
+    }
+
+    /// The node has ended.
+    pub(super) fn abandon(&mut self) {
+        let started = self.writing.drain(..).filter_map(|writes| match writes.purpose {
+            Purpose::Request(id) => Some(id),
+            Purpose::Barrier => None,
+        });
+        self.ended.extend(started.chain(self.pushing.take().map(|(id, _)| id)).map(|id| (id, Outcome::Unknown)));
+        let refused = || Outcome::Refused(RequestError::Refused("the node has ended".to_owned()));
+        self.ended.extend(self.waiting.drain(..).map(|(id, _)| (id, refused())));
+    }
+
+    pub(super) fn poll_outcome(&mut self) -> Option<(RequestId, Outcome)> {
+        self.ended.pop_front()
+    }
+
+    pub(super) fn poll_timeout(&self) -> Option<Duration> {
+        self.writing.first().map(|writes| writes.deadline)
+    }
+
+    fn start(&mut self, now: Duration, node: &mut Node, members: &mut Members, id: RequestId, task: Task) {
+        let writes = match task {
+            Task::Request(request) => write(now, node, Purpose::Request(id), |node| {
+                node.services.take_request(now, Asker::default(), request)
+            }),
+            Task::Change(change) => write(now, node, Purpose::Request(id), |node| reconfigure(now, node, change)),
+            Task::Members(change) => {
+                let removed = change.removed().map(str::to_owned);
+                return match members.begin(now, node, change) {
+                    Ok(()) => self.pushing = Some((id, removed)),
+                    Err(error) => self.refuse(id, error),
+                };
+            }
+        };
+        self.writing.push(writes);
+    }
+
+    /// A removed member also leaves the configuration. Otherwise the next start of the cluster would fence it.
+    fn finish_push(
+        &mut self,
+        now: Duration,
+        node: &mut Node,
+        id: RequestId,
+        outcome: Outcome,
+        removed: Option<String>,
+    ) {
+        match removed.filter(|name| outcome == Outcome::Stored && super::members::is_configured(node, name)) {
+            Some(name) => {
+                let remove = |node: &mut Node| reconfigure(now, node, |cluster| cluster.remove(name));
+                self.writing.push(Writes { has_effect: true, ..write(now, node, Purpose::Request(id), remove) });
+                self.take_results(now, node);
+            }
+            None => self.ended.push_back((id, outcome)),
+        }
+    }
+
+    fn take_results(&mut self, now: Duration, node: &mut Node) {
+        for (key, result) in node.services.write_results.iter_mut().flat_map(|results| results.drain(..)) {
+            if let Some(writes) = self.writing.iter_mut().find(|writes| writes.pending.contains(&key)) {
+                writes.pending.remove(&key);
+                writes.note(result, true);
+            }
+        }
+        let has_ended = |writes: &mut Writes| writes.pending.is_empty() || writes.deadline <= now;
+        for writes in self.writing.extract_if(.., has_ended).collect::<Vec<_>>() {
+            match (writes.purpose, writes.outcome()) {
+                (Purpose::Request(id), outcome) => {
+                    self.needs_barrier |= outcome == Outcome::Unknown;
+                    self.ended.push_back((id, outcome));
+                }
+                (Purpose::Barrier, Outcome::Stored) => self.needs_barrier = false,
+                (Purpose::Barrier, _) => {
+                    if let Some((id, _)) = self.waiting.pop_front() {
+                        self.refuse(id, RequestError::NoQuorum);
+                    }
+                }
+            }
+        }
+    }
+
+    fn refuse(&mut self, id: RequestId, error: RequestError) {
+        self.ended.push_back((id, Outcome::Refused(error)));
+    }
+}
+
+/// Calls `submit`, and returns the writes that it has made for a client.
+fn write(
+    now: Duration,
+    node: &mut Node,
+    purpose: Purpose,
+    submit: impl FnOnce(&mut Node) -> Result<(), RequestError>,
+) -> Writes {
+    let first = node.services.next_request + 1;
+    let error = submit(node).err();
+    let services = &node.services;
+    let keys = first..services.next_request + 1;
+    let of_clients =
+        services.writing.range(first..).filter(|(_, it)| matches!(it, Writer::Client(_) | Writer::Tool { .. }));
+    let pending: BTreeSet<u64> = of_clients.map(|(key, _)| *key).collect();
+    // The revocation of a ticket takes effect here even if it then fails for lack of quorum.
+    let has_effect = pending.iter().any(|key| services.replica.withdraws_ticket(replica::RequestId(*key)));
+    let mut writes = Writes { purpose, pending, error, has_effect, deadline: now + WRITE_TIMEOUT };
+    node.pump(now);
+    let results = node.services.write_results.iter_mut();
+    for (key, result) in results.flat_map(|results| results.extract_if(.., |(key, _)| keys.contains(key))) {
+        writes.pending.remove(&key);
+        writes.note(result, false);
+    }
+    writes
+}
+
+fn reconfigure(now: Duration, node: &mut Node, change: impl FnOnce(Cluster) -> Cluster) -> Result<(), RequestError> {
+    let changed = Cluster::reconfigured(node.cib(), node.services.config.epoch + now, change)
+        .map_err(|error| RequestError::Configuration(error.to_string()))?;
+    node.services.change_configuration(now, &changed)
+}

@@ -1,0 +1,177 @@
+//! Requests take effect in order, and each says truly how it has ended.
+
+use crate::cluster::{Cluster, NODES};
+use harness_node::{Outcome, Request, RequestError};
+use rand::RngExt;
+use std::sync::Arc;
+use std::time::Duration;
+
+fn crm(line: &str) -> Request {
+    Request::Crm(line.to_owned())
+}
+
+fn running(cluster: &Cluster, resource: &str) -> Vec<String> {
+    let plan = cluster.node(0).cluster().unwrap().plan(1_800_000_000).unwrap();
+    plan.running(resource).iter().map(ToString::to_string).collect()
+}
+
+fn value(cluster: &Cluster, at: usize, name: &str) -> Option<u64> {
+    let cib = cluster.node(at).cib();
+    let pair = cib.descendants(cib.root()).find(|&pair| cib.attr(pair, "name") == Some(name))?;
+    cib.attr(pair, "value")?.parse().ok()
+}
+
+#[test]
+fn a_start_directly_after_a_stop_counts() {
+    let mut cluster = Cluster::new(1);
+    for _ in 0..3 {
+        cluster.request(0, crm("resource stop job"));
+        cluster.request(0, crm("resource start job"));
+        cluster.pass(20_000);
+        assert_eq!(cluster.world.lock().unwrap().running.len(), 1);
+    }
+    assert!(cluster.outcomes.is_empty(), "`request` has no outcome");
+}
+
+#[test]
+fn a_change_builds_on_the_one_before() {
+    let mut cluster = Cluster::new(1);
+    let first = cluster.call(1, |node, now| node.change(now, |it| it.service("a", "ocf:demo:Copy")));
+    let wrong = cluster.call(1, |node, now| node.change(now, |it| it.param("a", "x", 1).prefers("b", "n2", 1)));
+    let last = cluster.ask(1, |node, now| node.change(now, |it| it.prefers("a", "n2", 100)));
+    assert_eq!((&cluster.outcomes[&(1, first)], last), (&Outcome::Stored, Outcome::Stored));
+    let Outcome::Refused(error) = &cluster.outcomes[&(1, wrong)] else { panic!("there is no b") };
+    assert!(error.to_string().contains("there is no resource 'b'"), "{error}");
+    cluster.pass(3000);
+    assert_eq!((running(&cluster, "a"), value(&cluster, 0, "x")), (vec!["n2".to_owned()], None));
+}
+
+#[test]
+fn without_quorum_nothing_succeeds_even_if_it_changes_nothing() {
+    let mut cluster = Cluster::unstarted(1, NODES);
+    cluster.hosts[1..].iter_mut().for_each(|host| host.boots_at = crate::cluster::NEVER);
+    for milliseconds in [5, 30_000] {
+        cluster.pass(milliseconds);
+        for request in [crm("resource stop job"), crm("resource start job"), Request::Configure(String::new())] {
+            assert_eq!(cluster.call(0, |node, now| node.request(now, request)), Err(RequestError::NoQuorum));
+        }
+        assert_eq!(cluster.ask(0, |node, now| node.change(now, |it| it)), Outcome::Refused(RequestError::NoQuorum));
+    }
+}
+
+#[test]
+fn a_change_can_only_configure() {
+    let mut cluster = Cluster::new(1);
+    let changes: [(fn(policy_core::Cluster) -> policy_core::Cluster, &str); 5] = [
+        (|_| policy_core::Cluster::new(), "the one that the change was given"),
+        (|it| it.lost("n1"), "'the state of n1' is not a part of the configuration"),
+        (|it| it.online("n7"), "there is no node 'n7'"),
+        (|it| it.service("shop/web", "ocf:demo:Copy"), "encode_name"),
+        (|it| it.timeout("job", "strat", Duration::from_secs(1)), "one of the actions start, stop"),
+    ];
+    for (change, cause) in changes {
+        let outcome = cluster.ask(0, |node, now| node.change(now, change));
+        assert!(matches!(&outcome, Outcome::Refused(error) if error.to_string().contains(cause)), "{outcome:?}");
+    }
+}
+
+#[test]
+fn a_timeout_is_in_force() {
+    let mut cluster = Cluster::new(1);
+    let change = |it: policy_core::Cluster| it.timeout("job", "stop", Duration::from_secs(1)).disable("job");
+    assert_eq!(cluster.ask(0, |node, now| node.change(now, change)), Outcome::Stored);
+    cluster.pass(10_000);
+    assert_eq!(cluster.world.lock().unwrap().fenced, 1, "the stop takes four seconds");
+}
+
+#[test]
+fn the_copy_with_the_highest_score_is_promoted() {
+    let (mut cluster, second) = (Cluster::new(1), Duration::from_secs(1));
+    let name = policy_core::encode_name("550e8400-e29b/Db");
+    let db = name.clone();
+    let change = move |it: policy_core::Cluster| {
+        it.service(&db, "ocf:demo:Copy").promotable("all", &db).monitor(&db, second).monitor_promoted(&db, 2 * second)
+    };
+    assert_eq!(cluster.ask(0, |node, now| node.change(now, change)), Outcome::Stored);
+    for (scores, expected) in [
+        (vec![], ["n0", "n1", "n2"]),
+        (vec![(1, 5), (2, 3)], ["n0", "n1 (promoted)", "n2"]),
+        (vec![(2, 3)], ["n0", "n1", "n2 (promoted)"]),
+    ] {
+        cluster.world.lock().unwrap().scores = scores.into_iter().collect();
+        cluster.pass(6000);
+        assert_eq!(running(&cluster, &name), expected);
+    }
+}
+
+#[test]
+fn the_agents_of_a_removed_service_are_dropped_after_its_stop() {
+    let mut cluster = Cluster::new(1);
+    let alive = |cluster: &Cluster| Arc::strong_count(&cluster.world.lock().unwrap().copies) - 1;
+    let changes: [(fn(policy_core::Cluster) -> policy_core::Cluster, usize); 5] = [
+        (|it| it.service("a", "ocf:demo:Copy").service("b", "ocf:demo:Copy"), 2 * NODES),
+        (|it| it.disable("a"), 2 * NODES),
+        (|it| it.remove("a"), NODES),
+        (|it| it.option("stop-removed-resources", false).remove("b"), 1),
+        (|it| it.option("stop-removed-resources", true), 0),
+    ];
+    for (change, expected) in changes {
+        assert_eq!(cluster.ask(0, |node, now| node.change(now, change)), Outcome::Stored);
+        cluster.pass(5000);
+        assert_eq!(alive(&cluster), expected);
+    }
+}
+
+#[test]
+fn requests_end_before_their_node() {
+    let mut cluster = Cluster::new(1);
+    cluster.call(0, |node, now| node.shutdown(now));
+    let mut requests = Vec::new();
+    while cluster.hosts[0].node.is_some() {
+        let number = requests.len();
+        requests.push(cluster.call(0, |node, now| node.change(now, move |it| it.attribute("n1", "x", number))));
+        cluster.pass(100);
+    }
+    assert_eq!(cluster.outcomes.keys().map(|(_, id)| *id).collect::<Vec<_>>(), requests);
+    assert!(matches!(cluster.outcomes.values().last(), Some(Outcome::Refused(_))));
+}
+
+/// Each node counts in an attribute of its own, and marks each request with another.
+#[test]
+fn outcomes_are_true_under_partitions() {
+    let mut counts = [0; 3];
+    for seed in testkit::seeds(0..4) {
+        let (mut cluster, mut outcomes) = (Cluster::new(seed), Vec::new());
+        let no_fencing = |it: policy_core::Cluster| it.remove("job").option("fencing-enabled", false);
+        assert_eq!(cluster.ask(0, |node, now| node.change(now, no_fencing)), Outcome::Stored);
+        for number in 0..40 {
+            let [at, victim] = [(); 2].map(|()| cluster.net.rng.random_range(0..NODES));
+            let change = move |it: policy_core::Cluster| {
+                it.attribute(format!("n{at}"), format!("mark{number}"), 1).attribute("n0", format!("last{at}"), number)
+            };
+            outcomes.push((at, number, cluster.call(at, |node, now| node.change(now, change))));
+            let [delay, pause] = [12u64, 60].map(|most| cluster.net.rng.random_range(0..most).pow(2));
+            cluster.pass(delay);
+            match cluster.net.rng.random_range(0..6) {
+                0 => cluster.net.partition(|other| other == victim),
+                1 => cluster.net.partition(|other| other == at),
+                2 | 3 => cluster.net.heal(),
+                _ => continue,
+            }
+            cluster.pass(pause);
+        }
+        cluster.net.heal();
+        cluster.pass(40_000);
+        for (at, number, id) in outcomes {
+            let (mark, last) = (value(&cluster, 0, &format!("mark{number}")), value(&cluster, 0, &format!("last{at}")));
+            let (kind, holds) = match &cluster.outcomes[&(at, id)] {
+                Outcome::Stored => (0, mark.is_some() && last >= Some(number)),
+                Outcome::Refused(_) => (1, mark.is_none()),
+                _ => (2, true),
+            };
+            assert!(holds, "seed {seed}, request {number}: {:?}, {mark:?}, {last:?}", cluster.outcomes[&(at, id)]);
+            counts[kind] += 1;
+        }
+    }
+    assert!(counts.iter().all(|&count| count > 0), "stored, refused, unknown: {counts:?}");
+}
