@@ -15,6 +15,7 @@ SHAPES = ("three", "arbiter")
 HOME = {"web": 1, "vm": 2}
 PATIENCE = 240  # seconds for any one step
 
+# The locations leave no ties, which each stack would break by the order in which nodes have joined.
 RESOURCES = """
 property load-threshold=10000% node-action-limit=8 dc-deadtime=10s {watchdog} \\
     pe-input-series-max=50 pe-warn-series-max=50 pe-error-series-max=50
@@ -29,7 +30,9 @@ group shop disk web
 order db-first Mandatory: dbs:promote shop:start
 colocation shop-with-db inf: shop dbs:Promoted
 location db-home dbs role=Promoted 20: n1
+location db-second dbs role=Promoted 10: n2
 location vm-home vm 20: n2
+location vm-second vm 10: n1
 """
 SWITCH = 'primitive power stonith:fence_booted params pcmk_host_list="n1 n2" op monitor interval=60s'
 DEVICE = "device {\nmodel: net\nvotes: 1\nnet {\nhost: 10.97.0.3\ntls: off\nalgorithm: ffsplit\n}\n}"

@@ -45,7 +45,13 @@ impl Connection {
             let ports = ports::take(stream).await;
             if let (Ok(ports), Connection::New(stream)) = (ports, std::mem::replace(self, Connection::Ended)) {
                 if !ports.is_empty() {
-                    *held = ports;
+                    // When the old ones close, the others ask this node whether it is there. Just then another start,
+                    // such as that of systemd, may be replacing it.
+                    let old = std::mem::replace(held, ports);
+                    tokio::spawn(async move {
+                        tokio::time::sleep(HANDOVER).await;
+                        drop(old);
+                    });
                 }
                 *self = Connection::Open(BufReader::new(stream).lines());
             }
@@ -239,5 +245,20 @@ mod tests {
         assert!(lines.contains(&"vip | busy".to_owned()), "{lines:?}");
         assert!(orphan.wait().unwrap().success());
         assert_eq!(std::fs::read_to_string(calls).unwrap(), "start\nstop 10.0.0.9\n");
+    }
+
+    #[tokio::test]
+    async fn the_connections_of_a_crashed_node_outlast_the_start_of_the_next() {
+        let [(mut peer, crashed), (node, supervisor)] = [(); 2].map(|()| StdStream::pair().unwrap());
+        let mut held = vec![OwnedFd::from(crashed)];
+        ports::give(&node, &[OwnedFd::from(StdStream::pair().unwrap().0)]).unwrap();
+        drop(node);
+        assert_eq!(Connection::new(supervisor).unwrap().next(&mut held).await, None);
+        peer.set_nonblocking(true).unwrap();
+        let mut read = || io::Read::read(&mut peer, &mut [0]);
+        assert_eq!(read().unwrap_err().kind(), io::ErrorKind::WouldBlock);
+        while read().is_err() {
+            tokio::time::sleep(HANDOVER / 4).await;
+        }
     }
 }
