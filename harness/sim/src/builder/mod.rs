@@ -177,10 +177,15 @@ impl Builder {
     /// share the process and its [`Fleet`].
     ///
     /// The program runs in a tokio runtime without sockets. Its timers follow the node's clock, and can be late by 10
-    /// ms or a hundredth of their length. For runs that repeat, `select!` needs `biased`, and nothing may depend on the
-    /// order of a `HashMap`, on threads, or on the real time; a failure that does not repeat says so. A program that
-    /// panics fails the test; a task that it has spawned does so only through its `JoinHandle`.
+    /// ms or a hundredth of their length. For runs that repeat, nothing may depend on the order of a `HashMap`, on
+    /// threads, or on the real time; a failure that does not repeat says so. A `select!` without `biased` repeats only
+    /// with `RUSTFLAGS="--cfg tokio_unstable"`, which lets the seed decide tokio's random choices.
     /// [`search`](Self::search) injects faults at its await points.
+    ///
+    /// A program that panics fails the test. So does every panic in a task that it has spawned, even a handled one:
+    /// the simulator adds to the [panic hook](std::panic::set_hook) to see it. A task that is meant to fail can call
+    /// [`resume_unwind`](std::panic::resume_unwind), which skips the hook. The timeline of a failure includes the
+    /// program's `tracing` events, down to the level `DEBUG`.
     ///
     /// If the test describes no cluster (no configuration, agents or steps), the machines run only the programs, which
     /// is many times faster. The timeline is then the fleet's log. Its members send plain datagrams, unless there are

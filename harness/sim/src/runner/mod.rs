@@ -2,6 +2,7 @@
 
 mod availability;
 pub(crate) mod determinism;
+mod excerpt;
 pub(crate) mod fork;
 pub(crate) mod parallel;
 pub(crate) mod rules;
@@ -10,6 +11,7 @@ pub(crate) mod sometimes;
 use crate::scenario::{At, Event, at};
 use crate::search::shrink::shorten;
 use crate::{BuildError, Builder, Line, Ordinary, Simulation, checkers};
+use determinism::Recording;
 use std::panic::Location;
 use std::time::Duration;
 use std::{fmt, thread};
@@ -22,8 +24,6 @@ const SETTLE_TIME: Duration = Duration::from_secs(180);
 pub(crate) const FLEET_SETTLE_TIME: Duration = Duration::from_secs(20);
 /// How many shorter lists of events are tried.
 const TRIES: usize = 60;
-/// How many of the last lines of the timeline are reported.
-const TIMELINE_LINES: usize = 15;
 
 /// A failed test.
 #[non_exhaustive]
@@ -55,9 +55,7 @@ pub struct Failure {
 }
 
 impl Failure {
-    pub(crate) fn new<'a>(seed: u64, broken: Broken, lines: impl DoubleEndedIterator<Item = &'a Line>) -> Self {
-        let mut moments: Vec<_> = lines.rev().take(TIMELINE_LINES).map(ToString::to_string).collect();
-        moments.reverse();
+    pub(crate) fn new<'a>(seed: u64, broken: Broken, lines: impl Iterator<Item = &'a Line>) -> Self {
         Failure {
             seed,
             time: broken.time,
@@ -69,7 +67,7 @@ impl Failure {
             run: None,
             selection: seed.to_string(),
             difference: None,
-            moments,
+            moments: excerpt::excerpt(&Vec::from_iter(lines)),
             // The test harness names the thread after the test.
             test: thread::current().name().filter(|name| *name != "main").map(str::to_owned),
         }
@@ -106,7 +104,7 @@ impl fmt::Display for Failure {
             (Some(difference), _) => write!(
                 f,
                 "\nThe test is not deterministic, so no seed repeats this: {difference}.\n{}",
-                determinism::CAUSES
+                determinism::causes()
             ),
             (None, Some(test)) => write!(f, "\nAgain: {SEED}={selection} cargo test {test}"),
             (None, None) => write!(f, "\nAgain: Simulation::builder({seed}), or {SEED}={selection} before the command"),
@@ -197,7 +195,9 @@ impl Builder {
         let tried = |seed| {
             let drawn = self.drawn(seed)?;
             let end = self.end(&drawn);
-            Ok::<_, BuildError>(self.once(seed, &drawn, end, false)?.1.map(|broken| (seed, drawn, end, broken)))
+            Ok::<_, BuildError>(
+                self.once(seed, &drawn, end, Recording::Minimal)?.1.map(|broken| (seed, drawn, end, broken)),
+            )
         };
         let seeds = first_seed..=first_seed.saturating_add(count.saturating_sub(1));
         if !self.only_searches()
@@ -270,18 +270,17 @@ impl Builder {
         self.script.scenario.until.unwrap_or(last + SETTLE_TIME)
     }
 
-    /// With `traced`, the calls of programs are recorded.
     fn once(
         &self,
         seed: u64,
         drawn: &[At<Event>],
         end: Duration,
-        traced: bool,
+        recording: Recording,
     ) -> Result<(Simulation, Option<Broken>), BuildError> {
         let mut simulation = self.of_seed(seed, drawn).build()?;
-        if traced {
+        if recording > Recording::Minimal {
             #[cfg(feature = "programs")]
-            simulation.trace_programs(&[], true);
+            simulation.trace_programs(&[], recording);
         }
         simulation.run_until(end);
         let broken = self.judge(&mut simulation, self.faults.is_some() || self.gray_failures.is_some());
@@ -310,7 +309,7 @@ impl Builder {
 
     fn failure(&self, seed: u64, drawn: Vec<At<Event>>, end: Duration, broken: Broken) -> Result<Failure, BuildError> {
         let fails = |events: &[At<Event>]| {
-            self.once(seed, events, end, false)
+            self.once(seed, events, end, Recording::Minimal)
                 .is_ok_and(|(_, again)| again.is_some_and(|again| again.rule == broken.rule))
         };
         let mut events = if self.single_losses && self.faults.is_none() {
@@ -322,10 +321,11 @@ impl Builder {
         } else {
             shorten(&drawn, broken.at_end, TRIES, fails)
         };
-        let ((simulation, again), difference) = determinism::repeat(true, || self.once(seed, &events, end, true))?;
+        let ((simulation, again), difference) =
+            determinism::repeat(true, |recording| self.once(seed, &events, end, recording))?;
         let repair = self.repair(&drawn);
         let repaired = events.extract_if(.., |event| Some(event.time) == repair).last().map(|event| event.time);
-        let lines = simulation.timeline().iter().filter(|line| Some(line.time) != repair);
+        let lines = simulation.timeline().iter().filter(|line| Some(line.time) != repair || line.kind.is_detail());
         let failure = Failure::new(seed, again.unwrap_or(broken), lines);
         Ok(Failure { story: events, drawn: drawn.len(), repaired, difference, ..failure })
     }

@@ -154,7 +154,7 @@ impl World {
         let (oracle, renewed, hand_over) = (self.oracle.clone(), Notify::new(), Notify::new());
         let program = Arc::new(Program { pod, process: self.processes, fleet, oracle, renewed, hand_over });
         let writes = program.clone().write(self.setup.write_interval);
-        let (tasks, locks) = (Some(Tasks::new(std::iter::empty(), now)), BTreeSet::new());
+        let (tasks, locks) = (Some(Tasks::new(std::iter::empty(), now, 0)), BTreeSet::new());
         self.pods[pod].process = Some(Process { member, tasks, program, address, offset, lease: None, locks });
         self.net.start(pod);
         self.spawn(pod, |_| writes);
@@ -263,13 +263,13 @@ impl Process {
     /// Runs the member and the program alternately, until both wait.
     fn advance(&mut self, now: Duration) {
         loop {
-            let notified = self.member.settle(now);
+            self.member.settle(now);
             let lease = self.member.services().and_then(Services::lease);
             if std::mem::replace(&mut self.lease, lease) != lease {
                 self.program.renewed.notify_waiters();
             }
             let Some(tasks) = &mut self.tasks else { return };
-            if !tasks.run(now, notified) {
+            if !tasks.run(now) {
                 return assert_eq!(tasks.panic, None);
             }
         }

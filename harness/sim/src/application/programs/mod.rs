@@ -4,6 +4,8 @@
 mod alone;
 mod deploys;
 pub(crate) mod injection;
+mod log;
+mod panics;
 mod process;
 pub(crate) mod tracer;
 
@@ -13,9 +15,10 @@ use crate::application::Opaque;
 use crate::application::native_agents::Place;
 use crate::builder::EPOCH;
 use crate::world::host::Power;
-use crate::{BuildError, Builder, Disk, Kind, NodeIx, SimEvent, Simulation};
+use crate::{BuildError, Builder, Disk, Kind, Line, NodeIx, SimEvent, Simulation};
 use bytes::Bytes;
 use harness_fleet::{Config, Directory, Effect, Fleet, Start, Stepped, Volume};
+use log::Log;
 use process::Process;
 use rand::RngExt;
 use std::net::{IpAddr, SocketAddr};
@@ -108,6 +111,7 @@ pub(crate) struct Programs {
     /// Processes that were killed. They are dropped with the simulation, because a process that dies cleans up nothing.
     dead_processes: Vec<Process>,
     pub(crate) tracer: Option<Tracer>,
+    log: Option<Log>,
 }
 
 #[derive(Default)]
@@ -162,6 +166,14 @@ impl Programs {
     }
 }
 
+/// Runs code of the programs. Also returns the first panic of a task that they have spawned.
+fn observe<T>(log: Option<&Log>, run: impl FnOnce() -> T) -> (T, Option<String>) {
+    panics::watch(|| match log {
+        Some(log) => log.record(run),
+        None => run(),
+    })
+}
+
 /// The address of a node in the fleet. On one machine no secret is needed.
 fn address(node: NodeIx) -> SocketAddr {
     SocketAddr::from(([127, 0, 0, u8::try_from(node + 1).unwrap_or(u8::MAX)], 5505))
@@ -177,6 +189,11 @@ fn place(address: SocketAddr) -> Option<NodeIx> {
 }
 
 impl Simulation {
+    /// Adds the `tracing` events of the programs to the timeline, as details. Their usual subscriber misses them then.
+    pub(crate) fn log_programs(&mut self) {
+        self.programs.log = (!self.programs.is_empty()).then(Log::new);
+    }
+
     /// A node's process starts.
     pub(crate) fn programs_start(&mut self, at: NodeIx) {
         if self.programs.is_empty() {
@@ -194,10 +211,10 @@ impl Simulation {
         match started {
             Ok((member, fleet)) => {
                 let place = Place { node: &host.name, resource: "", version, shared: &self.shared };
-                let tasks = Tasks::new(
-                    self.programs.described.all.iter().map(move |program| (program.0)(fleet.clone(), &place)),
-                    now,
-                );
+                let begin = move |program: &Program| panics::unwatched((program.0)(fleet.clone(), &place));
+                let (programs, seed) = (self.programs.described.all.iter().map(begin), self.process_seed(at));
+                panics::install_hook();
+                let (tasks, _) = observe(self.programs.log.as_ref(), || Tasks::new(programs, now, seed));
                 self.programs.nodes[at].process = Some(Process::new(tasks, member, version));
                 self.programs.tracer.iter_mut().for_each(|tracer| tracer.process_starts(at, version));
                 self.advance_programs(at, true);
@@ -213,10 +230,14 @@ impl Simulation {
         }
     }
 
+    fn process_seed(&self, at: NodeIx) -> u64 {
+        self.hosts[at].config.seed.wrapping_add(u64::from(self.hosts[at].boot) << 32)
+    }
+
     fn start_of(&mut self, at: NodeIx) -> Start {
-        let (host, node) = (&self.hosts[at], &mut self.programs.nodes[at]);
         let mut seed = [0; 32];
-        seed[..8].copy_from_slice(&host.config.seed.wrapping_add(u64::from(host.boot) << 32).to_le_bytes());
+        seed[..8].copy_from_slice(&self.process_seed(at).to_le_bytes());
+        let (host, node) = (&self.hosts[at], &mut self.programs.nodes[at]);
         // A machine with an old list starts its programs with that, too.
         let listed = |name: &String| host.config.totem.nodes.iter().any(|node| node.name.as_ref() == Some(name));
         let members = self.hosts.iter().enumerate().filter(|(_, host)| listed(&host.name));
@@ -320,7 +341,7 @@ impl Simulation {
         let now = clock.local(self.now);
         let stored = self.programs.nodes[at].directory.poll(self.now, &volume(&self.hosts[at].disk));
         let stored = stored.map(|done| done.map_err(|_| self.programs.no_space().unwrap_or_default()));
-        let Programs { nodes, tracer, described, .. } = &mut self.programs;
+        let Programs { nodes, tracer, described, log, .. } = &mut self.programs;
         let probe = tracer.as_mut().map(|tracer| Probe {
             tracer,
             node: at,
@@ -333,10 +354,16 @@ impl Simulation {
         if let Some(done) = stored {
             process.member.handle_stored(now, done);
         }
-        let due = process.advance(now, had_input, probe);
+        let (due, panic) = observe(log.as_ref(), || process.advance(now, had_input, probe));
         let tasks_due = process.tasks.as_ref().map(|tasks| tasks.due).filter(|tasks| *tasks < due);
         let ended = process.tasks.is_none() && process.member.services().is_none();
-        if let Some(text) = process.tasks.as_mut().and_then(|tasks| tasks.panic.take()) {
+        let panic = panic.or(process.tasks.as_mut().and_then(|tasks| tasks.panic.take()));
+        if let Some(log) = log {
+            let line =
+                |text| Line { time: self.now, node: Some(self.hosts[at].name.clone()), kind: Kind::Detail, text };
+            self.lines.extend(log.take().into_iter().map(line));
+        }
+        if let Some(text) = panic {
             self.check.own_rule(self.now, format!("the program of {} panicked: {text}", self.hosts[at].name));
         }
         while let Some(effect) =

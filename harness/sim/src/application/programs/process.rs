@@ -67,7 +67,7 @@ impl Process {
             let ran = rounds < ROUNDS
                 && match &mut probe {
                     Some(probe) => probe.run(tasks, &self.member, now, settles, notified),
-                    None => tasks.run(now, notified),
+                    None => tasks.run(now),
                 };
             self.is_interrupted = probe.as_ref().is_some_and(Probe::is_interrupted);
             if self.is_interrupted {

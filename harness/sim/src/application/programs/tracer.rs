@@ -4,21 +4,22 @@
 //! after the tasks run are its *steps*. They are numbered for each node, and equal runs have equal numbers.
 
 use super::injection::Injection;
+use crate::runner::determinism::Recording;
 use crate::{NodeIx, Simulation};
 use harness_fleet::{CallSite, Stepped, Trace};
 use std::fmt;
 use std::time::Duration;
-use testnet::tasks::{TICK, Tasks};
+use testnet::tasks::Tasks;
 use totem_core::services::{Position, Services};
 
 /// A write that takes more inputs of its member than this has waited for something else.
 const INPUTS: usize = 32;
-/// Later awaits of a sequence are one point, and so are later ticks, of which only one in so many is noted.
+/// Later awaits of a sequence are one point.
 const AWAITS: u8 = 16;
-const TICKS: u8 = 3;
-const LATER_TICKS: u32 = 16;
 /// A wait that is over within this time is easy to miss.
 const SHORT: Duration = Duration::from_millis(25);
+/// Up to this time, a wait is more likely a request to another system than a pause. The fleet's own pauses are longer.
+const BRIEF: Duration = Duration::from_millis(150);
 
 /// A call with its result.
 pub(crate) type Returned = (CallSite, &'static str);
@@ -32,11 +33,17 @@ pub(crate) enum Moment {
     Sends(CallSite, u8),
     /// The call is over, and the program has not seen the result yet.
     Returns(Returned),
-    /// It is at another await: this one of a sequence of so many short waits, or the long one that ends it. These
+    /// A task is at another await: this one of a sequence of so many short waits, or the long one that ends it. These
     /// awaits have no location, so the length of the sequence tells one path through the code from another.
-    Awaits { number: u8, short: u8 },
-    /// So many timer ticks later. Tokio does not show the awaits of spawned tasks.
-    Ticks(u8),
+    /// `is_brief`: the long wait is over within [`BRIEF`].
+    Awaits { number: u8, short: u8, is_brief: bool },
+}
+
+impl Moment {
+    /// Whether it looks like a wait for another system, such as a database.
+    pub(crate) fn is_request(self) -> bool {
+        matches!(self, Moment::Awaits { number, short, is_brief } if number < short || is_brief)
+    }
 }
 
 /// An injection point: a moment that recurs, on any node.
@@ -54,7 +61,7 @@ impl Point {
     pub(crate) fn site(&self) -> Option<CallSite> {
         match self.moment {
             Moment::Calls(site) | Moment::Sends(site, _) | Moment::Returns((site, _)) => Some(site),
-            Moment::Awaits { .. } | Moment::Ticks(_) => self.after.map(|(site, _)| site),
+            Moment::Awaits { .. } => self.after.map(|(site, _)| site),
         }
     }
 }
@@ -65,7 +72,7 @@ impl fmt::Display for Point {
             Moment::Calls(site) => write!(f, "in {site}")?,
             Moment::Sends(site, _) => write!(f, "while {site} is in flight")?,
             Moment::Returns((site, result)) => write!(f, "just before {site} returns ({result})")?,
-            Moment::Awaits { .. } | Moment::Ticks(_) => write!(f, "at an await")?,
+            Moment::Awaits { .. } => write!(f, "at an await")?,
         }
         // That call may belong to another task or branch.
         self.after.map_or(Ok(()), |(site, result)| write!(f, "; its last call was {site} ({result})"))
@@ -91,8 +98,6 @@ struct Progress {
     digest: u64,
     /// The writes that have not returned, with the time and step of each input since.
     writes: Vec<(CallSite, Vec<(Duration, u64)>)>,
-    /// The timer ticks since it has last run, and the time of the last one.
-    ticks: (u8, Duration),
     /// The visits of its present sequence of other awaits, and the time of the last one.
     awaits: (Vec<usize>, Duration),
 }
@@ -120,7 +125,11 @@ impl Tracer {
 
 impl Simulation {
     /// Traces the programs, and injects these faults. Call it before the first step.
-    pub(crate) fn trace_programs(&mut self, injections: &[Injection], with_digests: bool) {
+    pub(crate) fn trace_programs(&mut self, injections: &[Injection], recording: Recording) {
+        if recording == Recording::Events {
+            self.log_programs();
+        }
+        let with_digests = recording >= Recording::Requests;
         let (planned, nodes) =
             (injections.iter().rev().copied().collect(), self.hosts.iter().map(|_| Default::default()));
         self.programs.tracer = Some(Tracer { planned, with_digests, nodes: nodes.collect(), ..Tracer::default() });
@@ -168,15 +177,12 @@ impl Probe<'_> {
         if self.step() {
             return false;
         }
-        let (polls, is_woken_by_member) = (tasks.polls(), notified && tasks.is_woken());
-        let (ran, trace) = Trace::record(self.tracer.with_digests, || tasks.run(now, notified));
+        let is_woken_by_member = notified && tasks.is_woken();
+        let (ran, trace) = Trace::record(self.tracer.with_digests, || tasks.run(now));
         self.progress().digest = self.progress().digest.rotate_left(1) ^ trace.digest.unwrap_or(0);
         // What the member wakes is inside a call, unless that returns.
-        let by_timer = if tasks.polls() != polls { !is_woken_by_member } else { trace.polled && !notified };
-        if by_timer || !trace.calls.is_empty() {
+        if ran && !is_woken_by_member || !trace.calls.is_empty() {
             self.ran(trace, member.services().map(Services::position) < self.newest);
-        } else if ran && !notified {
-            self.tick();
         }
         ran && !self.step()
     }
@@ -237,7 +243,6 @@ impl Probe<'_> {
 
     /// Code of the programs has run, after the last step. `is_stale`: another replica is ahead.
     fn ran(&mut self, trace: Trace, is_stale: bool) {
-        let time = self.time;
         self.wait_ends();
         let (mut begun, mut last) = (Vec::new(), None);
         for (site, result) in trace.calls {
@@ -257,7 +262,7 @@ impl Probe<'_> {
         let progress = self.progress();
         // `run` is not what the program waits for, but only encloses it.
         let enclosing = begun.extract_if(.., |site| site.is_enclosing).last().map(|site| (site, "running"));
-        (progress.last, progress.ticks) = (last.or(progress.last).or(enclosing), (0, time));
+        progress.last = last.or(progress.last).or(enclosing);
         let writes = begun.iter().filter(|site| site.is_write);
         progress.writes.extend(writes.map(|&site| (site, Vec::new())));
         if last.is_some() || enclosing.is_some() || !begun.is_empty() {
@@ -274,29 +279,23 @@ impl Probe<'_> {
         let (after, number) = (progress.last, progress.awaits.0.len() as u8);
         progress.awaits.0.extend((number < AWAITS).then_some(visit));
         progress.awaits.1 = time;
-        self.visit(true, after, Moment::Awaits { number, short: number });
+        self.visit(true, after, Moment::Awaits { number, short: number, is_brief: false });
     }
 
     fn wait_ends(&mut self) {
         let (sequence, since) = &mut self.tracer.nodes[self.node].1.awaits;
-        if self.time - *since > SHORT {
+        let waited = self.time - *since;
+        if waited > SHORT {
+            let last = sequence.last().map(|&visit| &mut self.tracer.visits[visit].point.moment);
+            if let Some(Moment::Awaits { is_brief, .. }) = last {
+                *is_brief = waited <= BRIEF;
+            }
             sequence.clear();
         }
         for &visit in sequence.iter() {
             if let Moment::Awaits { short, .. } = &mut self.tracer.visits[visit].point.moment {
                 *short = sequence.len() as u8;
             }
-        }
-    }
-
-    /// Spawned tasks may have run.
-    fn tick(&mut self) {
-        let (time, progress) = (self.time, self.progress());
-        let (count, last) = progress.ticks;
-        if time >= last + if count < TICKS { TICK / 2 } else { TICK * LATER_TICKS } {
-            progress.ticks = (TICKS.min(count + 1), time);
-            let (after, number) = (progress.last, progress.ticks.0);
-            self.visit(true, after, Moment::Ticks(number));
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use super::Run;
 use crate::application::programs::tracer::Point;
-use crate::runner::determinism;
+use crate::runner::determinism::{self, Recording};
 use crate::runner::{Broken, Failure};
 use crate::{BuildError, Builder, Simulation};
 
@@ -11,7 +11,7 @@ impl Builder {
     /// search, if it has failed there.
     pub(super) fn failure_of(&self, run: &Run, number: Option<usize>) -> Result<Option<Failure>, BuildError> {
         let ((simulation, broken), difference) =
-            determinism::repeat(number.is_some(), || self.run_of_search(run, true))?;
+            determinism::repeat(number.is_some(), |recording| self.run_of_search(run, recording))?;
         let is_outdated =
             simulation.programs.tracer.as_ref().is_some_and(|it| it.injected.len() < run.injections.len());
         let problem = match difference {
@@ -43,7 +43,12 @@ impl Builder {
     fn place(&self, run: &Run, index: usize) -> Result<Option<Point>, BuildError> {
         let (before, injection) =
             (Run { seed: run.seed, injections: run.injections[..index].into() }, run.injections[index]);
-        let visits = self.run_of_search(&before, false)?.0.programs.tracer.map_or(Vec::new(), |tracer| tracer.visits);
+        let visits = self
+            .run_of_search(&before, Recording::Minimal)?
+            .0
+            .programs
+            .tracer
+            .map_or(Vec::new(), |tracer| tracer.visits);
         let visit = visits.into_iter().rfind(|visit| (visit.node, visit.step) == (injection.node, injection.step));
         Ok(visit.map(|visit| visit.point))
     }

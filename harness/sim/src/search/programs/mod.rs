@@ -11,6 +11,7 @@ pub use coverage::Coverage;
 use super::in_parallel;
 use crate::application::programs::injection::{Fault, Injection};
 use crate::application::programs::tracer::{Moment, Point, Tracer};
+use crate::runner::determinism::Recording;
 use crate::runner::{Broken, FLEET_SETTLE_TIME, SEED};
 use crate::{BuildError, Builder, NodeIx, Simulation, TestError};
 use rand::rngs::ChaCha8Rng;
@@ -31,6 +32,10 @@ const NEW_SEED: usize = 8;
 const SAMPLES: usize = 16;
 /// How long faults last, in milliseconds. The first is for first tries.
 const LENGTHS: [u32; 6] = [5000, 300, 700, 2000, 3000, 12_000];
+/// The second stall at a request. It outlasts timeouts of up to a minute.
+const LONG_STALL: u32 = 61_000;
+/// One choice in so many goes to code that runs only after a fault.
+const RECOVERY_SHARE: usize = 3;
 
 /// One run of a search.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -60,13 +65,12 @@ fn faults(moment: Moment) -> [&'static [Fault]; 2] {
     use Fault::{Blackout, Crash, LongPartition, Partition, Pause, Restart, ShortPause, Shutdown, Stall};
     match moment {
         Moment::Calls(_) => [&[Crash, Pause], &[ShortPause, Partition, Stall, Restart, Shutdown, Blackout]],
-        Moment::Awaits { number, short } if number < short => {
+        Moment::Awaits { .. } if moment.is_request() => {
             [&[Crash, ShortPause, Stall], &[Pause, Partition, Restart, Shutdown, Blackout]]
         }
         Moment::Awaits { .. } => [&[Crash], &[Pause, Partition, Stall, Restart, Shutdown, Blackout]],
         Moment::Sends(..) => [&[Partition, LongPartition], &[]],
         Moment::Returns(_) => [&[Crash, Stall], &[Pause]],
-        Moment::Ticks(_) => [&[], &[Crash, Pause]],
     }
 }
 
@@ -135,8 +139,7 @@ impl Search {
                 faults.iter().map(move |&fault| {
                     let tried = reached.tried[fault as usize];
                     // Without a location, one point can stand for several awaits.
-                    let is_short_wait = matches!(point.moment, Moment::Awaits { number, short } if number < short);
-                    let round = if is_short_wait && reached.depth == 0 { tried / 2 } else { tried };
+                    let round = if point.moment.is_request() && reached.depth == 0 { tried / 2 } else { tried };
                     Pair { point, fault, tried, rank: (round + reached.depth + class, round, reached.count) }
                 })
             })
@@ -144,9 +147,26 @@ impl Search {
         pairs.filter(|pair| !self.is_volatile || pair.fault != Fault::Blackout)
     }
 
-    /// Takes the pair that was tried least, and among those the rarest point. `None` if that gives no new run.
+    /// An untried pair in code that only runs with faults have reached: at a call that no other run makes, or else at a
+    /// request. Each such point gets its first kind of fault before any gets the second.
+    fn recovery_pair(&self) -> Option<Pair<'_>> {
+        let is_ordinary = |point: &Point| !self.points[point].steps[0].is_empty();
+        let ordinary = BTreeSet::from_iter(self.points.keys().filter(|point| is_ordinary(point)).map(Point::site));
+        let ranked = self.pairs().filter(|pair| pair.tried == 0 && !is_ordinary(pair.point)).filter_map(|pair| {
+            let (is_known, reached) = (ordinary.contains(&pair.point.site()), &self.points[pair.point]);
+            let kind = faults(pair.point.moment)[0].iter().position(|&fault| fault == pair.fault)?;
+            let rank = (reached.depth, kind, is_known, reached.count);
+            (!is_known || pair.point.moment.is_request()).then_some((rank, pair))
+        });
+        ranked.min_by_key(|(rank, _)| *rank).map(|(_, pair)| pair)
+    }
+
+    /// Takes the pair that was tried least, and among those the rarest point. Recovery code would come last that way,
+    /// so it has a share of its own. `None` if that gives no new run.
     fn choose(&mut self) -> Option<Run> {
-        let Pair { point: &point, fault, tried, .. } = self.pairs().min_by_key(|pair| pair.rank)?;
+        let recovery = self.chosen.len().is_multiple_of(RECOVERY_SHARE).then(|| self.recovery_pair()).flatten();
+        let Pair { point: &point, fault, tried, .. } =
+            recovery.or_else(|| self.pairs().min_by_key(|pair| pair.rank))?;
         let reached = self.points.get_mut(&point)?;
         reached.tried[fault as usize] += 1;
         // The first visit, and then by turns one without and one after an earlier fault.
@@ -154,7 +174,11 @@ impl Search {
             .choose(&mut self.rng)
             .or_else(|| reached.steps[tried % 2].choose(&mut self.rng));
         let (earlier, node, step) = later.filter(|_| tried > 0).unwrap_or(&reached.first).clone();
-        let length = LENGTHS[if tried == 0 { 0 } else { self.rng.random_range(0..LENGTHS.len()) }];
+        let length = match tried {
+            0 => LENGTHS[0],
+            1 if fault == Fault::Stall && point.moment.is_request() => LONG_STALL,
+            _ => LENGTHS[self.rng.random_range(0..LENGTHS.len())],
+        };
         let mut run = Run::clone(&earlier);
         run.injections.push(Injection { node, step, fault, millis: fault.millis().unwrap_or(length) });
         let is_allowed = !self.is_volatile || run.injections.iter().filter(|it| it.fault.loses_memory()).count() < 2;
@@ -166,10 +190,11 @@ impl Builder {
     /// Makes a [test](Self::test) search its [programs](Self::program) with up to this many runs. A few hundred suit a
     /// small program. Random [faults](Self::faults) rarely hit a window of milliseconds; the search aims at each one.
     ///
-    /// Every `await` and every call into the fleet is an injection point, and rare ones come first. There the process
-    /// crashes, restarts at once, shuts down, is paused or cut off for longer than its lease, or blocks its runtime; or
-    /// all processes crash. Calls then end as unknown or refused, reads are stale, and jobs are repeated. Points that
-    /// are reached only after a fault get faults too, up to three in a run. [`Coverage`] says what was tried.
+    /// Every `await` and every call into the fleet is an injection point, also in spawned tasks, and rare ones come
+    /// first. There the process crashes, restarts at once, shuts down, is paused or cut off for longer than its lease,
+    /// or blocks its runtime for up to a minute; or all processes crash. Calls then end as unknown or refused, reads
+    /// are stale, jobs are repeated, and the program's timeouts expire. Code that runs only after a fault gets up to a
+    /// third of the runs at once, with up to three faults in a run. [`Coverage`] says what was tried.
     ///
     /// A run without faults ends at [`until`](Self::until), or 20 seconds after the test's last event. After injected
     /// faults the programs get that much time again. Random faults, if the test has any, run first and apart from the
@@ -219,7 +244,7 @@ impl Builder {
             let chosen = (0..BATCH * BATCH).filter_map(|_| search.choose());
             let runs = Vec::from_iter(base.into_iter().chain(chosen).take(count));
             let traced = |run: &Run| {
-                let (mut simulation, broken) = self.run_of_search(run, false)?;
+                let (mut simulation, broken) = self.run_of_search(run, Recording::Minimal)?;
                 Ok::<_, BuildError>(simulation.programs.tracer.take().filter(|_| broken.is_none()))
             };
             for (run, tracer) in runs.iter().zip(in_parallel(&runs, self.threads, traced)) {
@@ -237,9 +262,9 @@ impl Builder {
         Ok(coverage)
     }
 
-    fn run_of_search(&self, run: &Run, with_digests: bool) -> Result<(Simulation, Option<Broken>), BuildError> {
+    fn run_of_search(&self, run: &Run, recording: Recording) -> Result<(Simulation, Option<Broken>), BuildError> {
         let mut simulation = self.of_seed(run.seed, &[]).build()?;
-        simulation.trace_programs(&run.injections, with_digests);
+        simulation.trace_programs(&run.injections, recording);
         let last_event = self.own_events().max().unwrap_or_default();
         let mut end = self.script.scenario.until.unwrap_or(last_event + FLEET_SETTLE_TIME);
         let settle_time = FLEET_SETTLE_TIME.max(end.saturating_sub(last_event));

@@ -1,3 +1,5 @@
+mod tasks;
+
 use super::*;
 use crate::scenario::Event;
 use crate::{Failure, Place};
