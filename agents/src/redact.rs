@@ -8,7 +8,7 @@ use std::sync::LazyLock;
 /// A regular expression for the names of secret parameters, to be matched case-insensitively.
 pub const SECRET_NAMES: &str = concat!(
     "passw|passphrase|secret|token|community|credential|api[_-]?key|access[_-]?key|auth[_-]?key|private[_-]?key",
-    "|(?:_|bind|root|admin|db)pwd?$|^pw$|^pin$|(?:^|[^y]|[^b]y)pass$|cookie",
+    "|(?:_|bind|root|admin|db)pwd?$|^pw$|^pin$|(?:^|[^y]|[^b]y)pass$|cookie|webhook",
 );
 const MASK: &[u8] = b"****";
 /// Shorter values are hidden only as whole words and after an option such as `-p`, because too many words contain them.
@@ -25,6 +25,11 @@ pub fn is_secret_name(name: &[u8]) -> bool {
     NAMES.is_match(name) && !PATHS.is_match(name)
 }
 
+/// Whether a pair is the password of an ODBC connection string, and not the working directory.
+pub fn is_odbc_password(name: &[u8], value: &[u8]) -> bool {
+    name.eq_ignore_ascii_case(b"pwd") && !(name == b"PWD" && value.starts_with(b"/"))
+}
+
 /// An exit reason without the secrets among these parameters.
 pub fn exit_reason(text: &str, parameters: &[(String, String)]) -> String {
     let mut redactor = Redactor::default();
@@ -32,13 +37,28 @@ pub fn exit_reason(text: &str, parameters: &[(String, String)]) -> String {
     redactor.values_in(text)
 }
 
+/// The value of a parameter or attribute without its secrets: all of it if the name says so, or else the passwords in
+/// a connection string, URL or command line.
+pub fn value(name: &str, value: &str) -> String {
+    let text = value.as_bytes();
+    masked(text, labelled(text).chain(is_secret_name(name.as_bytes()).then_some(0..text.len())))
+}
+
+/// The passwords in a connection string, URL or command line. One that is not quoted ends at a blank, `,` or `;`.
+pub fn secrets_in(value: &str) -> impl Iterator<Item = &str> {
+    labelled(value.as_bytes()).filter_map(|range| {
+        let is_assigned = value.get(..range.start)?.ends_with('=');
+        value.get(range)?.split(|sign| is_assigned && ",;".contains(sign)).next().filter(|it| !it.is_empty())
+    })
+}
+
 /// Finds secrets by what precedes them: `password=X`, `"token": "X"`, `--password X`, `://user:X@`, `Bearer X`.
 fn labelled(text: &[u8]) -> impl Iterator<Item = Range<usize>> {
     static LABEL: LazyLock<Regex> = LazyLock::new(|| regex(r#"(/?[\w.-]+)["']? ?[=:] *|--([\w-]+) +"#));
     static VALUE: LazyLock<Regex> = LazyLock::new(|| regex(r#"^(?:"((?:\\.|[^"])*)|'([^']*)|(\S+))"#));
     let values = LABEL.captures_iter(text).filter_map(move |label| {
-        group(&label).filter(|name| is_secret_name(&text[name.clone()]))?;
-        let at = label.get(0)?.end();
+        let (name, at) = (&text[group(&label)?], label.get(0)?.end());
+        (is_secret_name(name) || is_odbc_password(name, &text[at..])).then_some(())?;
         let value = group(&VALUE.captures(&text[at..])?)?;
         Some(at + value.start..at + value.end)
     });
@@ -92,7 +112,8 @@ impl Redactor {
 
     /// Adds the secrets inside a connection string, URL or command line.
     pub(crate) fn add_from(&mut self, text: &str) {
-        labelled(text.as_bytes()).filter_map(|range| text.get(range)).for_each(|value| self.add(value));
+        let whole = labelled(text.as_bytes()).filter_map(|range| text.get(range));
+        whole.chain(secrets_in(text)).for_each(|value| self.add(value));
     }
 
     /// Hides known and labelled secrets. A line that was cut may end with the beginning of one.
@@ -160,6 +181,19 @@ mod tests {
         ] {
             assert_eq!(redactor.values_in(text), shown);
         }
+    }
+
+    #[test]
+    fn passwords_are_found_inside_values() {
+        for (text, secret, shown) in [
+            ("--user app --password a,b&c -v", "a,b&c", "--user app --password **** -v"),
+            ("Server=db;Pwd=a&b;Uid=app", "a&b", "Server=db;Pwd=****"),
+            ("PWD=/srv PWD=x", "x", "PWD=/srv PWD=****"),
+            ("redis://:x@cache/0", "x", "redis://:****@cache/0"),
+        ] {
+            assert_eq!((Vec::from_iter(secrets_in(text)), &*value("options", text)), (vec![secret], shown));
+        }
+        assert_eq!(value("password", "a b"), "****");
     }
 
     #[test]

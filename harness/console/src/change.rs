@@ -49,7 +49,7 @@ impl Plan {
         if plan.lines.is_empty() { Err(t!("no-command")) } else { Ok(plan) }
     }
 
-    /// The commands for a shell, without values that are secret by their names, to be kept and shown later.
+    /// The commands for a shell, without their secrets, to be kept and shown later.
     pub(super) fn without_secrets(&self) -> Vec<String> {
         let hidden = |words: &[String]| {
             let mut shown: Vec<String> = Vec::new();
@@ -59,7 +59,7 @@ impl Plan {
                 shown.push(match word.split_once('=') {
                     _ if named => HIDDEN.to_owned(),
                     Some((name, _)) if is_secret(name) => format!("{name}={HIDDEN}"),
-                    _ => word.clone(),
+                    _ => agents::redact::value("", word),
                 });
             }
             quoting::crm_command(&shown)

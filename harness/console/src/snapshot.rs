@@ -341,7 +341,7 @@ fn read(doc: &Document) -> State {
         let of_node = section("node_attributes").filter(|&node| doc.attr(node, "name") == Some(name));
         let all = of_node.flat_map(|node| doc.children_named(node, "attribute"));
         let value = |name: &str, value: String| {
-            if is_secret(name) { HIDDEN.to_owned() } else { agents::redact::exit_reason(&value, &[]) }
+            if is_secret(name) { HIDDEN.to_owned() } else { agents::redact::value(name, &value) }
         };
         all.map(|pair| (attr(pair, "name"), value(&attr(pair, "name"), attr(pair, "value")))).collect()
     };

@@ -2,9 +2,9 @@
 //! values are hidden everywhere.
 
 use super::regex;
-use agents::process::SECRET_NAMES;
+use agents::redact::{SECRET_NAMES, is_odbc_password, secrets_in};
 use cib_core::xml::{Document, Limits, escape_attribute};
-use regex::{Captures, Regex};
+use regex::Regex;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
@@ -41,7 +41,8 @@ pub fn is_secret(name: &str) -> bool {
 /// Hides secrets, and counts them.
 pub struct Secrets {
     names: Regex,
-    pairs: Regex,
+    label: Regex,
+    value: Regex,
     urls: Regex,
     values: BTreeSet<String>,
     /// How often each secret was hidden, by name.
@@ -60,10 +61,10 @@ impl Secrets {
             regex(pattern).map_err(|_| PatternError::Invalid { pattern: pattern.to_owned() })?;
             names += &format!("|(?:{pattern})");
         }
-        let value = r#""[^"\n]*"|'[^'\n]*'|[^\s,;<>&"'|]+"#;
         Ok(Secrets {
             names: regex(&format!("(?i:{names})"))?,
-            pairs: regex(&format!(r"([\w.-]+)(\s*=\s*|:[ \t]+)({value})"))?,
+            label: regex(r"([\w.-]+)(?:\s*=\s*|:[ \t]+)|--([\w-]+) +")?,
+            value: regex(r#"^(?:"[^"\n]*"|'[^'\n]*'|(?:&amp;|[^\s,;<>"'|])+)"#)?,
             urls: regex(r#"(://[^\s/:"<>]*:)[^\s/"<>]+@"#)?,
             values: BTreeSet::new(),
             hidden: BTreeMap::new(),
@@ -106,11 +107,14 @@ impl Secrets {
                 doc.set_attr(node, &attribute, MASK);
             }
             let Some(value) = doc.attr(node, "value").map(str::to_owned) else { continue };
-            if let Some((_, address)) = value.split_once("://").filter(|_| doc.name(node) == "recipient") {
+            let mut parents = std::iter::successors(doc.parent(node), |&it| doc.parent(it));
+            let is_of_alert = parents.any(|it| doc.name(it) == "alert");
+            if let Some((_, address)) = value.split_once("://").filter(|_| is_of_alert) {
                 // The URL of a webhook is its password.
                 self.learn(address);
-            } else if value.contains('=') {
-                // Mount options, or a connection string.
+            } else {
+                // Mount options, a connection string or a command line.
+                secrets_in(&value).for_each(|secret| self.learn(secret));
                 let hidden = self.hide_pairs(&value);
                 doc.set_attr(node, "value", &hidden);
             }
@@ -125,21 +129,24 @@ impl Secrets {
     }
 
     fn hide_pairs(&mut self, text: &str) -> String {
-        let mut found = Vec::new();
-        let names = &self.names;
-        let hidden = self.pairs.replace_all(text, |pair: &Captures<'_>| {
-            let value = pair[3].trim_matches(['"', '\'']);
+        let (mut hidden, mut copied, mut at) = (String::new(), 0, 0);
+        // Any other value can hold pairs itself, as in `options="user=a,password=b"`.
+        while let Some(label) = self.label.captures_at(text, at) {
+            let name = label.get(1).or(label.get(2)).map_or("", |name| name.as_str());
+            at = label.get(0).map_or(text.len(), |label| label.end());
+            let is_secret = self.names.is_match(name) || is_odbc_password(name.as_bytes(), &text.as_bytes()[at..]);
+            let Some(found) = is_secret.then(|| self.value.find(&text[at..])).flatten() else { continue };
+            let value = found.as_str().trim_matches(['"', '\'']);
             // Numbers are not secrets, for instance `token: 3000` in corosync.conf.
-            let number = value.parse::<f64>().is_ok() && !pair[1].to_ascii_lowercase().contains("pass");
-            if number || value == MASK || value.is_empty() || !names.is_match(&pair[1]) {
-                return pair[0].to_owned();
+            let is_number = value.parse::<f64>().is_ok() && !name.to_ascii_lowercase().contains("pass");
+            if !is_number && value != MASK && !value.is_empty() {
+                hidden.extend([&text[copied..at], MASK]);
+                at += found.end();
+                copied = at;
+                self.count(name);
             }
-            found.push(pair[1].to_owned());
-            format!("{}{}{MASK}", &pair[1], &pair[2])
-        });
-        let hidden = hidden.into_owned();
-        found.iter().for_each(|name| self.count(name));
-        hidden
+        }
+        hidden + &text[copied..]
     }
 
     /// Replaces the passwords of URLs, and remembered values: the longest first, because one may be part of another.
@@ -187,7 +194,15 @@ mod tests {
         let hook = r#"<recipient id="r" value="https://chat.example/hooks/T0K3N"/>"#;
         let text = secrets.hide_in_xml(&cib(pair("options", "username=app,password=Wq7,ro") + hook));
         assert!(text.contains("username=app,password=****,ro") && text.contains("https://****"), "{text}");
+        let alert = format!("<alert>{}</alert>", pair("url", "https://chat.example/hooks/H00K"));
+        let inside =
+            [("a", "run --password S3CRET1 -v"), ("b", "Uid=app;Pwd=S3CRET2"), ("c", "password=x&amp;S3CRET3")];
+        let text = secrets.hide_in_xml(&cib(inside.map(|(name, value)| pair(name, value)).concat() + &alert));
+        assert!(!text.contains("S3CRET") && !text.contains("H00K") && text.contains("Uid=app;Pwd=****"), "{text}");
         for (text, left) in [
+            ("login with S3CRET1 failed", "login with **** failed"),
+            ("GET /?user=a&password=b&c", "GET /?user=a&password=****"),
+            ("options=\"user=a,password=b\" PWD=/srv", "options=\"user=a,password=****\" PWD=/srv"),
             ("agent called with x&yz12 and port", "agent called with **** and port"),
             ("OCF_RESKEY_passwd=abc OCF_RESKEY_port=80", "OCF_RESKEY_passwd=**** OCF_RESKEY_port=80"),
             ("db_password: \"a b\" x", "db_password: **** x"),

@@ -61,7 +61,7 @@ fn check(agent: &Metadata, parameter: &Parameter) -> Check {
 /// `set`: its present value.
 fn field(agent: &Metadata, parameter: &Parameter, set: Option<&String>) -> Field {
     let (name, default) = (&parameter.name, parameter.default.as_deref().filter(|default| !default.is_empty()));
-    let has_secret = set.is_some_and(|value| agents::redact::exit_reason(value, &[]) != *value);
+    let has_secret = set.is_some_and(|value| agents::redact::secrets_in(value).next().is_some());
     let is_hidden = (is_secret(name) || has_secret) && parameter.content_type.as_deref() != Some("boolean");
     let input = match parameter.content_type.as_deref() {
         _ if is_hidden => Input::Secret,

@@ -116,12 +116,15 @@ impl fmt::Display for Event {
             }
             Event::Controller(event) => event.fmt(f),
             Event::Attribute { name, node, old, new } => {
-                let is_secret = agents::redact::is_secret_name(name.as_bytes());
-                let [old, new] =
-                    [old, new].map(|it| it.as_deref().map_or("(unset)", |it| if is_secret { "****" } else { it }));
+                let shown = |value: &String| agents::redact::value(name, value);
+                let [old, new] = [old, new].map(|it| it.as_ref().map_or_else(|| "(unset)".to_owned(), shown));
                 write!(f, "Setting {name}[{node}] in instance_attributes: {old} -> {new}")
             }
-            Event::Alert { path, recipient } => write!(f, "Calling alert agent {path} for '{recipient}'"),
+            // The URL of a webhook is its password.
+            Event::Alert { path, recipient } => match recipient.split_once("://") {
+                Some((scheme, _)) => write!(f, "Calling alert agent {path} for '{scheme}://****'"),
+                None => write!(f, "Calling alert agent {path} for '{recipient}'"),
+            },
             Event::Acknowledged { number, ok } => {
                 write!(f, "write {number} {}", if *ok { "acknowledged" } else { "refused" })
             }
