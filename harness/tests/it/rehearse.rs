@@ -45,6 +45,21 @@ fn reports_and_backups_are_read_without_unpacking_them() {
 }
 
 #[test]
+fn a_report_whose_nodes_disagree_on_quorum_is_refused() {
+    let report = tempfile::tempdir().unwrap();
+    for (node, conf) in [("n1", CONF), ("n2", &CONF.replace("two_node: 1", ""))] {
+        fs::create_dir(report.path().join(node)).unwrap();
+        fs::write(report.path().join(node).join("corosync.conf"), conf).unwrap();
+    }
+    fs::write(report.path().join("n1/cib.xml"), cib(WEB, "1")).unwrap();
+    let mut command = Command::new(env!("CARGO_BIN_EXE_metronome"));
+    let refused = command.current_dir(&report).args(["rehearse", "--sample", "1", "."]).output().unwrap();
+    let text = String::from_utf8_lossy(&refused.stderr);
+    assert!(refused.status.code() == Some(2) && text.contains("n1/corosync.conf and ./n2/corosync.conf"), "{text}");
+    assert_ne!(command.args(["--corosync", "n1/corosync.conf"]).output().unwrap().status.code(), Some(2));
+}
+
+#[test]
 fn the_playground_passes() {
     Rehearsal::new(include_str!("../../shell/src/playground/services.crm")).nodes(&["n1", "n2", "n3"]).test();
 }

@@ -2,6 +2,8 @@
 //!
 //! This crate is a part of the program `metronome`. To embed the engine, use `harness`.
 
+#[doc(hidden)]
+pub mod archive;
 pub mod file;
 #[doc(hidden)]
 pub mod help;

@@ -91,7 +91,7 @@ fn link(failure: &str, label: impl maud::Render) -> Markup {
 fn mark(problem: Option<Problem>) -> Mark {
     match problem {
         None => Mark::Good,
-        Some(Problem::Interrupted | Problem::MovesBack) => Mark::Care,
+        Some(Problem::Interrupted | Problem::MovesBack | Problem::NotRedundant) => Mark::Care,
         Some(_) => Mark::Bad,
     }
 }

@@ -141,10 +141,11 @@ fn width() -> Option<usize> {
 
 fn describe(arguments: &Arguments) -> Result<Rehearsal, Error> {
     let source::Source { configuration, corosync: found } = match &arguments.source {
-        Some(path) => source::read(path).map_err(at(path))?,
+        Some(path) => source::read(path, arguments.corosync.is_none()).map_err(at(path))?,
         None => source::running_cluster()?,
     };
-    let given = arguments.corosync.as_ref().map(|path| reading::text(path).map_err(at(path))).transpose()?;
+    let read = |path: &PathBuf| source::open(path).and_then(source::text).map_err(at(path));
+    let given = arguments.corosync.as_ref().map(read).transpose()?;
     let mut rehearsal = Rehearsal::new(&configuration)
         .nodes(&arguments.nodes)
         .date(local_now().epoch_seconds())

@@ -3,11 +3,12 @@
 use super::Error;
 use cib_core::cib::Version;
 use cib_core::encoding;
-use cib_core::xml::{Document, Limits};
 use harness_client::history::History;
 use harness_client::{ClientError, NodeClient};
+use harness_sim::rehearsal::{is_same_ring, read_xml};
 use harness_tool::packing::Packing;
-use harness_tool::reading;
+use harness_tool::{archive, reading};
+use std::cmp::Reverse;
 use std::fs::{self, File};
 use std::io::{self, Cursor, Read};
 use std::path::{Path, PathBuf};
@@ -48,15 +49,19 @@ fn cibadmin() -> io::Result<String> {
     text(&output.stdout[..])
 }
 
-/// Reads a file or directory; `-` is standard input.
-pub(super) fn read(path: &Path) -> io::Result<Source> {
-    let mut found = Found::default();
+/// `-` is standard input.
+pub(super) fn open(path: &Path) -> io::Result<Box<dyn Read>> {
+    Ok(if path.as_os_str() == "-" { Box::new(io::stdin()) } else { Box::new(File::open(path)?) })
+}
+
+/// Reads a file or directory.
+pub(super) fn read(path: &Path, needs_corosync: bool) -> io::Result<Source> {
+    let mut found = Found { needs_corosync, ..Found::default() };
     if path.is_dir() {
         found.search(path)?;
         return found.source();
     }
-    let file: Box<dyn Read> = if path.as_os_str() == "-" { Box::new(io::stdin()) } else { Box::new(File::open(path)?) };
-    let (head, content) = peek(unpacked(file)?)?;
+    let (head, content) = peek(unpacked(open(path)?)?)?;
     if head.starts_with(b"PK\x03\x04") || head.starts_with(b"\x28\xB5\x2F\xFD") {
         return Err(io::Error::other("zip and zstd are not supported: unpack it, and name the directory"));
     }
@@ -64,13 +69,7 @@ pub(super) fn read(path: &Path) -> io::Result<Source> {
     if head.get(257..262) != Some(b"ustar") {
         return Ok(Source { configuration: text(content)?, corosync: None });
     }
-    for entry in tar::Archive::new(content).entries()? {
-        let entry = entry?;
-        if entry.header().entry_type().is_file() {
-            let path = entry.path()?.into_owned();
-            found.add(path, || text(entry));
-        }
-    }
+    archive::files(content, |path, file| found.add(path, || text(file)))?;
     found.source()
 }
 
@@ -90,7 +89,7 @@ fn unpacked<'a>(stream: impl Read + 'a) -> io::Result<Box<dyn Read + 'a>> {
 }
 
 /// XML in the encoding that it declares, or other text in any common one.
-fn text(stream: impl Read) -> io::Result<String> {
+pub(super) fn text(stream: impl Read) -> io::Result<String> {
     let mut bytes = Vec::new();
     if unpacked(stream)?.take(LARGEST + 1).read_to_end(&mut bytes)? as u64 > LARGEST {
         return Err(io::Error::other(format!("it is larger than {} MiB", LARGEST >> 20)));
@@ -101,14 +100,17 @@ fn text(stream: impl Read) -> io::Result<String> {
     }
 }
 
-/// The newest configuration is the best; of its copies, the one with the newest status.
-type Rank = (i32, i32, bool, i32);
+/// The newest configuration is the best; of its copies, the one with the newest status, and then the first by name.
+type Rank = (i32, i32, bool, i32, Reverse<PathBuf>);
 
 /// The best files of a report or backup so far.
 #[derive(Default)]
 struct Found {
-    cib: Option<(Rank, PathBuf, String)>,
-    corosync: Option<String>,
+    needs_corosync: bool,
+    cib: Option<(Rank, String)>,
+    corosync: Option<(PathBuf, String)>,
+    /// A `corosync.conf` that disagrees with that one.
+    other_corosync: Option<PathBuf>,
     /// The first file that looked like a CIB, and could not be read.
     error: Option<String>,
 }
@@ -132,8 +134,12 @@ impl Found {
     fn add(&mut self, path: PathBuf, content: impl FnOnce() -> io::Result<String>) {
         let name = path.file_name().unwrap_or_default().to_string_lossy();
         let is_input = ["pe-input-", "pe-warn-", "pe-error-"].iter().any(|start| name.starts_with(start));
-        if name == "corosync.conf" && self.corosync.is_none() {
-            self.corosync = content().ok().filter(|text| !text.trim().is_empty());
+        if name == "corosync.conf" && self.needs_corosync {
+            match (content().ok().filter(|text| !text.trim().is_empty()), &self.corosync) {
+                (Some(text), None) => self.corosync = Some((path, text)),
+                (Some(text), Some((_, first))) if !is_same_ring(first, &text) => self.other_corosync = Some(path),
+                _ => {}
+            }
         } else if (is_input || matches!(&*name, "cib.xml" | "cib.xml.live" | "pcs_cluster_cib" | "cibadmin_-Q"))
             && let Err(error) = content().and_then(|text| self.add_cib(&path, text))
         {
@@ -142,20 +148,27 @@ impl Found {
     }
 
     fn add_cib(&mut self, path: &Path, text: String) -> io::Result<()> {
-        let cib = Document::parse_with(&text, &Limits::file()).map_err(|_| io::Error::other("it is not valid XML"))?;
+        let cib = read_xml(&text).map_err(io::Error::other)?;
         let version = Version::of(&cib, cib.root(), 0);
         let has_status = cib.path(cib.root(), &["status", "node_state"]).is_some();
-        let rank = (version.admin_epoch, version.epoch, has_status, version.num_updates);
+        let rank = (version.admin_epoch, version.epoch, has_status, version.num_updates, Reverse(path.to_owned()));
         if self.cib.as_ref().is_none_or(|best| best.0 < rank) {
-            self.cib = Some((rank, path.to_owned(), text));
+            self.cib = Some((rank, text));
         }
         Ok(())
     }
 
     fn source(self) -> io::Result<Source> {
         let missing = || io::Error::other(self.error.unwrap_or_else(|| "it contains no cib.xml".to_owned()));
-        let (_, path, configuration) = self.cib.ok_or_else(missing)?;
+        let ((.., Reverse(path)), configuration) = self.cib.ok_or_else(missing)?;
+        if let (Some((first, _)), Some(other)) = (&self.corosync, &self.other_corosync) {
+            let (first, other) = (first.min(other).display(), first.max(other).display());
+            return Err(io::Error::other(format!(
+                "{first} and {other} differ in their nodes, quorum or timeouts. Nodes with different files can \
+                 disagree on quorum, so make them equal; or name the right one with --corosync"
+            )));
+        }
         eprintln!("rehearse: reading {}", super::printable(&path.to_string_lossy()));
-        Ok(Source { configuration, corosync: self.corosync })
+        Ok(Source { configuration, corosync: self.corosync.map(|(_, text)| text) })
     }
 }

@@ -142,7 +142,12 @@ fn original_id(id: &str) -> &str {
 /// A location constraint in terms of the input: by its original id, or as the fact of the status that it represents.
 pub(super) fn location(cluster: &Cluster, id: &str) -> Reason {
     let recorded = cluster.restrictions.get(id).map(|it| it.reason.clone());
-    recorded.unwrap_or_else(|| Reason::Location { id: original_id(id).to_owned() })
+    let plain = Reason::Location { id: original_id(id).to_owned() };
+    let tested = cluster.tested_attributes.get(id).map(|names| Reason::Verbatim {
+        text: format!("{plain}, which tests the node attribute {}", list(names)),
+        resource: None,
+    });
+    recorded.or(tested).unwrap_or(plain)
 }
 
 /// Applies [`location`] to all parts of a reason.

@@ -5,7 +5,8 @@ use super::checks::{fencing, placement, settings};
 use super::input::{Input, configured, elements, option, read_model, words};
 use super::known_agents::{self, Fact};
 use super::recorded::{self, Restriction};
-use super::{RehearsalError, startup, unchecked};
+use super::redundancy::Goals;
+use super::{RehearsalError, confined, startup, unchecked};
 use crate::checkers::instances::Instances;
 use crate::scenario::{AgentFault, At, Event, Remote, Script, Step};
 use cib_core::rules::{DateTime, parse_boolean, parse_interval};
@@ -53,6 +54,8 @@ pub(super) struct Device {
     /// None stands for all.
     targets: Vec<String>,
     pub(super) has_random_delay: bool,
+    /// The settings by which its agent waits for longer than it may run.
+    pub(super) excessive_delay: Option<String>,
     /// Whether the status shows that it does not work, on some node or on all.
     pub(super) has_failed: bool,
 }
@@ -92,6 +95,11 @@ pub(super) struct Cluster {
     /// Why the watchdogs do not count as fencing, if the configuration relies on them.
     pub(super) ineffective_watchdog: Option<Cause>,
     pub(super) restrictions: BTreeMap<String, Restriction>,
+    /// The top-level resources that are meant for one node, with that node.
+    pub(super) confined: BTreeMap<String, String>,
+    pub(super) redundancy: Goals,
+    /// The node attributes that the rules of each location constraint test.
+    pub(super) tested_attributes: BTreeMap<String, BTreeSet<String>>,
     /// What is known without a run, and the resource or node that it concerns.
     pub(super) findings: Vec<(Option<String>, Cause)>,
 }
@@ -118,6 +126,9 @@ impl Cluster {
             assumptions: ASSUMPTIONS.map(str::to_owned).into_iter().chain(input.assumptions.clone()).collect(),
             has_status: !m.histories.is_empty(),
             restrictions,
+            confined: confined::on_purpose(&m),
+            redundancy: Goals::of(&m),
+            tested_attributes: tested_attributes(&input.cib),
             primaries: primaries(&m),
             unchecked: Vec::new(),
             ineffective_watchdog: None,
@@ -185,7 +196,14 @@ impl Cluster {
         };
         let lists = values("pcmk_host_list").chain(values("pcmk_host_map"));
         let delay = |name| values(name).find_map(|it| parse_interval(it).ok()).unwrap_or(0);
+        let option = format!("pcmk_{}_timeout", m.text(m.options.fencing_action));
+        let (setting, timeout) = match delay(&option) {
+            0 => ("stonith-timeout", m.options.fencing_timeout_ms),
+            own => (&*option, own),
+        };
+        let (wait, seconds) = (delay("delay") / 1000, timeout / 1000);
         let device = Device {
+            excessive_delay: (wait >= seconds).then(|| format!("has delay={wait}, and {setting} is only {seconds} s")),
             agent: known_agents::name(m, r).to_owned(),
             targets: lists.flat_map(words).map(str::to_lowercase).collect(),
             has_random_delay: delay("pcmk_delay_max").saturating_sub(delay("pcmk_delay_base")) >= USEFUL_DELAY_MS,
@@ -344,6 +362,15 @@ fn constraints(cib: &Document, m: &Model) -> Vec<Constraint> {
         Some(Constraint { id: cib.id(element)?.to_owned(), is_order: cib.name(element) == "rsc_order", tops })
     };
     [elements(cib, "rsc_order"), elements(cib, "rsc_colocation")].concat().into_iter().filter_map(read).collect()
+}
+
+fn tested_attributes(cib: &Document) -> BTreeMap<String, BTreeSet<String>> {
+    let read = |constraint| {
+        let names = cib.descendants(constraint).filter_map(|it| cib.attr(it, "attribute"));
+        let names = BTreeSet::from_iter(names.filter(|name| !name.starts_with('#')).map(str::to_owned));
+        Some((cib.id(constraint)?.to_owned(), names)).filter(|(_, names)| !names.is_empty())
+    };
+    elements(cib, "rsc_location").into_iter().filter_map(read).collect()
 }
 
 fn primaries(m: &Model) -> BTreeMap<String, Vec<(String, String)>> {

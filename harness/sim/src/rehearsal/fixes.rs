@@ -8,6 +8,7 @@ use super::input::{Input, elements, options};
 use super::startup::append;
 use super::{Finding, Rehearsal, Report, Run, list, runner};
 use cib_core::cib::pairs;
+use cib_core::options::cluster_option;
 use cib_core::quoting;
 use cib_core::xml::Document;
 use std::fmt;
@@ -37,7 +38,7 @@ impl fmt::Display for Fix {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Fix::DeleteLeftover(id) => write!(f, "delete {id}, if the reason for that move or ban is gone"),
-            Fix::Option(name @ "stonith-enabled", value) => {
+            Fix::Option(name @ ("stonith-enabled" | "fencing-enabled"), value) => {
                 write!(f, "set the cluster option {name}={value}, once you have tested the fence devices")
             }
             Fix::Option(name, value) => write!(f, "set the cluster option {name}={value}"),
@@ -57,6 +58,13 @@ impl Fix {
     /// The deletion of a constraint, if `move` or `ban` has made it.
     pub(super) fn leftover(id: &str) -> Option<Fix> {
         (id.starts_with("cli-ban-") || id.starts_with("cli-prefer-")).then(|| Fix::DeleteLeftover(id.to_owned()))
+    }
+
+    /// Gives an option its newer name if the CIB has that, because the older one is then ignored.
+    fn spelled_as_in(self, cib: &Document) -> Fix {
+        let Fix::Option(name, value) = self else { return self };
+        let is_set = |newer: &&str| options(cib, name).iter().any(|&pair| cib.attr(pair, "name") == Some(newer));
+        Fix::Option(cluster_option(name).map(|it| it.name).filter(is_set).unwrap_or(name), value)
     }
 
     /// The commands for crm and for pcs. `None` if they have a control character, which crm refuses.
@@ -113,7 +121,7 @@ impl Fix {
                 return None;
             }
             Fix::Option(name, value) => {
-                let pair = *options(cib, name).first()?;
+                let pair = options(cib, name).into_iter().find(|&it| cib.attr(it, "name") == Some(name))?;
                 // The other policies are safeguards themselves.
                 (*name != "no-quorum-policy" || cib.attr(pair, "value") == Some("ignore")).then_some(())?;
                 cib.set_attr(pair, "value", value);
@@ -160,7 +168,8 @@ pub(super) fn suggest(
     progress: &(impl Fn(usize, usize) + Sync),
 ) {
     let errors = report.findings.iter().enumerate().filter(|(_, it)| !it.is_expected);
-    let candidates = errors.flat_map(|(at, it)| it.candidates.iter().map(move |fix| (at, fix.clone())));
+    let candidates =
+        errors.flat_map(|(at, it)| it.candidates.iter().map(move |fix| (at, fix.clone().spelled_as_in(&input.cib))));
     for (at, fix) in candidates.take(MAX_CANDIDATES).collect::<Vec<_>>() {
         let finding = &report.findings[at];
         if finding.fix.is_some() {

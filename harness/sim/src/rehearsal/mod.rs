@@ -21,6 +21,7 @@
 mod causes;
 mod checks;
 mod cluster;
+mod confined;
 mod failures;
 mod fixes;
 mod input;
@@ -29,6 +30,7 @@ mod page;
 mod parse;
 mod recorded;
 mod redact;
+mod redundancy;
 mod report;
 mod ring;
 mod runner;
@@ -40,7 +42,11 @@ mod unchecked;
 mod view;
 mod watch;
 
+#[doc(hidden)]
+pub use parse::read_xml;
 pub use report::{Finding, Impact, Problem, Report, Run};
+#[doc(hidden)]
+pub use ring::is_same_ring;
 
 use crate::BuildError;
 use crate::runner::parallel::in_parallel;

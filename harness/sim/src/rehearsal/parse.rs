@@ -4,7 +4,7 @@ use super::RehearsalError;
 use super::redact::HIDDEN;
 use crate::{BuildError, Builder};
 use cib_core::schema::{Invalid, Violation};
-use cib_core::xml::{Document, Limits};
+use cib_core::xml::{Document, Limits, XmlErrorKind};
 use cib_core::{crmsh, schema};
 
 /// What `crm configure show` prints instead of a password.
@@ -23,6 +23,8 @@ const PCS_LINES: [&str; 9] = [
 ];
 /// The last schema of each major version, in the order in which they are tried on a configuration that names none.
 const SCHEMAS: [&str; 3] = ["pacemaker-3.10", schema::HIGHEST, "pacemaker-2.10"];
+/// More than the largest CIB has. Empty elements take ten times their size in memory.
+const MAX_ELEMENTS: usize = 4_000_000;
 
 pub(super) fn cib(text: &str) -> Result<Document, RehearsalError> {
     let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n") + "\n";
@@ -51,10 +53,22 @@ fn without_pair(violation: &Violation) -> String {
     format!("{place}a pair{owner} is invalid; look for a stray space, or a missing = or quote")
 }
 
+/// Parses XML within the limits of a rehearsal.
+///
+/// # Errors
+/// It is not well-formed, or too large.
+pub fn read_xml(text: &str) -> Result<Document, RehearsalError> {
+    Document::parse_with(text.trim_start(), &Limits::file().with_nodes(MAX_ELEMENTS)).map_err(|error| {
+        let what = match error.kind {
+            limit @ XmlErrorKind::Limit { .. } => format!("has {limit}"),
+            _ => "is incomplete or not well-formed".to_owned(),
+        };
+        invalid(format!("line {}, column {}: the XML {what}", error.line, error.column))
+    })
+}
+
 fn xml(text: &str) -> Result<Document, RehearsalError> {
-    let given = Document::parse_with(text.trim_start(), &Limits::file()).map_err(|error| {
-        invalid(format!("line {}, column {}: the XML is incomplete or not well-formed", error.line, error.column))
-    })?;
+    let given = read_xml(text)?;
     match given.name(given.root()) {
         "cib" => build(text),
         "configuration" => {

@@ -1,6 +1,7 @@
 //! Reads from the status what simulated agents would not repeat: promotion scores, missing software and failures.
 
 use super::causes::Cause;
+use super::input::configured;
 use super::list;
 use policy_core::scheduler::model::{
     Cause as Reason, Kind, Model, NodeIx, ResourceFlags, ResourceIx, Role, Score, Task, base_name,
@@ -105,14 +106,22 @@ fn promotion_score(m: &Model, instance: ResourceIx, node: NodeIx) -> Option<Scor
 /// The fence devices that have failed and not recovered: on a node, or on all if they work nowhere.
 pub(super) fn failed_devices(m: &Model) -> BTreeSet<(String, Option<String>)> {
     let failures = m.failed.iter().filter(|it| m[it.resource].is(ResourceFlags::FENCE_DEVICE));
-    let lasting = failures.filter_map(|it| {
-        let is_well = |&r: &ResourceIx| m[r].xml_id == m[it.resource].xml_id && !m[r].is(ResourceFlags::FAILED);
+    let failures = failures.map(|it| (it.resource, it.node, m[it.entry].task == Some(Task::Start)));
+    // A fail count can outlive the history.
+    let devices = configured(m).filter(|&r| m[r].is(ResourceFlags::FENCE_DEVICE));
+    let counted = devices.flat_map(|r| {
+        let name = format!("fail-count-{}#start_0", base_name(m.id(r)));
+        let has_failed = move |&n: &NodeIx| m.attribute(n, name.as_str()).is_some_and(|count| count != "0");
+        m.nodes_in_order().filter(has_failed).map(move |node| (r, node, true))
+    });
+    let lasting = failures.chain(counted).filter_map(|(device, node, is_start)| {
+        let is_well = |&r: &ResourceIx| m[r].xml_id == m[device].xml_id && !m[r].is(ResourceFlags::FAILED);
         let works_on = |node: NodeIx| m[node].active.iter().any(is_well);
-        let id = base_name(m.id(it.resource)).to_owned();
+        let id = base_name(m.id(device)).to_owned();
         if !m.nodes_in_order().any(works_on) {
             return Some((id, None));
         }
-        (m[it.entry].task == Some(Task::Start) && !works_on(it.node)).then(|| (id, Some(m.node_name(it.node).into())))
+        (is_start && !works_on(node)).then(|| (id, Some(m.node_name(node).into())))
     });
     lasting.collect()
 }

@@ -38,6 +38,8 @@ pub enum Problem {
     MovesBack,
     /// The configuration or its status shows a mistake or a risk, without any run.
     Misconfigured,
+    /// All nodes are up, but a clone runs on only one, or two services share one that are meant to be apart.
+    NotRedundant,
 }
 
 impl Problem {
@@ -55,6 +57,7 @@ impl Problem {
             Problem::Interrupted => format!("{names} {is} interrupted on a healthy node"),
             Problem::MovesBack => format!("{names} move{s} back, and {is} interrupted again"),
             Problem::Misconfigured => names,
+            Problem::NotRedundant => format!("{names} {is} not redundant"),
         }
     }
 }
@@ -216,7 +219,7 @@ impl Run {
         let is_general = subjects.is_empty();
         let Cause { text: cause, fixes: candidates, is_expected, key, is_placement, is_derived, .. } = cause;
         let covers = |old: &Finding| {
-            problem != Problem::Misconfigured && old.problem <= problem && (is_expected || !old.is_expected)
+            problem < Problem::Misconfigured && old.problem <= problem && (is_expected || !old.is_expected)
         };
         subjects.retain(|id| !self.findings.iter().any(|old| covers(old) && old.subjects.contains(id)));
         if let Some(same) = self.findings.iter_mut().find(|old| old.problem == problem && old.cause == cause) {

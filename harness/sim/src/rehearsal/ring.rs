@@ -43,6 +43,18 @@ impl Member {
 #[derive(Default)]
 pub(super) struct Ring(Cmap);
 
+/// Whether two versions of a `corosync.conf` agree in all that a rehearsal depends on.
+pub fn is_same_ring(first: &str, second: &str) -> bool {
+    let read = |text| {
+        let ring = Ring::read(text).ok()?;
+        let mut members = ring.members();
+        members.sort_by_key(|member| member.id);
+        let ids = Vec::from_iter(members.iter().map(|member| member.id));
+        Some((ring.script(&members).write(), ids, ring.unsimulated_quorum(), ring.links()))
+    };
+    read(first) == read(second)
+}
+
 impl Ring {
     pub(super) fn read(text: &str) -> Result<Ring, BuildError> {
         let parsed = parse(text.trim_start_matches('\u{feff}'), Mode::Legacy, &Accounts::default());

@@ -5,7 +5,7 @@ use super::cluster::Cluster;
 use super::failures::{Failure, Fault, Injection};
 use super::view::View;
 use super::watch::Watch;
-use super::{Problem, Run};
+use super::{Problem, Run, redundancy};
 use crate::scenario::{Action, At};
 use crate::world::host::Power;
 use crate::{BuildError, Simulation};
@@ -59,6 +59,7 @@ impl<'c> Checkpoint<'c> {
         runner.run = Run { steps: runner.run.steps, ..Run::new(failure) };
         if failure.rounds.is_empty() {
             runner.judge(None, has_settled);
+            runner.judge_redundancy();
             runner.watch.record_places(&mut runner.run);
         } else {
             runner.watch.begin(&runner.simulation);
@@ -91,6 +92,15 @@ impl Runner<'_> {
             self.watch.reconnect();
             let has_settled = self.play(repair);
             self.judge(faults.last(), has_settled);
+            self.judge_redundancy();
+        }
+    }
+
+    fn judge_redundancy(&mut self) {
+        let Runner { cluster, simulation, run, .. } = self;
+        let view = View::new(cluster, simulation, None);
+        for (service, cause) in redundancy::losses(cluster, &view, simulation.active_instances()) {
+            run.add(Problem::NotRedundant, [service], cause);
         }
     }
 
@@ -151,7 +161,7 @@ impl Runner<'_> {
         let fencings = simulation.check.fencings.as_slice();
         let looping = fenced_in_loop(simulation);
         if let Some([a, b]) = fencings.windows(2).find(|pair| pair[0].0 == pair[1].0 && pair[0].1 != pair[1].1) {
-            run.add(Problem::MutualFencing, [&a.1, &b.1], view.mutual_fencing((&a.1).min(&b.1)));
+            run.add(Problem::MutualFencing, [&a.1, &b.1], view.mutual_fencing([&a.1, &b.1]));
         } else if !has_settled && !looping.is_empty() {
             run.add(Problem::FencingLoop, fencings.iter().map(|(_, node)| node), view.fencing_loop());
         } else {

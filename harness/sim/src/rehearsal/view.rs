@@ -35,7 +35,7 @@ impl<'a> View<'a> {
     }
 
     /// `None` if no node is up.
-    fn model(&self) -> Option<&Model> {
+    pub(super) fn model(&self) -> Option<&Model> {
         let read = || {
             let up = self.simulation.hosts.iter().filter(|host| host.paused.is_none()).filter_map(|host| host.node());
             let node = up.max_by_key(|node| (node.status().quorate, node.group().len(), node.is_dc()))?;
@@ -78,7 +78,10 @@ impl<'a> View<'a> {
         }
     }
 
-    pub(super) fn mutual_fencing(&self, first: &str) -> Cause {
+    pub(super) fn mutual_fencing(&self, mut nodes: [&str; 2]) -> Cause {
+        nodes.sort_by_key(|name| name.to_lowercase());
+        // Pacemaker 2.1.5 and 3.0.0 take a name in the map of delays as a prefix: `db:10s` delays db2 as well.
+        let first = nodes[usize::from(nodes[1].to_lowercase().starts_with(&nodes[0].to_lowercase()))];
         let delay = |id: &String| {
             let is_shared =
                 self.cluster.members().iter().filter(|it| self.cluster.devices_for(it).contains(&id)).count() > 1;
@@ -167,6 +170,8 @@ impl<'a> View<'a> {
             Cause::new(format!("{id} is allowed on no other node ({text})"))
                 .about(format!("places of {id}"))
                 .with(fixes)
+        } else if let Some(text) = self.cluster.devices[id].excessive_delay.as_ref() {
+            Cause::new(format!("{id} {text}"))
         } else if !levels.is_empty() {
             Cause::new(format!("none of its fencing levels succeeds ({levels})"))
         } else {
@@ -248,9 +253,26 @@ impl<'a> View<'a> {
             }
             _ => {}
         }
-        let mut components = BTreeMap::<usize, Vec<&String>>::new();
-        services.iter().for_each(|&id| components.entry(self.cluster.services[id].component).or_default().push(id));
-        components.into_values().map(|ids| (ids.clone(), self.component_down(m, &ids).unwrap_or_default())).collect()
+        let (mut components, mut found) = (BTreeMap::<usize, Vec<&String>>::new(), Vec::new());
+        for &id in services {
+            match self.lost_only_node(m, id) {
+                Some(cause) => found.push((vec![id], cause)),
+                None => components.entry(self.cluster.services[id].component).or_default().push(id),
+            }
+        }
+        let down = |ids: Vec<&'s String>| (ids.clone(), self.component_down(m, &ids).unwrap_or_default());
+        components.into_values().map(down).chain(found).collect()
+    }
+
+    /// A service that is confined to one node on purpose, if the fault has taken that node away from it.
+    fn lost_only_node(&self, m: &Model, id: &str) -> Option<Cause> {
+        let home = |id: &str| self.cluster.confined.get(&self.cluster.services[id].top);
+        let node = home(id)?;
+        let is_lost = match self.fault? {
+            Fault::Action(failed, "start") => home(failed) == Some(node),
+            _ => m.node(node).is_some_and(|n| !m[n].available()),
+        };
+        is_lost.then(|| Cause::note("each is confined to one node on purpose").about("confined"))
     }
 
     fn component_down(&self, m: &Model, ids: &[&String]) -> Option<Cause> {

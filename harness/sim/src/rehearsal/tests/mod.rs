@@ -177,6 +177,7 @@ fn what_cannot_be_rehearsed_is_refused_with_the_cause() {
             Rehearsal::new("<configuration><crm_config/><nodes/><resources/><constraints/></configuration>"),
             "no resources",
         ),
+        (Rehearsal::new(&"<a>".repeat(300)), "has more than 256"),
         (Rehearsal::new("<resources/>"), "not a whole configuration"),
         (Rehearsal::new("Cluster Name: shop\nResources:\n"), "pcs cluster cib"),
         (Rehearsal::new(r#"{"nvpairs": [{"name": "passwd", "value": "hunter2"}]}"#), "pcs cluster cib"),
@@ -203,6 +204,22 @@ fn every_form_of_a_configuration_gives_the_same_report() {
     let masked = SOUND.replace("fence_apc", "fence_apc \\\n\tparams passwd=\"******\"");
     for text in [section, &masked, &masked.replace('\n', "\r"), &masked.replace('\n', "\r\n")] {
         assert_eq!(report(text), report(SOUND), "{text}");
+    }
+}
+
+#[test]
+fn a_delay_is_not_for_a_name_that_another_one_begins_with() {
+    let conf = corosync(2, 1, "two_node: 1").replace("n1", "db").replace("n2", "db2");
+    let report = Rehearsal::new(SOUND).corosync(&conf).run().unwrap().to_string();
+    assert!(report.contains("pcmk_delay_base=db2:10s"), "{report}");
+}
+
+#[test]
+fn two_files_have_the_same_ring_unless_a_run_could_tell_them_apart() {
+    let conf = corosync(2, 1, "two_node: 1");
+    assert!(is_same_ring(&conf, &format!("# of n2\n{conf}logging {{\ndebug: on\n}}\n")));
+    for other in [corosync(2, 1, ""), corosync(3, 1, "two_node: 1"), corosync(2, 2, "two_node: 1")] {
+        assert!(!is_same_ring(&conf, &other), "{other}");
     }
 }
 

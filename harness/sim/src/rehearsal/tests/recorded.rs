@@ -57,6 +57,16 @@ fn missing_software_failed_devices_and_absent_nodes_are_errors() {
 }
 
 #[test]
+fn a_fail_count_shows_a_broken_device_without_its_history() {
+    let mut cib = settled(SOUND, "at 0s agent power fails with 1");
+    let mut histories = input::elements(&cib, "lrm_resource");
+    histories.retain(|&it| cib.id(it) == Some("power"));
+    histories.into_iter().for_each(|it| cib.remove(it));
+    let report = Rehearsal::new(&cib.write()).run().unwrap();
+    assert!(report.findings[0].cause.contains("power has failed, according to the status"), "{report}");
+}
+
+#[test]
 fn no_fix_gets_a_node_fenced_at_once() {
     let text = format!("{SOUND}property stonith-enabled=false\n");
     let failed_stop = "at 30s agent db stop fails with 1\nat 31s agent db recurring fails with 1";
