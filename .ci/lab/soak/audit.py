@@ -76,8 +76,12 @@ class Auditor:
             coordinators |= {dc.get("name") for dc in status.iter("current_dc")}
         if len(coordinators) != 1 or "S_IDLE" not in c.run(1, f"crmadmin --status {coordinators.pop()} 2>&1").stdout:
             return "there is one coordinator, and it is idle"
-        if len({c.run(i, "cibadmin --query --scope configuration").stdout for i in c.members}) != 1:
+        configurations = {c.run(i, "cibadmin --query --scope configuration").stdout for i in c.members}
+        if len(configurations) != 1:
             return "all members have the same configuration"
+        promise = f'name="watchdog" value="{2 * c.watchdog_seconds}"'
+        if c.is_ours and c.shape == "three" and configurations.pop().count(promise) != len(c.members):
+            return "all members count as reset when they are lost"
         return None
 
     def _status(self, i: int) -> ElementTree.Element:

@@ -19,11 +19,14 @@ impl Driver<'_> {
             let text = "Pacemaker's local sockets are not opened, so sbd and dlm_stonith do not find this node";
             self.note(Kind::Fault, format!("{text}: {error}"));
         }
-        if let Some(sbd) = &self.supervision.sbd
-            && self.node.is_held()
-        {
+        let Some(sbd) = &mut self.supervision.sbd else { return };
+        if self.node.is_held() {
             self.handshake = Handshake::new(&sbd.settings);
             self.note_at(Level::Notice, Kind::Fault, "waits until sbd watches this machine".to_owned());
+        } else if sbd.is_starting() && self.supervision.watchdog.is_none() {
+            sbd.late_handshake = Some(Handshake::new(&sbd.settings));
+            self.note_at(Level::Notice, Kind::Fault, "has no watchdog until sbd has started".to_owned());
+            self.feed(|node, now| node.handle_watchdog_lost(now));
         }
     }
 
@@ -41,7 +44,10 @@ impl Driver<'_> {
                 hides_lost_quorum: self.supervision.sbd.as_ref().is_some_and(|sbd| sbd.reliable_timeout().is_some())
                     && self.node.may_go_on(),
             })),
-            ToNode::SbdKnows(phase) => self.handshake.handle_ping(phase),
+            ToNode::SbdKnows(phase) => {
+                let late = self.supervision.sbd.as_mut().and_then(|sbd| sbd.late_handshake.as_mut());
+                late.into_iter().chain([&mut self.handshake]).for_each(|handshake| handshake.handle_ping(phase));
+            }
             ToNode::Log(line) => self.note(Kind::Fault, line),
         }
     }
@@ -56,6 +62,15 @@ impl Driver<'_> {
             }
             if self.handshake.phase() == Phase::Running {
                 self.feed(|node, now| node.release(now));
+            }
+        } else if let Some(handshake) = &mut sbd.late_handshake {
+            if is_ready {
+                handshake.handle_ready();
+            }
+            if sbd.late_handshake.take_if(|handshake| handshake.phase() == Phase::Running).is_some() {
+                let timeout = sbd.reliable_timeout();
+                self.note_at(Level::Notice, Kind::Fault, "sbd watches this machine".to_owned());
+                self.feed(|node, now| node.handle_watchdog(now, timeout));
             }
         } else if !is_ready && sbd.settings.watchdog.take().is_some() && self.supervision.watchdog.is_none() {
             self.note(Kind::Fault, "sbd has ended, so this machine has no watchdog".to_owned());

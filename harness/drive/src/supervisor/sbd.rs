@@ -2,7 +2,7 @@
 
 use crate::watchdog::Watchdog;
 use harness_node::feeder::{Action, Feeder};
-use harness_node::sbd::Settings;
+use harness_node::sbd::{Handshake, Settings};
 use rustix::process::{Pid, Signal, kill_process};
 use std::fs;
 use std::path::Path;
@@ -19,6 +19,8 @@ const RELEASED: &str = "/run/sbd.released";
 #[derive(Debug)]
 pub struct Sbd {
     pub(crate) settings: Settings,
+    /// Until sbd watches a node that has not waited for it, because it has inherited resources.
+    pub(crate) late_handshake: Option<Handshake>,
     feeder: Feeder,
     /// The process that feeds the watchdog, and what was last done to it.
     last: Option<(Pid, Action)>,
@@ -33,7 +35,8 @@ impl Sbd {
         (Path::new(STARTING).exists() || daemon().is_some()).then(|| {
             let mut settings = Settings::read(|name| std::env::var(name).ok());
             settings.watchdog.take_if(|(device, _)| Watchdog::check(device.as_ref()).is_err());
-            Sbd { settings, feeder: Feeder::new(Duration::from_secs(1)), last: None, daemon: None }
+            let feeder = Feeder::new(Duration::from_secs(1));
+            Sbd { settings, late_handshake: None, feeder, last: None, daemon: None }
         })
     }
 
@@ -45,6 +48,10 @@ impl Sbd {
     /// What is wrong with its settings, for the log.
     pub fn warnings(&self) -> &[String] {
         &self.settings.warnings
+    }
+
+    pub(crate) fn is_starting(&self) -> bool {
+        Path::new(STARTING).exists()
     }
 
     pub(crate) fn due(&self) -> Duration {

@@ -170,7 +170,13 @@ impl Services {
 
     /// Nothing resets this machine any more, so the node withdraws its promise.
     pub fn handle_watchdog_lost(&mut self, now: Duration) {
-        self.config.watchdog = None;
+        self.handle_watchdog(now, None);
+    }
+
+    /// Replaces [`NodeConfig::watchdog`](crate::NodeConfig::watchdog).
+    #[doc(hidden)]
+    pub fn handle_watchdog(&mut self, now: Duration, timeout: Option<Duration>) {
+        self.config.watchdog = timeout;
         self.rely_on_watchdogs(now);
         self.pump(now);
     }
