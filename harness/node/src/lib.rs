@@ -201,7 +201,8 @@ impl Node {
         Node::start(config, stored, now, false)
     }
 
-    /// Starts only the ring of a node, which does not join the cluster until [`Services::release`].
+    /// Starts only the ring of a node, which does not join the cluster until [`Services::release`]. Until then, its
+    /// votes count only for clients of the ring.
     ///
     /// # Errors
     /// As [`Node::new`].
@@ -212,6 +213,9 @@ impl Node {
     fn start(config: NodeConfig, stored: Stored, now: Duration, held: bool) -> Result<Node, NodeError> {
         let mut node = Node::assemble(config, &stored, now)?;
         node.services.held = held;
+        if held && !node.services.config.emulates_pacemaker() {
+            node.ring.wait();
+        }
         node.pump(now);
         Ok(node)
     }

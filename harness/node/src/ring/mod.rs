@@ -2,6 +2,7 @@
 
 mod failure_detection;
 pub(crate) mod mismatches;
+mod waiting;
 
 use crate::event::Order;
 use crate::peers::codec::Group;
@@ -17,6 +18,7 @@ use totem_core::link::Lapse;
 use totem_core::member::{self, Busy, GroupChange, LinkIx, Member, Signs};
 use totem_core::quorum::VoteQuorum;
 use totem_core::ring::Guarantee;
+use waiting::Waiting;
 
 /// The process group that all nodes of a cluster are in.
 const GROUP: &str = "metronome";
@@ -119,6 +121,7 @@ pub struct RingMember {
     connection: Option<ConnectionId>,
     /// What the member was last told.
     signs: Signs,
+    waiting: Waiting,
 }
 
 /// Pacemaker's group of controllers, with the members that the services were last told of.
@@ -159,7 +162,13 @@ impl RingMember {
             watch: None,
             connection: None,
             signs: Signs::default(),
+            waiting: Waiting::default(),
         }
+    }
+
+    /// Lets the others know that this node has no services until [`Wish::Join`].
+    pub(crate) fn wait(&mut self) {
+        self.member.join(waiting::group()).expect("a member joins once");
     }
 
     /// Reserves ring sequence numbers in advance. From now on the driver reports when one is stored, and the member
@@ -187,13 +196,15 @@ impl RingMember {
         status.ring.state == totem_core::ring::State::Operational && !status.synchronising
     }
 
-    /// How many votes of members make a quorum, beside those that a device casts. `None` while that may be changing.
+    /// How many votes of members give the services quorum, beside those that a device casts. `None` while that may be
+    /// changing.
     #[doc(hidden)]
     pub fn needed_votes(&self) -> Option<u32> {
         let votes = self.member.status().votes.filter(|_| self.is_settled())?;
         let info = votes.info(totem_core::wire::NodeId(0)).ok()?;
         let device = if info.flags.has(totem_core::quorum::Flags::CAST_VOTE) { info.device_votes } else { 0 };
-        Some(if info.allow_downscale { 0 } else { info.quorum.saturating_sub(device) })
+        let needed = if info.allow_downscale { 0 } else { info.quorum.saturating_sub(device) };
+        Some(needed.saturating_add(self.waiting.votes(&self.member)))
     }
 
     /// How many messages of the services the ring has not taken yet.
@@ -233,7 +244,14 @@ impl RingMember {
             if let Some(output) = self.outputs.pop_front() {
                 return Some(output);
             }
-            let Some(output) = self.member.poll_output() else { return self.look_for_pacemaker() };
+            let Some(output) = self.member.poll_output() else {
+                return self.look_for_pacemaker().or_else(|| self.look_for_quorum());
+            };
+            let output = match output {
+                member::Output::Group(change) if change.group == waiting::group() => continue,
+                member::Output::Quorum(report) => member::Output::Quorum(self.waiting.translate(&self.member, report)),
+                other => other,
+            };
             // The services must select their protocol before they learn of new members or quorum. Otherwise they could
             // start resources that Pacemaker already runs.
             if matches!(output, member::Output::Group(_) | member::Output::Quorum(_))
@@ -257,6 +275,12 @@ impl RingMember {
                 other => RingOutput::Tell(other),
             }));
         }
+    }
+
+    fn look_for_quorum(&mut self) -> Option<EventOr<RingOutput>> {
+        let report =
+            (self.waiting.may_change(&self.member) && self.is_settled()).then(|| self.waiting.poll(&self.member));
+        Some(EventOr::Output(RingOutput::Tell(member::Output::Quorum(report??))))
     }
 
     /// Tells the services of a change in Pacemaker's group, as if this member were in it.
@@ -292,6 +316,8 @@ impl RingMember {
             Wish::Join => {
                 let own = self.member.join(GroupName::new(GROUP).expect("short enough")).expect("a member joins once");
                 (self.connection, self.watch) = (Some(own), Some(Watch::new()));
+                // An error says that it was not held.
+                _ = self.member.leave(&waiting::group());
             }
             Wish::JoinPacemaker => {
                 self.watch = None;

@@ -1,0 +1,139 @@
+//! Keeps the votes of nodes that run only their ring from giving the others quorum [CT-9.17].
+//!
+//! Such a node stores no change, and tells nobody what it has stored. So with its vote, a stale node would act without
+//! what the last quorum knew, such as that a watchdog was stopped. Clients of the ring still see the ring's quorum.
+
+use std::collections::BTreeSet;
+use totem_core::groups::GroupName;
+use totem_core::member::{Member, QuorumChange};
+use totem_core::wire::NodeId;
+
+/// A [held](crate::Node::held) node is in this group before it meets the others, so they learn of that with its votes.
+pub(super) fn group() -> GroupName {
+    GroupName::new("metronome-waiting").expect("short enough")
+}
+
+/// The waiting members, and the quorum of the others.
+#[derive(Clone, Default)]
+pub(super) struct Waiting {
+    nodes: BTreeSet<NodeId>,
+    /// The number of changes of all groups when `nodes` was read.
+    changes: u64,
+    /// The last report of the ring.
+    report: Option<QuorumChange>,
+    /// The members that have had quorum without waiting ones, if the services were last told of quorum.
+    holders: Option<Vec<NodeId>>,
+}
+
+impl Waiting {
+    /// The votes of the waiting members.
+    pub(super) fn votes(&self, member: &Member) -> u32 {
+        let of = |&node: &NodeId| Some(member.status().votes?.info(node).ok()?.votes);
+        self.nodes.iter().filter_map(of).fold(0, u32::saturating_add)
+    }
+
+    /// Turns a report of the ring into the one for the services.
+    pub(super) fn translate(&mut self, member: &Member, report: QuorumChange) -> QuorumChange {
+        self.read(member);
+        let active = Vec::from_iter(report.members.iter().copied().filter(|node| !self.nodes.contains(node)));
+        // A node that arrives can raise the quorum, as with `last_man_standing`. That must not stop the services.
+        let is_kept = || self.holders.as_ref().is_some_and(|all| all.iter().all(|node| active.contains(node)));
+        let suffice = || {
+            let info = member.status().votes.and_then(|votes| votes.info(NodeId(0)).ok());
+            info.is_some_and(|info| info.total.saturating_sub(self.votes(member)) >= info.quorum)
+        };
+        let quorate = report.quorate && (self.nodes.is_empty() || is_kept() || suffice());
+        self.holders = quorate.then_some(active);
+        self.report = Some(report.clone());
+        QuorumChange { quorate, ..report }
+    }
+
+    /// A new report for the services, if they gain or lose quorum although the ring does not. The ring must be settled.
+    pub(super) fn poll(&mut self, member: &Member) -> Option<QuorumChange> {
+        let (had_any, was_quorate) = (!self.nodes.is_empty(), self.holders.is_some());
+        self.read(member);
+        let report = self.report.as_ref().filter(|_| had_any || !self.nodes.is_empty())?.clone();
+        Some(self.translate(member, report)).filter(|report| report.quorate != was_quorate)
+    }
+
+    /// Whether [`Self::poll`] can have a result.
+    pub(super) fn may_change(&self, member: &Member) -> bool {
+        !self.nodes.is_empty() || self.changes != member.group_changes()
+    }
+
+    fn read(&mut self, member: &Member) {
+        if std::mem::replace(&mut self.changes, member.group_changes()) != member.group_changes() {
+            self.nodes = member.in_group(&group()).iter().map(|process| process.node).collect();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Node, NodeConfig, Output, Stored};
+    use std::net::SocketAddr;
+    use std::time::Duration;
+    use testnet::ms;
+
+    fn address(at: usize) -> SocketAddr {
+        ([10, 0, 0, at as u8 + 1], 7000).into()
+    }
+
+    #[derive(Default)]
+    struct Ring {
+        nodes: [Option<Node>; 3],
+        now: Duration,
+    }
+
+    impl Ring {
+        fn start(&mut self, at: usize, is_held: bool) {
+            let members = (0..3).map(|at| (at as u16 + 1, format!("n{at}"), address(at)));
+            let config = NodeConfig::builder(format!("n{at}"), Duration::from_secs(1_800_000_000)).members(members);
+            let config = config.initial_configuration("property stonith-enabled=false").build().unwrap();
+            let start = if is_held { Node::held } else { Node::new };
+            self.nodes[at] = Some(start(config, Stored::default(), self.now).unwrap());
+        }
+
+        /// Lets 20 s pass. Returns whether the services of n0 have had quorum at any time, and whether they have it.
+        fn pass(&mut self) -> (bool, bool) {
+            let (end, mut has_had) = (self.now + ms(20_000), false);
+            while self.now < end {
+                self.now += ms(5);
+                for at in 0..3 {
+                    self.nodes[at].iter_mut().for_each(|node| node.handle_timeout(self.now));
+                    for output in Vec::from_iter(std::iter::from_fn(|| self.nodes[at].as_mut()?.poll_output())) {
+                        let Output::Transmit { to, datagram, .. } = output else { continue };
+                        let target = (0..3).find(|&other| address(other).ip() == to.ip()).unwrap();
+                        if let Some(node) = &mut self.nodes[target] {
+                            node.handle_datagram(self.now, 0, address(at), datagram);
+                        }
+                    }
+                    has_had |= self.first().services.quorate;
+                }
+            }
+            (has_had, self.first().services.quorate)
+        }
+
+        fn first(&self) -> &Node {
+            self.nodes[0].as_ref().unwrap()
+        }
+    }
+
+    #[test]
+    fn a_held_node_gives_quorum_to_the_ring_and_not_to_the_services() {
+        let mut ring = Ring::default();
+        ring.start(0, false);
+        ring.start(1, true);
+        assert_eq!(ring.pass(), (false, false));
+        assert!(ring.first().member().status().votes.unwrap().is_quorate());
+
+        ring.start(2, false);
+        assert_eq!(ring.pass(), (true, true));
+        ring.nodes[2] = None;
+        assert_eq!(ring.pass(), (true, false));
+
+        ring.nodes[1].as_mut().unwrap().services.release(ring.now);
+        ring.nodes[1].as_mut().unwrap().pump(ring.now);
+        assert_eq!(ring.pass(), (true, true));
+    }
+}
