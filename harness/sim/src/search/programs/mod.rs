@@ -32,7 +32,7 @@ const NEW_SEED: usize = 8;
 const SAMPLES: usize = 16;
 /// How long faults last, in milliseconds. The first is for first tries.
 const LENGTHS: [u32; 6] = [5000, 300, 700, 2000, 3000, 12_000];
-/// The second stall at a request. It outlasts timeouts of up to a minute.
+/// Every second stall at a request. It outlasts timeouts of up to a minute.
 const LONG_STALL: u32 = 61_000;
 /// One choice in so many goes to code that runs only after a fault.
 const RECOVERY_SHARE: usize = 3;
@@ -169,14 +169,17 @@ impl Search {
             recovery.or_else(|| self.pairs().min_by_key(|pair| pair.rank))?;
         let reached = self.points.get_mut(&point)?;
         reached.tried[fault as usize] += 1;
-        // The first visit, and then by turns one without and one after an earlier fault.
+        // The first visit, and then by turns one without and one after an earlier fault. Recovery code has no first one:
+        // what it has to repair depends on the earlier fault.
         let later = reached.steps[1 - tried % 2]
             .choose(&mut self.rng)
             .or_else(|| reached.steps[tried % 2].choose(&mut self.rng));
-        let (earlier, node, step) = later.filter(|_| tried > 0).unwrap_or(&reached.first).clone();
+        let is_long = tried % 2 == 1 && fault == Fault::Stall && point.moment.is_request();
+        let (earlier, node, step) =
+            later.filter(|_| reached.depth > 0 || tried > usize::from(is_long)).unwrap_or(&reached.first).clone();
         let length = match tried {
             0 => LENGTHS[0],
-            1 if fault == Fault::Stall && point.moment.is_request() => LONG_STALL,
+            _ if is_long => LONG_STALL,
             _ => LENGTHS[self.rng.random_range(0..LENGTHS.len())],
         };
         let mut run = Run::clone(&earlier);

@@ -172,7 +172,7 @@ fn the_timeline_of_a_failure_has_the_events_of_the_program() {
     for test in [test.clone(), test.search(2)] {
         let text = failure(test).to_string();
         let line = text.lines().find(|line| line.ends_with(" WARN order{id=7}: payment declined cents=250"));
-        assert!(line.is_some_and(|line| line.contains(" 1.0") && line.contains(" n1 ")), "{text}");
+        assert!(line.is_some_and(|line| line.trim_start().starts_with("1.") && line.contains(" n1 ")), "{text}");
         assert!(!text.contains("too fine"), "{text}");
     }
 }
