@@ -221,7 +221,7 @@ impl Fencer {
         self.settle(now);
     }
 
-    /// Numeric node ids, for requests that name their target so.
+    /// Numeric node ids, for requests that name their target so. The name of a node has priority.
     pub fn set_node_ids(&mut self, ids: BTreeMap<u32, String>) {
         self.node_ids = ids.into_iter().collect();
     }

@@ -86,7 +86,12 @@ pub(super) fn with_margin(seconds: u64) -> u64 {
 
 impl Fencer {
     pub(super) fn accept(&mut self, now: Duration, mut request: Request, relayed: Option<OperationId>) -> OperationId {
-        if let Some(name) = request.target.parse::<u32>().ok().and_then(|id| self.node_ids.get(&id)) {
+        // A number can be a name too, also that of a remote host, which only the controller knows.
+        let is_name =
+            request.client.starts_with("pacemaker-controld") || self.node_ids.values().any(|it| *it == request.target);
+        if let Some(name) =
+            request.target.parse::<u32>().ok().filter(|_| !is_name).and_then(|id| self.node_ids.get(&id))
+        {
             request.target.clone_from(name);
         }
         let id = self.new_operation_id();

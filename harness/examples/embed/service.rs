@@ -18,6 +18,8 @@ pub(crate) fn describe(cluster: Cluster) -> Cluster {
         .monitor("log", seconds(2))
         .monitor_promoted("log", seconds(1))
         .timeout("log", "promote", seconds(5))
+        // Without this, a machine on which a start has failed is not tried again.
+        .meta("log", "failure-timeout", "60s")
 }
 
 /// Stands for the disks of all machines, the replication between them, and their power switch.

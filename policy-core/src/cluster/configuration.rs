@@ -63,11 +63,17 @@ pub(super) fn edit(cib: &mut Document, edit: &Edit, origin: Origin, now: i64) ->
     match edit {
         Edit::Text(text) => _ = crmsh::configure(cib, text)?,
         Edit::Remove { name, .. } => {
-            let mut shell = Shell::new(cib);
-            if !shell.copy.delete(&[name], false) {
-                return Err(shell.names.no_resource(name));
+            let node = within(cib, "nodes").find(|&n| cib.attr(n, "uname") == Some(name));
+            // The shell would take a number for the id of another node.
+            if let Some(node) = node.filter(|_| name.parse::<u32>().is_ok()) {
+                cib.remove(node);
+            } else {
+                let mut shell = Shell::new(cib);
+                if !shell.copy.delete(&[name], false) {
+                    return Err(shell.names.no_resource(name));
+                }
+                shell.copy.commit(cib);
             }
-            shell.copy.commit(cib);
         }
         Edit::Clear { resource, node } => {
             let names = Names::of(cib);

@@ -169,7 +169,11 @@ impl Cluster {
                 Fact::Node { name, .. } | Fact::Resource { name, .. } => format!("the state of {name}"),
                 Fact::Quorum(_) => "quorum".to_owned(),
             };
-            require(false, &state, "a part of the configuration: a running cluster finds it out")?;
+            require(
+                false,
+                &state,
+                "a part of the configuration: a running cluster finds it out (a cleanup is a request)",
+            )?;
         }
         let mut cib = cib.clone();
         configuration::write(&mut cib, &after.declarations, Origin::Cib, now.into().0)?;

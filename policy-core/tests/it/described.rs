@@ -234,7 +234,9 @@ fn operations_get_their_timeouts_and_are_declared_once() {
     let cluster =
         cluster.monitor("db", seconds(5)).monitor_promoted("db", seconds(4)).timeout("db", "stop", seconds(1));
     let again = cluster.plan(NOW).unwrap().apply().timeout("db", "stop", Duration::from_millis(1500));
-    let text = again.monitor("db", seconds(5)).to_crm().unwrap();
+    let twice = again.clone().monitor("db", seconds(5)).to_crm().unwrap_err().to_string();
+    assert!(twice.contains("already has a monitor"), "{twice}");
+    let text = again.to_crm().unwrap();
     let operations: Vec<&str> =
         text.lines().filter_map(|line| line.trim_matches([' ', '\t', '\\']).strip_prefix("op ")).collect();
     assert_eq!(

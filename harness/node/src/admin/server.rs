@@ -97,7 +97,9 @@ impl Server {
         let (here, encrypted) = (ring.name(self.node), ring.is_encrypted());
         let mut responses = Responses { here, conf, encrypted, ..Responses::default() };
         let mut outstanding = BTreeMap::new();
-        for id in resolve(&ring, nodes)? {
+        // A push names its participants by their ids, and people name nodes.
+        let prefers_ids = matches!(request, Request::Prepare { .. } | Request::Step { .. });
+        for id in resolve(&ring, nodes, prefers_ids)? {
             if self.has_server(&ring, id) {
                 responses.asked.push(id);
                 outstanding.insert(id, ring.name(id));
@@ -181,10 +183,12 @@ impl Server {
 }
 
 /// The ids of these nodes; without any, of all that are listed or in the ring.
-fn resolve(ring: &RingStatus, nodes: &[String]) -> Result<BTreeSet<u32>, CallError> {
+fn resolve(ring: &RingStatus, nodes: &[String], prefers_ids: bool) -> Result<BTreeSet<u32>, CallError> {
     let all: BTreeSet<u32> = ring.config.nodes.iter().map(|node| node.id).chain(ring.members.clone()).collect();
     let find = |name: &String| {
-        let id = all.iter().find(|id| ring.name(**id).eq_ignore_ascii_case(name) || id.to_string() == *name);
+        let by_name = all.iter().find(|id| ring.name(**id).eq_ignore_ascii_case(name));
+        let by_id = all.iter().find(|id| id.to_string() == *name);
+        let id = if prefers_ids { by_id.or(by_name) } else { by_name.or(by_id) };
         id.copied().ok_or_else(|| CallError::UnknownNode(name.clone()))
     };
     if nodes.is_empty() { Ok(all) } else { nodes.iter().map(find).collect() }

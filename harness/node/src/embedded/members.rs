@@ -11,7 +11,8 @@ use crate::config::builder::Listed;
 use crate::storage::MEMBERS_FILE;
 use crate::{Node, NodeConfig, NodeError, RequestError, Stored};
 use bytes::Bytes;
-use policy_core::Cluster;
+use policy_core::scheduler::model::Model;
+use policy_core::{Cluster, Options};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, VecDeque};
 use std::io;
@@ -183,16 +184,14 @@ fn new_list(now: Duration, node: &Node, change: MemberChange) -> Result<List, Re
             members.retain(|member| *member != new);
             // It would keep its list, and could never meet the new member.
             if let Some((_, name, _)) = members.iter().find(|(id, ..)| !is_present(*id)) {
-                return Err(refused(format!("{name} is absent: start or remove it first")));
+                return Err(RequestError::NotNow(format!("{name} is absent: start or remove it first")));
             }
             members.push(new.clone());
             new.1
         }
         MemberChange::Remove(name) => {
-            let removed = members.extract_if(.., |(_, other, _)| other.eq_ignore_ascii_case(&name)).next();
-            if removed.is_some_and(|(id, ..)| is_present(id)) {
-                return Err(refused(format!("{name} is running: shut it down first")));
-            }
+            members.retain(|(_, other, _)| !other.eq_ignore_ascii_case(&name));
+            check_down(now, node, &name).map_err(RequestError::NotNow)?;
             let (cib, calendar) = (node.cib(), services.config.epoch + now);
             if cib.path(cib.root(), &["configuration", "resources"]).and_then(|all| cib.find_id(all, &name)).is_some() {
                 return Err(refused(format!("{name} is the name of a resource")));
@@ -204,9 +203,29 @@ fn new_list(now: Duration, node: &Node, change: MemberChange) -> Result<List, Re
             name
         }
     };
+    if services.config.members().is_some_and(|old| old.len() == 1) && members.len() > 1 {
+        return Err(refused("a single member cannot grow: it would lose quorum until the new one runs".to_owned()));
+    }
     services.config.with_members(&members).map_err(|error| refused(error.to_string()))?;
     members.sort();
     Ok(List { members, changed })
+}
+
+/// Fails unless a member is known to run nothing. Once it is removed, nobody would fence it.
+fn check_down(now: Duration, node: &Node, name: &str) -> Result<(), String> {
+    let services = &node.services;
+    if services.members.iter().any(|&id| services.name_of(id).eq_ignore_ascii_case(name)) {
+        return Err(format!("{name} is running: shut it down first"));
+    }
+    let options = Options::at((services.config.epoch + now).as_secs().cast_signed());
+    let m = Model::read(node.cib(), &options).map_err(|error| error.to_string())?;
+    // That includes one that has not been seen since the cluster has restarted.
+    match m.node(name).map(|node| &m[node]) {
+        Some(state) if state.online() || (state.unclean() && m.options.fencing_enabled) => {
+            Err(format!("services may still run on {name}: wait until it has been shut down or fenced"))
+        }
+        _ => Ok(()),
+    }
 }
 
 struct Machine<'a> {
@@ -292,6 +311,11 @@ impl Host for Machine<'_> {
 
     fn reload(&mut self) -> io::Result<()> {
         let (now, node, list) = (self.now, &mut *self.node, List::read(&self.files.written)?);
+        let is_removal = list.members.iter().all(|(_, name, _)| !name.eq_ignore_ascii_case(&list.changed));
+        // It may have come back since the change began. A rollback must not fail.
+        if is_removal && self.files.written != self.files.committed {
+            check_down(now, node, &list.changed).map_err(io::Error::other)?;
+        }
         let NodeConfig { totem, ports, .. } =
             node.services.config.with_members(&list.members).map_err(io::Error::other)?;
         let member = &mut node.ring.member;

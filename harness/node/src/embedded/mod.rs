@@ -74,7 +74,8 @@ pub enum EmbeddedOutput {
         /// What to do.
         output: RemoteOutput,
     },
-    /// The node has ended: drop it. Unless the code is 0, its resources may still run, and you must stop them.
+    /// The node has ended: drop it. Unless the code is 0, its resources may still run, and you must stop them. With
+    /// the code 0, only those run on that are unmanaged or in maintenance.
     Exit {
         /// 0 after a clean shutdown, 1 after an error, 100 if it must not be restarted automatically.
         code: u8,
@@ -195,9 +196,10 @@ impl EmbeddedNode {
         self.finish_runs(now);
     }
 
-    /// Changes the configuration. `change` is called once the earlier requests have ended, with the cluster as it is
-    /// then. It may use all methods of [`Cluster`] that configure something, and none that declare a state, such as
-    /// `running` or `lost`. Either all its calls take effect, or none. [`EmbeddedOutput::Ended`] says which.
+    /// Changes the configuration. `change` is called when the earlier requests have ended, with the cluster as it is
+    /// then, and again if another member's change comes first. It may use all methods of [`Cluster`] that configure
+    /// something, and none that declare a state, such as `running` or `lost`. Either all its calls take effect, or
+    /// none. [`EmbeddedOutput::Ended`] says which.
     ///
     /// ```
     /// # fn add(node: &mut harness_node::EmbeddedNode, now: std::time::Duration) {
@@ -208,7 +210,7 @@ impl EmbeddedNode {
     /// });
     /// # }
     /// ```
-    pub fn change(&mut self, now: Duration, change: impl FnOnce(Cluster) -> Cluster + Send + 'static) -> RequestId {
+    pub fn change(&mut self, now: Duration, change: impl FnMut(Cluster) -> Cluster + Send + 'static) -> RequestId {
         self.enqueue(now, Task::Change(Box::new(change)))
     }
 
@@ -234,9 +236,9 @@ impl EmbeddedNode {
         self.enqueue(now, Task::Members(MemberChange::Add((id, name.into(), address.into()))))
     }
 
-    /// Removes a member that was shut down or fenced, with its attributes. Erase its storage afterwards. If there is no
-    /// such member, nothing changes. Repeat the call after [`Outcome::Unknown`], and when a member that was absent has
-    /// returned.
+    /// Removes a member with its attributes. Until this node knows that it was shut down or fenced, that is refused
+    /// with [`RequestError::NotNow`]. Erase its storage afterwards. If there is no such member, nothing changes. Repeat
+    /// the call after [`Outcome::Unknown`], and when a member that was absent has returned.
     pub fn remove_member(&mut self, now: Duration, name: impl Into<String>) -> RequestId {
         self.enqueue(now, Task::Members(MemberChange::Remove(name.into())))
     }

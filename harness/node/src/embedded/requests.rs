@@ -1,7 +1,8 @@
 //! Executes the requests of a program in order, and finds out how each has ended.
 //!
 //! Most changes are computed from the node's copy of the configuration. So they wait until the earlier writes have
-//! ended: a start that is computed before the stop has arrived would find nothing to change.
+//! ended: a start that is computed before the stop has arrived would find nothing to change. If another member's change
+//! comes in between, the write fails, and the change is computed again.
 
 use super::members::{MemberChange, Members};
 use crate::services::Writer;
@@ -14,6 +15,8 @@ use std::time::Duration;
 
 /// How many requests may wait for their turn.
 const MAX_WAITING: usize = 10_000;
+/// How often a change is computed at most.
+const MAX_ATTEMPTS: u32 = 100;
 /// After this time, the outcome of a write counts as unknown.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(60);
 
@@ -37,7 +40,7 @@ pub enum Outcome {
 
 pub(super) enum Task {
     Request(Request),
-    Change(Box<dyn FnOnce(Cluster) -> Cluster + Send>),
+    Change(Box<dyn FnMut(Cluster) -> Cluster + Send>),
     Members(MemberChange),
 }
 
@@ -70,6 +73,10 @@ struct Writes {
     error: Option<RequestError>,
     /// Whether a part of the request has taken effect, or may.
     has_effect: bool,
+    /// Whether a write was computed from a configuration that has changed since.
+    is_outdated: bool,
+    /// The task, if it can be computed again.
+    repeatable: Option<Task>,
     deadline: Duration,
 }
 
@@ -85,6 +92,7 @@ impl Writes {
     /// `was_sent` says whether others may have seen the write.
     fn note(&mut self, result: Result<(), Code>, was_sent: bool) {
         self.has_effect |= result.is_ok() || (was_sent && result == Err(Code::Ecomm));
+        self.is_outdated |= result == Err(Code::Enxio);
         self.error = self.error.take().or(result.err().map(|code| match code {
             Code::Ecomm | Code::NoQuorum => RequestError::NoQuorum,
             code => RequestError::Configuration(code.text().to_owned()),
@@ -99,8 +107,12 @@ pub(super) struct Requests {
     writing: Vec<Writes>,
     /// The change of members that is in progress, and the member that it removes.
     pushing: Option<(RequestId, Option<String>)>,
+    /// The last removal whose list was stored. It cannot end as refused any more.
+    half_done: Option<RequestId>,
     /// Set after an unknown outcome: that write may still arrive.
     needs_barrier: bool,
+    /// The last request that was computed again, and how often.
+    attempts: Option<(RequestId, u32)>,
     ended: VecDeque<(RequestId, Outcome)>,
 }
 
@@ -125,7 +137,8 @@ impl Requests {
             {
                 self.finish_push(now, node, id, outcome, removed);
             }
-            let Some((_, task)) = self.waiting.front().filter(|_| self.pushing.is_none()) else { return };
+            let is_blocked = self.pushing.is_some() || self.writing.iter().any(|writes| writes.repeatable.is_some());
+            let Some((_, task)) = self.waiting.front().filter(|_| !is_blocked) else { return };
             if task.reads_configuration() {
                 if !self.writing.is_empty() {
                     return;
@@ -154,8 +167,9 @@ impl Requests {
             Purpose::Barrier => None,
         });
         self.ended.extend(started.chain(self.pushing.take().map(|(id, _)| id)).map(|id| (id, Outcome::Unknown)));
-        let refused = || Outcome::Refused(RequestError::Refused("the node has ended".to_owned()));
-        self.ended.extend(self.waiting.drain(..).map(|(id, _)| (id, refused())));
+        while let Some((id, _)) = self.waiting.pop_front() {
+            self.refuse(id, RequestError::Refused("the node has ended".to_owned()));
+        }
     }
 
     pub(super) fn poll_outcome(&mut self) -> Option<(RequestId, Outcome)> {
@@ -168,10 +182,16 @@ impl Requests {
 
     fn start(&mut self, now: Duration, node: &mut Node, members: &mut Members, id: RequestId, task: Task) {
         let writes = match task {
-            Task::Request(request) => write(now, node, Purpose::Request(id), |node| {
-                node.services.take_request(now, Asker::default(), request)
-            }),
-            Task::Change(change) => write(now, node, Purpose::Request(id), |node| reconfigure(now, node, change)),
+            Task::Request(request) => {
+                let is_computed = matches!(request, Request::Configure(_) | Request::Crm(_));
+                let repeatable = is_computed.then(|| Task::Request(request.clone()));
+                let take = |node: &mut Node| node.services.take_request(now, Asker::default(), request);
+                Writes { repeatable, ..write(now, node, Purpose::Request(id), take) }
+            }
+            Task::Change(mut change) => {
+                let writes = write(now, node, Purpose::Request(id), |node| reconfigure(now, node, &mut change));
+                Writes { repeatable: Some(Task::Change(change)), ..writes }
+            }
             Task::Members(change) => {
                 let removed = change.removed().map(str::to_owned);
                 return match members.begin(now, node, change) {
@@ -194,8 +214,10 @@ impl Requests {
     ) {
         match removed.filter(|name| outcome == Outcome::Stored && super::members::is_configured(node, name)) {
             Some(name) => {
-                let remove = |node: &mut Node| reconfigure(now, node, |cluster| cluster.remove(name));
-                self.writing.push(Writes { has_effect: true, ..write(now, node, Purpose::Request(id), remove) });
+                let mut remove = move |cluster: Cluster| cluster.remove(&name);
+                let writes = write(now, node, Purpose::Request(id), |node| reconfigure(now, node, &mut remove));
+                self.writing.push(Writes { repeatable: Some(Task::Change(Box::new(remove))), ..writes });
+                self.half_done = Some(id);
                 self.take_results(now, node);
             }
             None => self.ended.push_back((id, outcome)),
@@ -210,12 +232,13 @@ impl Requests {
             }
         }
         let has_ended = |writes: &mut Writes| writes.pending.is_empty() || writes.deadline <= now;
-        for writes in self.writing.extract_if(.., has_ended).collect::<Vec<_>>() {
+        for mut writes in self.writing.extract_if(.., has_ended).collect::<Vec<_>>() {
+            let again = writes.repeatable.take().filter(|_| writes.is_outdated);
             match (writes.purpose, writes.outcome()) {
-                (Purpose::Request(id), outcome) => {
-                    self.needs_barrier |= outcome == Outcome::Unknown;
-                    self.ended.push_back((id, outcome));
-                }
+                (Purpose::Request(id), outcome) => match again.filter(|_| matches!(outcome, Outcome::Refused(_))) {
+                    Some(task) => self.repeat(id, task),
+                    None => self.end(id, outcome),
+                },
                 (Purpose::Barrier, Outcome::Stored) => self.needs_barrier = false,
                 (Purpose::Barrier, _) => {
                     if let Some((id, _)) = self.waiting.pop_front() {
@@ -226,8 +249,25 @@ impl Requests {
         }
     }
 
+    fn repeat(&mut self, id: RequestId, task: Task) {
+        let attempts = self.attempts.filter(|(last, _)| *last == id).map_or(1, |(_, count)| count + 1);
+        self.attempts = Some((id, attempts));
+        if attempts < MAX_ATTEMPTS {
+            self.waiting.push_front((id, task));
+        } else {
+            self.refuse(id, RequestError::NotNow(format!("other changes have come first {attempts} times")));
+        }
+    }
+
     fn refuse(&mut self, id: RequestId, error: RequestError) {
-        self.ended.push_back((id, Outcome::Refused(error)));
+        self.end(id, Outcome::Refused(error));
+    }
+
+    fn end(&mut self, id: RequestId, outcome: Outcome) {
+        let is_partial = self.half_done == Some(id) && outcome != Outcome::Stored;
+        let outcome = if is_partial { Outcome::Unknown } else { outcome };
+        self.needs_barrier |= outcome == Outcome::Unknown;
+        self.ended.push_back((id, outcome));
     }
 }
 
@@ -247,7 +287,8 @@ fn write(
     let pending: BTreeSet<u64> = of_clients.map(|(key, _)| *key).collect();
     // The revocation of a ticket takes effect here even if it then fails for lack of quorum.
     let has_effect = pending.iter().any(|key| services.replica.withdraws_ticket(replica::RequestId(*key)));
-    let mut writes = Writes { purpose, pending, error, has_effect, deadline: now + WRITE_TIMEOUT };
+    let deadline = now + WRITE_TIMEOUT;
+    let mut writes = Writes { purpose, pending, error, has_effect, is_outdated: false, repeatable: None, deadline };
     node.pump(now);
     let results = node.services.write_results.iter_mut();
     for (key, result) in results.flat_map(|results| results.extract_if(.., |(key, _)| keys.contains(key))) {
@@ -258,7 +299,10 @@ fn write(
 }
 
 fn reconfigure(now: Duration, node: &mut Node, change: impl FnOnce(Cluster) -> Cluster) -> Result<(), RequestError> {
-    let changed = Cluster::reconfigured(node.cib(), node.services.config.epoch + now, change)
-        .map_err(|error| RequestError::Configuration(error.to_string()))?;
+    // Until then, the local copy can lack what the change refers to.
+    let has_joined = node.services.quorate && super::members::is_configured(node, &node.services.config.name);
+    let changed = Cluster::reconfigured(node.cib(), node.services.config.epoch + now, change).map_err(|error| {
+        if has_joined { RequestError::Configuration(error.to_string()) } else { RequestError::NoQuorum }
+    })?;
     node.services.change_configuration(now, &changed)
 }

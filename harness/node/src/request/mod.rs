@@ -199,6 +199,9 @@ pub enum RequestError {
     /// The node has no quorum, or has not joined its cluster yet. Try again later, or on another node.
     #[error("this node has no quorum")]
     NoQuorum,
+    /// The state of the cluster does not allow it now, for this reason. Try again later.
+    #[error("{0}")]
+    NotNow(String),
 }
 
 impl Services {
@@ -366,10 +369,10 @@ impl Services {
     }
 
     /// Writes only the differences between `doc` and this node's copy, so that changes others have made in the meantime
-    /// stay.
+    /// stay. If the result is taken, the write fails instead after such a change, so that it can be computed again.
     pub(crate) fn change_configuration(&mut self, now: Duration, doc: &Document) -> Result<(), RequestError> {
         let Some(patch) = cib_core::patch::diff_without_version(self.cib(), doc, Ordered::Yes) else {
-            self.confirm_configuration(now);
+            self.confirm_unchanged(now);
             return Ok(());
         };
         let request = CibRequest::new(Operation::Patch).input(patch.document().clone());
@@ -377,17 +380,37 @@ impl Services {
         for (node, name) in settings::lapsed(self.cib(), doc) {
             self.end_transient(&node, name)?;
         }
+        let request = if self.write_results.is_some() { self.if_unchanged(&request) } else { request };
         let request = self.with_rights(request).from(&self.config.name, "crm");
         self.submit_for_client(now, Writer::Client(0), request);
         Ok(())
     }
 
-    /// Makes a write that changes nothing, if its result is taken. It succeeds when the configuration is stored with
-    /// quorum, after all earlier writes of this node. The local copy alone may be stale, or on no disk yet.
-    pub(crate) fn confirm_configuration(&mut self, now: Duration) {
-        if self.write_results.is_some() {
-            self.write_cib(now, Writer::Client(0), &[CibWrite::merge("crm_config", |_, _| {})]);
+    /// A transaction that fails with [`Code::Enxio`] unless the configuration still has its present version.
+    fn if_unchanged(&self, request: &CibRequest) -> CibRequest {
+        let (admin_epoch, epoch, _) = self.cib_version();
+        let path = format!("/cib[not(@admin_epoch!='{admin_epoch}' or @epoch!='{epoch}')]");
+        let condition = CibRequest::new(Operation::Modify).xpath(path).input(Document::new("cib"));
+        let mut transaction = Document::new("cib_transaction");
+        for message in [condition.to_message(), request.to_message()] {
+            transaction.copy(transaction.root(), &message, message.root());
         }
+        CibRequest::new(Operation::Commit).input(transaction)
+    }
+
+    /// As [`Self::confirm_configuration`], for a change that has found nothing to do in the local copy.
+    fn confirm_unchanged(&mut self, now: Duration) {
+        if self.write_results.is_some() {
+            let nothing = CibRequest::new(Operation::Modify).section("crm_config").input(Document::new("crm_config"));
+            let request = self.with_rights(self.if_unchanged(&nothing)).from(&self.config.name, "crm");
+            self.submit_for_client(now, Writer::Client(0), request);
+        }
+    }
+
+    /// Makes a write that changes nothing. It succeeds when the configuration is stored with quorum, after all earlier
+    /// writes of this node. The local copy alone may be stale, or on no disk yet.
+    pub(crate) fn confirm_configuration(&mut self, now: Duration) {
+        self.write_cib(now, Writer::Client(0), &[CibWrite::merge("crm_config", |_, _| {})]);
     }
 
     /// Whether there is a remote node of that name: it was connected before, or a resource is to connect to it.
@@ -513,7 +536,7 @@ impl Services {
             return Err(RequestError::Refused(said.join("\n")));
         }
         if !outcome.changed {
-            self.confirm_configuration(now);
+            self.confirm_unchanged(now);
             return Ok(());
         }
         self.change_configuration(now, &doc)

@@ -14,7 +14,7 @@ pub(crate) const NODES: usize = 3;
 pub(crate) const NEVER: Duration = ms(1_000_000_000);
 const TICK: Duration = ms(5);
 const CRM: &str = "primitive job ocf:demo:Job op monitor interval=2s\n\
-    primitive switch stonith:fence_demo params pcmk_host_map=\"n0:0;n1:1;n2:2;n3:3;n4:4\"";
+    primitive switch stonith:fence_demo params pcmk_host_map=\"n0:0;n1:1;n2:2;n3:3;n4:4;0:0;1:1;2:2;3:3\"";
 
 /// What agents act on.
 #[derive(Default)]
@@ -134,6 +134,8 @@ pub(crate) struct Cluster {
     pub(crate) storage_lies: bool,
     /// Nodes that boot list only themselves.
     pub(crate) is_alone: bool,
+    /// The nodes are called `0` instead of `n0`, and so on. Their ids begin with 1.
+    pub(crate) has_numeric_names: bool,
 }
 
 pub(crate) fn address(at: usize) -> SocketAddr {
@@ -217,11 +219,12 @@ impl Cluster {
     }
 
     fn boot(&self, at: usize) -> EmbeddedNode {
-        let config = NodeConfig::builder(format!("n{at}"), Duration::from_secs(1_800_000_000))
+        let name = |at: usize| if self.has_numeric_names { at.to_string() } else { format!("n{at}") };
+        let config = NodeConfig::builder(name(at), Duration::from_secs(1_800_000_000))
             .members(
                 (0..NODES.max(self.hosts[at].listed))
                     .filter(|&other| !self.is_alone || other == at)
-                    .map(|at| (at as u16 + 1, format!("n{at}"), address(at))),
+                    .map(|at| (at as u16 + 1, name(at), address(at))),
             )
             .token_timeout(Duration::from_secs(1))
             .initial_configuration(CRM);

@@ -86,6 +86,61 @@ fn what_would_be_unsafe_is_refused() {
 }
 
 #[test]
+fn a_lost_member_is_not_removed_after_the_others_have_restarted() {
+    let mut cluster = Cluster::new(1);
+    assert_eq!(cluster.ask(0, |node, now| node.change(now, |it| it.disable("switch"))), Outcome::Stored);
+    cluster.net.partition(|at| at == 2);
+    [0, 1].into_iter().for_each(|at| cluster.crash(at));
+    cluster.pass(30_000);
+    assert!(matches!(cluster.ask(0, remove(2)), Outcome::Refused(RequestError::NotNow(_))));
+}
+
+#[test]
+fn a_member_that_returns_during_its_removal_is_not_fenced() {
+    for head_start in (0..600).step_by(100) {
+        let mut cluster = Cluster::new(1);
+        shut_down(&mut cluster, 2);
+        cluster.hosts[2].boots_at = cluster.net.now;
+        cluster.pass(head_start);
+        let outcome = cluster.ask(0, remove(2));
+        cluster.pass(20_000);
+        assert_eq!(cluster.world.lock().unwrap().fenced, 0, "after {head_start} ms: {outcome:?}");
+    }
+}
+
+#[test]
+fn names_that_are_the_ids_of_other_members_are_not_mistaken_for_them() {
+    let mut cluster = Cluster::unstarted(1, NODES + 1);
+    (cluster.has_numeric_names, cluster.hosts[3].boots_at) = (true, NEVER);
+    cluster.pass(8000);
+    assert_eq!(cluster.ask(0, |node, now| node.add_member(now, (4, "3", address(3)))), Outcome::Stored);
+    start(&mut cluster, 3);
+    assert_eq!(cluster.ask(0, |node, now| node.change(now, |it| it.standby("2"))), Outcome::Stored);
+    cluster.net.partition(|at| at == 3);
+    cluster.pass(20_000);
+    assert_eq!(cluster.ask(0, |node, now| node.remove_member(now, "3")), Outcome::Stored);
+    assert_members(&cluster, &[0, 1, 2]);
+    assert!(cluster.node(0).cib().write().contains("standby"));
+    assert_eq!(cluster.world.lock().unwrap().fenced, 1);
+}
+
+/// n3 has missed the removal of n4, which then starts with its old list.
+#[test]
+#[should_panic(expected = "nobody is fenced")]
+fn known_defect_a_removed_member_takes_one_along_that_has_missed_the_removal() {
+    let mut cluster = Cluster::with_spares(1, 2);
+    for new in [3, 4] {
+        assert_eq!(cluster.ask(0, add(new)), Outcome::Stored);
+        start(&mut cluster, new);
+    }
+    [3, 4].into_iter().for_each(|at| shut_down(&mut cluster, at));
+    assert_eq!(cluster.ask(0, remove(4)), Outcome::Stored);
+    [3, 4].into_iter().for_each(|at| start(&mut cluster, at));
+    cluster.pass(30_000);
+    assert_eq!(cluster.world.lock().unwrap().fenced, 0, "nobody is fenced");
+}
+
+#[test]
 fn a_member_that_has_missed_a_removal_learns_of_it_when_that_is_repeated() {
     let mut cluster = Cluster::with_spares(1, 2);
     for new in [3, 4] {

@@ -4,6 +4,7 @@ use crate::cluster::{Cluster, NODES};
 use harness_node::{Outcome, Request, RequestError};
 use rand::RngExt;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 fn crm(line: &str) -> Request {
@@ -20,6 +21,8 @@ fn value(cluster: &Cluster, at: usize, name: &str) -> Option<u64> {
     let pair = cib.descendants(cib.root()).find(|&pair| cib.attr(pair, "name") == Some(name))?;
     cib.attr(pair, "value")?.parse().ok()
 }
+
+type Edit = fn(policy_core::Cluster) -> policy_core::Cluster;
 
 #[test]
 fn a_start_directly_after_a_stop_counts() {
@@ -62,7 +65,7 @@ fn without_quorum_nothing_succeeds_even_if_it_changes_nothing() {
 #[test]
 fn a_change_can_only_configure() {
     let mut cluster = Cluster::new(1);
-    let changes: [(fn(policy_core::Cluster) -> policy_core::Cluster, &str); 5] = [
+    let changes: [(Edit, &str); 5] = [
         (|_| policy_core::Cluster::new(), "the one that the change was given"),
         (|it| it.lost("n1"), "'the state of n1' is not a part of the configuration"),
         (|it| it.online("n7"), "there is no node 'n7'"),
@@ -108,7 +111,7 @@ fn the_copy_with_the_highest_score_is_promoted() {
 fn the_agents_of_a_removed_service_are_dropped_after_its_stop() {
     let mut cluster = Cluster::new(1);
     let alive = |cluster: &Cluster| Arc::strong_count(&cluster.world.lock().unwrap().copies) - 1;
-    let changes: [(fn(policy_core::Cluster) -> policy_core::Cluster, usize); 5] = [
+    let changes: [(Edit, usize); 5] = [
         (|it| it.service("a", "ocf:demo:Copy").service("b", "ocf:demo:Copy"), 2 * NODES),
         (|it| it.disable("a"), 2 * NODES),
         (|it| it.remove("a"), NODES),
@@ -174,4 +177,43 @@ fn outcomes_are_true_under_partitions() {
         }
     }
     assert!(counts.iter().all(|&count| count > 0), "stored, refused, unknown: {counts:?}");
+}
+
+#[test]
+fn changes_on_two_members_take_effect_one_after_the_other() {
+    let pairs: [(Edit, Edit, &[&str]); 3] = [
+        (|it| it.disable("a"), |it| it.group("g", ["a"]), &["b"]),
+        (|it| it.param("a", "x", 1), |it| it.param("a", "y", 2).disable("b"), &["a"]),
+        (|it| it.disable("a").enable("b"), |it| it.disable("b").enable("a"), &["a", "b"]),
+    ];
+    for (first, second, survivors) in pairs {
+        let mut cluster = Cluster::new(1);
+        let create = |it: policy_core::Cluster| it.service("a", "ocf:demo:Copy").service("b", "ocf:demo:Copy");
+        assert_eq!(cluster.ask(0, |node, now| node.change(now, create)), Outcome::Stored);
+        let requests =
+            [(0, first), (1, second)].map(|(at, edit)| (at, cluster.call(at, |it, now| it.change(now, edit))));
+        cluster.pass(10_000);
+        assert!(requests.iter().all(|key| cluster.outcomes[key] == Outcome::Stored), "{:?}", cluster.outcomes);
+        let up = Vec::from_iter(["a", "b"].into_iter().filter(|name| !running(&cluster, name).is_empty()));
+        assert!(matches!(&up[..], [one] if survivors.contains(one)), "{up:?}");
+    }
+}
+
+#[test]
+fn a_change_that_finds_nothing_to_do_in_a_stale_copy_is_computed_again() {
+    let mut cluster = Cluster::new(1);
+    assert_eq!(cluster.ask(0, |node, now| node.change(now, |it| it.enable("job"))), Outcome::Stored);
+    let stop = cluster.call(0, |node, now| node.change(now, |it| it.disable("job")));
+    let calls = Arc::new(AtomicUsize::new(0));
+    let counted = calls.clone();
+    let enable = move |it: policy_core::Cluster| {
+        counted.fetch_add(1, Ordering::Relaxed);
+        it.enable("job")
+    };
+    cluster.pass_until(5000, |cluster| cluster.node(0).cib().write().contains("Stopped"));
+    assert!(!cluster.node(2).cib().write().contains("Stopped"), "the copy of n2 is stale");
+    assert_eq!(cluster.ask(2, |node, now| node.change(now, enable)), Outcome::Stored);
+    cluster.pass(10_000);
+    assert_eq!((&cluster.outcomes[&(0, stop)], calls.load(Ordering::Relaxed)), (&Outcome::Stored, 2));
+    assert_eq!(cluster.world.lock().unwrap().running.len(), 1);
 }

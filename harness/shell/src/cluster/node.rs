@@ -347,7 +347,7 @@ fn run(arguments: &Arguments) -> Result<Result<(), DriveError>, Problem> {
         places,
         desk: Desk::new(config),
         control,
-        remote_key: Some(Key::in_file(&arguments.remote_key())),
+        remote_key: Some(Key::in_file(arguments.remote_key())),
         log: Box::new(|_| ()),
         reread: Box::new(move || again().map(|read| read.config)),
         stop,

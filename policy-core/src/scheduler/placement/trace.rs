@@ -2,7 +2,8 @@
 //! a trace is wanted.
 
 use super::colocations::Side;
-use crate::scheduler::model::{Cause, ColocationIx, Model, NodeIx, NodeTable, ResourceIx, Score};
+use crate::scheduler::model::{Cause, ColocationIx, Kind, Model, NodeIx, NodeTable, ResourceIx, Role, Score};
+use std::collections::BTreeSet;
 
 /// The most nodes that one line names.
 const NODES: usize = 6;
@@ -32,12 +33,20 @@ pub(super) fn colocation(m: &mut Model, r: ResourceIx, c: ColocationIx, side: Si
         }
         let node = m.assigned_location(m[c].primary).map(|node| m.node_name(node).to_owned());
         let label = format!("{id}, with {primary} (on {})", node.as_deref().unwrap_or("nowhere"));
+        let node = node.or_else(|| nodes_of_instances(m, m[c].primary, m[c].primary_role));
         match id.starts_with('#') {
             true => (label, Cause::ImplicitColocation { primary, node }),
             false => (label, Cause::Colocation { id, primary, node }),
         }
     };
     explained_by(m, r, describe, step);
+}
+
+/// Where the instances of a clone are placed, or those with this role.
+fn nodes_of_instances(m: &Model, clone: ResourceIx, role: Option<Role>) -> Option<String> {
+    let instances = m.leaves(clone).into_iter().filter(|&r| role.is_none_or(|role| m[r].next_role == role));
+    let nodes = BTreeSet::from_iter(instances.filter_map(|r| m[r].assigned_node()).map(|node| m.node_name(node)));
+    (m[clone].kind() >= Kind::Clone && !nodes.is_empty()).then(|| Vec::from_iter(nodes).join(", "))
 }
 
 /// If the step changes a score, `describe` gives the label of its line in the trace, and the cause.
