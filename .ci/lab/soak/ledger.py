@@ -77,6 +77,10 @@ class Ledger:
                 self.effects.faults += [f"while {user} runs: {line}" for user, needed in NEEDS.items()
                                         if needed == role and i in self.running[user]]
             self._interrupt(role, i, now)
+            if role in self._last_node and not self.running[role] and role not in self._down_since:
+                # A live migration was given up half-way.
+                self.effects.interruptions += 1
+                self._down_since[role] = now
         elif phase == "ends":
             for role in [name, "primary"] if (name, action) == ("db", "stop") else [role]:
                 self.active[role].discard(i)
