@@ -45,13 +45,17 @@ fn systemctl(arguments: &[&str]) -> String {
     output.map(|it| String::from_utf8_lossy(&it.stdout).into_owned()).unwrap_or_default()
 }
 
-/// Whether a unit may stop between Pacemaker and Corosync, or Corosync's has a command for its stop.
+/// Whether a unit or a command may run between the stops of Pacemaker and Corosync.
 fn ring_has_users() -> bool {
     let property = |name| systemctl(&["show", "--value", "--property", name, RING_UNIT]);
     let later = property("Before");
     let units = later.split_whitespace().filter(|unit| *unit != "pacemaker.service" && !unit.ends_with(".target"));
     let states = systemctl(&Vec::from_iter(["is-active", "--"].into_iter().chain(units)));
-    states.lines().any(|state| !matches!(state, "inactive" | "failed")) || !property("ExecStop").trim().is_empty()
+    // The package has one of these itself.
+    let afterwards = systemctl(&["show", "--value", "--property", "ExecStopPost", "pacemaker.service"]);
+    states.lines().any(|state| !matches!(state, "inactive" | "failed"))
+        || !property("ExecStop").trim().is_empty()
+        || afterwards.lines().count() > 1
 }
 
 /// A start cancels a stop that waits for other units.
