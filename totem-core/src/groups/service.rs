@@ -163,6 +163,12 @@ impl Groups {
         Ok(())
     }
 
+    /// Makes a join take effect without waiting for its delivery, which is then ignored. Only for a node that has met
+    /// no other yet: they learn of it when they synchronise.
+    pub(crate) fn anticipate_join(&mut self, pid: u32, group: GroupName) {
+        self.deliver_join(self.me, pid, group);
+    }
+
     /// Leaves the group. The change that says so is the last one that the client gets.
     ///
     /// # Errors

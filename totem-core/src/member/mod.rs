@@ -364,6 +364,18 @@ impl Member {
         Ok(connection)
     }
 
+    /// As [`join`](Self::join), before the first input. No other member then sees this one outside the group.
+    ///
+    /// # Errors
+    /// As [`join`](Self::join).
+    #[doc(hidden)]
+    pub fn start_in_group(&mut self, group: GroupName) -> Result<(), CsError> {
+        self.join(group.clone())?;
+        self.groups.anticipate_join(self.process_id, group);
+        self.services_changed();
+        Ok(())
+    }
+
     /// Leaves a group.
     ///
     /// # Errors

@@ -168,7 +168,7 @@ impl RingMember {
 
     /// Lets the others know that this node has no services until [`Wish::Join`].
     pub(crate) fn wait(&mut self) {
-        self.member.join(waiting::group()).expect("a member joins once");
+        self.member.start_in_group(waiting::group()).expect("a member joins once");
     }
 
     /// Reserves ring sequence numbers in advance. From now on the driver reports when one is stored, and the member
