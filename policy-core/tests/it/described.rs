@@ -243,7 +243,7 @@ fn operations_get_their_timeouts_and_are_declared_once() {
         operations,
         [
             "monitor interval=5s timeout=3s",
-            "monitor interval=4s role=Promoted timeout=3s",
+            "monitor role=Promoted interval=4s timeout=3s",
             "stop interval=0s timeout=1500ms"
         ]
     );

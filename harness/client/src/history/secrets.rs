@@ -107,8 +107,8 @@ impl Secrets {
                 doc.set_attr(node, &attribute, MASK);
             }
             let Some(value) = doc.attr(node, "value").map(str::to_owned) else { continue };
-            let mut parents = std::iter::successors(doc.parent(node), |&it| doc.parent(it));
-            let is_of_alert = parents.any(|it| doc.name(it) == "alert");
+            let mut parents = std::iter::successors(Some(node), |&it| doc.parent(it));
+            let is_of_alert = parents.any(|it| matches!(doc.name(it), "alert" | "recipient"));
             if let Some((_, address)) = value.split_once("://").filter(|_| is_of_alert) {
                 // The URL of a webhook is its password.
                 self.learn(address);
