@@ -9,7 +9,7 @@ use crate::admin::{
 };
 use crate::config::builder::Listed;
 use crate::storage::MEMBERS_FILE;
-use crate::{Node, NodeConfig, NodeError, RequestError, Stored};
+use crate::{Node, NodeConfig, NodeError, RequestError, Services, Stored};
 use bytes::Bytes;
 use policy_core::scheduler::model::Model;
 use policy_core::{Cluster, Options};
@@ -165,8 +165,8 @@ fn failure(error: PushError) -> Outcome {
         PushError::Rejected(cause) | PushError::RolledBack { cause, .. } => *cause,
         cause => cause,
     };
-    Outcome::Refused(RequestError::Refused(match cause {
-        PushError::Unsupported(names) => format!("an older release runs on {}", names.join(", ")),
+    Outcome::Refused(RequestError::NotNow(match cause {
+        PushError::Unsupported(names) => format!("not joined yet, or of an older release: {}", names.join(", ")),
         cause => cause.to_string().replace(" (or use --force)", ""),
     }))
 }
@@ -191,14 +191,21 @@ fn new_list(now: Duration, node: &Node, change: MemberChange) -> Result<List, Re
         }
         MemberChange::Remove(name) => {
             members.retain(|(_, other, _)| !other.eq_ignore_ascii_case(&name));
-            check_down(now, node, &name).map_err(RequestError::NotNow)?;
+            services.check_down(now, &name).map_err(RequestError::NotNow)?;
+            // It may have run before its entry was stored. The coordinator adds one, and fences it.
+            let is_unseen = services.planning.unseen.iter().any(|&id| services.name_of(id) == name);
+            if !services.has_coordinator() || (is_unseen && !is_configured(node, &name)) {
+                return Err(RequestError::NotNow(format!(
+                    "the cluster is starting, and has yet to account for {name}"
+                )));
+            }
             let (cib, calendar) = (node.cib(), services.config.epoch + now);
             if cib.path(cib.root(), &["configuration", "resources"]).and_then(|all| cib.find_id(all, &name)).is_some() {
                 return Err(refused(format!("{name} is the name of a resource")));
             }
             if is_configured(node, &name) {
                 Cluster::reconfigured(cib, calendar, |cluster| cluster.remove(&name))
-                    .map_err(|error| refused(error.to_string()))?;
+                    .map_err(|error| RequestError::NotNow(error.to_string()))?;
             }
             name
         }
@@ -211,20 +218,24 @@ fn new_list(now: Duration, node: &Node, change: MemberChange) -> Result<List, Re
     Ok(List { members, changed })
 }
 
-/// Fails unless a member is known to run nothing. Once it is removed, nobody would fence it.
-fn check_down(now: Duration, node: &Node, name: &str) -> Result<(), String> {
-    let services = &node.services;
-    if services.members.iter().any(|&id| services.name_of(id).eq_ignore_ascii_case(name)) {
-        return Err(format!("{name} is running: shut it down first"));
-    }
-    let options = Options::at((services.config.epoch + now).as_secs().cast_signed());
-    let m = Model::read(node.cib(), &options).map_err(|error| error.to_string())?;
-    // That includes one that has not been seen since the cluster has restarted.
-    match m.node(name).map(|node| &m[node]) {
-        Some(state) if state.online() || (state.unclean() && m.options.fencing_enabled) => {
-            Err(format!("services may still run on {name}: wait until it has been shut down or fenced"))
+impl Services {
+    /// Fails unless a member is known to run nothing. Once it is removed, nobody would fence it.
+    pub(crate) fn check_down(&self, now: Duration, name: &str) -> Result<(), String> {
+        let Some(id) = self.config.whole_cluster().into_iter().find(|&id| self.name_of(id) == name) else {
+            return Ok(());
+        };
+        if self.members.contains(&id) {
+            return Err(format!("{name} is running: shut it down first"));
         }
-        _ => Ok(()),
+        let options = Options::at((self.config.epoch + now).as_secs().cast_signed());
+        let m = Model::read(self.cib(), &options).map_err(|error| error.to_string())?;
+        let state = m.node(name).map(|node| &m[node]);
+        // After a restart of the cluster, the record knows nothing, and a member that has not been seen is unclean.
+        let awaits_fencing = state.is_some_and(|it| it.unclean()) || !self.ownership.is_accounted_for(id);
+        if state.is_some_and(|it| it.online()) || (awaits_fencing && m.options.fencing_enabled) {
+            return Err(format!("services may still run on {name}: wait until it has been shut down or fenced"));
+        }
+        Ok(())
     }
 }
 
@@ -294,8 +305,15 @@ impl Host for Machine<'_> {
     fn validate(&self, conf: &Content) -> io::Result<Validated> {
         let (new, config) = (List::read(conf)?, &self.node.services.config);
         let own = config.members().ok_or_else(|| io::Error::other(NOT_BUILT))?;
-        // Quorums are sure to overlap only if the lists differ by one member.
-        if let Some((_, name, _)) = new.others(&own).symmetric_difference(&new.others(&new.members)).next() {
+        // Quorums are sure to overlap only if the lists differ by one member. Removals that this node has missed were
+        // such steps: they have deleted the entries, too.
+        let (old, others) = (new.others(&own), new.others(&new.members));
+        let was_removed = |member: &Listed| {
+            old.contains(member)
+                && !is_configured(self.node, &member.1)
+                && self.node.services.check_down(self.now, &member.1).is_ok()
+        };
+        if let Some((_, name, _)) = old.symmetric_difference(&others).find(|member| !was_removed(member)) {
             return Err(io::Error::other(format!("the members disagree about {name}: add or remove it again")));
         }
         Ok(Validated::new(config.with_members(&new.members).map_err(io::Error::other)?.totem, Vec::new(), Vec::new()))
@@ -314,7 +332,7 @@ impl Host for Machine<'_> {
         let is_removal = list.members.iter().all(|(_, name, _)| !name.eq_ignore_ascii_case(&list.changed));
         // It may have come back since the change began. A rollback must not fail.
         if is_removal && self.files.written != self.files.committed {
-            check_down(now, node, &list.changed).map_err(io::Error::other)?;
+            node.services.check_down(now, &list.changed).map_err(io::Error::other)?;
         }
         let NodeConfig { totem, ports, .. } =
             node.services.config.with_members(&list.members).map_err(io::Error::other)?;

@@ -240,7 +240,8 @@ impl EmbeddedNode {
     /// with [`RequestError::NotNow`]. Erase its storage afterwards. If there is no such member, nothing changes. Repeat
     /// the call after [`Outcome::Unknown`], and when a member that was absent has returned.
     pub fn remove_member(&mut self, now: Duration, name: impl Into<String>) -> RequestId {
-        self.enqueue(now, Task::Members(MemberChange::Remove(name.into())))
+        let name = self.node.services.canonical_name(&name.into());
+        self.enqueue(now, Task::Members(MemberChange::Remove(name)))
     }
 
     /// Submits a request that [`change`](Self::change) cannot express, such as a cleanup or a line of `crm`.

@@ -75,6 +75,8 @@ struct Writes {
     has_effect: bool,
     /// Whether a write was computed from a configuration that has changed since.
     is_outdated: bool,
+    /// What is wrong with the request. The writes then only confirm that the local copy was current.
+    refusal: Option<RequestError>,
     /// The task, if it can be computed again.
     repeatable: Option<Task>,
     deadline: Duration,
@@ -82,6 +84,10 @@ struct Writes {
 
 impl Writes {
     fn outcome(self) -> Outcome {
+        if let Some(refusal) = self.refusal {
+            let is_confirmed = self.error.is_none() && self.pending.is_empty();
+            return Outcome::Refused(if is_confirmed { refusal } else { RequestError::NoQuorum });
+        }
         match self.error {
             None if self.pending.is_empty() => Outcome::Stored,
             Some(error) if self.pending.is_empty() && !self.has_effect => Outcome::Refused(error),
@@ -109,7 +115,7 @@ pub(super) struct Requests {
     pushing: Option<(RequestId, Option<String>)>,
     /// The last removal whose list was stored. It cannot end as refused any more.
     half_done: Option<RequestId>,
-    /// Set after an unknown outcome: that write may still arrive.
+    /// Set while an earlier request may still arrive, as after an unknown outcome.
     needs_barrier: bool,
     /// The last request that was computed again, and how often.
     attempts: Option<(RequestId, u32)>,
@@ -183,14 +189,24 @@ impl Requests {
     fn start(&mut self, now: Duration, node: &mut Node, members: &mut Members, id: RequestId, task: Task) {
         let writes = match task {
             Task::Request(request) => {
+                // Nothing reports when a transient attribute has arrived, but a later write arrives after it.
+                self.needs_barrier |= matches!(request, Request::Attribute { permanent: false, .. });
                 let is_computed = matches!(request, Request::Configure(_) | Request::Crm(_));
                 let repeatable = is_computed.then(|| Task::Request(request.clone()));
                 let take = |node: &mut Node| node.services.take_request(now, Asker::default(), request);
                 Writes { repeatable, ..write(now, node, Purpose::Request(id), take) }
             }
             Task::Change(mut change) => {
-                let writes = write(now, node, Purpose::Request(id), |node| reconfigure(now, node, &mut change));
-                Writes { repeatable: Some(Task::Change(change)), ..writes }
+                let mut refusal = None;
+                let writes = write(now, node, Purpose::Request(id), |node| match reconfigure(now, node, &mut change) {
+                    Err(error @ RequestError::Configuration(_)) => {
+                        refusal = Some(error);
+                        node.services.confirm_unchanged(now);
+                        Ok(())
+                    }
+                    other => other,
+                });
+                Writes { refusal, repeatable: Some(Task::Change(change)), ..writes }
             }
             Task::Members(change) => {
                 let removed = change.removed().map(str::to_owned);
@@ -288,7 +304,8 @@ fn write(
     // The revocation of a ticket takes effect here even if it then fails for lack of quorum.
     let has_effect = pending.iter().any(|key| services.replica.withdraws_ticket(replica::RequestId(*key)));
     let deadline = now + WRITE_TIMEOUT;
-    let mut writes = Writes { purpose, pending, error, has_effect, is_outdated: false, repeatable: None, deadline };
+    let mut writes =
+        Writes { purpose, pending, error, has_effect, is_outdated: false, refusal: None, repeatable: None, deadline };
     node.pump(now);
     let results = node.services.write_results.iter_mut();
     for (key, result) in results.flat_map(|results| results.extract_if(.., |(key, _)| keys.contains(key))) {

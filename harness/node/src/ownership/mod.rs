@@ -118,6 +118,14 @@ impl Ownership {
         self.record.is_target(resource, &machine(me, remote))
     }
 
+    /// Whether an absent member is known to have no claim, and to grant none.
+    pub(crate) fn is_accounted_for(&self, id: NodeId) -> bool {
+        let (record, name) = (&self.record, member(id));
+        record.is_settled()
+            && record.unaccounted().all(|node| *node != name)
+            && record.claims(Role::Started, |_| true).iter().all(|(owner, _)| *owner != name)
+    }
+
     pub(crate) fn is_claimed(&self, resource: &str) -> bool {
         self.record.owners(resource).next().is_some()
     }

@@ -9,6 +9,7 @@ pub(crate) mod records;
 mod status_protection;
 
 use crate::agent_writes::PROMOTED_AGENT;
+use crate::ownership::configured_members;
 use crate::services::work::Task;
 use crate::services::{OWN_CLIENT, Writer};
 use crate::{Asker, Cleanup, Services};
@@ -20,6 +21,7 @@ use cib_core::rules::DateTime;
 use cib_core::xml::{Document, TextError, check_text, sanitize_id};
 use policy_core::coordinator::attributes::{self, Update};
 use policy_core::coordinator::controller::CibWrite;
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// A request to a node.
@@ -377,6 +379,11 @@ impl Services {
         };
         let request = CibRequest::new(Operation::Patch).input(patch.document().clone());
         self.permit(&request)?;
+        if self.write_results.is_some() {
+            let kept = BTreeSet::from_iter(configured_members(doc));
+            let mut deleted = configured_members(self.cib()).filter(|member| !kept.contains(member));
+            deleted.try_for_each(|(_, name)| self.check_down(now, name)).map_err(RequestError::NotNow)?;
+        }
         for (node, name) in settings::lapsed(self.cib(), doc) {
             self.end_transient(&node, name)?;
         }
@@ -398,8 +405,8 @@ impl Services {
         CibRequest::new(Operation::Commit).input(transaction)
     }
 
-    /// As [`Self::confirm_configuration`], for a change that has found nothing to do in the local copy.
-    fn confirm_unchanged(&mut self, now: Duration) {
+    /// As [`Self::confirm_configuration`], for a change that has found nothing to do in the local copy, or an error.
+    pub(crate) fn confirm_unchanged(&mut self, now: Duration) {
         if self.write_results.is_some() {
             let nothing = CibRequest::new(Operation::Modify).section("crm_config").input(Document::new("crm_config"));
             let request = self.with_rights(self.if_unchanged(&nothing)).from(&self.config.name, "crm");
@@ -441,6 +448,9 @@ impl Services {
         check_pair("attribute", name, value)?;
         let remote = self.remote_node(node);
         let id = match self.node_id(node) {
+            Ok(id) if self.write_results.is_some() && self.is_about_to_join(id) => {
+                return Err(RequestError::NotNow(format!("{node} has not joined yet")));
+            }
             Ok(id) => id.to_string(),
             Err(_) if remote => node.to_owned(),
             Err(error) => return Err(error),
@@ -460,6 +470,13 @@ impl Services {
         Ok(())
     }
 
+    /// Whether a node was added, and has never joined. With an entry in the CIB, it would be fenced as unseen.
+    fn is_about_to_join(&self, id: u32) -> bool {
+        !self.in_group.contains(&id)
+            && !self.planning.unseen.contains(&id)
+            && configured_members(self.cib()).all(|member| member.0 != id)
+    }
+
     /// Deletes the unconditional values of a node attribute that have another id than [`node_attribute`] gives it.
     fn remove_other_values(&self, node_id: &str, name: &str) -> Vec<CibWrite> {
         let (doc, own) = (self.cib(), sanitize_id(&format!("nodes-{node_id}-{name}")));
@@ -476,8 +493,11 @@ impl Services {
     /// one.
     fn end_transient(&mut self, node: &str, name: &str) -> Result<(), RequestError> {
         match self.attributes().get(name).and_then(|attribute| attribute.values.get(&node.to_lowercase())) {
-            Some(_) => self.change_attributes(attributes::Request::update(name, None, node)),
-            None => Ok(()),
+            // Without quorum the permanent one is refused, and a program is told that nothing has changed.
+            Some(_) if self.quorate || self.write_results.is_none() => {
+                self.change_attributes(attributes::Request::update(name, None, node))
+            }
+            _ => Ok(()),
         }
     }
 

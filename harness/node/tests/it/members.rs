@@ -1,7 +1,7 @@
 //! Members are added and removed while the job runs.
 
 use crate::cluster::{Cluster, NEVER, NODES, address};
-use harness_node::{EmbeddedNode, Outcome, RequestError, RequestId};
+use harness_node::{EmbeddedNode, Outcome, Request, RequestError, RequestId};
 use rand::RngExt;
 use std::time::Duration;
 
@@ -93,6 +93,67 @@ fn a_lost_member_is_not_removed_after_the_others_have_restarted() {
     [0, 1].into_iter().for_each(|at| cluster.crash(at));
     cluster.pass(30_000);
     assert!(matches!(cluster.ask(0, remove(2)), Outcome::Refused(RequestError::NotNow(_))));
+    // Nor is its entry, without which nobody would fence it.
+    assert!(refusal(cluster.ask(0, |node, now| node.change(now, |it| it.remove("n2")))).contains("may still run"));
+    let delete = Request::Crm("node delete n2".to_owned());
+    assert!(refusal(cluster.ask(0, |node, now| node.submit(now, delete))).contains("may still run"));
+}
+
+/// It may have run, and the others may have lost power before they had stored its entry.
+#[test]
+fn a_new_member_is_fenced_before_its_removal_if_the_others_have_restarted() {
+    let mut cluster = Cluster::with_spares(1, 1);
+    assert_eq!(cluster.ask(0, add(3)), Outcome::Stored);
+    (0..NODES).for_each(|at| cluster.crash(at));
+    cluster.pass(4000);
+    while cluster.ask(1, remove(3)) != Outcome::Stored {
+        assert!(cluster.net.now < Duration::from_secs(120), "it is refused for ever");
+        cluster.pass(20);
+    }
+    assert_eq!(cluster.world.lock().unwrap().fenced, 1);
+}
+
+#[test]
+fn a_member_gets_no_attribute_before_it_has_joined() {
+    let mut cluster = Cluster::with_spares(1, 1);
+    assert_eq!(cluster.ask(0, add(3)), Outcome::Stored);
+    let standby = Request::Standby { node: "n3".to_owned(), standby: true };
+    assert!(refusal(cluster.ask(0, |node, now| node.submit(now, standby))).contains("n3 has not joined"));
+}
+
+#[test]
+fn a_member_that_has_missed_two_removals_learns_of_both() {
+    let mut cluster = Cluster::with_spares(1, 3);
+    for new in [3, 4, 5] {
+        assert_eq!(cluster.ask(0, add(new)), Outcome::Stored);
+        start(&mut cluster, new);
+    }
+    shut_down(&mut cluster, 3);
+    for old in [5, 4] {
+        shut_down(&mut cluster, old);
+        assert_eq!(cluster.ask(0, remove(old)), Outcome::Stored);
+    }
+    start(&mut cluster, 3);
+    assert_eq!(cluster.ask(0, remove(4)), Outcome::Stored);
+    cluster.pass(5000);
+    assert_members(&cluster, &[0, 1, 2, 3]);
+}
+
+#[test]
+#[should_panic(expected = "nobody is fenced")]
+fn known_defect_a_new_member_is_fenced_if_it_shuts_down_while_it_joins() {
+    for wait in (0..200).step_by(10) {
+        let mut cluster = Cluster::with_spares(1, 1);
+        assert_eq!(cluster.ask(0, add(3)), Outcome::Stored);
+        (cluster.hosts[3].listed, cluster.hosts[3].boots_at) = (4, cluster.net.now);
+        for number in 0..40 {
+            cluster.call(number % NODES, |node, now| node.change(now, move |it| it.meta("job", "a", number)));
+        }
+        cluster.pass_until(5000, |cluster| cluster.hosts[3].node.as_ref().is_some_and(|it| it.status().quorate));
+        cluster.pass(wait);
+        shut_down(&mut cluster, 3);
+        assert_eq!(cluster.world.lock().unwrap().fenced, 0, "nobody is fenced");
+    }
 }
 
 #[test]
@@ -152,7 +213,8 @@ fn a_member_that_has_missed_a_removal_learns_of_it_when_that_is_repeated() {
     cluster.hosts[3].boots_at = cluster.net.now;
     cluster.pass(10_000);
     let another = |node: &mut EmbeddedNode, now| node.add_member(now, (9, "n8", address(8)));
-    assert!(refusal(cluster.ask(0, another)).contains("disagree about n4"));
+    assert!(refusal(cluster.ask(3, another)).contains("n4 is absent"));
+    assert!(refusal(cluster.ask(3, remove(7))).contains("disagree about n4"));
     assert_eq!(cluster.ask(0, remove(4)), Outcome::Stored);
     cluster.pass(5000);
     assert_members(&cluster, &[0, 1, 2, 3]);

@@ -217,3 +217,22 @@ fn a_change_that_finds_nothing_to_do_in_a_stale_copy_is_computed_again() {
     assert_eq!((&cluster.outcomes[&(0, stop)], calls.load(Ordering::Relaxed)), (&Outcome::Stored, 2));
     assert_eq!(cluster.world.lock().unwrap().running.len(), 1);
 }
+
+#[test]
+fn an_error_in_a_stale_copy_is_not_reported() {
+    let mut cluster = Cluster::new(1);
+    cluster.call(0, |node, now| node.change(now, |it| it.service("a", "ocf:demo:Copy")));
+    cluster.pass_until(5000, |cluster| cluster.node(0).cib().write().contains("Copy"));
+    assert!(!cluster.node(2).cib().write().contains("Copy"), "the copy of n2 is stale");
+    assert_eq!(cluster.ask(2, |node, now| node.change(now, |it| it.disable("a"))), Outcome::Stored);
+}
+
+#[test]
+fn a_standby_until_reboot_ends_with_the_next_request() {
+    let mut cluster = Cluster::new(1);
+    let (node, name, value) = ("n1".to_owned(), "standby".to_owned(), Some("on".to_owned()));
+    cluster.request(0, Request::Attribute { node, name, value, delay_ms: None, permanent: false });
+    cluster.request(0, Request::Standby { node: "n1".to_owned(), standby: false });
+    cluster.pass(5000);
+    assert!(!cluster.node(0).cib().write().contains(r#"name="standby" value="on""#));
+}
