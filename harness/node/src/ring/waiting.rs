@@ -23,6 +23,7 @@ pub(super) struct Waiting {
     report: Option<QuorumChange>,
     /// The members that have had quorum without waiting ones, if the services were last told of quorum.
     holders: Option<Vec<NodeId>>,
+    has_had_quorum: bool,
 }
 
 impl Waiting {
@@ -36,16 +37,25 @@ impl Waiting {
     pub(super) fn translate(&mut self, member: &Member, report: QuorumChange) -> QuorumChange {
         self.read(member);
         let active = Vec::from_iter(report.members.iter().copied().filter(|node| !self.nodes.contains(node)));
-        // A node that arrives can raise the quorum, as with `last_man_standing`. That must not stop the services.
-        let is_kept = || self.holders.as_ref().is_some_and(|all| all.iter().all(|node| active.contains(node)));
-        let suffice = || {
-            let info = member.status().votes.and_then(|votes| votes.info(NodeId(0)).ok());
-            info.is_some_and(|info| info.total.saturating_sub(self.votes(member)) >= info.quorum)
-        };
-        let quorate = report.quorate && (self.nodes.is_empty() || is_kept() || suffice());
+        let quorate = report.quorate && (self.nodes.is_empty() || self.suffice(member, &active));
+        self.has_had_quorum |= quorate;
         self.holders = quorate.then_some(active);
         self.report = Some(report.clone());
         QuorumChange { quorate, ..report }
+    }
+
+    /// Whether the members that do not wait have quorum, given that the ring has it.
+    fn suffice(&self, member: &Member, active: &[NodeId]) -> bool {
+        let Some(info) = member.status().votes.and_then(|votes| votes.info(NodeId(0)).ok()) else { return false };
+        let (votes, holders) = (info.total.saturating_sub(self.votes(member)), self.holders.as_deref());
+        // A node that arrives can raise the quorum, as with `last_man_standing`. That must not stop the services.
+        let is_kept = holders.is_some_and(|all| all.iter().all(|node| active.contains(node)));
+        // The ring has quorum, so the other half has none, and this one knows all that the last quorum knew.
+        let wins_tie = info.auto_tie_breaker
+            && votes.saturating_mul(2) >= info.highest_expected
+            && holders.is_some_and(|all| active.iter().all(|node| all.contains(node)));
+        // With `wait_for_all`, only a waiting node may have the latest configuration.
+        is_kept || wins_tie || (votes >= info.quorum && (self.has_had_quorum || !info.wait_for_all))
     }
 
     /// A new report for the services, if they gain or lose quorum although the ring does not. The ring must be settled.
@@ -81,15 +91,22 @@ mod tests {
 
     #[derive(Default)]
     struct Ring {
-        nodes: [Option<Node>; 3],
+        nodes: Vec<Option<Node>>,
+        /// Changes the options of the nodes that start.
+        quorum: Option<fn(&mut NodeConfig)>,
         now: Duration,
     }
 
     impl Ring {
+        fn new(size: usize) -> Ring {
+            Ring { nodes: (0..size).map(|_| None).collect(), ..Ring::default() }
+        }
+
         fn start(&mut self, at: usize, is_held: bool) {
-            let members = (0..3).map(|at| (at as u16 + 1, format!("n{at}"), address(at)));
+            let members = (0..self.nodes.len()).map(|at| (at as u16 + 1, format!("n{at}"), address(at)));
             let config = NodeConfig::builder(format!("n{at}"), Duration::from_secs(1_800_000_000)).members(members);
-            let config = config.initial_configuration("property stonith-enabled=false").build().unwrap();
+            let mut config = config.initial_configuration("property stonith-enabled=false").build().unwrap();
+            self.quorum.into_iter().for_each(|change| change(&mut config));
             let start = if is_held { Node::held } else { Node::new };
             self.nodes[at] = Some(start(config, Stored::default(), self.now).unwrap());
         }
@@ -99,11 +116,11 @@ mod tests {
             let (end, mut has_had) = (self.now + ms(20_000), false);
             while self.now < end {
                 self.now += ms(5);
-                for at in 0..3 {
+                for at in 0..self.nodes.len() {
                     self.nodes[at].iter_mut().for_each(|node| node.handle_timeout(self.now));
                     for output in Vec::from_iter(std::iter::from_fn(|| self.nodes[at].as_mut()?.poll_output())) {
                         let Output::Transmit { to, datagram, .. } = output else { continue };
-                        let target = (0..3).find(|&other| address(other).ip() == to.ip()).unwrap();
+                        let target = (0..self.nodes.len()).find(|&other| address(other).ip() == to.ip()).unwrap();
                         if let Some(node) = &mut self.nodes[target] {
                             node.handle_datagram(self.now, 0, address(at), datagram);
                         }
@@ -121,7 +138,7 @@ mod tests {
 
     #[test]
     fn a_held_node_gives_quorum_to_the_ring_and_not_to_the_services() {
-        let mut ring = Ring::default();
+        let mut ring = Ring::new(3);
         ring.start(0, false);
         ring.start(1, true);
         assert_eq!(ring.pass(), (false, false));
@@ -135,5 +152,42 @@ mod tests {
         ring.nodes[1].as_mut().unwrap().services.release(ring.now);
         ring.nodes[1].as_mut().unwrap().pump(ring.now);
         assert_eq!(ring.pass(), (true, true));
+    }
+
+    #[test]
+    fn a_held_node_does_not_end_the_wait_for_all() {
+        let mut ring = Ring { quorum: Some(|config| config.totem.quorum.two_node = true), ..Ring::new(2) };
+        ring.start(0, false);
+        ring.start(1, true);
+        assert_eq!(ring.pass(), (false, false));
+        assert!(ring.first().member().status().votes.unwrap().is_quorate());
+    }
+
+    #[test]
+    fn a_held_node_takes_no_tie_breaker_away() {
+        let mut ring = Ring { quorum: Some(|config| config.totem.quorum.auto_tie_breaker = true), ..Ring::new(4) };
+        (0..4).for_each(|at| ring.start(at, false));
+        assert_eq!(ring.pass(), (true, true));
+        ring.nodes[3] = None;
+        ring.pass();
+        ring.start(3, true);
+        ring.pass();
+        ring.nodes[2] = None;
+        assert_eq!(ring.pass(), (true, true));
+    }
+
+    #[test]
+    #[should_panic(expected = "another coordinator")]
+    fn known_defect_a_coordinator_that_keeps_its_ring_is_not_replaced() {
+        let mut ring = Ring::new(3);
+        (0..3).for_each(|at| ring.start(at, false));
+        (0..2).for_each(|_| _ = ring.pass());
+        let leaving = ring.nodes.iter().flatten().position(|node| node.is_dc()).unwrap();
+        let node = ring.nodes[leaving].as_mut().unwrap();
+        node.services.keep_ring(ring.now, true);
+        node.shutdown(ring.now);
+        ring.pass();
+        let mut others = ring.nodes.iter().flatten().enumerate().filter(|(at, _)| *at != leaving);
+        assert!(others.any(|(_, node)| node.is_dc()), "another coordinator");
     }
 }
