@@ -26,7 +26,7 @@ tr -d - </proc/sys/kernel/random/uuid >/etc/machine-id
 """
 # No node has the right to reboot, so the lab does it when sbd logs that it tries.
 RESETS = """[Service]
-ExecStart=/bin/journalctl --quiet --follow --lines=0 --identifier=sbd "--grep=Rebooting system"
+ExecStart=/bin/sh -c 'journalctl --quiet --follow --lines=0 --identifier=sbd | grep --line-buffered "Rebooting system"'
 StandardOutput=file:{folder}/reset.%H
 [Install]
 WantedBy=multi-user.target

@@ -93,7 +93,8 @@ class Auditor:
         c = self.c
         yield from effects.faults
         yield from (f"a service was stopped on n{i}" for i in effects.stopped_on - set(t.may_stop_on))
-        yield from (f"n{i} was fenced or reset" for i in Counter(i for i, _ in switched_off) - Counter(t.may_be_fenced))
+        for i in Counter(i for i, _ in switched_off) - Counter(t.may_be_fenced):
+            yield f"n{i} was {' and '.join(how for node, how in switched_off if node == i)}"
         for failure in self._status(1).iter("failure"):
             if failure.attrib["op_key"].split("_")[0] not in t.may_fail:
                 yield f"{failure.get('op_key')} has failed on {failure.get('node')}: {failure.get('exitreason')}"
