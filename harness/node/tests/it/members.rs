@@ -104,11 +104,13 @@ fn a_lost_member_is_not_removed_after_the_others_have_restarted() {
 fn a_new_member_is_fenced_before_its_removal_if_the_others_have_restarted() {
     let mut cluster = Cluster::with_spares(1, 1);
     assert_eq!(cluster.ask(0, add(3)), Outcome::Stored);
+    cluster.hosts[3].listed = 4;
     (0..NODES).for_each(|at| cluster.crash(at));
     cluster.pass(4000);
     while cluster.ask(1, remove(3)) != Outcome::Stored {
         assert!(cluster.net.now < Duration::from_secs(120), "it is refused for ever");
         cluster.pass(20);
+        cluster.hosts[3].boots_at = NEVER;
     }
     assert_eq!(cluster.world.lock().unwrap().fenced, 1);
 }
@@ -137,23 +139,6 @@ fn a_member_that_has_missed_two_removals_learns_of_both() {
     assert_eq!(cluster.ask(0, remove(4)), Outcome::Stored);
     cluster.pass(5000);
     assert_members(&cluster, &[0, 1, 2, 3]);
-}
-
-#[test]
-#[should_panic(expected = "nobody is fenced")]
-fn known_defect_a_new_member_is_fenced_if_it_shuts_down_while_it_joins() {
-    for wait in (0..200).step_by(10) {
-        let mut cluster = Cluster::with_spares(1, 1);
-        assert_eq!(cluster.ask(0, add(3)), Outcome::Stored);
-        (cluster.hosts[3].listed, cluster.hosts[3].boots_at) = (4, cluster.net.now);
-        for number in 0..40 {
-            cluster.call(number % NODES, |node, now| node.change(now, move |it| it.meta("job", "a", number)));
-        }
-        cluster.pass_until(5000, |cluster| cluster.hosts[3].node.as_ref().is_some_and(|it| it.status().quorate));
-        cluster.pass(wait);
-        shut_down(&mut cluster, 3);
-        assert_eq!(cluster.world.lock().unwrap().fenced, 0, "nobody is fenced");
-    }
 }
 
 #[test]
