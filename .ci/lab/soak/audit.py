@@ -99,7 +99,8 @@ class Auditor:
             if failure.attrib["op_key"].split("_")[0] not in t.may_fail:
                 yield f"{failure.get('op_key')} has failed on {failure.get('node')}: {failure.get('exitreason')}"
         configuration = c.must(1, "cibadmin --query --scope crm_config")
-        yield from (f"the acknowledged change {name} IS LOST" for name in self._acknowledged if name not in configuration)
+        lost = [name for name in self._acknowledged if name not in configuration]
+        yield from (f"the acknowledged change {name} IS LOST" for name in lost)
         for i in c.members if c.is_ours else []:
             yield from c.run(i, "journalctl --quiet --merge --output=cat --grep='panicked at'").stdout.splitlines()
             yield from self._growth(i)
