@@ -82,9 +82,9 @@ class Ledger:
                 self.effects.interruptions += 1
                 self._down_since[role] = now
         elif phase == "ends":
-            for role in [name, "primary"] if (name, action) == ("db", "stop") else [role]:
-                self.active[role].discard(i)
-                self.running[role].discard(i)
+            for ended in [name, "primary"] if (name, action) == ("db", "stop") else [role]:
+                self.active[ended].discard(i)
+                self.running[ended].discard(i)
 
     def _begin(self, role: str, i: int, line: str) -> None:
         if role in EXCLUSIVE and (others := self.active[role] - {i}):

@@ -63,7 +63,8 @@ class Soak:
     def perform(self, number: int, c: Cluster, auditor: Auditor) -> bool:
         """Returns whether the cluster can be used further."""
         name, t = self.name_of(number), Trial(f"{self.options.seed} {self.shape} {number}", c.members)
-        began, faults = time.time(), []
+        began = time.time()
+        faults: list[str] = []
         outcome = self.outcomes[number] = Outcome(name, Effects(), 0, faults, has_recovered=False)
         try:
             auditor.reset()
