@@ -36,6 +36,8 @@ pub(crate) struct Departures {
     pub(crate) awaited: BTreeSet<NodeId>,
     /// How many votes of members make a quorum.
     needed_votes: u32,
+    /// The members that run only their ring. Their votes do not count.
+    pub(crate) waiting: BTreeSet<NodeId>,
     /// As of this number of changes of the CIB.
     unmanaged: Option<(u64, Unmanaged)>,
     /// While a departure waits for this node's withdrawal: when it gives that up.
@@ -116,7 +118,7 @@ impl Services {
     pub(crate) fn present_quorum(&self) -> Option<Quorum> {
         self.quorate.then(|| Quorum {
             votes: self.promises.votes().clone(),
-            members: self.members.iter().copied().collect(),
+            members: &BTreeSet::from_iter(self.members.iter().copied()) - &self.watchdogs.departures.waiting,
             needed: self.watchdogs.departures.needed_votes,
             tie_breaker: self.tie_breaker(),
         })

@@ -2,7 +2,7 @@
 
 mod failure_detection;
 pub(crate) mod mismatches;
-mod waiting;
+pub(crate) mod waiting;
 
 use crate::event::Order;
 use crate::peers::codec::Group;
@@ -77,6 +77,8 @@ pub enum Wish {
     CancelWaitForAll,
     /// Use this [priority](Signs::priority) from now on. Its order among the other commands does not matter.
     Prioritise(u32),
+    /// Leave the groups of all nodes, and stay in the ring for local programs.
+    LeaveGroups,
 }
 
 /// What the driver has to do for a ring member that is driven on its own, in order.
@@ -203,8 +205,7 @@ impl RingMember {
         let votes = self.member.status().votes.filter(|_| self.is_settled())?;
         let info = votes.info(totem_core::wire::NodeId(0)).ok()?;
         let device = if info.flags.has(totem_core::quorum::Flags::CAST_VOTE) { info.device_votes } else { 0 };
-        let needed = if info.allow_downscale { 0 } else { info.quorum.saturating_sub(device) };
-        Some(needed.saturating_add(self.waiting.votes(&self.member)))
+        Some(if info.allow_downscale { 0 } else { info.quorum.saturating_sub(device) })
     }
 
     /// How many messages of the services the ring has not taken yet.
@@ -245,7 +246,7 @@ impl RingMember {
                 return Some(output);
             }
             let Some(output) = self.member.poll_output() else {
-                return self.look_for_pacemaker().or_else(|| self.look_for_quorum());
+                return self.look_for_groups().or_else(|| self.look_for_quorum());
             };
             let output = match output {
                 member::Output::Group(change) if change.group == waiting::group() => continue,
@@ -255,9 +256,10 @@ impl RingMember {
             // The services must select their protocol before they learn of new members or quorum. Otherwise they could
             // start resources that Pacemaker already runs.
             if matches!(output, member::Output::Group(_) | member::Output::Quorum(_))
-                && let Some(group_change) = self.look_for_pacemaker()
+                && let Some(group_change) = self.look_for_groups()
             {
-                self.outputs.push_back(EventOr::Output(RingOutput::Tell(output)));
+                let another = self.look_for_groups();
+                self.outputs.extend(another.into_iter().chain([EventOr::Output(RingOutput::Tell(output))]));
                 return Some(group_change);
             }
             if let Some(Lapse::SetBack(_)) = self.member.take_lapse() {
@@ -281,6 +283,15 @@ impl RingMember {
         let report =
             (self.waiting.may_change(&self.member) && self.is_settled()).then(|| self.waiting.poll(&self.member));
         Some(EventOr::Output(RingOutput::Tell(member::Output::Quorum(report??))))
+    }
+
+    /// Tells the services of a change in one of the two groups that they follow without being members.
+    fn look_for_groups(&mut self) -> Option<EventOr<RingOutput>> {
+        self.look_for_pacemaker().or_else(|| {
+            let (to, members) = (self.connection?, self.waiting.poll_members(&self.member)?);
+            let change = GroupChange { to, group: waiting::group(), members, left: Vec::new(), joined: Vec::new() };
+            Some(EventOr::Output(RingOutput::Tell(member::Output::Group(change))))
+        })
     }
 
     /// Tells the services of a change in Pacemaker's group, as if this member were in it.
@@ -330,6 +341,15 @@ impl RingMember {
                 self.watch = Some(Watch::new());
                 // An error says that it is not in that group.
                 Group::ALL.into_iter().for_each(|group| _ = self.member.leave(&group.name()));
+            }
+            Wish::LeaveGroups => {
+                (self.connection, self.watch) = (None, None);
+                self.unsent.clear();
+                // First, so that its votes have stopped counting when the others go on without it.
+                _ = self.member.join(waiting::group());
+                let own = GroupName::new(GROUP).expect("short enough");
+                // An error says that it is not in that group.
+                Group::ALL.map(Group::name).iter().chain([&own]).for_each(|group| _ = self.member.leave(group));
             }
             Wish::Send(outgoing) => {
                 self.unsent.push_back(outgoing);

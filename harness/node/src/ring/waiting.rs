@@ -4,12 +4,14 @@
 //! what the last quorum knew, such as that a watchdog was stopped. Clients of the ring still see the ring's quorum.
 
 use std::collections::BTreeSet;
-use totem_core::groups::GroupName;
+use totem_core::groups::{Address, GroupName};
 use totem_core::member::{Member, QuorumChange};
+use totem_core::quorum::NodeState;
 use totem_core::wire::NodeId;
 
 /// A [held](crate::Node::held) node is in this group before it meets the others, so they learn of that with its votes.
-pub(super) fn group() -> GroupName {
+/// One that keeps its ring after a shutdown joins it again.
+pub(crate) fn group() -> GroupName {
     GroupName::new("metronome-waiting").expect("short enough")
 }
 
@@ -19,6 +21,10 @@ pub(super) struct Waiting {
     nodes: BTreeSet<NodeId>,
     /// The number of changes of all groups when `nodes` was read.
     changes: u64,
+    /// Whether `nodes` has changed since the services were told.
+    is_news: bool,
+    /// Whether a member has waited since the last report for the services was computed.
+    affects_quorum: bool,
     /// The last report of the ring.
     report: Option<QuorumChange>,
     /// The members that have had quorum without waiting ones, if the services were last told of quorum.
@@ -27,10 +33,10 @@ pub(super) struct Waiting {
 }
 
 impl Waiting {
-    /// The votes of the waiting members.
-    pub(super) fn votes(&self, member: &Member) -> u32 {
-        let of = |&node: &NodeId| Some(member.status().votes?.info(node).ok()?.votes);
-        self.nodes.iter().filter_map(of).fold(0, u32::saturating_add)
+    /// The votes of the waiting members. With `allow_downscale`, one that has shut down has withdrawn them already.
+    fn votes(&self, member: &Member) -> u32 {
+        let infos = self.nodes.iter().filter_map(|&node| member.status().votes?.info(node).ok());
+        infos.filter(|info| info.state == NodeState::Member).map(|info| info.votes).fold(0, u32::saturating_add)
     }
 
     /// Turns a report of the ring into the one for the services.
@@ -39,6 +45,7 @@ impl Waiting {
         let active = Vec::from_iter(report.members.iter().copied().filter(|node| !self.nodes.contains(node)));
         let quorate = report.quorate && (self.nodes.is_empty() || self.suffice(member, &active));
         self.has_had_quorum |= quorate;
+        self.affects_quorum = !self.nodes.is_empty();
         self.holders = quorate.then_some(active);
         self.report = Some(report.clone());
         QuorumChange { quorate, ..report }
@@ -60,20 +67,28 @@ impl Waiting {
 
     /// A new report for the services, if they gain or lose quorum although the ring does not. The ring must be settled.
     pub(super) fn poll(&mut self, member: &Member) -> Option<QuorumChange> {
-        let (had_any, was_quorate) = (!self.nodes.is_empty(), self.holders.is_some());
-        self.read(member);
-        let report = self.report.as_ref().filter(|_| had_any || !self.nodes.is_empty())?.clone();
+        let (was_quorate, report) = (self.holders.is_some(), self.report.clone()?);
         Some(self.translate(member, report)).filter(|report| report.quorate != was_quorate)
     }
 
+    /// The waiting members, if they have changed.
+    pub(super) fn poll_members(&mut self, member: &Member) -> Option<Vec<Address>> {
+        self.read(member);
+        std::mem::take(&mut self.is_news).then(|| member.in_group(&group()))
+    }
+
     /// Whether [`Self::poll`] can have a result.
-    pub(super) fn may_change(&self, member: &Member) -> bool {
-        !self.nodes.is_empty() || self.changes != member.group_changes()
+    pub(super) fn may_change(&mut self, member: &Member) -> bool {
+        self.read(member);
+        self.affects_quorum
     }
 
     fn read(&mut self, member: &Member) {
         if std::mem::replace(&mut self.changes, member.group_changes()) != member.group_changes() {
-            self.nodes = member.in_group(&group()).iter().map(|process| process.node).collect();
+            let nodes = member.in_group(&group()).iter().map(|process| process.node).collect();
+            self.is_news |= self.nodes != nodes;
+            self.nodes = nodes;
+            self.affects_quorum |= !self.nodes.is_empty();
         }
     }
 }
@@ -131,6 +146,12 @@ mod tests {
             (has_had, self.first().services.quorate)
         }
 
+        fn stop_services(&mut self, at: usize) {
+            let node = self.nodes[at].as_mut().unwrap();
+            node.services.keep_ring(self.now, true);
+            node.shutdown(self.now);
+        }
+
         fn first(&self) -> &Node {
             self.nodes[0].as_ref().unwrap()
         }
@@ -177,17 +198,57 @@ mod tests {
     }
 
     #[test]
-    #[should_panic(expected = "another coordinator")]
-    fn known_defect_a_coordinator_that_keeps_its_ring_is_not_replaced() {
+    fn a_coordinator_that_keeps_its_ring_is_replaced() {
         let mut ring = Ring::new(3);
         (0..3).for_each(|at| ring.start(at, false));
         (0..2).for_each(|_| _ = ring.pass());
         let leaving = ring.nodes.iter().flatten().position(|node| node.is_dc()).unwrap();
-        let node = ring.nodes[leaving].as_mut().unwrap();
-        node.services.keep_ring(ring.now, true);
+        ring.stop_services(leaving);
+        ring.pass();
+        let others = || ring.nodes.iter().flatten().filter(|node| !node.services.is_drained());
+        assert_eq!(others().filter(|node| node.is_dc()).count(), 1);
+        assert!(others().all(|node| node.services.members().len() == 3 && node.services.group().len() == 2));
+        // Else a node with a watchdog would expect to lose its quorum.
+        let quorum = others().next().unwrap().services.present_quorum().unwrap();
+        assert!(!quorum.ends_without(&[leaving as u32 + 1].into()));
+        assert!(quorum.ends_without(&[(leaving as u32 + 1) % 3 + 1].into()));
+
+        ring.nodes[leaving].as_mut().unwrap().services.keep_ring(ring.now, false);
+        ring.nodes[leaving].as_mut().unwrap().pump(ring.now);
+        ring.pass();
+        assert_eq!(ring.nodes[(leaving + 1) % 3].as_ref().unwrap().services.members().len(), 2);
+    }
+
+    #[test]
+    fn a_node_that_has_shut_down_gives_quorum_only_to_the_ring() {
+        for downscales in [false, true] {
+            let downscale: fn(&mut NodeConfig) = |config| config.totem.quorum.allow_downscale = true;
+            let mut ring = Ring { quorum: downscales.then_some(downscale), ..Ring::new(3) };
+            (0..3).for_each(|at| ring.start(at, false));
+            (0..2).for_each(|_| _ = ring.pass());
+            ring.stop_services(1);
+            assert_eq!(ring.pass(), (true, true));
+            ring.stop_services(2);
+            assert_eq!(ring.pass(), (true, false));
+            assert_eq!(ring.first().member().status().votes.unwrap().is_quorate(), !downscales);
+        }
+    }
+
+    #[test]
+    fn a_node_that_is_shut_down_while_it_joins_tells_the_others() {
+        let mut ring = Ring::new(3);
+        (0..2).for_each(|at| ring.start(at, false));
+        (0..2).for_each(|_| _ = ring.pass());
+        ring.start(2, true);
+        ring.pass();
+        let node = ring.nodes[2].as_mut().unwrap();
+        node.services.release(ring.now);
         node.shutdown(ring.now);
         ring.pass();
-        let mut others = ring.nodes.iter().flatten().enumerate().filter(|(at, _)| *at != leaving);
-        assert!(others.any(|(_, node)| node.is_dc()), "another coordinator");
+        let cib = ring.first().cib();
+        let mut states = cib.children(cib.child(cib.root(), "status").unwrap());
+        let state = states.find(|&state| cib.attr(state, "uname") == Some("n2")).unwrap();
+        assert_eq!([cib.attr(state, "expected"), cib.attr(state, "join")], [Some("down"); 2]);
+        assert_eq!(ring.first().services.members(), [1, 2]);
     }
 }

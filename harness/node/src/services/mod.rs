@@ -151,7 +151,7 @@ pub struct Services {
     pub(crate) records: Records,
     pub(crate) outputs: VecDeque<EventOr<Output>>,
     pub(crate) ring_commands: VecDeque<Wish>,
-    /// Whether they are [held](crate::Node::held) back.
+    /// Whether they are [held](crate::Node::held) back, because only the ring runs.
     pub(crate) held: bool,
     /// Whether other programs [need the ring](Services::keep_ring) after the resources have stopped.
     pub(crate) keeps_ring: bool,
@@ -351,17 +351,22 @@ impl Services {
     }
 
     pub(crate) fn next_ring_command(&mut self) -> Option<Wish> {
-        if self.held { None } else { self.ring_commands.pop_front() }
+        if self.held {
+            return None;
+        }
+        let command = self.ring_commands.pop_front();
+        self.held = matches!(command, Some(Wish::LeaveGroups));
+        command
     }
 
     /// Whether the node was started [held](crate::Node::held), and has not been released.
     pub fn is_held(&self) -> bool {
-        self.held
+        self.held && !self.shutdown.is_leaving()
     }
 
     /// Lets a node that was [held](crate::Node::held) join.
     pub fn release(&mut self, now: Duration) {
-        self.held = false;
+        self.held &= self.is_drained();
         self.pump(now);
     }
 

@@ -3,7 +3,7 @@
 use crate::event::Order;
 use crate::peers::codec::Group;
 use crate::remote::ToRemote;
-use crate::ring::Parcel;
+use crate::ring::{Parcel, waiting};
 use crate::services::Writer;
 use crate::services::translate;
 use crate::wire::{Envelope, Message, Stamp, Unread};
@@ -179,12 +179,23 @@ impl Services {
     // --- the ring ----------------------------------------------------------------------------------------------------
 
     pub(crate) fn take_ring(&mut self, now: Duration, output: member::Output) {
+        use member::Output as Ring;
         match output {
-            member::Output::PersistRingSequence(sequence) => {
+            // These services have ended. They must not act on the loss of their own group or quorum.
+            Ring::Configuration(_)
+            | Ring::Synchronized(_)
+            | Ring::Quorum(_)
+            | Ring::Message { .. }
+            | Ring::Group(_)
+                if self.is_drained() => {}
+            Ring::Group(change) if change.group == waiting::group() => {
+                self.watchdogs.departures.waiting = change.members.iter().map(|process| process.node.0).collect();
+            }
+            Ring::PersistRingSequence(sequence) => {
                 self.outputs.extend(storage::ring_steps(sequence).map(Output::Persist).map(crate::EventOr::Output));
             }
-            member::Output::Configuration(change) => self.configuration(now, &change),
-            member::Output::Synchronized(_) => {
+            Ring::Configuration(change) => self.configuration(now, &change),
+            Ring::Synchronized(_) => {
                 self.pending_ring = None;
                 self.forget_departed();
                 self.returned(now);
@@ -193,31 +204,31 @@ impl Services {
                 self.show_view(now);
                 self.warn_of_pacemaker();
             }
-            member::Output::PersistTracking(votes) => self.store_votes(votes),
-            member::Output::Stop => self.ending = Some(1),
-            member::Output::Quorum(change) => {
+            Ring::PersistTracking(votes) => self.store_votes(votes),
+            Ring::Stop => self.ending = Some(1),
+            Ring::Quorum(change) => {
                 // A quorum result for an earlier ring says nothing about the one being installed.
                 self.pending_ring = self.pending_ring.filter(|ring| *ring != change.ring);
                 self.quorum(now, change.quorate);
             }
-            member::Output::Message { group, from, ring, seq, payload, .. } => match Group::named(&group) {
+            Ring::Message { group, from, ring, seq, payload, .. } => match Group::named(&group) {
                 Some(group) => self.receive_from_peer(now, group, from.0, &payload),
                 None => self.ordered(now, from.0, ring, seq, &payload),
             },
-            member::Output::Group(change) => match Group::named(&change.group) {
+            Ring::Group(change) => match Group::named(&change.group) {
                 Some(group) => self.peers_changed(now, group, &change),
                 None => self.group_changed(now, &change),
             },
-            member::Output::Key(key, Value::Str(text)) => {
+            Ring::Key(key, Value::Str(text)) => {
                 self.note_ring_key(now, &key, &text);
                 self.output(Output::Member(member::Output::Key(key, Value::Str(text))));
             }
-            member::Output::Key(key, Value::U8(on)) if key == totem_core::quorum::ARBITER_HAS_LEASES => {
+            Ring::Key(key, Value::U8(on)) if key == totem_core::quorum::ARBITER_HAS_LEASES => {
                 self.watchdogs.arbiter_has_leases = Some(on != 0);
                 self.rely_on_watchdogs(now);
                 self.output(Output::Member(member::Output::Key(key, Value::U8(on))));
             }
-            member::Output::Notice(notice) => {
+            Ring::Notice(notice) => {
                 self.watchdogs.note_notice(&notice);
                 self.output(Output::Member(member::Output::Notice(notice)));
             }
@@ -442,6 +453,7 @@ impl Services {
     /// Tells all components of a change of the group.
     pub(crate) fn notify_group_change(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
         self.exchange_promises(now, joined, left);
+        self.repeat_shutdown_request(joined);
         self.cancel_announcements(now, left);
         self.note_join_times(now, joined, left);
         self.ownership.note_departures(left.iter().copied());

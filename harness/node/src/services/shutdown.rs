@@ -2,7 +2,7 @@
 
 use crate::fencing::promises::Unmanaged;
 use crate::{Services, Wish};
-use policy_core::coordinator::controller::State;
+use policy_core::coordinator::controller::{Message, NodeId, State};
 use std::time::Duration;
 
 /// How long a shutdown waits at most before it begins.
@@ -11,7 +11,7 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 const DEPARTURE_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 /// How long a node stays in the ring after withdrawing its votes, so that the others learn of it [QG-2.10].
 const LEAVE_DELAY: Duration = Duration::from_millis(500);
-/// How long it waits at most for the delivery of its resignation from the in-sync replicas.
+/// How long it waits at most until the members know that it has shut down.
 const RESIGNATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, Default)]
@@ -29,12 +29,25 @@ pub(crate) enum Shutdown {
     Withdrawing {
         until: Duration,
     },
-    /// The node ends at this time, or, if `early`, once its resignation is delivered.
+    /// The node leaves at this time, or earlier if the condition holds.
     Resigning {
         until: Duration,
-        early: bool,
+        early: Option<Awaited>,
+    },
+    /// To the other nodes it has left. Local programs still use its ring.
+    RingOnly {
+        until: Duration,
     },
     Ended,
+}
+
+/// What the members have to get from a node before it leaves.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Awaited {
+    /// Its CIB. One that has just arrived learns from it what this node has stopped, and what it leaves running.
+    Cib,
+    /// Also its resignation from the in-sync replicas.
+    CibAndResignation,
 }
 
 impl Shutdown {
@@ -49,9 +62,10 @@ impl Shutdown {
 
     pub(crate) fn poll_timeout(&self) -> Option<Duration> {
         match *self {
-            Shutdown::Waiting { until, .. } | Shutdown::Withdrawing { until } | Shutdown::Resigning { until, .. } => {
-                Some(until)
-            }
+            Shutdown::Waiting { until, .. }
+            | Shutdown::Withdrawing { until }
+            | Shutdown::Resigning { until, .. }
+            | Shutdown::RingOnly { until } => Some(until),
             _ => None,
         }
     }
@@ -59,7 +73,8 @@ impl Shutdown {
 
 impl Services {
     pub(crate) fn take_shutdown(&mut self, now: Duration) {
-        if (self.held || self.replica.conflict().is_some()) && !self.executor.may_hold_something() {
+        let is_outside = self.held || self.replica.conflict().is_some();
+        if self.is_drained() || (is_outside && !self.executor.may_hold_something()) {
             // No coordinator can give its permission, and this process has nothing to stop.
             self.ending.get_or_insert(0);
             return;
@@ -72,23 +87,30 @@ impl Services {
         self.advance_shutdown(now);
     }
 
-    /// While this is set, a shutdown pauses before the node leaves the ring.
+    /// While this is set, a node that has shut down stays in the ring, as a [held](crate::Node::held) one does.
     #[doc(hidden)]
     pub fn keep_ring(&mut self, now: Duration, keeps: bool) {
         self.keeps_ring = keeps;
         self.pump(now);
     }
 
-    /// Whether the node has stopped all that it will stop, and is ready to leave the ring.
+    /// Whether the node has shut down, and only keeps its ring.
     #[doc(hidden)]
     pub fn is_drained(&self) -> bool {
-        matches!(self.shutdown, Shutdown::Withdrawing { .. }) && self.watchdogs.departures.awaited.is_empty()
+        matches!(self.shutdown, Shutdown::RingOnly { .. })
     }
 
     /// The controller has ended without an error.
     pub(super) fn exit_cleanly(&mut self, now: Duration) {
         self.shutdown = Shutdown::Withdrawing { until: now + DEPARTURE_TIMEOUT };
         self.announce_departure();
+    }
+
+    /// Nodes that arrive after the controller has ended have missed its request, and would count this one as lost.
+    pub(super) fn repeat_shutdown_request(&mut self, joined: &[NodeId]) {
+        if self.shutdown.is_leaving() && !self.is_beside_pacemaker() {
+            joined.iter().for_each(|&node| self.send_to_controller(node, Message::ShutdownRequest));
+        }
     }
 
     /// Takes the next step, if it can. Returns whether it has.
@@ -102,8 +124,19 @@ impl Services {
                 self.shutdown = Shutdown::Draining;
                 self.controller.shutdown(now);
             }
-            Shutdown::Withdrawing { .. } if is_overdue || (self.is_drained() && !self.keeps_ring) => self.resign(now),
-            Shutdown::Resigning { early, .. } if is_overdue || (early && self.ownership.has_resigned()) => {
+            Shutdown::Withdrawing { .. } if is_overdue || self.watchdogs.departures.awaited.is_empty() => {
+                self.resign(now);
+            }
+            Shutdown::Resigning { early, .. } if is_overdue || early.is_some_and(|it| self.members_have(it)) => {
+                // A watchdog that has to reset this machine must not be fed any longer.
+                if self.keeps_ring && self.may_leave() {
+                    self.shutdown = Shutdown::RingOnly { until: now + DEPARTURE_TIMEOUT };
+                    self.ring_commands.push_back(Wish::LeaveGroups);
+                } else {
+                    (self.shutdown, self.ending) = (Shutdown::Ended, Some(0));
+                }
+            }
+            Shutdown::RingOnly { .. } if is_overdue || !self.keeps_ring => {
                 (self.shutdown, self.ending) = (Shutdown::Ended, Some(0));
             }
             _ => return false,
@@ -111,8 +144,17 @@ impl Services {
         true
     }
 
+    fn members_have(&self, awaited: Awaited) -> bool {
+        let has_company = self.in_group.len() > 1 && !self.is_beside_pacemaker();
+        (!has_company || self.cib_is_synchronized()) && (awaited == Awaited::Cib || self.ownership.has_resigned())
+    }
+
     fn may_begin_shutdown(&mut self, now: Duration) -> bool {
-        // A controller that is starting would end at once, and a coordinator does not know of unprobed orphans.
+        // A controller that is starting would end at once. The others may see it arrive, and would count it as lost.
+        if self.state() == State::Starting && self.members.len() > 1 && !self.held {
+            return false;
+        }
+        // Nor would it stop anything, and a coordinator does not know of unprobed orphans.
         let inherited: Vec<String> = self.machines.inherited().map(str::to_owned).collect();
         if inherited.iter().any(|name| self.state() == State::Starting || !self.is_configured(now, name)) {
             return false;
@@ -139,13 +181,13 @@ impl Services {
 
     /// Tells the others what they need to go on without this node.
     fn resign(&mut self, now: Duration) {
-        let must_be_told = self.ownership.resign();
+        let awaited = if self.ownership.resign() { Awaited::CibAndResignation } else { Awaited::Cib };
         self.shutdown = if self.config.totem.quorum.allow_downscale {
             self.drain_ownership(now);
             self.ring_commands.push_back(Wish::WithdrawVotes);
-            Shutdown::Resigning { until: now + LEAVE_DELAY, early: false }
+            Shutdown::Resigning { until: now + LEAVE_DELAY, early: None }
         } else {
-            Shutdown::Resigning { until: if must_be_told { now + RESIGNATION_TIMEOUT } else { now }, early: true }
+            Shutdown::Resigning { until: now + RESIGNATION_TIMEOUT, early: Some(awaited) }
         };
     }
 }

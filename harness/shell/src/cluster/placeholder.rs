@@ -13,13 +13,17 @@ use rustix::process::{Pid, Signal, kill_process, test_kill_process};
 use std::io::{self, Read, Write};
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, ExitCode, Stdio};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 const OPTION: &str = "--placeholder-for";
 /// The option of a child of `pacemakerd`. It lives until its standard input closes.
 const CHILD_OPTION: &str = "--placeholder";
 const CHILDREN: [&str; 6] = ["based", "fenced", "execd", "attrd", "schedulerd", "controld"];
 const RING_UNIT: &str = "corosync.service";
+const RESOURCES_UNIT: &str = "pacemaker.service";
+/// How often a failed start of that unit is repeated.
+const START_RETRIES: u32 = 4;
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Runs a placeholder called `name`, if the arguments ask for one.
@@ -49,10 +53,10 @@ fn systemctl(arguments: &[&str]) -> String {
 fn ring_has_users() -> bool {
     let property = |name| systemctl(&["show", "--value", "--property", name, RING_UNIT]);
     let later = property("Before");
-    let units = later.split_whitespace().filter(|unit| *unit != "pacemaker.service" && !unit.ends_with(".target"));
+    let units = later.split_whitespace().filter(|unit| *unit != RESOURCES_UNIT && !unit.ends_with(".target"));
     let states = systemctl(&Vec::from_iter(["is-active", "--"].into_iter().chain(units)));
     // The package has one of these itself.
-    let afterwards = systemctl(&["show", "--value", "--property", "ExecStopPost", "pacemaker.service"]);
+    let afterwards = systemctl(&["show", "--value", "--property", "ExecStopPost", RESOURCES_UNIT]);
     states.lines().any(|state| !matches!(state, "inactive" | "failed"))
         || !property("ExecStop").trim().is_empty()
         || afterwards.lines().count() > 1
@@ -62,6 +66,19 @@ fn ring_has_users() -> bool {
 fn ring_will_stop() -> bool {
     let jobs = systemctl(&["list-jobs", "--no-legend", RING_UNIT]);
     jobs.split_whitespace().any(|word| matches!(word, "stop" | "restart"))
+}
+
+/// Starts `pacemaker.service` again if it has failed while the node waits for it. Returns whether it has tried.
+///
+/// `Restart=` in that unit would also restart the node, which requires it, and so the ring.
+fn retry_failed_start() -> bool {
+    let waits = ring_only::is_requested() && !ring_only::is_drained();
+    let has_failed = waits && systemctl(&["is-failed", RESOURCES_UNIT]).trim() == "failed";
+    if has_failed {
+        // A stop that is queued stays.
+        systemctl(&["start", "--no-block", "--job-mode=fail", RESOURCES_UNIT]);
+    }
+    has_failed
 }
 
 fn follow(name: &str, unit: &str) -> io::Result<()> {
@@ -78,6 +95,7 @@ fn follow(name: &str, unit: &str) -> io::Result<()> {
     // A child that cannot start must not keep the node from running. It is tried again below.
     let mut children: Vec<_> = names.iter().map(|name| start_child(name).ok()).collect();
     Manager::of_environment().iter_mut().for_each(Manager::ready);
+    let (mut retries, mut retry_at) = (if is_ring { START_RETRIES } else { 0 }, Instant::now() + RETRY_INTERVAL);
     runtime.block_on(async {
         while let Some(node) = node.filter(|node| test_kill_process(*node).is_ok()) {
             let request = tokio::select! {
@@ -100,6 +118,10 @@ fn follow(name: &str, unit: &str) -> io::Result<()> {
             }
             if is_ring && (stops || (ring_only::is_drained() && !ring_will_stop())) {
                 ring_only::end();
+            }
+            if retries > 0 && Instant::now() >= retry_at {
+                retries -= u32::from(retry_failed_start());
+                retry_at = Instant::now() + RETRY_INTERVAL;
             }
             for (name, child) in names.iter().zip(&mut children) {
                 if child.as_mut().is_none_or(|child| !matches!(child.try_wait(), Ok(None))) {
