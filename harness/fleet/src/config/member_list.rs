@@ -355,7 +355,7 @@ impl Fleet {
     /// itself. From then on it counts towards the majority. A new machine may reuse the name of a lost one.
     ///
     /// Also add the member to the `Config` of the others. Without a [`state_dir`](Config::state_dir), they start from
-    /// that list after a restart.
+    /// that list after a restart: a majority of it that does not reach the new members is then a second fleet.
     ///
     /// # Errors
     /// The name or address is invalid, or no majority is reachable.

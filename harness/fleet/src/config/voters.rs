@@ -31,6 +31,12 @@ fn spare(present: usize, voters: usize) -> Option<usize> {
     present.checked_sub(voters / 2 + 1)
 }
 
+/// Whether every majority of one set shares a member with every majority of the other.
+fn majorities_intersect(a: &BTreeSet<NodeId>, b: &BTreeSet<NodeId>) -> bool {
+    let needed_in_common = |own: &BTreeSet<_>, other| (own.len() / 2 + 1).saturating_sub(own.difference(other).count());
+    needed_in_common(a, b) + needed_in_common(b, a) > a.intersection(b).count()
+}
+
 impl Core {
     /// Adds this member as a voter, or removes a voter that has left or that no member lists any more.
     pub(crate) fn update_voters(&mut self) {
@@ -49,8 +55,9 @@ impl Core {
         }
         let is_leaving = self.leave_deadline.is_some();
         let gone = self.unlisted_voters(&voters).pop_first();
+        let gone = gone.or_else(|| self.lost_newcomer(&voters));
         let request = match gone.filter(|_| !is_leaving).or_else(|| self.departed_voter()) {
-            _ if !voters.contains(&me) && is_leaving => return,
+            _ if !voters.contains(&me) && (is_leaving || self.defers_vote()) => return,
             _ if !voters.contains(&me) && self.may_be_removed(now) => {
                 return self.reconfiguration.votes.postponed = true;
             }
@@ -74,24 +81,64 @@ impl Core {
         !is_pending && self.services.voters().contains(&Config::number(&self.config.name))
     }
 
+    /// Whether this member, which has no vote, waits for the voters to get a list that names it. Without a state
+    /// directory they can restart with their old lists and no memory of it, so every majority of the voters must still
+    /// share a member with every majority of those lists.
+    pub(crate) fn defers_vote(&self) -> bool {
+        let (me, mut voters) = (Config::number(&self.config.name), self.services.voters());
+        if self.services.is_durable() || voters.contains(&me) || self.changed_members().any(|node| node == me) {
+            return false;
+        }
+        let lists =
+            self.introductions().filter(|(node, theirs)| voters.contains(node) && !theirs.members.contains(&me));
+        let lists = Vec::from_iter(lists.map(|(_, theirs)| &theirs.members));
+        // New members decide at the same time, so those before this one in the list count as voters already.
+        voters.extend(self.config.voters().take_while(|node| *node != me).chain([me]));
+        lists.into_iter().any(|list| !majorities_intersect(&voters, list))
+    }
+
     pub(crate) fn resume_voter_update(&mut self) {
         if self.reconfiguration.votes.postponed {
             self.update_voters();
         }
     }
 
-    /// The voters that none of the remaining voters lists. Those are the ones that this member lists, the ones that
-    /// they list, and so on: members that are removed together do not keep each other.
+    /// The voters that none of the remaining voters lists, even as an admitted member.
     pub(super) fn unlisted_voters(&self, voters: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
         // A member whose name does not resolve is missing from the ring's lists, but must remain a voter.
+        self.unkept_voters(voters, |by, node| {
+            self.lists.is_listed(node, [by]) != Some(false) || self.is_configured_at(by, node) == Some(true)
+        })
+    }
+
+    /// An absent voter that was only admitted, if the others can afford a restart only without such votes.
+    fn lost_newcomer(&self, voters: &BTreeSet<NodeId>) -> Option<NodeId> {
+        let missing = self.missing_voters();
+        // Otherwise the removed members and one that restarts empty could be a majority of their list.
+        if missing.is_empty() || !self.services.is_durable() || !self.shared.can_act() {
+            return None;
+        }
+        let admitted = self.unkept_voters(voters, |by, node| self.is_configured_at(by, node) != Some(false));
+        let (mut lost, present) = (&admitted & &missing, voters.len() - missing.len());
+        let (before, after) = (spare(present, voters.len()), spare(present, voters.len() - lost.len()));
+        lost.pop_last().filter(|_| before == Some(0) && after > before)
+    }
+
+    /// Whether a member has another in its `Config`, or through `add_member`; `None` if it has not said so.
+    fn is_configured_at(&self, by: NodeId, node: NodeId) -> Option<bool> {
+        if by == Config::number(&self.config.name) {
+            return Some(self.roster.borrow().nodes().contains(&node));
+        }
+        self.introductions().find(|(other, _)| *other == by).map(|(_, theirs)| theirs.members.contains(&node))
+    }
+
+    /// The voters that none of the remaining voters `keeps`. Those are the ones that this member is configured with,
+    /// the ones that they keep, and so on: members that are removed together do not keep each other.
+    fn unkept_voters(&self, voters: &BTreeSet<NodeId>, keeps: impl Fn(NodeId, NodeId) -> bool) -> BTreeSet<NodeId> {
         let mut remaining = voters & &self.roster.borrow().nodes();
-        loop {
-            let may_be_listed = |node: &&NodeId| {
-                self.lists.is_listed(**node, remaining.iter().copied()) != Some(false)
-                    || self.introductions().any(|(by, theirs)| remaining.contains(&by) && theirs.members.contains(node))
-            };
-            let Some(&listed) = voters.difference(&remaining).find(may_be_listed) else { break };
-            remaining.insert(listed);
+        while let Some(&kept) = voters.difference(&remaining).find(|node| remaining.iter().any(|by| keeps(*by, **node)))
+        {
+            remaining.insert(kept);
         }
         // A minority with a wrong list must not remove the others.
         if remaining.len() * 2 > voters.len() { voters - &remaining } else { BTreeSet::new() }
