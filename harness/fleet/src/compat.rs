@@ -1,7 +1,6 @@
 //! Released API that has a successor: the untyped work queues.
 
 use crate::runtime::engine::Core;
-use crate::runtime::reads::or_pending;
 use crate::{Fleet, Outcome, Position, Request};
 use bytes::Bytes;
 use tokio::sync::oneshot;
@@ -106,7 +105,7 @@ impl Queue {
     /// The number of messages in the local replica, including unacknowledged ones.
     pub async fn len(&self) -> usize {
         let name = self.name.clone();
-        or_pending(self.fleet.read_data(|_| true, move |services| services.queue_len(&name)).await).await
+        self.fleet.or_pending(self.fleet.read_data(|_| true, move |services| services.queue_len(&name)).await).await
     }
 
     /// Whether the queue has no messages.

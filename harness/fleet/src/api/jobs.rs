@@ -3,7 +3,6 @@
 use super::lock::RETRY_INTERVAL;
 use crate::codec::{decode, encode, result};
 use crate::runtime::engine::Startup;
-use crate::runtime::reads::or_pending;
 use crate::{CodecError, Fleet, Outcome, Position, Refusal, RequestError, Retry, trace};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -230,9 +229,18 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
     /// It waits for a replica like [`Map::get`](crate::Map::get).
     #[track_caller]
     pub fn len(&self) -> impl Future<Output = usize> {
-        trace::read("len", async move {
+        trace::read("len", async move { self.fleet.or_pending(self.try_len().await).await })
+    }
+
+    /// Like [`len`](Self::len).
+    ///
+    /// # Errors
+    /// The member has left without a replica.
+    #[track_caller]
+    pub fn try_len(&self) -> impl Future<Output = Result<usize, CodecError>> {
+        trace::read("try_len", async move {
             let name = self.name.clone();
-            or_pending(self.fleet.read_data(|_| true, move |services| services.job_count(&name)).await).await
+            self.fleet.read_data(|_| true, move |services| services.job_count(&name)).await
         })
     }
 
@@ -253,7 +261,7 @@ impl<T: Serialize + DeserializeOwned> JobQueue<T> {
             let name = self.name.clone();
             let all = self.fleet.read_data(|_| false, move |services| services.dead_letters(&name, limit)).await;
             let letter = |stored| DeadLetter { fleet: self.fleet.clone(), stored, job: PhantomData };
-            Ok(all.ok_or(Refusal::Withdrawn)?.into_iter().map(letter).collect())
+            Ok(all.or(Err(Refusal::Withdrawn))?.into_iter().map(letter).collect())
         })
     }
 }

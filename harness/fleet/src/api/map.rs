@@ -1,15 +1,14 @@
 //! A replicated map with versions and watches.
 
 use crate::runtime::feed;
-use crate::runtime::reads::or_pending;
-use crate::{Batch, Entry, Fleet, Outcome, Position, Refusal, Request, Services, trace};
+use crate::{Batch, CodecError, Entry, Fleet, Outcome, Position, Refusal, Request, Services, trace};
 use bytes::{BufMut, Bytes, BytesMut};
 use tokio::sync::oneshot;
 
 /// A replicated key-value map of bytes. An entry's version is the position of the write that produced it.
 #[derive(Clone, Debug)]
 pub struct Map {
-    fleet: Fleet,
+    pub(super) fleet: Fleet,
     /// The prefix of this map's keys in the shared key space.
     prefix: Bytes,
 }
@@ -124,27 +123,46 @@ impl Map {
     ///
     /// `None` always means that there was no such entry. So it waits, without a timeout, while the member has no
     /// committed replica. A member that has left reads its last replica. If it left without one, this never
-    /// returns, while [`TypedMap::get`](crate::TypedMap::get) fails.
+    /// returns, and logs a warning; [`try_get`](Self::try_get) fails instead.
     #[track_caller]
     pub fn get(&self, key: impl AsRef<[u8]>) -> impl Future<Output = Option<Entry>> {
-        trace::read("get", async move { or_pending(self.try_get(key).await).await })
+        trace::read("get", async move { self.fleet.or_pending(self.try_get(key).await).await })
     }
 
-    /// `None` if the member has left without a replica.
-    pub(crate) async fn try_get(&self, key: impl AsRef<[u8]>) -> Option<Option<Entry>> {
-        self.read(self.key(key), |services, key| services.get(key).cloned()).await
+    /// Like [`get`](Self::get).
+    ///
+    /// # Errors
+    /// The member has left without a replica.
+    #[track_caller]
+    pub fn try_get(&self, key: impl AsRef<[u8]>) -> impl Future<Output = Result<Option<Entry>, CodecError>> {
+        trace::read(
+            "try_get",
+            async move { self.read(self.key(key), |services, key| services.get(key).cloned()).await },
+        )
     }
 
     /// Returns the entries whose keys start with `prefix`, sorted by key. It reads and waits like [`get`](Self::get).
     #[track_caller]
     pub fn entries(&self, prefix: impl AsRef<[u8]>) -> impl Future<Output = Vec<(Bytes, Entry)>> {
-        trace::read("entries", async move {
+        trace::read("entries", async move { self.fleet.or_pending(self.try_entries(prefix).await).await })
+    }
+
+    /// Like [`entries`](Self::entries).
+    ///
+    /// # Errors
+    /// The member has left without a replica.
+    #[track_caller]
+    pub fn try_entries(
+        &self,
+        prefix: impl AsRef<[u8]>,
+    ) -> impl Future<Output = Result<Vec<(Bytes, Entry)>, CodecError>> {
+        trace::read("try_entries", async move {
             let mut entries = Vec::new();
-            for (key, entry) in or_pending(self.read(self.key(prefix), Services::snapshot_entries).await).await {
+            for (key, entry) in self.read(self.key(prefix), Services::snapshot_entries).await? {
                 entries.push((key.slice(self.prefix.len()..), entry));
                 tokio::task::consume_budget().await;
             }
-            entries
+            Ok(entries)
         })
     }
 
@@ -152,7 +170,7 @@ impl Map {
         &self,
         prefix: Bytes,
         read: impl FnOnce(&Services, &[u8]) -> T + Clone + Send + 'static,
-    ) -> Option<T> {
+    ) -> Result<T, CodecError> {
         let concerned = prefix.clone();
         let is_changing = move |services: &Services| services.has_uncommitted_writes(&concerned);
         self.fleet.read_data(is_changing, move |services| read(services, &prefix)).await

@@ -32,6 +32,9 @@ pub struct Versioned<V> {
     pub version: Position,
 }
 
+/// A key with its value.
+type Decoded<V> = (String, Result<Versioned<V>, CodecError>);
+
 fn versioned<V: DeserializeOwned>(entry: Entry) -> Result<Versioned<V>, CodecError> {
     Ok(Versioned { value: decode(&entry.value)?, version: entry.version })
 }
@@ -113,20 +116,27 @@ impl<V: Serialize + DeserializeOwned> TypedMap<V> {
         trace::write("delete", async move { Ok(result(self.map.delete(key).await)?.0) })
     }
 
-    /// Reads the local replica, like [`Map::get`].
+    /// Reads the local replica, like [`Map::try_get`].
     #[track_caller]
     pub fn get(&self, key: &str) -> impl Future<Output = Result<Option<Versioned<V>>, CodecError>> {
-        trace::read("get", async move {
-            self.map.try_get(key).await.ok_or(CodecError::NoReplica)?.map(versioned).transpose()
-        })
+        trace::read("get", async move { self.map.try_get(key).await?.map(versioned).transpose() })
     }
 
     /// Returns the entries whose keys start with `prefix`, sorted by key.
     #[track_caller]
     pub fn entries(&self, prefix: &str) -> impl Future<Output = Vec<(String, Result<Versioned<V>, CodecError>)>> {
-        trace::read("entries", async move {
-            let entries = self.map.entries(prefix).await.into_iter();
-            entries.map(|(key, entry)| (String::from_utf8_lossy(&key).into(), versioned(entry))).collect()
+        trace::read("entries", async move { self.map.fleet.or_pending(self.try_entries(prefix).await).await })
+    }
+
+    /// Like [`entries`](Self::entries).
+    ///
+    /// # Errors
+    /// The member has left without a replica.
+    #[track_caller]
+    pub fn try_entries(&self, prefix: &str) -> impl Future<Output = Result<Vec<Decoded<V>>, CodecError>> {
+        trace::read("try_entries", async move {
+            let entries = self.map.try_entries(prefix).await?.into_iter();
+            Ok(entries.map(|(key, entry)| (String::from_utf8_lossy(&key).into(), versioned(entry))).collect())
         })
     }
 

@@ -5,7 +5,8 @@
 //! changes are committed, so its holder sees what the last holder wrote.
 
 use super::engine::{Command, Core};
-use crate::{Fleet, Position, Primary, STARTUP_TIMEOUT, Services};
+use crate::status::telemetry::Level;
+use crate::{CodecError, Fleet, Position, Primary, STARTUP_TIMEOUT, Services};
 use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -81,18 +82,19 @@ impl Core {
 }
 
 impl Fleet {
-    /// Reads maps or queues, however long that takes. A member that has ended reads its last replica, and returns
-    /// `None` if it has none. `is_changing` says whether uncommitted changes may concern the read.
+    /// Reads maps or queues, however long that takes. A member that has ended reads its last replica, and fails if
+    /// it has none. `is_changing` says whether uncommitted changes may concern the read.
     pub(crate) async fn read_data<T: Send + 'static>(
         &self,
         is_changing: impl FnOnce(&Services) -> bool + Send + 'static,
         read: impl FnOnce(&Services) -> T + Clone + Send + 'static,
-    ) -> Option<T> {
+    ) -> Result<T, CodecError> {
         let on_loop = read.clone();
-        self.submit_read(false, is_changing, |core| on_loop(&core.services)).await.or_else(|| {
+        let result = self.submit_read(false, is_changing, |core| on_loop(&core.services)).await.or_else(|| {
             let last = self.handle.shared.last_replica.get()?.lock().unwrap_or_else(PoisonError::into_inner);
             last.has_state().then(|| read(&last))
-        })
+        });
+        result.ok_or(CodecError::NoReplica)
     }
 
     /// Reads a user's state. Returns `None` if it does not arrive, or the member has left.
@@ -121,12 +123,18 @@ impl Fleet {
         });
         answer.await.ok()
     }
-}
 
-/// For a read that cannot return an error, and whose empty result would mean "no such entry".
-pub(crate) async fn or_pending<T>(result: Option<T>) -> T {
-    match result {
-        Some(result) => result,
-        None => std::future::pending().await,
+    /// For a read that cannot return an error, and whose empty result would mean "no such entry".
+    pub(crate) async fn or_pending<T>(&self, result: Result<T, CodecError>) -> T {
+        match result {
+            Ok(result) => return result,
+            Err(error) => self.handle.roster().config.emit(
+                Level::Warn,
+                &format!(
+                    "{error}, so a read waits until it is cancelled. try_get, try_entries and try_len fail instead"
+                ),
+            ),
+        }
+        std::future::pending().await
     }
 }

@@ -235,7 +235,7 @@ async fn a_first_snapshot_that_was_held_back_is_stored_when_all_members_are_back
     until(async || all[0].view().members.len() == 2).await;
     all[0].state("it", Odd::default()).await.unwrap().command(&0).await.unwrap();
     let file = folder.path().join("n1/state-1");
-    let has_snapshot = || fs::read(&file).unwrap().windows(7).any(|bytes| bytes == b"patched");
+    let has_snapshot = || fs::read(&file).unwrap().windows(9).any(|bytes| bytes == b"patched\xd8\x7a");
     assert!(!has_snapshot());
     let back = join(&configs[2..]).await;
     back[0].state("it", Odd::default()).await.unwrap();
@@ -365,13 +365,23 @@ async fn a_late_report_breaks_a_tie() {
 }
 
 #[tokio::test]
-async fn a_typed_read_fails_on_a_member_that_left_without_a_replica() {
+async fn reads_fail_or_warn_on_a_member_that_left_without_a_replica() {
     let [own, silent] = [(); 2].map(|()| UdpSocket::bind("127.0.0.1:0").unwrap());
     let members = [("n1", &own), ("n2", &silent)].map(|(name, it)| (name, it.local_addr().unwrap().to_string()));
     drop(own);
-    let fleet = Fleet::join(Config::new("n1").members(members)).await.unwrap();
-    let map = fleet.map("it").typed::<u8>();
-    assert_eq!(tokio::join!(map.get("key"), fleet.leave()).0, Err(harness_fleet::CodecError::NoReplica));
+    let (sender, mut lines) = tokio::sync::mpsc::unbounded_channel();
+    let config = Config::new("n1").members(members).log(move |line| _ = sender.send(line.to_owned()));
+    let fleet = Fleet::join(config).await.unwrap();
+    let (map, jobs) = (fleet.map("it").typed::<u8>(), fleet.jobs::<u8>("it", Retry::new(1, Duration::ZERO)));
+    let (one, all, count, ()) = tokio::join!(map.get("key"), map.try_entries(""), jobs.try_len(), fleet.leave());
+    for error in [one.err(), all.err(), count.err()] {
+        assert_eq!(error, Some(harness_fleet::CodecError::NoReplica));
+    }
+    let warning = async { while !lines.recv().await.unwrap().contains("try_entries") {} };
+    tokio::select! {
+        entries = map.entries("") => panic!("{entries:?}"),
+        result = tokio::time::timeout(Duration::from_secs(60), warning) => result.unwrap(),
+    }
 }
 
 #[tokio::test]
