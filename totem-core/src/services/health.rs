@@ -1,7 +1,7 @@
 //! What is wrong with this member, and how it keeps that from holding up the others. [SV-20]
 
 use super::extension::Extension;
-use super::{ClusterId, Defect, Primary, Refusal, Services};
+use super::{ClusterId, Defect, Refusal, Services};
 use crate::wire::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -91,9 +91,7 @@ impl Services {
         // After a restart nobody knows which of the states has diverged.
         let has_diverged = self.faults.diverged && self.faults.stopped.is_empty();
         let is_committed = self.committed.is_known && !self.provisional;
-        // A directory may be here by mistake, but a backup was restored for this member.
-        let is_foreign = self.screening.blocked == Some(Primary::Foreign) && !self.is_restored();
-        is_committed && self.defect.is_none() && !has_diverged && !is_foreign
+        is_committed && self.defect.is_none() && !has_diverged
     }
 
     /// Checks that a state has not stopped at this member.

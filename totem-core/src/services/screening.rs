@@ -110,6 +110,8 @@ pub(super) struct Screening {
     pub(super) provenance: Option<Provenance>,
     /// Members of other clusters than this member's.
     pub(super) foreign: Vec<(NodeId, ClusterId)>,
+    /// One of those clusters has more members here than any other.
+    pub(super) is_outnumbered: bool,
     /// Why the view must not act, whatever the histories say.
     pub(super) blocked: Option<Primary>,
     /// Tokens may have been granted that the state does not know, so all locks are granted again.
@@ -195,7 +197,7 @@ impl Screening {
         self.cluster = self.details.get(&me).and_then(|own| own.cluster).or(winner);
         self.foreign = all.iter().copied().filter(|(_, id)| Some(*id) != self.cluster).collect();
         if !self.foreign.is_empty() && (winner.is_none() || winner != self.cluster) {
-            self.blocked = Some(Primary::Foreign);
+            (self.blocked, self.is_outnumbered) = (Some(Primary::Foreign), winner.is_some());
         }
         for (node, _) in &self.foreign {
             hellos.remove(node);

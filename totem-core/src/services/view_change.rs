@@ -145,6 +145,11 @@ impl Services {
         let details: Option<_> = self.hello_details.iter().map(|(node, details)| Some((*node, (*details)?))).collect();
         let is_screened = details.is_some();
         self.screening = details.map(|all| Screening::of(self.me, &mut self.hellos, all)).unwrap_or_default();
+        // The replica may be the wrong one, so it is not read again until a primary view has committed it. After a tie
+        // a restored backup is exempt: that was put here on purpose.
+        if self.screening.is_outnumbered || (self.screening.blocked == Some(Primary::Foreign) && !self.is_restored()) {
+            self.committed.is_known = false;
+        }
         let mut agreement = Agreement::of(&self.hellos, &self.screening)?;
         // Older releases take this member for one without memory, and would go on without what it has.
         if !is_screened && self.defect.is_some() && agreement.bootstrap.is_some() {

@@ -217,6 +217,31 @@ fn a_foreign_member_stays_out_with_its_files_untouched() {
 }
 
 #[test]
+fn a_foreign_directory_or_a_late_restore_serves_no_reads_once_it_has_met_the_fleet() {
+    for is_backup in [false, true] {
+        let mut world = bootstrapped(1, 3, |_| {});
+        let files = if is_backup {
+            let backup = world.services(0).unwrap().backup().unwrap().flatten().collect();
+            let restored = Restored::new(&backup, &world.config, |_| true).unwrap();
+            Files { state: restored.state.into(), commit: Some(restored.commit.encode(0)), location: 0 }
+        } else {
+            let mut other = bootstrapped(2, 3, |_| {});
+            other.run(ms(3000));
+            other.machines[0].disk.files.clone()
+        };
+        world.net.partition(|i| i == 0);
+        restart_with(&mut world, 0, files);
+        assert!(world.services(0).unwrap().has_state());
+        for is_cut_off in [false, true] {
+            world.net.heal();
+            world.net.partition(|i| i == 0 && is_cut_off);
+            world.run(ms(8000));
+            assert!(!world.services(0).unwrap().has_state(), "backup {is_backup}, cut off {is_cut_off}");
+        }
+    }
+}
+
+#[test]
 fn no_disk_outvotes_a_running_majority() {
     let mut world = bootstrapped(2, 3, |_| {});
     // As after the return to a snapshot of the volume: nothing tells that it is old.
