@@ -2,8 +2,9 @@
 
 use super::codec::{Malformed, wire};
 use super::external::External;
-use super::ledger::Verdict;
-use super::{Check, Context, Fingerprint, Position, Refusal, Report, Session, Snapshot, State};
+use super::initials::{self, Initials};
+use super::ledger::{Map, Verdict};
+use super::{Check, Context, Fingerprint, Position, Refusal, Report, Request, Session, Snapshot, State};
 use bytes::{Bytes, BytesMut};
 use std::any::Any;
 use std::collections::{BTreeMap, VecDeque};
@@ -46,6 +47,11 @@ impl Buffered {
         let freed = self.commands.drain(..count).map(|kept| size_of::<BufferedCommand>() + kept.command.len()).sum();
         (self.base, self.bytes) = (Some(snapshot), self.bytes - freed);
         freed
+    }
+
+    /// The snapshot that the commands follow; `None` stands for this program's initial value.
+    pub(super) fn start(&self, name: &str, map: &Map) -> Option<Bytes> {
+        self.base.clone().or_else(|| initials::recorded(map, name).filter(|_| !self.commands.is_empty()))
     }
 
     /// Whether the commands take this much more memory than the snapshot.
@@ -105,6 +111,7 @@ pub(super) struct States {
     pub(super) has_first_snapshot: bool,
     /// Where a state last got its first command. For the same reason, a member that is behind this needs snapshots.
     pub(super) last_begun: Position,
+    pub(super) initials: Initials,
 }
 
 /// The results of [`States::apply_up_to`].
@@ -136,15 +143,25 @@ fn run(state: &mut dyn State, fingerprint: &mut Fingerprint, kept: BufferedComma
 }
 
 impl States {
-    /// Registers a state. Its buffered commands wait for [`apply_up_to`](Self::apply_up_to).
-    pub(super) fn register(&mut self, name: &str, mut state: Box<dyn State>) -> Result<(), Malformed> {
+    /// Registers a state, and returns its initial value. Its buffered commands wait for
+    /// [`apply_up_to`](Self::apply_up_to).
+    pub(super) fn register(&mut self, name: &str, mut state: Box<dyn State>, map: &Map) -> Result<Bytes, Malformed> {
         let initial = whole(state.snapshot());
         let kept = self.copies.get(name).map(Copy::to_buffered).unwrap_or_default();
         let used = kept.base.is_some();
-        kept.base.map_or(Ok(()), |base| restore(name, &mut *state, base))?;
+        if let Some(start) = kept.start(name, map).filter(|start| used || *start != initial) {
+            restore(name, &mut *state, start)?;
+        }
         let (fingerprint, waiting, checks) = (Fingerprint::default(), kept.commands.into(), VecDeque::new());
-        self.copies.insert(name.to_owned(), Copy::Live { state, initial, used, fingerprint, waiting, checks });
-        Ok(())
+        let live = Copy::Live { state, initial: initial.clone(), used, fingerprint, waiting, checks };
+        self.copies.insert(name.to_owned(), live);
+        Ok(initial)
+    }
+
+    /// The write that has to precede this session's next command for a state.
+    pub(super) fn record_initial(&mut self, name: &str, session: Session, map: &Map) -> Option<Request> {
+        self.copies.get(name).filter(|copy| copy.is_unused())?;
+        self.initials.record(name, session, map)
     }
 
     pub(super) fn register_apart(&mut self, name: &str) -> bool {
@@ -366,17 +383,19 @@ impl States {
     }
 
     /// Installs received states. Those that are missing are reset to their initial value.
-    pub(super) fn replace(&mut self, mut others: BTreeMap<String, Buffered>) -> Result<(), Malformed> {
+    pub(super) fn replace(&mut self, mut others: BTreeMap<String, Buffered>, map: &Map) -> Result<(), Malformed> {
         self.copies.retain(|_, copy| !matches!(copy, Copy::Buffered(_)));
         for (name, copy) in &mut self.copies {
             if let Copy::External(external) = copy {
                 external.replace(others.remove(name).unwrap_or_default());
             }
             let Copy::Live { state, initial, used, fingerprint, waiting, checks } = copy else { continue };
-            let Buffered { base, commands, .. } = others.remove(name).unwrap_or_default();
-            (*fingerprint, *waiting, *checks) = (Fingerprint::default(), commands.into(), VecDeque::new());
-            if std::mem::replace(used, base.is_some()) || *used {
-                restore(name, &mut **state, base.unwrap_or_else(|| initial.clone()))?;
+            let kept = others.remove(name).unwrap_or_default();
+            let start = kept.start(name, map).unwrap_or_else(|| initial.clone());
+            let had_commands = std::mem::replace(used, kept.base.is_some()) || !waiting.is_empty();
+            (*fingerprint, *waiting, *checks) = (Fingerprint::default(), kept.commands.into(), VecDeque::new());
+            if had_commands || *used || start != *initial {
+                restore(name, &mut **state, start)?;
             }
         }
         self.copies.extend(others.into_iter().map(|(name, buffered)| (name, Copy::Buffered(buffered))));

@@ -113,6 +113,11 @@ impl Disk {
         self.voters.contains_key(node)
     }
 
+    /// Whether a member has stored this view, and the change at this position.
+    pub(super) fn has_stored(&self, node: &NodeId, at: Position) -> bool {
+        self.voters.get(node).is_some_and(|stored| *stored >= at)
+    }
+
     /// The last ticket that is not under way.
     fn done(&self) -> u64 {
         self.ticket - self.pending.len() as u64

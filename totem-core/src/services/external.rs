@@ -98,13 +98,20 @@ impl Services {
             self.stop_state(name, StateFault::Failed(reason));
             return None;
         }
-        external.next(self.committed.at)
+        match external.next(self.committed.at)? {
+            Step::Restore(None) => Some(Step::Restore(external.kept.start(name, &self.replica.ledger.map))),
+            step => Some(step),
+        }
     }
 
     /// A snapshot of such a state after so many steps, counted from its registration. The commands before it are
-    /// forgotten.
+    /// forgotten. Hand in the initial state, with 0 steps, before you send a command: a program with another initial
+    /// state then replays the commands on this one.
     pub fn handle_snapshot(&mut self, name: &str, steps: u64, snapshot: Bytes) {
         let Some(external) = self.replica.copies.external(name) else { return };
+        if steps == 0 {
+            return self.note_initial(name, snapshot);
+        }
         let is_first = external.kept.base.is_none();
         self.replica.copies.has_first_snapshot |= external.shorten(steps, snapshot).is_some() && is_first;
     }

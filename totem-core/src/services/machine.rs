@@ -238,11 +238,19 @@ impl Services {
             return Err(Malformed::State { state: name.to_owned(), reason });
         }
         let base = self.replica.copies.replay_base(name);
-        self.replica.copies.register(name, Box::new(state))?;
+        let initial = self.replica.copies.register(name, Box::new(state), &self.replica.ledger.map)?;
+        self.note_initial(name, initial);
         self.begin_replay(name, base);
         self.apply_committed();
         self.check_now();
         Ok(())
+    }
+
+    /// Like the other records on states, that of the initial value is written only with checks.
+    pub(super) fn note_initial(&mut self, name: &str, snapshot: Bytes) {
+        if self.config.check_interval.is_some() {
+            self.replica.copies.initials.set(name, snapshot);
+        }
     }
 
     /// Gives the registered states their commands, up to the position that reads show.

@@ -112,6 +112,7 @@ mod fingerprint;
 mod formats;
 mod health;
 mod idempotency;
+mod initials;
 mod jobs;
 mod label;
 mod lease;

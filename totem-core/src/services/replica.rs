@@ -174,7 +174,7 @@ impl Replica {
     /// transfer replaces it.
     pub(super) fn reset(&mut self) {
         (self.history, self.ledger, self.recent) = (History::default(), Ledger::default(), Recent::default());
-        let _ = self.copies.replace(BTreeMap::new());
+        let _ = self.copies.replace(BTreeMap::new(), &self.ledger.map);
     }
 
     /// A snapshot of the current state. It is encoded lazily, while the replica keeps changing.
@@ -308,7 +308,7 @@ impl SnapshotBuilder {
         let history = self.history.ok_or(Malformed::Short { what: "a copy of the state" })?;
         let ledger = Ledger { map: self.map, ..Ledger::decoded(self.core.into())? };
         // The last step that can fail comes first, so that the history never claims a state that was not installed.
-        replica.copies.replace(self.states)?;
+        replica.copies.replace(self.states, &ledger.map)?;
         (replica.history, replica.ledger, replica.recent) = (history, ledger, Recent::default());
         Ok(())
     }

@@ -18,6 +18,8 @@ pub struct Request {
     pub(super) guard: Option<Box<(String, Token)>>,
     /// The state version that it needs.
     pub(super) version: u32,
+    /// It is a command that deletes data.
+    pub(super) frees_space: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -29,7 +31,7 @@ pub(super) enum What {
 
 impl From<Operation> for Request {
     fn from(operation: Operation) -> Self {
-        Self { what: What::Operation(operation), guard: None, version: 0 }
+        Self { what: What::Operation(operation), guard: None, version: 0, frees_space: false }
     }
 }
 
@@ -86,7 +88,7 @@ impl Request {
     /// Gives up a lock or its place in the queue, or a message that is waited for. **Stop acting first**: the next
     /// holder begins with the delivery of this. [SV-12.14]
     pub fn release(request: RequestId) -> Self {
-        Self { what: What::Release(request), guard: None, version: 0 }
+        Self { what: What::Release(request), guard: None, version: 0, frees_space: false }
     }
 
     /// Releases all locks, waits and ephemeral entries of this member for a graceful shutdown, so that others need not
@@ -175,6 +177,18 @@ impl Request {
     #[must_use]
     pub fn since_version(self, version: u32) -> Self {
         Self { version, ..self }
+    }
+
+    /// Marks a command that deletes data from its state. Like a deletion from the map, it is accepted when the volumes
+    /// are too full for other commands. Marked commands that add data can fill the volumes completely.
+    #[must_use]
+    pub fn frees_space(self) -> Self {
+        Self { frees_space: true, ..self }
+    }
+
+    /// Whether it is a [read barrier](Self::current) without a condition.
+    pub(super) fn is_barrier(&self) -> bool {
+        matches!(self.what, What::Operation(Operation::Nothing)) && self.guard.is_none()
     }
 
     /// The locks that it asks for; none if it asks for something else.

@@ -70,6 +70,19 @@ impl Requests {
         unsent.take_while(move |it| now.saturating_sub(it.since) >= wait).map(|it| &it.request)
     }
 
+    /// Gives the first unsent request its number, and counts it as in flight.
+    fn number_next(&mut self) {
+        self.last_number += 1;
+        let pending = &mut self.pending[self.in_flight];
+        pending.number = Some(self.last_number);
+        if let Some(interest) = self.interests.get_mut(&pending.id) {
+            interest.number = pending.number;
+            self.by_number.insert(self.last_number, pending.id);
+        }
+        self.in_flight += 1;
+        self.bytes_in_flight += pending.request.size();
+    }
+
     fn forget(&mut self, id: RequestId) {
         if let Some(number) = self.interests.remove(&id).and_then(|interest| interest.number) {
             self.by_number.remove(&number);
@@ -232,13 +245,17 @@ impl Services {
             {
                 // it ended with the session in which it was sent
                 self.requests.forget(of);
-                if let Some(pending) = self.requests.pending.remove(place)
-                    && !pending.abandoned
-                {
-                    self.conclude(pending.id, Outcome::Done { at: self.replica.history.at, reply: Bytes::new() });
-                }
+                self.complete_unsent(place);
                 continue;
             }
+            if self.requests.pending[place].request.is_barrier() && self.answers_barriers_locally() {
+                if place > 0 || !self.is_committed(self.delivered()) {
+                    return;
+                }
+                self.complete_unsent(place);
+                continue;
+            }
+            self.precede_command(place, session);
             if matches!(self.requests.pending[place].request.what, What::Operation(Operation::Leave))
                 && Leaving::is_large(&self.replica.ledger.map, session, &self.requests.by_number)
             {
@@ -258,17 +275,28 @@ impl Services {
                     continue;
                 }
             }
-            self.requests.last_number += 1;
-            let number = self.requests.last_number;
-            let pending = &mut self.requests.pending[place];
-            pending.number = Some(number);
-            if let Some(interest) = self.requests.interests.get_mut(&pending.id) {
-                interest.number = Some(number);
-                self.requests.by_number.insert(number, pending.id);
-            }
-            self.requests.in_flight += 1;
-            self.requests.bytes_in_flight += pending.request.size();
+            self.requests.number_next();
             self.send_request(place);
+        }
+    }
+
+    /// Answers a request for which nothing has to be sent.
+    fn complete_unsent(&mut self, place: usize) {
+        if let Some(pending) = self.requests.pending.remove(place).filter(|pending| !pending.abandoned) {
+            self.conclude(pending.id, Outcome::Done { at: self.replica.history.at, reply: Bytes::new() });
+        }
+    }
+
+    /// Queues the record of a state's initial value before its first command.
+    fn precede_command(&mut self, place: usize, session: Session) {
+        let Requests { pending, last_id, .. } = &mut self.requests;
+        let (Pending { request, since, .. }, replica) = (&pending[place], &mut self.replica);
+        let record =
+            request.state_name().and_then(|it| replica.copies.record_initial(it, session, &replica.ledger.map));
+        if let Some(request) = record {
+            *last_id += 1;
+            let record = Pending { id: RequestId(*last_id), request, number: None, since: *since, abandoned: true };
+            pending.insert(place, record);
         }
     }
 

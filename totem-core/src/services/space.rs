@@ -4,6 +4,7 @@
 
 use super::codec::wire;
 use super::extension::Extension;
+use super::initials::INITIAL_PREFIX;
 use super::ledger::{Change, majority};
 use super::replays::{REPORT_PREFIX, SENDER_PREFIX};
 use super::replica::History;
@@ -196,31 +197,39 @@ impl Services {
 
     // ---- overwriting -------------------------------------------------------------------------------------------
 
-    /// Whether a majority of the voters passes the test without this member and the `excluded`. One that sends no
-    /// reports never overwrites its file, and passes once it has stored this view.
-    fn other_majority(&self, excluded: &[NodeId], test: fn(&SpaceReport) -> bool) -> bool {
+    /// Whether the members that pass the test, without this one and the `excluded`, have every acknowledged change. One
+    /// that sends no reports never overwrites its file, and passes once it has stored this view.
+    fn others_suffice(&self, excluded: &[NodeId], test: fn(&SpaceReport) -> bool) -> bool {
         // A sound file is not given up for one on a failing disk. Members with bad disks count each other, since an
         // overwrite may be their only way to recover.
         let is_sound = self.disk.is_intact && !self.disk.is_failing;
         let test = |report: &SpaceReport| test(report) && !(is_sound && report.failing);
         let others = self.hellos.keys().filter(|node| **node != self.me && !excluded.contains(node));
         let passes = |node: &&NodeId| self.space_of(node).map_or_else(|| self.disk.has_heard_from(node), test);
-        majority(&self.replica.ledger.voters, others.filter(passes))
+        let (ledger, mut passing) = (&self.replica.ledger, others.filter(passes));
+        // Each of two voters stores every change, but those from before they became two may be on other disks.
+        // Older releases may not repair a damaged member without a majority.
+        let has_all = |node| {
+            ledger.voters.contains(node)
+                && self.disk.has_stored(node, ledger.voters_changed)
+                && self.space_of(node).is_some()
+        };
+        majority(&ledger.voters, passing.clone()) || (ledger.voters.len() == 2 && passing.any(has_all))
     }
 
-    /// Whether no majority can spare a voter, which can therefore never overwrite its file.
+    /// Whether no majority can spare a voter, so that space is kept for a second copy.
     pub(super) fn needs_second_copy(&self) -> bool {
         self.replica.ledger.voters.len() < 3
     }
 
     /// Whether this member can expect to get its turn.
     pub(super) fn can_overwrite(&self) -> bool {
-        self.data_bytes() <= self.capacity() && self.other_majority(&[], |report| report.intact || report.queued)
+        self.data_bytes() <= self.capacity() && self.others_suffice(&[], |report| report.intact || report.queued)
     }
 
-    /// Whether this member may delete its file now. The intact majority shares a member with the majority that has
-    /// stored any acknowledged change. Those ahead in the queue may delete their files at any time, so they do not
-    /// count; those behind do not count this member.
+    /// Whether this member may delete its file now. The intact members include one of the majority that has stored any
+    /// acknowledged change. Those ahead in the queue may delete their files at any time, so they do not count; those
+    /// behind do not count this member.
     pub(super) fn may_overwrite(&self) -> bool {
         let space = &self.disk.space;
         let ahead = match space.queue.iter().position(|node| *node == self.me) {
@@ -228,7 +237,7 @@ impl Services {
             Some(place) if space.sent.queued => &space.queue[..place],
             _ => return false,
         };
-        self.is_open() && self.other_majority(ahead, |report| report.intact)
+        self.is_open() && self.others_suffice(ahead, |report| report.intact)
     }
 
     // ---- requests ----------------------------------------------------------------------------------------------
@@ -258,11 +267,18 @@ impl Services {
             _ => Err(Refusal::Limit {
                 what: format!(
                     "too few members have the disk space to write {} bytes beside {data} bytes of data: delete data, \
-                     or enlarge their volumes",
-                    request.size()
+                     or enlarge their volumes{}",
+                    request.size(),
+                    request.state_name().map_or("", |_| ". Mark commands that delete with `frees_space`")
                 ),
             }),
         }
+    }
+
+    /// Whether this member is the only voter, and has a log that it cannot compact. Nothing is acknowledged without its
+    /// disk, so a read barrier needs no record there.
+    pub(super) fn answers_barriers_locally(&self) -> bool {
+        self.waits_for_disks() && self.replica.ledger.voters.iter().eq([&self.me]) && !self.snapshot_fits()
     }
 
     /// Asks the members to compact their files.
@@ -289,6 +305,8 @@ impl Services {
             _ if !self.needs_second_copy() => eighth - allowance / 2,
             // None fits any more, so the rest is kept for deletes.
             _ if report.compacted == 0 => 3 * eighth - allowance / 2,
+            // Two voters have to overwrite their files.
+            _ if self.replica.ledger.voters.len() == 2 && report.compacted < copy_space(self.data_bytes()) => eighth,
             // The whole log may have become data.
             Growth::Unknown(_) => copy_space(4 * eighth) - allowance / 8,
             _ => copy_space(data).max(eighth),
@@ -311,6 +329,7 @@ impl Services {
         let size = request.size() as u64 + ahead;
         match operation {
             Operation::Write { batch } => self.growth_by(batch, ahead),
+            Operation::Apply { .. } if request.frees_space => Growth::Essential,
             Operation::Apply { .. } => Growth::Unknown(size),
             Operation::Send { .. } | Operation::Timer { timer: Some(_), .. } => Growth::Bytes(size),
             Operation::Publish { .. } => Growth::None,
@@ -335,8 +354,8 @@ fn affects_locks(request: &Request) -> bool {
     matches!(request.what, What::Release(_) | What::Operation(Operation::Lock { .. } | Operation::Leave))
 }
 
-/// Whether an entry records the progress of a job, a member, a state version or a comparison.
+/// Whether an entry records the progress of a job, a member, a state version, an initial value or a comparison.
 fn is_bookkeeping(key: &bytes::Bytes) -> bool {
-    let prefixes: [&[u8]; 4] = [b"\0member\0", b"\0version\0", REPORT_PREFIX, SENDER_PREFIX];
+    let prefixes: [&[u8]; 5] = [b"\0member\0", b"\0version\0", INITIAL_PREFIX, REPORT_PREFIX, SENDER_PREFIX];
     jobs::is_progress(key) || prefixes.iter().any(|prefix| key.starts_with(prefix))
 }

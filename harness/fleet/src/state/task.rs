@@ -197,6 +197,10 @@ impl<S: TaskState> StateTask<S> {
             steps += u64::from(matches!(work, Work::Step(Step::Restore(_) | Step::Apply(..))));
             match work {
                 Work::Step(Step::Restore(snapshot)) => {
+                    if steps == 1 {
+                        let (name, initial) = (self.name.clone(), initial.clone());
+                        self.mailbox.submit(move |core| core.services.handle_snapshot(&name, 0, initial));
+                    }
                     // The first command is followed by a snapshot, after which the initial value no longer matters.
                     let due = snapshot.as_ref().map_or(0, Bytes::len);
                     let snapshot = snapshot.unwrap_or_else(|| initial.clone());

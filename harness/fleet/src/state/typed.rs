@@ -40,6 +40,12 @@ pub trait StateMachine: Serialize + DeserializeOwned + Send + 'static {
         0
     }
 
+    /// Whether a command deletes data. It is then accepted when the volumes are too full for other commands, which get
+    /// [`Refusal::Limit`].
+    fn frees_space(_command: &Self::Command) -> bool {
+        false
+    }
+
     /// A number that is equal for equal states, and quick to get. Members compare it every few seconds while commands
     /// come. Without one they compare a digest of everything that the state serializes.
     fn checksum(&self) -> Option<u64> {
@@ -177,6 +183,7 @@ impl<S: StateMachine> TypedState<S> {
     async fn send(&self, key: Option<&[u8]>, command: &S::Command) -> Result<S::Reply, RequestError> {
         let bytes = IdempotencyTable::command(key, &encode_command(command)?);
         let request = Request::command(self.raw.name(), bytes).since_version(S::since_version(command));
+        let request = if S::frees_space(command) { request.frees_space() } else { request };
         let reply = match key {
             Some(key) => Box::pin(self.send_once(key, request)).await?,
             None => result(self.raw.fleet().request(request).await)?.1,
@@ -273,7 +280,8 @@ impl<S: StateMachine> TypedState<S> {
 
 impl Fleet {
     /// Registers a replicated state machine. All members must use the same name and initial value. That value counts
-    /// only until the first command has been applied and stored, and is used as serde reads it back.
+    /// only until the first command, or above 64 KiB until the first snapshot is stored. It is used as serde reads it
+    /// back.
     ///
     /// It runs on its own thread, as with [`replicated_slow`](Fleet::replicated_slow). Logs call it `typed/NAME`, and
     /// it is independent of any [`State`](crate::State) called `NAME`.

@@ -125,6 +125,57 @@ async fn so_do_members_that_all_leave_or_are_killed_while_idle() {
     }
 }
 
+#[tokio::test]
+async fn another_initial_value_changes_no_state_whose_first_snapshot_is_missing() {
+    machine!(Odd { sum: u8, patch: Option<Option<u8>> }, |self, n| -> () {
+        (self.sum, self.patch) = (self.sum + n, Some(None));
+    });
+    let mut world = World::new(3, true).await;
+    // Its snapshot is held back while a voter is absent.
+    world.cut_off = Some(2);
+    world.pause(5000).await;
+    let old = world.run(world.fleet(0).state("odd", Odd { sum: 100, patch: None })).await.unwrap();
+    world.run(old.command(&1)).await.unwrap();
+    // The member that runs this one is killed before the other has asked for its snapshot.
+    let raw = world.run(world.fleet(0).replicated("raw", Raw { sum: 100, ..Raw::default() })).await.unwrap();
+    world.run(raw.command("")).await.done().unwrap();
+    (0..2).for_each(|i| world.start(i, 0));
+    let raw = world.run(world.fleet(1).replicated("raw", Raw::default())).await.unwrap();
+    let new = world.run(world.fleet(1).state("odd", Odd::default())).await.unwrap();
+    world.pause(5000).await;
+    let sums = (world.run(new.read_current(|it| it.sum)).await, world.run(raw.read_current(|it| it.sum)).await);
+    assert_eq!(sums, (Ok(101), Ok(110)));
+}
+
+#[tokio::test]
+async fn a_command_that_frees_space_passes_when_the_volume_is_full() {
+    #[derive(Default, Serialize, Deserialize)]
+    struct Notes(String);
+
+    impl StateMachine for Notes {
+        type Command = (bool, String);
+        type Reply = ();
+
+        fn apply(&mut self, (clears, note): Self::Command, _: &Context) {
+            if clears { self.0.clear() } else { self.0 += &note }
+        }
+
+        fn frees_space((clears, _): &Self::Command) -> bool {
+            *clears
+        }
+    }
+
+    let mut world = World::with_capacity(1, true, 200_000).await;
+    let notes = world.run(world.fleet(0).state("notes", Notes::default())).await.unwrap();
+    let [add, clear] = [false, true].map(|clears| (clears, "x".repeat(5000)));
+    while world.run(notes.command(&add)).await.is_ok() {}
+    let refusal = world.run(notes.command(&add)).await.unwrap_err().to_string();
+    assert!(refusal.contains("frees_space"), "{refusal}");
+    world.run(notes.command(&clear)).await.unwrap();
+    world.pause(5000).await;
+    world.run(notes.command(&add)).await.unwrap();
+}
+
 async fn assert_reported(world: &mut World, count: usize, version: u32) {
     (0..count).for_each(|i| world.start(i, version));
     world.pause(5000).await;

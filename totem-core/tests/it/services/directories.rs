@@ -58,7 +58,7 @@ fn accepts_writes(world: &mut World, i: usize) -> bool {
     world.checker.answered[0] > done
 }
 
-/// The losses in `docs/guarantees.md`. Each looks exactly like a cluster that has lost nothing.
+/// The losses in `docs/fleet-operations.md`. Each looks exactly like a cluster that has lost nothing.
 fn exception(kinds: [Directory; 3], existing: bool) -> Option<&'static str> {
     let count = |kind| kinds.iter().filter(|other| **other == kind).count();
     let cases = [

@@ -103,6 +103,23 @@ fn a_member_without_the_state_keeps_a_snapshot_instead_of_all_commands() {
 }
 
 #[test]
+fn commands_without_a_snapshot_are_replayed_on_the_initial_value_of_their_sender() {
+    let mut world = with_sums(&[Sum { value: 100, ..Sum::default() }]);
+    // The first snapshot of the only member that runs the state is never stored.
+    world.machines[0].disk.hangs_until = world.net.now + ms(600_000);
+    world.request(0, Request::command("sum", ""));
+    world.run(ms(100));
+    assert_eq!(value(&world, 0), Some(101));
+    world.crash(0, true);
+    world.machines[0].disk.hangs_until = world.net.now;
+    // It registers the state before it has fetched the commands.
+    world.start(0);
+    register(&mut world, 0, Sum::default());
+    world.run(ms(8000));
+    assert_eq!(value(&world, 0), Some(101));
+}
+
+#[test]
 fn a_new_command_waits_for_all_members_and_stops_one_that_was_rolled_back() {
     let mut world = with_sums(&[Sum::default(); 3]);
     let send = |world: &mut World| {

@@ -308,12 +308,18 @@ fn a_short_command_empties_a_state_that_has_filled_the_volumes() {
 }
 
 #[test]
-#[should_panic = "is refused"]
-fn known_defect_a_long_command_cannot_empty_a_full_state() {
-    let mut world = with_volumes(&[VOLUME]);
-    world.with(0, |services| services.register("text", Text(Vec::new()))).unwrap();
-    while is_done(&mut world, Request::command("text", vec![1; VALUE])) {}
-    assert!(is_done(&mut world, Request::command("text", vec![0; VALUE])), "the command is refused");
+fn a_long_command_empties_a_full_state_if_it_is_marked() {
+    for nodes in 1..=3 {
+        let mut world = with_volumes(&vec![VOLUME; nodes]);
+        (0..nodes).for_each(|i| world.with(i, |services| services.register("text", Text(Vec::new()))).unwrap());
+        let [append, clear] = [1, 0].map(|byte| Request::command("text", vec![byte; VALUE]));
+        while is_done(&mut world, append.clone()) {}
+        world.run(ms(5000));
+        while is_done(&mut world, append.clone()) {}
+        assert!(!is_done(&mut world, clear.clone()) && is_done(&mut world, clear.frees_space()), "{nodes}");
+        world.run(ms(5000));
+        assert!((0..40).all(|_| is_done(&mut world, append.clone())), "{nodes}");
+    }
 }
 
 #[test]
@@ -327,13 +333,99 @@ fn current_reads_never_fill_the_volumes_of_one_or_two_voters() {
     }
 }
 
-#[test]
-#[should_panic = "an answer"]
-fn known_defect_current_reads_fill_the_shrunken_volume_of_a_single_voter() {
-    let mut world = with_volumes(&[VOLUME]);
+/// No second copy fits, although one or two voters keep the space for it.
+fn shrunken(nodes: usize) -> World {
+    let mut world = with_volumes(&vec![VOLUME; nodes]);
     assert!((0..50).all(|key| put(&mut world, key, VALUE / 10)));
-    world.resize(0, VOLUME / 10);
+    (0..nodes).for_each(|i| world.resize(i, VOLUME / 10));
+    world
+}
+
+#[test]
+fn current_reads_do_not_fill_the_shrunken_volume_of_a_single_voter() {
+    let mut world = shrunken(1);
     assert!((0..300).all(|_| is_done(&mut world, Request::current())));
+    assert!(delete(&mut world, 0));
+}
+
+#[test]
+fn such_a_read_waits_for_earlier_writes() {
+    let mut world = shrunken(1);
+    world.machines[0].disk.hangs_until = world.net.now + ms(1000);
+    let before = world.checker.answered[0];
+    world.request(0, Request::write(Batch::new().delete("1")));
+    world.request(0, Request::current());
+    world.run(ms(900));
+    assert_eq!(world.checker.answered[0], before);
+    world.run(ms(1000));
+    assert_eq!(world.checker.answered[0], before + 2);
+}
+
+#[test]
+fn a_single_voter_whose_log_has_filled_its_volume_reports_that_and_continues_on_a_larger_one() {
+    let mut world = shrunken(1);
+    for _ in 0..100 {
+        let lock = world.request(0, Request::lock("leader")).unwrap();
+        world.request(0, Request::release(lock));
+        world.run(ms(10));
+    }
+    let lock = world.request(0, Request::lock("leader")).unwrap();
+    world.run(ms(5000));
+    let health = world.services(0).unwrap().health();
+    assert!(health.low_space && !health.caught_up, "{health:?}");
+    world.resize(0, VOLUME);
+    all_are_ready(&mut world);
+    until_held(&mut world, 0, lock);
+    assert!(has(&world, 0, "49"));
+}
+
+#[test]
+fn two_voters_without_space_for_a_second_copy_take_turns_to_overwrite() {
+    let mut world = shrunken(2);
+    assert!((0..300).all(|_| is_done(&mut world, Request::current()) && put(&mut world, 0, VALUE / 10)));
+    assert!(world.machines.iter().all(|machine| machine.disk.overwrites > 0));
+}
+
+#[test]
+fn two_voters_lose_nothing_in_a_power_failure_during_an_overwrite() {
+    let mut world = shrunken(2);
+    world.write_ms = 20;
+    for round in 0..8 {
+        let overwriting = |world: &World| world.machines.iter().filter(|machine| machine.disk.is_overwriting()).count();
+        assert!(delete(&mut world, round));
+        for step in 0.. {
+            assert!(overwriting(&world) < 2 && step < 20_000);
+            if overwriting(&world) == 1 {
+                break;
+            }
+            if step % 20 == 0 {
+                world.request(0, Request::current());
+            }
+            world.run(ms(1));
+        }
+        restart_all(&mut world);
+        all_are_ready(&mut world);
+        assert!((0..2).all(|i| (0..50).all(|key| has(&world, i, &key.to_string()) == (key > round))));
+    }
+}
+
+/// The remaining voter has missed a write that the removed one has stored.
+#[test]
+fn no_file_is_overwritten_beside_one_voter_that_is_behind() {
+    let mut world = more_than_half_full(3);
+    world.machines[1].disk.hangs_until = world.net.now + ms(600_000);
+    assert!(delete(&mut world, 1));
+    world.request(0, Request::remove_voter(id(2)));
+    world.run(ms(500));
+    let before = world.machines[0].disk.overwrites;
+    world.request(0, Request::write((2..10).fold(Batch::new(), |batch, key| batch.delete(key.to_string()))));
+    world.resize(0, file_len(&world, 0) + VALUE);
+    world.run(ms(10_000));
+    assert_eq!((world.services(0).unwrap().voters().len(), world.machines[0].disk.overwrites), (2, before));
+    world.machines[1].disk.hangs_until = world.net.now;
+    world.machines[1].disk.writes.iter_mut().for_each(|write| write.done = world.net.now);
+    world.run(ms(10_000));
+    assert!(world.machines[0].disk.overwrites > before);
 }
 
 /// No second copy fits. Members crash and disks fail, preferably while a file is overwritten.
