@@ -38,13 +38,13 @@ pub fn devices(cib: &Document, node: &str, options: &Options) -> Result<Vec<Devi
     if m.unreadable {
         return Err(Error::Newer(cib.attr(cib.root(), "crm_feature_set").unwrap_or_default().to_owned()));
     }
-    name_anonymous_instances(&mut m);
+    name_first_instances(&mut m);
     config::constraints::unpack(&mut m);
     placement::apply_locations(&mut m);
     let node = m.node(node);
     let mut found = Vec::new();
     for top in m.top.clone() {
-        collect(&mut m, top, node, &mut found);
+        collect(&mut m, top, node, false, &mut found);
     }
     Ok(found)
 }
@@ -64,40 +64,39 @@ pub fn sources(cib: &Document) -> Option<String> {
     Some(text)
 }
 
-/// A constraint may name the primitive inside an anonymous clone. The scheduler learns that name from the primitive's
-/// history, but a device is needed before it has one.
-fn name_anonymous_instances(m: &mut Model) {
-    let clones = m.top.iter().filter(|&&top| m[top].kind() == Kind::Clone && m.is_anonymous(top));
-    let primitives: Vec<_> = clones.filter_map(|&top| m[top].children.first()).flat_map(|&r| m.leaves(r)).collect();
-    for r in primitives {
-        let name = m.base_name(m[r].id).to_owned();
-        let name = m.symbols.intern(&name);
-        m.set_history_id(r, Some(name));
+/// Gives the first instance of each clone, which stands for all, the ids of the configuration. A constraint then
+/// applies to the device or group that it names. The scheduler would apply it to the whole clone, or ignore it.
+fn name_first_instances(m: &mut Model) {
+    let clones = m.top.iter().filter(|&&top| m[top].kind() == Kind::Clone);
+    let parts: Vec<_> = clones.filter_map(|&top| m[top].children.first()).flat_map(|&r| m.family(r)).collect();
+    for r in parts {
+        m[r].id = m[r].xml_id;
+        m.set_history_id(r, Some(m[r].xml_id));
     }
 }
 
-fn collect(m: &mut Model, r: ResourceIx, node: Option<NodeIx>, found: &mut Vec<Device>) {
-    let here = match node {
-        Some(node) => m[r].table.get(node).is_some_and(|entry| !entry.score.is_negative()),
-        None => m.options.symmetric_cluster,
-    };
-    if !here || m[r].is(ResourceFlags::REMOVED) {
-        return;
+/// Whether the location constraints allow a resource on a node. `None` if it has no score there.
+fn is_allowed(m: &Model, r: ResourceIx, node: Option<NodeIx>) -> Option<bool> {
+    match node {
+        Some(node) => m[r].table.score(node).map(|score| !score.is_negative()),
+        None => Some(m.options.symmetric_cluster),
     }
-    match m[r].kind() {
-        Kind::Primitive => found.extend(device(m, r, node)),
-        Kind::Group => {
-            for member in m[r].children.clone() {
-                collect(m, member, node, found);
-            }
+}
+
+/// `by_default` says whether a resource without a score on the node is allowed.
+fn collect(m: &mut Model, r: ResourceIx, node: Option<NodeIx>, by_default: bool, found: &mut Vec<Device>) {
+    if m[r].kind() == Kind::Clone {
+        // All instances are the same device. In an opt-in cluster, a constraint on any part opens the node to a clone.
+        if let Some(&first) = m[r].children.first() {
+            let is_open = m.family(first).into_iter().any(|part| is_allowed(m, part, node) == Some(true));
+            collect(m, first, node, is_open, found);
         }
-        // All instances are the same device.
-        Kind::Clone => {
-            if let Some(&first) = m[r].children.first() {
-                collect(m, first, node, found);
-            }
+    } else if is_allowed(m, r, node).unwrap_or(by_default) && !m[r].is(ResourceFlags::REMOVED) {
+        match m[r].kind() {
+            Kind::Primitive => found.extend(device(m, r, node)),
+            Kind::Group => m[r].children.clone().into_iter().for_each(|it| collect(m, it, node, by_default, found)),
+            Kind::Clone | Kind::Bundle => {}
         }
-        Kind::Bundle => {}
     }
 }
 
@@ -120,13 +119,17 @@ fn device(m: &mut Model, r: ResourceIx, node: Option<NodeIx>) -> Option<Device> 
 mod tests {
     use super::*;
 
-    fn found(node: &str, resources: &str, constraints: &str) -> Vec<(String, String, String)> {
-        let cib = format!(
+    fn cib(resources: &str, constraints: &str) -> String {
+        format!(
             r#"<cib have-quorum="1" validate-with="pacemaker-3.9"><configuration><crm_config/><nodes>
               <node id="1" uname="n1"/>
                <node id="2" uname="n2"/></nodes><resources>{resources}</resources>
                  <constraints>{constraints}</constraints></configuration><status/></cib>"#
-        );
+        )
+    }
+
+    fn found(node: &str, resources: &str, constraints: &str) -> Vec<(String, String, String)> {
+        let cib = cib(resources, constraints);
         let devices = devices(&Document::parse(&cib).unwrap(), node, &Options::at(0)).unwrap();
         let plain = |d: Device| {
             let parameters: Vec<String> = d.parameters.iter().map(|(n, v)| format!("{n}={v}")).collect();
@@ -183,6 +186,61 @@ mod tests {
             let clone = format!("<clone id='c'>{inner}</clone>");
             assert_eq!(found("n1", &clone, ban), []);
             assert_eq!(found("n2", &clone, ban), [one("power", "fence_x", "")]);
+        }
+    }
+
+    fn ids(node: &str, resources: &str, constraints: &str) -> String {
+        Vec::from_iter(found(node, resources, constraints).into_iter().map(|(id, ..)| id)).join(" ")
+    }
+
+    fn location(id: &str, node: &str, score: &str) -> String {
+        format!(r#"<rsc_location id="{id}-{node}" rsc="{id}" node="{node}" score="{score}"/>"#)
+    }
+
+    /// An anonymous and a unique clone of the group `g` with the devices `a` and `b`.
+    fn cloned_groups() -> [String; 2] {
+        ["false", "true"].map(|unique| {
+            format!(
+                r#"<clone id="c"><meta_attributes id="m"><nvpair id="u" name="globally-unique" value="{unique}"/>
+                  </meta_attributes><group id="g"><primitive id="a" class="stonith" type="fence_x"/>
+                  <primitive id="b" class="stonith" type="fence_x"/></group></clone>"#
+            )
+        })
+    }
+
+    #[test]
+    fn a_ban_of_one_device_in_a_cloned_group_leaves_the_others() {
+        let bans = location("a", "n1", "-INFINITY") + &location("b", "n2", "-INFINITY");
+        for clone in cloned_groups() {
+            assert_eq!([ids("n1", &clone, &bans), ids("n2", &clone, &bans)], ["b", "a"], "{clone}");
+        }
+    }
+
+    #[test]
+    fn a_ban_of_a_cloned_group_or_its_clone_covers_all_its_devices() {
+        for clone in cloned_groups() {
+            for ban in ["g", "c"].map(|id| location(id, "n1", "-INFINITY")) {
+                assert_eq!([ids("n1", &clone, &ban), ids("n2", &clone, &ban)], ["", "a b"], "{clone} {ban}");
+            }
+        }
+    }
+
+    #[test]
+    fn a_ban_may_name_the_device_inside_a_unique_clone() {
+        let clone = r#"<clone id="c"><meta_attributes id="m"><nvpair id="u" name="globally-unique" value="true"/>
+            </meta_attributes><primitive id="a" class="stonith" type="fence_x"/></clone>"#;
+        let ban = location("a", "n1", "-INFINITY");
+        assert_eq!([ids("n1", clone, &ban), ids("n2", clone, &ban)], ["", "a"]);
+    }
+
+    #[test]
+    fn in_an_opt_in_cluster_any_part_opens_a_node_to_a_clone() {
+        let opt_in = r#"<crm_config><cluster_property_set id="o">
+            <nvpair id="o1" name="symmetric-cluster" value="false"/></cluster_property_set></crm_config>"#;
+        for part in ["a", "b", "g", "c"] {
+            let cib = cib(&cloned_groups()[0], &location(part, "n1", "10")).replace("<crm_config/>", opt_in);
+            let count = |node| devices(&Document::parse(&cib).unwrap(), node, &Options::at(0)).unwrap().len();
+            assert_eq!(["n1", "n2", "n3"].map(count), [2, 0, 0], "{part}");
         }
     }
 
