@@ -26,7 +26,7 @@ pub use operation::{
     OnFail, failure_response, find as find_op, find_enabled as find_enabled_op, meta as op_meta,
     parameters as op_parameters, readable_interval,
 };
-pub(crate) use probe::{histories, is_discoverable, may_be_active};
+pub(crate) use probe::{histories, is_discoverable, is_probed_at_once, may_be_active};
 pub use probe::{probe, probes};
 pub use remote::remote_orderings;
 pub use shutdown::fencing_and_shutdown;

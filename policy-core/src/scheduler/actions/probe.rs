@@ -94,6 +94,17 @@ pub(crate) fn may_be_active(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
     m.strict.enabled && histories(m, r, node).any(|h| m[h].entries.is_empty())
 }
 
+/// Whether the node is a guest that works. It is then probed through its present connection, so that what runs there
+/// gets a stop of its own if the guest stops, moves or restarts.
+pub(crate) fn is_probed_at_once(m: &Model, node: NodeIx) -> bool {
+    let is_up = |node: NodeIx| m[node].online() && !m[node].flags.any(NodeFlags::UNCLEAN | NodeFlags::REMOTE_RESET);
+    let works = |r: ResourceIx| !m[r].is(ResourceFlags::FAILED) && matches!(m[r].active[..], [host] if is_up(host));
+    m.strict.enabled
+        && m[node].is_guest()
+        && is_up(node)
+        && [m[node].connection, launcher(m, node)].into_iter().all(|it| it.is_some_and(works))
+}
+
 /// Whether the state of a primitive on a node is known. After an interrupted migration, the results of an anonymous
 /// group's members can count for different instances, and so would those of each further probe.
 fn is_known(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
@@ -109,7 +120,7 @@ fn probe_primitive(m: &mut Model, r: ResourceIx, node: NodeIx) -> bool {
     if (is_known && !reprobes::is_due(m, r, node))
         || (m.strict.enabled && !allows_probes(m, node) && !may_be_active(m, r, node))
         || !(is_discoverable(m, r, node) || is_surplus)
-        || waits_for_guest(m, r, node)
+        || (!is_probed_at_once(m, node) && waits_for_guest(m, r, node))
     {
         return false;
     }

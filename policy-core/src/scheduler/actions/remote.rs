@@ -2,6 +2,7 @@
 
 use super::create::first;
 use super::fence::{launcher, mark_for_fencing};
+use super::probe::is_probed_at_once;
 use crate::scheduler::model::{
     ActionIx, ActionKey, Kinds, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Task,
 };
@@ -80,6 +81,11 @@ pub fn remote_orderings(m: &mut Model) {
             task => task,
         };
         if m.strict.enabled && m[a].key == ActionKey::of(Task::Monitor) && is_frozen(m, connection) {
+            continue;
+        }
+        if m[a].key == ActionKey::of(Task::Monitor) && is_probed_at_once(m, node) {
+            before_stop(m, a, connection, Kinds::NONE);
+            order(m, a, (connection, Task::MigrateTo), Kinds::GUEST_OK);
             continue;
         }
         if m.strict.enabled && task == Task::ClearFailcount && is_cleared_first(m, r, node, connection) {

@@ -1,6 +1,7 @@
 //! The identification of an action in the graph: element, key and place `[OR-10.2]`.
 
 use super::{Element, ElementKind, Place};
+use crate::scheduler::actions::is_probed_at_once;
 use crate::scheduler::model::{ActionIx, ActionKey, Model, NodeIx, Symbol, Task, sym};
 
 /// The element of an action, as in triggers. Sets the meta values of its node `[OR-10.2]` 5.
@@ -76,7 +77,7 @@ fn router(m: &Model, a: ActionIx) -> Option<NodeIx> {
     let connection = m[node].connection?;
     let (began, ended) = (m.current_node(connection), m[connection].assigned_node());
     let (Some(from), Some(to)) = (began, ended) else { return began.or(ended) };
-    if from == to {
+    if from == to || (m[a].key == ActionKey::of(Task::Monitor) && is_probed_at_once(m, node)) {
         return Some(from);
     }
     let partial = m[connection].launcher.is_none() && m[connection].partial_target.is_some();
