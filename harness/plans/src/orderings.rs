@@ -89,12 +89,9 @@ fn check_beginning(x: &Execution<'_>, ordering: &Ordering, dependent: &Copy, fou
 }
 
 fn check_end(x: &Execution<'_>, ordering: &Ordering, dependent: &Copy, found: &mut Vec<String>) {
-    let (m, it) = (x.m, &x.m[dependent.resource]);
-    // An unmanaged resource is the administrator's concern, and a guest is fenced by a stop.
-    let is_blocked = it.is(ResourceFlags::BLOCKED | ResourceFlags::FAILED);
-    if (!it.is(ResourceFlags::MANAGED) && !is_blocked)
-        || (m[dependent.node].is_guest() && !x.is_reachable(dependent.node))
-    {
+    let m = x.m;
+    // A guest is fenced by a stop.
+    if m[dependent.node].is_guest() && !x.is_reachable(dependent.node) {
         return;
     }
     let cannot_stop = dependent.ends.is_empty() && (!x.is_reachable(dependent.node) || is_held(x, dependent, true));

@@ -48,7 +48,7 @@ pub(crate) struct Strict {
     pub(super) dependencies: Vec<Dependency>,
     /// The resources that have to go down because a ticket is not granted.
     pub(super) without_ticket: BTreeSet<ResourceIx>,
-    /// The revisions that the safeguards have asked for.
+    /// The revisions that the orderings and safeguards have asked for.
     pub(super) requested: Revisions,
 }
 

@@ -6,9 +6,11 @@ use super::members::Tally;
 use super::propagate::{Changed, Propagation};
 use crate::scheduler::actions;
 use crate::scheduler::model::{
-    ActionFlags, ActionIx, ActionKey, Kind, Kinds, Model, NodeIx, NotifyWhen, ResourceFlags, ResourceIx, Task, sym,
+    ActionFlags, ActionIx, ActionKey, Kind, Kinds, Model, NodeIx, NotifyWhen, ResourceFlags, ResourceIx, Role, Task,
+    sym,
 };
 use crate::scheduler::placement::unassign_fully;
+use crate::scheduler::planner::{Level, Revision};
 
 /// The completion of a task of a collective `[OR-1.3]`; completions stay as they are.
 fn completion_task(task: Task) -> Option<Task> {
@@ -281,6 +283,7 @@ pub(super) fn interleaved_rules(
     for instance in instances(pass.m, then) {
         let Some(partner) = pass.partners(first, current).of(pass.m, instance) else {
             if !current && kind.any(Kinds::BLOCKS | Kinds::FIRST_IMPLIES_THEN) {
+                promote_elsewhere(pass.m, instance, first);
                 if unassign_fully(pass.m, instance) {
                     pass.unassigned();
                     changed.then = true;
@@ -309,6 +312,17 @@ pub(super) fn interleaved_rules(
         changed.join(pass.rules(target, a, b, node, flags, kind));
     }
     changed
+}
+
+/// Asks the planner for another node for the promotion of an instance that has no partner in `first`. The instance is
+/// about to lose its node, so the next plan would choose another one, perhaps with the same result.
+fn promote_elsewhere(m: &mut Model, instance: ResourceIx, first: ResourceIx) {
+    let inner = child_of(m, instance).unwrap_or(instance);
+    let is_chosen = m.strict.enabled && m.next_role(inner) == Role::Promoted && m[inner].is(ResourceFlags::MANAGED);
+    if let Some(node) = m.assigned_location(instance).filter(|_| is_chosen) {
+        let reason = format!("it is ordered after {}, which will not run there", m.id(first));
+        m.strict.requested.insert(Revision::Ban(m.top_with_bundle(instance), Level::Promoted, node), reason);
+    }
 }
 
 /// The instance of the bundled clone that runs in a container.

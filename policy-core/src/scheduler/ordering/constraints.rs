@@ -155,7 +155,8 @@ fn unpack_simple(m: &mut Model, constraint: Element, strict: Strictness, symmetr
     let then_task = task_attr(m, constraint, "then-action").unwrap_or(first_task);
     let forward = kinds(strict, symmetry, first_task);
     let minimum = minimum_instances(m, constraint, first);
-    if minimum > 0 {
+    // A minimum of stops would never be reached if fewer instances run.
+    if minimum > 0 && !(m.strict.enabled && matches!(first_task, Task::Stop | Task::Demote)) {
         let name = format!("clone-one-or-more:{}", m.config.id(constraint).unwrap_or_default());
         let gate = gate(m, &name, minimum);
         for instance in m[first].children.clone() {

@@ -1,5 +1,6 @@
 //! The effects of each kind of relation on a pair of actions `[OR-7.5]`.
 
+use super::collective::subject;
 use super::propagate::{Changed, Propagation};
 use crate::scheduler::model::{ActionFlags, ActionIx, Cause, Kinds, ResourceFlags, Role, Task};
 
@@ -89,7 +90,7 @@ impl Propagation<'_> {
     /// R1.
     fn asymmetric(&mut self, f: ActionIx, t: ActionIx) {
         let Some(r) = self.m[t].resource else { return };
-        if self.m[f].runnable() {
+        if self.m[f].runnable() || self.has_nothing_to_end(f) {
             return;
         }
         let role = self.m.role(r);
@@ -102,6 +103,18 @@ impl Propagation<'_> {
         }
         self.clear(ActionFlags::OPTIONAL, t, f);
         self.clear(ActionFlags::RUNNABLE, t, f);
+    }
+
+    /// Whether it is the stop or demotion of a collective that does not have the role. Pacemaker counts that as
+    /// impossible.
+    fn has_nothing_to_end(&self, a: ActionIx) -> bool {
+        let m = &*self.m;
+        let Some(r) = m[a].resource.filter(|_| m.strict.enabled) else { return false };
+        match subject(m, a) {
+            Task::Stop => m.leaves(r).into_iter().all(|it| m[it].active.is_empty()),
+            Task::Demote => m.leaves(r).into_iter().all(|it| m[it].role != Role::Promoted),
+            _ => false,
+        }
     }
 
     /// R2.

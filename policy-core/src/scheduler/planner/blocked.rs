@@ -12,6 +12,11 @@ pub(super) fn is_held(m: &Model, r: ResourceIx) -> bool {
     m[r].is(ResourceFlags::BLOCKED | ResourceFlags::FAILED) || m.is_revised(Revision::Freeze(r))
 }
 
+/// Whether the cluster cannot take a resource down, because it is held or unmanaged.
+pub(super) fn is_fixed(m: &Model, r: ResourceIx) -> bool {
+    is_held(m, r) || !m[r].is(ResourceFlags::MANAGED)
+}
+
 /// The resources that must be on a node with this primitive, or with a collective around it.
 pub(super) fn followers(m: &Model, r: ResourceIx) -> impl Iterator<Item = ResourceIx> {
     let colocations = std::iter::successors(Some(r), |&r| m[r].parent).flat_map(|r| &m[r].with_this).map(|&it| &m[it]);

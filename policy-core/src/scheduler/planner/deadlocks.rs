@@ -1,14 +1,17 @@
 //! Every step of a graph can be reached: none waits for an action that the graph lacks, or for itself.
 
 use super::blocked::is_held;
+use super::guests::probed;
 use super::presence::{action_of, action_with_id, is_planned, planned, primitives};
 use super::safeguards::Safeguards;
 use super::urgency::must_end_despite;
 use crate::scheduler::graph::sequence::Sequence;
 use crate::scheduler::graph::{CompactGraph, ElementKind};
-use crate::scheduler::model::{ActionIx, Kind, Kinds, Model, ResourceFlags, ResourceIx, Task};
+use crate::scheduler::model::{
+    ActionIx, ActionKey, Kind, Kinds, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Task,
+};
 use crate::scheduler::ordering::subject;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 fn goes_down(m: &Model, a: ActionIx) -> bool {
     matches!(subject(m, a), Task::Stop | Task::Demote)
@@ -26,7 +29,7 @@ fn is_dispensable(m: &Model, missing: ActionIx, a: ActionIx) -> bool {
     }
     // Without quorum a lost node cannot be fenced, and the rest has to stop all the same.
     let is_lost = !m.quorate && m[missing].node != m[a].node && m[r].is(ResourceFlags::MANAGED);
-    // That rule leaves unmanaged resources to the scheduler, whose orderings protect them.
+    // That rule lets a failed resource end under a blocked dependent. Under an unmanaged one, it waits.
     let is_unmanaged =
         |&it: &ResourceIx| !(m[it].active.is_empty() || m[it].is(ResourceFlags::MANAGED) || is_held(m, it));
     let is_apart = m[a].resource.is_some_and(|it| m.top_with_bundle(it) != m.top_with_bundle(r));
@@ -97,6 +100,41 @@ pub(super) fn stuck_migrations(m: &Model, graph: &CompactGraph) -> Vec<ResourceI
     found
 }
 
+/// Frees what the connection to a fenced remote host waits for from the probes on that host, which would need the
+/// connection. Nothing has been started there since the fencing.
+pub(super) fn bypass_probes_of_fenced_hosts(m: &Model, graph: &mut CompactGraph) {
+    let is_fenced = |&node: &NodeIx| m[node].is_remote() && m[node].is(NodeFlags::REMOTE_FENCED);
+    for host in m.nodes_in_order().filter(is_fenced) {
+        let connection = m[host].connection.filter(|&it| m[it].active.is_empty());
+        let mut open = Vec::from_iter(connection.and_then(|it| planned(m, it, Task::Start, None)));
+        let mut unseen: BTreeMap<_, _> = graph.steps.iter_mut().map(|step| (action_of(step), step)).collect();
+        let is_probe = |a: ActionIx| m[a].key == ActionKey::of(Task::Monitor) && m[a].node == Some(host);
+        while let Some(a) = open.pop() {
+            let Some(step) = unseen.remove(&a).filter(|_| m[a].resource.is_some()) else { continue };
+            step.inputs.retain(|&id| !is_probe(action_with_id(id)));
+            open.extend(step.inputs.iter().map(|&id| action_with_id(id)));
+        }
+    }
+}
+
+/// Why the steps of a cycle are blocked. Each waits for the next.
+fn explain_cycle(m: &Model, graph: &CompactGraph, cycle: &[usize]) -> String {
+    let steps = cycle.iter().map(|&at| &graph.steps[at]);
+    let behind_connection = steps.clone().zip(steps.clone().cycle().skip(1)).find_map(|(step, input)| {
+        let (host, primitive) = probed(step)?;
+        (input.action.connects() && m[action_of(input)].resource.is_some_and(|it| m.id(it) == host)).then(|| {
+            format!(
+                "{primitive} must be probed on {host} first, but that connection is ordered after it. If it never runs \
+                 there, ban it from {host} with resource-discovery=never"
+            )
+        })
+    });
+    behind_connection.unwrap_or_else(|| {
+        let keys = steps.take(8).map(|step| step.action.element.key.as_str());
+        format!("orderings form a cycle, with {}", keys.collect::<Vec<_>>().join(" after "))
+    })
+}
+
 impl Safeguards {
     /// Leaves out the blocked steps, those that can never begin, and all that wait for either.
     pub(super) fn remove_unreachable(&mut self, m: &Model, graph: &CompactGraph, sequence: &Sequence) {
@@ -107,8 +145,7 @@ impl Safeguards {
                 Some(missing) => format!("{} cannot run", m.key(missing)),
                 None => {
                     self.cycles.push(deadlock.cycle.iter().map(|&at| graph.steps[at].action.clone()).collect());
-                    let keys = deadlock.cycle.iter().take(8).map(|&at| graph.steps[at].action.element.key.as_str());
-                    format!("orderings form a cycle, with {}", keys.collect::<Vec<_>>().join(" after "))
+                    explain_cycle(m, graph, &deadlock.cycle)
                 }
             };
             for step in stuck {

@@ -2,7 +2,7 @@
 //!
 //! The scheduler passes flags between pseudo-actions, which misses cases. These rules look at the primitives.
 
-use super::blocked::{followers, is_held};
+use super::blocked::{followers, is_fixed, is_held};
 use super::presence::{Level, Presence, host, instances, is_planned, is_reachable, members, presences};
 use super::revisions::Revision;
 use super::safeguards::Safeguards;
@@ -117,12 +117,12 @@ impl Dependency {
         false
     }
 
-    /// A blocked dependent cannot follow a prerequisite that it is colocated with, so it needs the one on its node.
-    /// That is also the one to keep if `all` would end: its node has to stay anyway.
+    /// A blocked or unmanaged dependent cannot follow a prerequisite that it is colocated with, so it needs the one on
+    /// its node. That is also the one to keep if `all` would end: its node has to stay anyway.
     fn support_beside_blocked(&self, m: &Model, dependent: &Presence, all: &Support) -> Option<Support> {
         let ((first, level), mut support) = (self.first, Support::default());
         let is_follower = || followers(m, first).any(|r| r == dependent.resource);
-        (is_held(m, dependent.resource) && (!all.is_steady || is_follower())).then_some(())?;
+        (is_fixed(m, dependent.resource) && (!all.is_steady || is_follower())).then_some(())?;
         let node = Some(host(m, dependent.node, false));
         instances(m, first, level).into_iter().for_each(|instance| support.add(m, instance, level, node));
         Some(support).filter(|it| !it.ends.is_empty())
@@ -213,7 +213,8 @@ impl Safeguards {
     fn end_before(&mut self, m: &Model, dependency: &Dependency, it: &Presence, support: &Support) {
         let (dependent, is_local) = (it.resource, dependency.is_local);
         let may_stay = is_local && dependency.first.1 == Level::Promoted && support.begins.is_none();
-        let reason = || format!("{} depends on it, and is still active on {}", m.id(dependent), m.node_name(it.node));
+        let state = if is_fixed(m, dependent) && !is_held(m, dependent) { "unmanaged" } else { "still active" };
+        let reason = || format!("{} depends on it, and is {state} on {}", m.id(dependent), m.node_name(it.node));
         // A ticket may have ended the prerequisite while this one was blocked. The scheduler would leave it promoted.
         let is_gone = !support.is_steady && support.begins.is_none() && !may_stay;
         if is_gone
@@ -233,8 +234,7 @@ impl Safeguards {
                 Some(own) if m[own].pseudo() && m[it.node].is_guest() => {}
                 Some(own) => self.order(own, end),
                 None if may_stay => {}
-                None if !m[dependent].is(ResourceFlags::MANAGED) && !is_held(m, dependent) => {}
-                None if !is_held(m, dependent) && is_reachable(m, it.node) && !m.is_revised(restart) => {
+                None if !is_fixed(m, dependent) && is_reachable(m, it.node) && !m.is_revised(restart) => {
                     self.revise(restart, end, reason());
                 }
                 None if is_urgent(m, first, node, it.node) => {}

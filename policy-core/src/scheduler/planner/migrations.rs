@@ -7,9 +7,9 @@ use super::presence::{action_of, action_with_id, planned};
 use super::revisions::Revision;
 use super::safeguards::Safeguards;
 use crate::scheduler::graph::CompactGraph;
-use crate::scheduler::model::{ActionFlags, ActionIx, Kinds, Model, ResourceIx, Task};
+use crate::scheduler::model::{ActionFlags, ActionIx, Kinds, Model, Task};
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// A limit that has room for its arrivals only after some departures. Each of those comes with its amount.
 #[derive(Clone, Debug)]
@@ -113,11 +113,6 @@ fn relax_load_orderings(m: &Model, graph: &mut CompactGraph) {
     }
 }
 
-/// Whether a healthy resource moves only to spread or pack the load. That is not worth a restart.
-fn only_balances(m: &Model, r: ResourceIx) -> bool {
-    m.strict.on_best_node.contains(&r) && !m.is_revised(Revision::Reserve(r))
-}
-
 impl Safeguards {
     pub(super) fn order_migrations(&mut self, m: &Model, graph: &mut CompactGraph, pools: &[Pool]) {
         let mut simulation = Simulation::run(m, graph, pools);
@@ -127,13 +122,8 @@ impl Safeguards {
         }
         if !simulation.restarts.is_empty() {
             let arrivals = pools.iter().flat_map(|pool| &pool.arrivals);
-            let arriving: BTreeSet<_> = arrivals.clone().filter_map(|it| m[it.0].resource).collect();
-            if self.makes_all_revisions && arriving.iter().all(|&r| only_balances(m, r)) {
-                self.revisions.extend(arriving.into_iter().map(|r| (Revision::Reserve(r), String::new())));
-            } else {
-                let restarted = simulation.restarts.iter().filter_map(|&a| m[a].resource);
-                self.revisions.extend(restarted.map(|r| (Revision::WithoutMigration(r), String::new())));
-            }
+            let restarted = simulation.restarts.iter().filter_map(|&a| m[a].resource);
+            self.revisions.extend(restarted.map(|r| (Revision::WithoutMigration(r), String::new())));
             self.blocked.extend(arrivals.map(|it| (it.0, "migrations wait for each other's places".to_owned())));
             return;
         }

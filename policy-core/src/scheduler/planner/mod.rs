@@ -5,6 +5,7 @@
 //! scheduler runs again. Then `settling` looks at the plans that would follow, and `withhold` leaves out what depends
 //! on unfinished actions.
 
+mod balancing;
 mod blocked;
 mod causes;
 mod colocations;
@@ -36,7 +37,7 @@ pub(super) use urgency::{must_end_despite, without_ticket};
 mod outstanding;
 
 use super::graph::{Action, CompactGraph};
-use super::model::{ActionKey, Document, Model};
+use super::model::{ActionKey, Document, Model, ResourceIx, Role};
 use super::placement::pins::Placements;
 use super::{Error, Options, exclude_newcomers};
 use std::borrow::Cow;
@@ -132,9 +133,17 @@ impl Planner<'_> {
         })
     }
 
-    /// Runs the scheduler until no rule asks for a revision. `read` saves reading the document for the first run.
+    /// A plan that restarts nothing merely to balance the load. `read` saves reading the document for the first run.
     fn draft(&self, cib: &Document, pins: &Placements, read: Option<Model>) -> Result<Draft, Error> {
-        let mut model = read.map_or_else(|| self.read(cib, pins, Revisions::new()), Ok)?;
+        let model = read.map_or_else(|| self.read(cib, pins, Revisions::new()), Ok)?;
+        let draft = self.revise(cib, pins, model)?;
+        let Some(reservations) = balancing::reservations(&draft.model) else { return Ok(draft) };
+        let other = self.revise(cib, pins, self.read(cib, pins, reservations)?)?;
+        Ok(if balancing::is_better(&other.model, &draft.model) { other } else { draft })
+    }
+
+    /// Runs the scheduler until no rule asks for a revision.
+    fn revise(&self, cib: &Document, pins: &Placements, mut model: Model) -> Result<Draft, Error> {
         let mut attempts = 0;
         loop {
             let (graph, safeguards) = model.decide_with_safeguards(true);
@@ -156,6 +165,10 @@ impl Planner<'_> {
     }
 }
 
+fn will_be_promoted(m: &Model, r: ResourceIx) -> bool {
+    m.leaves(r).into_iter().any(|leaf| m[leaf].next_role == Role::Promoted)
+}
+
 impl Draft {
     fn finish(self, unfinished: &[Action]) -> TransitionPlan {
         let Draft { mut model, mut graph, mut safeguards } = self;
@@ -168,10 +181,14 @@ impl Draft {
             let name = match revision {
                 Revision::Hold(r, level) => ActionKey::of(level.tasks()[0]).text(model.id(r), &model.symbols),
                 Revision::Freeze(r) => format!("any change of {}", model.id(r)),
+                Revision::Ban(r, Level::Promoted, node) if !will_be_promoted(&model, r) => {
+                    format!("the promotion of {} on {}", model.id(r), model.node_name(node))
+                }
                 _ => continue,
             };
             reasons.push(format!("{name} is blocked: {reason}"));
         }
+        reasons.extend(urgency::left_without_ticket(&model));
         TransitionPlan { model, graph, blocked: reasons, pending, cycles }
     }
 }

@@ -96,6 +96,7 @@ impl Model {
         safeguards.act_after_probes(self, &graph);
         safeguards.add_inputs(&mut graph);
         deadlocks::bypass_missing_inputs(self, &mut graph);
+        deadlocks::bypass_probes_of_fenced_hosts(self, &mut graph);
         let mut sequence = correct_orderings(&mut graph);
         let pools = std::mem::take(&mut safeguards.pools);
         if !pools.is_empty() {
@@ -103,7 +104,7 @@ impl Model {
             safeguards.add_inputs(&mut graph);
             sequence = correct_orderings(&mut graph);
         }
-        self.strict.requested = std::mem::take(&mut safeguards.revisions);
+        self.strict.requested.append(&mut safeguards.revisions);
         safeguards.remove_unreachable(self, &graph, &sequence);
         safeguards.blocked.keys().for_each(|&a| self[a].flags.remove(ActionFlags::IN_GRAPH));
         (graph, safeguards)

@@ -61,6 +61,20 @@ pub(in crate::scheduler) fn without_ticket(m: &Model) -> BTreeSet<ResourceIx> {
     found
 }
 
+/// Names the primitives that another site may take over, although the cluster may not stop them here.
+pub(super) fn left_without_ticket(m: &Model) -> impl Iterator<Item = String> {
+    let left = m.strict.without_ticket.iter().filter(|&&r| m[r].is_primitive() && !m[r].is(ResourceFlags::MANAGED));
+    let places = left.flat_map(|&r| m[r].active.iter().map(move |&node| (r, node)));
+    places.filter(|&(_, node)| !m[node].unclean()).map(|(r, node)| {
+        format!(
+            "{} is left on {} without the ticket that it needs, because it is unmanaged or blocked: stop it before \
+             another site starts it",
+            m.id(r),
+            m.node_name(node)
+        )
+    })
+}
+
 /// Whether another partition or site may take the resource over.
 pub(super) fn must_end(m: &Model, r: ResourceIx) -> bool {
     let stops = matches!(m.options.no_quorum_policy, QuorumPolicy::Stop | QuorumPolicy::Demote);
