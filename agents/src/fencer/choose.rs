@@ -24,6 +24,20 @@ impl Phase {
     }
 }
 
+impl ActionOffer {
+    /// The device's timeout, or else the request's, plus its delay if delays are enabled.
+    pub(super) fn limit_s(&self, requested_s: u64, with_delay: bool) -> u64 {
+        let limit = self.timeout_ms.map_or(requested_s, |ms| ms / 1000);
+        let delay = if self.delay_max_ms > 0 { self.delay_max_ms } else { self.delay_base_ms };
+        limit.saturating_add(if with_delay { delay / 1000 } else { 0 })
+    }
+}
+
+/// How long an owner waits for the result of an order with this requested delay, whose devices may take `devices_s`.
+pub(super) fn order_limit_s(delay_s: u64, devices_s: u64) -> u64 {
+    with_margin(delay_s).saturating_add(with_margin(devices_s))
+}
+
 impl Owned {
     pub(super) fn has_topology(&self) -> bool {
         !self.levels.is_empty()
@@ -118,12 +132,8 @@ impl Owned {
         found
     }
 
-    /// A device's timeout, or else the request's, plus its delay if delays are enabled.
     fn device_limit_s(&self, part: &ActionOffer) -> u64 {
-        let limit = part.timeout_ms.map_or(self.request.timeout_s, |ms| ms / 1000);
-        let delay = if part.delay_max_ms > 0 { part.delay_max_ms } else { part.delay_base_ms };
-        let counts = self.request.delay_s.is_some();
-        limit.saturating_add(if counts { delay / 1000 } else { 0 })
+        part.limit_s(self.request.timeout_s, self.request.delay_s.is_some())
     }
 
     /// The timeout of a level: the sum over its devices, and those that unfencing requires after them.
@@ -160,7 +170,7 @@ impl Owned {
             .map(|offer| self.device_limit_s(self.part(offer)))
             .fold(0, u64::saturating_add);
         let sum = if sum == 0 { self.request.timeout_s } else { sum };
-        with_margin(self.delay_s.unwrap_or(0)).saturating_add(with_margin(sum))
+        order_limit_s(self.delay_s.unwrap_or(0), sum)
     }
 
     fn peer_devices(&self, peer: &str) -> impl Iterator<Item = &DeviceOffer> {

@@ -1,5 +1,6 @@
 //! This node's part of an operation: running its devices in turn [CT-9.6].
 
+use super::choose::order_limit_s;
 use super::job::Goal;
 use super::message::{FenceResult, OperationId, Order};
 use super::search::Purpose;
@@ -15,6 +16,8 @@ pub(super) struct Execution {
     next: usize,
     /// For `on`: something succeeded, from now on only devices that require unfencing are run.
     succeeded: Option<FenceResult>,
+    /// From this time on, the owner does not wait for the result.
+    abandoned_at: Option<Duration>,
 }
 
 impl Fencer {
@@ -22,7 +25,9 @@ impl Fencer {
         let id = self.number();
         let device = order.device.clone();
         let (target, action, allow_self) = (order.target.clone(), order.action.clone(), order.allow_self);
-        let execution = Execution { owner: owner.to_owned(), order, devices: Vec::new(), next: 0, succeeded: None };
+        let abandoned_at = self.level_timeout(&order).map(|timeout| now.saturating_add(timeout));
+        let execution =
+            Execution { owner: owner.to_owned(), order, devices: Vec::new(), next: 0, succeeded: None, abandoned_at };
         self.executions.insert(id, execution);
         match device {
             Some(device) if self.devices.contains_key(&device) => self.devices_found(now, id, vec![device]),
@@ -32,6 +37,14 @@ impl Fencer {
             }
             None => self.search(now, &target, &action, allow_self, Purpose::Execution(id)),
         }
+    }
+
+    /// For a device of a level: how long the owner waits until it goes on to another peer or level [CT-9.7].
+    fn level_timeout(&self, order: &Order) -> Option<Duration> {
+        let device = self.devices.get(order.device.as_ref()?)?;
+        let part = self.offer(device, &order.target, &order.action, order.allow_self).requested;
+        let device_s = part.limit_s(order.timeout_ms / 1000, order.delay_ms.is_some());
+        Some(Duration::from_secs(order_limit_s(order.delay_ms.unwrap_or(0) / 1000, device_s.max(1))))
     }
 
     pub(super) fn devices_found(&mut self, now: Duration, id: u64, devices: Vec<String>) {
@@ -92,21 +105,17 @@ impl Fencer {
         }
     }
 
-    /// Drops the orders of a failed operation that still wait for a device. They would reset the target unreported,
-    /// perhaps after its return, and delay the next operation.
-    pub(super) fn cancel_waiting_orders(&mut self, operation: &OperationId) {
-        for device in self.devices.values_mut() {
-            device.queue.retain(|job| {
-                let Some(&Goal::Fence(id)) = self.jobs.get(job).map(|job| &job.goal) else { return true };
-                let order = self.executions.get(&id).map(|execution| &execution.order);
-                let is_cancelled = order.is_some_and(|order| order.id == *operation && order.action != "on");
-                if is_cancelled {
-                    self.jobs.remove(job);
-                    self.executions.remove(&id);
-                }
-                !is_cancelled
-            });
-        }
+    /// An operation has ended, so nobody waits for its orders.
+    pub(super) fn abandon_orders(&mut self, now: Duration, operation: &OperationId) {
+        let orders = self.executions.values_mut().filter(|execution| execution.order.id == *operation);
+        orders.for_each(|execution| execution.abandoned_at = Some(now));
+    }
+
+    /// Whether no more agents may start for an order. They would reset the target unreported, perhaps after a later
+    /// level or after its return, and delay the next operation. A target that is off still needs its `on`.
+    pub(super) fn is_abandoned(&self, now: Duration, id: u64) -> bool {
+        let execution = self.executions.get(&id).filter(|execution| execution.order.action != "on");
+        execution.and_then(|execution| execution.abandoned_at).is_some_and(|at| at <= now)
     }
 
     fn conclude_execution(&mut self, id: u64, result: FenceResult) {

@@ -139,15 +139,25 @@ impl Fencer {
         let device = job.device.clone();
         if job.tries > 0 {
             self.start(now, id);
-        } else {
-            self.pump(now, &device);
         }
+        self.pump(now, &device);
     }
 
     fn start(&mut self, now: Duration, id: u64) {
         let Some(job) = self.jobs.get(&id) else { return };
         debug_assert!(job.call.is_none(), "two agents run for one job");
         debug_assert!(job.waits_until.is_none_or(|until| until <= now), "a job starts before its delay has passed");
+        if let Goal::Fence(execution) = job.goal
+            && self.is_abandoned(now, execution)
+        {
+            // No reply: the owner could take it for that of a later order for the same device.
+            if let Some(device) = self.devices.get_mut(&job.device) {
+                device.running = device.running.saturating_sub(1);
+            }
+            self.executions.remove(&execution);
+            self.jobs.remove(&id);
+            return;
+        }
         let Some(device) = self.devices.get(&job.device) else {
             self.job_failed(
                 now,

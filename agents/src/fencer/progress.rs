@@ -297,9 +297,7 @@ impl Fencer {
             self.note(now, record.clone(), None);
         }
         self.disarm(&id, |_| true);
-        if record.state == OperationState::Failed {
-            self.cancel_waiting_orders(&id);
-        }
+        self.abandon_orders(now, &id);
         let mut local_request = None;
         if let Some(operation) = self.operations.get_mut(&id) {
             operation.record = record.clone();

@@ -177,7 +177,7 @@ impl Fencer {
         }
     }
 
-    fn offer(&self, device: &Device, target: &str, action: &str, allow_self: bool) -> DeviceOffer {
+    pub(super) fn offer(&self, device: &Device, target: &str, action: &str, allow_self: bool) -> DeviceOffer {
         let capabilities = self.capabilities(device);
         let base = parameters::delay_base_ms(&device.parameters, target);
         let for_action = |action: &str, allow_self: bool| {

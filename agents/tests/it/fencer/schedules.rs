@@ -174,13 +174,14 @@ impl Plan {
         let place = |run: &Run| levels.iter().position(|level| level.contains(&run.device.as_str()));
         let mut done = vec![Vec::new(); levels.len()];
         let mut last = 0;
-        // A device on a timed-out peer may still retry while later ones run, so only first attempts must be in order.
         let mut tried = BTreeSet::new();
         let mut again = false;
         for run in c.ran.iter().filter(|run| matches!(run.action.as_str(), "off" | "on" | "reboot")) {
             let at = place(run);
             prop_assert!(at.is_some(), "{} is in no level", run.device);
             let at = at.unwrap_or_default();
+            prop_assert!(at >= last, "level {at} after level {last}");
+            last = at;
             if !tried.insert((&run.device, &run.action)) {
                 again = true;
                 if run.ok == Some(true) && run.action != "on" && !done[at].contains(&run.device) {
@@ -188,8 +189,6 @@ impl Plan {
                 }
                 continue;
             }
-            prop_assert!(at >= last, "level {at} after level {last}");
-            last = at;
             let level = &levels[at];
             let remapped = action == "reboot" && level.len() > 1;
             let position = level.iter().position(|d| *d == run.device).unwrap_or_default();
@@ -215,6 +214,18 @@ impl Plan {
                 complete || c.verdicts.iter().all(|v| !v.result.is_ok()),
                 "a success that nobody brought about"
             );
+        }
+        Ok(())
+    }
+
+    /// No agent resets the target after the result of the only request.
+    fn check_nothing_follows(&self, c: &Cluster) -> Result<(), TestCaseError> {
+        // If the owner is lost, the others do not know which orders it has given up.
+        let ([_], [answered], None, None) = (&self.requests[..], &c.answered[..], self.dies, self.silent) else {
+            return Ok(());
+        };
+        for run in c.ran.iter().filter(|run| matches!(run.action.as_str(), "off" | "reboot")) {
+            prop_assert!(run.at <= *answered, "{} ran {:?} after the result", run.device, run.at - *answered);
         }
         Ok(())
     }
@@ -285,6 +296,7 @@ proptest! {
             prop_assert!(kind != Some("fence_no_reboot") || run.action != "reboot", "an action that the agent lacks");
         }
         plan.check_levels(&c)?;
+        plan.check_nothing_follows(&c)?;
         plan.check_delays(&c)?;
         // Bit for bit the same, each time.
         if plan.requests.len() % 3 == 0 {
@@ -297,8 +309,7 @@ proptest! {
 
 /// The metadata of the first level's agent cannot be read, and the request has a timeout of one second.
 #[test]
-#[should_panic(expected = "level 0 after level 1")]
-fn known_defect_a_device_runs_after_that_of_a_later_level() {
+fn no_device_runs_after_that_of_a_later_level() {
     let broken = Device { node: 0, behaves: 3, kind: 6, delay: (2, 0) };
     let working = Device { node: 0, behaves: 0, kind: 0, delay: (0, 0) };
     let reboot =
@@ -312,4 +323,23 @@ fn known_defect_a_device_runs_after_that_of_a_later_level() {
         watchdog: false,
     };
     plan.check_levels(&plan.play().0).unwrap();
+}
+
+/// The device of the first level is busy with another target until the second level has begun, or has ended.
+#[test]
+fn a_device_that_was_busy_does_not_run_after_a_later_level() {
+    for (later, fenced) in [(Agent::Pass, true), (Agent::Hang, false)] {
+        let mut c = Cluster::new(&NODES);
+        c.device("n2", "a", "fence_dummy", Agent::Hang, &[]);
+        c.device("n2", "b", "fence_dummy", later, &[("pcmk_host_list", "n3")]);
+        c.levels(&[&["a"], &["b"]]);
+        c.run(Duration::from_secs(1));
+        c.request("n1", Request::new("first", "n4", "off", 15));
+        c.run(Duration::from_secs(1));
+        c.request("n1", Request::new("second", "n3", "off", 10));
+        c.run(BOUND);
+        assert_eq!(c.ran(), ["a off", "b off"]);
+        assert_eq!(c.verdicts.iter().find(|verdict| verdict.target == "n3").unwrap().result.is_ok(), fenced);
+        assert!(c.fencers.values().all(|fencer| fencer.status().busy == 0));
+    }
 }
