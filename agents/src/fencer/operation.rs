@@ -87,8 +87,7 @@ pub(super) fn with_margin(seconds: u64) -> u64 {
 impl Fencer {
     pub(super) fn accept(&mut self, now: Duration, mut request: Request, relayed: Option<OperationId>) -> OperationId {
         // A number can be a name too, also that of a remote host, which only the controller knows.
-        let is_name =
-            request.client.starts_with("pacemaker-controld") || self.node_ids.values().any(|it| *it == request.target);
+        let is_name = request.is_of_controller() || self.node_ids.values().any(|it| *it == request.target);
         if let Some(name) =
             request.target.parse::<u32>().ok().filter(|_| !is_name).and_then(|id| self.node_ids.get(&id))
         {
@@ -115,7 +114,10 @@ impl Fencer {
             return id;
         }
         let mine = if relayed.is_none() { Some(request.clone()) } else { None };
-        if let Some(other) = self.mergeable(now, &request) {
+        // A coordinator only needs the target to be down. Its reboot would undo an `off` that has caused the loss.
+        let accepts_off = relayed.is_none() && request.is_of_controller() && request.action == "reboot";
+        let off = if accepts_off { self.mergeable(now, &request, "off") } else { None };
+        if let Some(other) = off.or_else(|| self.mergeable(now, &request, &request.action)) {
             let record = Record { state: OperationState::Duplicate, ..self.record(&id, &request) };
             self.note(now, record, mine);
             if let Some(operation) = self.operations.get_mut(&id) {
@@ -208,16 +210,16 @@ impl Fencer {
         self.outputs.push_back(Output::Done(verdict(id, &relayed.request, None, result)));
     }
 
-    /// A live operation of another client with the same effect [CT-9.6] step 2. One whose owner is gone is marked
+    /// A live operation of another client with this action [CT-9.6] step 2. One whose owner is gone is marked
     /// failed on the way.
-    fn mergeable(&mut self, now: Duration, request: &Request) -> Option<OperationId> {
+    fn mergeable(&mut self, now: Duration, request: &Request, action: &str) -> Option<OperationId> {
         let mut candidates: Vec<(u64, OperationId)> = self
             .operations
             .iter()
             .filter(|(_, o)| matches!(o.record.state, OperationState::Query | OperationState::Exec))
             .filter(|(_, o)| {
                 o.record.target.eq_ignore_ascii_case(&request.target)
-                    && o.record.action == request.action
+                    && o.record.action == action
                     && o.record.client != request.client
             })
             .map(|(id, o)| (o.serial, id.clone()))
@@ -240,7 +242,7 @@ impl Fencer {
         None
     }
 
-    fn begin(
+    pub(super) fn begin(
         &mut self,
         now: Duration,
         id: &OperationId,

@@ -336,7 +336,7 @@ impl Fencer {
         }
     }
 
-    /// Operations that waited for another one get its result.
+    /// Operations that waited for another one get its result. A reboot that waited for an `off` in vain begins now.
     fn finish_duplicates(&mut self, now: Duration, record: &Record) {
         let duplicates: Vec<OperationId> = self
             .operations
@@ -347,7 +347,12 @@ impl Fencer {
         for duplicate in duplicates {
             let Some(operation) = self.operations.get_mut(&duplicate) else { continue };
             operation.duplicate_of = None;
-            let own = operation.record.clone();
+            let goes_on = record.state == OperationState::Failed && operation.record.action != record.action;
+            if let Some(request) = operation.local_request.clone().filter(|_| goes_on) {
+                self.begin(now, &duplicate, request.clone(), Some(request), None);
+                continue;
+            }
+            let own = Record { action: record.action.clone(), ..operation.record.clone() };
             let end =
                 Record { state: record.state, result: record.result.clone(), delegate: record.delegate.clone(), ..own };
             self.broadcast_end(now, end, true);

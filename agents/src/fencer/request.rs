@@ -44,6 +44,11 @@ impl Request {
             token: String::new(),
         }
     }
+
+    /// Whether a coordinator asks, and not an administrator or another program.
+    pub(super) fn is_of_controller(&self) -> bool {
+        self.client.starts_with("pacemaker-controld")
+    }
 }
 
 /// The answer to a [`Request`] made here.

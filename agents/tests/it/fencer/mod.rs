@@ -2,6 +2,7 @@
 
 mod cluster;
 mod history;
+mod merges;
 mod rules;
 mod scenarios;
 mod schedules;
