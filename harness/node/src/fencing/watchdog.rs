@@ -25,7 +25,7 @@ const PROMISE: &str = "watchdog";
 const STOPPED: &str = "stopped";
 
 /// The option's newer and older name.
-const OPTION: [&str; 2] = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"];
+pub(crate) const OPTION: [&str; 2] = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"];
 
 /// What was reported last, so as not to repeat it, and how the ring was seen last.
 #[derive(Clone, Debug, Default)]
