@@ -171,6 +171,28 @@ impl Device {
     }
 }
 
+/// The nodes that a device can fence, as far as its parameters tell [CT-9.3].
+#[doc(hidden)]
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Targets(Option<Vec<String>>);
+
+impl Targets {
+    /// Those of a device with these parameters.
+    pub fn of(parameters: Parameters) -> Self {
+        let device = Device::new("", "", parameters);
+        Targets(match device.host_check(&Capabilities::default()) {
+            HostCheck::StaticList => Some(device.aliases.into_iter().map(|it| it.0).chain(device.targets).collect()),
+            HostCheck::Invalid => Some(Vec::new()),
+            HostCheck::None | HostCheck::DynamicList | HostCheck::Status => None,
+        })
+    }
+
+    /// False if the device cannot fence this node, whatever its agent says.
+    pub fn may_include(&self, node: &str) -> bool {
+        self.0.as_ref().is_none_or(|names| names.iter().any(|name| name.eq_ignore_ascii_case(node)))
+    }
+}
+
 impl Fencer {
     /// Registers a device; an identical one is kept as it is. `provides=unfencing` among the parameters marks one for
     /// automatic unfencing.

@@ -55,11 +55,11 @@ mod search;
 mod tools;
 mod topology;
 
-pub use device::Source;
+pub use device::{Source, Targets};
 pub use message::{ActionOffer, DeviceOffer, FenceResult, Message, OperationId, OperationState, Order, Record};
 pub use request::{Destination, Output, Request, Verdict};
 pub use tools::Found;
-pub use topology::{Level, LevelError, LevelTarget};
+pub use topology::{Level, LevelError, LevelTarget, levels_of};
 
 use crate::standard::{Exit, RunId};
 use core::time::Duration;

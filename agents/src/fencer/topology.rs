@@ -61,28 +61,33 @@ impl Level {
 }
 
 impl Fencer {
-    /// The devices of each level for a node, in order of index; empty = no topology. The entry named like the node
-    /// wins, else the first other entry that matches, in document order; entries are never united.
     pub(super) fn levels_for(&self, node: &str) -> Vec<Vec<String>> {
-        let named =
-            |level: &&Level| matches!(&level.target, LevelTarget::Name(name) if name.eq_ignore_ascii_case(node));
-        let matching = |level: &&Level| match &level.target {
-            LevelTarget::Name(_) => false,
-            LevelTarget::Pattern(text) => expression(text).is_ok_and(|e| e.is_match(node)),
-            LevelTarget::Attribute { name, value } => {
-                self.attributes.get(node).and_then(|a| a.get(name)).is_some_and(|v| v == value)
-            }
-        };
-        let levels = || self.levels.iter().chain(&self.manual_levels);
-        let Some(entry) = levels().find(named).or_else(|| levels().find(matching)) else {
-            return Vec::new();
-        };
-        let mut by_index: BTreeMap<u32, Vec<String>> = BTreeMap::new();
-        for level in levels().filter(|level| level.target == entry.target) {
-            by_index.entry(level.index).or_default().extend(level.devices.iter().cloned());
-        }
-        by_index.into_values().collect()
+        levels_of(self.levels.iter().chain(&self.manual_levels), self.attributes.get(node), node)
     }
+}
+
+/// The devices of each level for a node with these attributes, in order of index; empty = no topology. The entry named
+/// like the node wins, else the first other entry that matches, in document order; entries are never united.
+#[doc(hidden)]
+pub fn levels_of<'a>(
+    levels: impl Iterator<Item = &'a Level> + Clone,
+    attributes: Option<&BTreeMap<String, String>>,
+    node: &str,
+) -> Vec<Vec<String>> {
+    let named = |level: &&Level| matches!(&level.target, LevelTarget::Name(name) if name.eq_ignore_ascii_case(node));
+    let matching = |level: &&Level| match &level.target {
+        LevelTarget::Name(_) => false,
+        LevelTarget::Pattern(text) => expression(text).is_ok_and(|e| e.is_match(node)),
+        LevelTarget::Attribute { name, value } => attributes.and_then(|a| a.get(name)).is_some_and(|v| v == value),
+    };
+    let Some(entry) = levels.clone().find(named).or_else(|| levels.clone().find(matching)) else {
+        return Vec::new();
+    };
+    let mut by_index: BTreeMap<u32, Vec<String>> = BTreeMap::new();
+    for level in levels.filter(|level| level.target == entry.target) {
+        by_index.entry(level.index).or_default().extend(level.devices.iter().cloned());
+    }
+    by_index.into_values().collect()
 }
 
 /// Compiles a pattern with a size limit. The syntax covers POSIX extended expressions, which have no back references.

@@ -21,6 +21,8 @@ mod node;
 pub mod playground;
 mod quorum;
 pub mod resource_agents;
+#[doc(hidden)]
+pub mod risks;
 
 pub use cleanup::cleanup_requests;
 pub use fencing::{fencing_event, fencing_history};

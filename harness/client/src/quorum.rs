@@ -1,4 +1,4 @@
-//! The quorum setting about which `crm` and the console warn.
+//! The quorum setting about which a commit of `crm` warns.
 
 use cib_core::cib::settings::cluster_value;
 use cib_core::xml::Document;

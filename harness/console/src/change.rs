@@ -2,7 +2,7 @@
 
 use super::snapshot::{HIDDEN, option_in, set_options};
 use super::tasks::option_complaint;
-use super::texts::t;
+use super::texts::{self, t};
 use agents::process::Places;
 use cib_core::cib::pairs;
 use cib_core::crmsh::{
@@ -17,7 +17,7 @@ use cib_core::xml::{Document, XmlNode};
 use harness_client::clock::local_now;
 use harness_client::history::{is_secret, without_secrets};
 use harness_client::resource_agents::SystemAgents;
-use harness_client::{cleanup_requests, ignores_majority, instances};
+use harness_client::{cleanup_requests, instances, risks};
 use harness_drive::cluster::Request;
 use maud::{Markup, html};
 use std::collections::{BTreeMap, BTreeSet};
@@ -156,14 +156,7 @@ impl Draft {
         if schema::validate(&self.after).is_err() {
             self.refused = Some(t!("against-schema"));
         }
-        for (name, warning) in [("fencing-enabled", "fencing-off"), ("startup-fencing", "startup-fencing-off")] {
-            if fences(&old, name) && !fences(&new, name) {
-                self.doubts.push(t!(warning));
-            }
-        }
-        if ignores_majority(&self.after) && !ignores_majority(before) {
-            self.doubts.push(t!("quorum-ignored"));
-        }
+        self.doubts.extend(new_risks(before, &self.after));
         let found = agents.map(|agents| doubts(before, &self.after, agents)).unwrap_or_default();
         self.doubts.extend(found.into_iter().map(|doubt| html! { span lang="en" { (doubt) } }));
         let gone: Vec<&str> = primitives(before).difference(&primitives(&self.after)).copied().collect();
@@ -290,6 +283,17 @@ impl Draft {
             }
         }
     }
+}
+
+/// The choices that give up a guarantee, and the nodes that cannot be fenced, if a change brings them about.
+fn new_risks(before: &Document, after: &Document) -> Vec<Markup> {
+    let mut new = risks::of(after, None);
+    if new.lines().next().is_some() {
+        let old = risks::of(before, None);
+        new.choices.retain(|it| old.choices.iter().all(|known| known.settings != it.settings));
+        new.unfenceable.retain(|it| old.unfenceable.iter().all(|known| known.node != it.node));
+    }
+    new.choices.iter().map(texts::choice).chain(new.unfenceable.iter().map(texts::untranslated)).collect()
 }
 
 /// The request that sets a transient attribute.
@@ -419,7 +423,7 @@ mod tests {
         assert!(after(&cluster(), "configure property dc-deadtime=bananas").refused.is_some());
         assert!(after(&cluster(), "configure property stonith-watchdog-timeout=bananas").refused.is_some());
         let off = after(&cluster(), "configure property stonith-enabled=no");
-        assert!(off.refused.is_none() && off.doubts.iter().any(|doubt| doubt.0 == t!("fencing-off").0));
+        assert!(off.refused.is_none() && off.doubts.iter().any(|doubt| doubt.0.starts_with("stonith-enabled=false: ")));
     }
 
     #[test]

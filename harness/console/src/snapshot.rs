@@ -7,10 +7,11 @@ use cib_core::rules::DateTime;
 use cib_core::xml::{Document, XmlNode};
 use harness_client::clock::local_now;
 use harness_client::history::is_secret;
-use harness_client::{NodeClient, fencing_history};
+use harness_client::{NodeClient, fencing_history, risks};
 use harness_drive::cluster::NodeReport;
 use harness_node::SavedInput;
 use harness_node::journal::Outcome;
+use harness_node::risks::Risks;
 use policy_core::display::report::{
     DISK_FAILURE, EXCLUDED, Explanation, Monitor, Report, execution_status_text, monitor,
 };
@@ -38,6 +39,8 @@ pub(super) struct Snapshot {
     pub(super) taken: Option<SystemTime>,
     pub(super) cib: Arc<Document>,
     pub(super) state: Arc<State>,
+    /// The choices that give up a guarantee, and the nodes that cannot be fenced.
+    pub(super) risks: Risks,
     /// What the scheduler has decided, with its reasons.
     decided: Arc<Model>,
     /// Cached results of expensive queries on this CIB.
@@ -194,8 +197,9 @@ impl Snapshot {
         let context = SavedInput::take_context(&mut doc);
         let decided = plan_transition(&doc, &context, &options(true))?.model;
         let state = State::displayed(&doc, live)?.completed(&cib, &decided);
+        let risks = risks::of(&doc, live);
         let (cib, state, decided) = (Arc::new(cib), Arc::new(state), Arc::new(decided));
-        Ok(Snapshot { view, taken: None, cib, state, decided, answers: Arc::default() })
+        Ok(Snapshot { view, taken: None, cib, state, risks, decided, answers: Arc::default() })
     }
 
     /// Why a resource runs where it does and not elsewhere.

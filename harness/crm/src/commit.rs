@@ -3,12 +3,13 @@
 pub(super) use cib_core::cib::settings::cluster_value as property;
 use cib_core::crmsh::{Checked, Keyword, Object, Strictness};
 use cib_core::xml::Document;
+use policy_core::scheduler::choices::IGNORED_QUORUM;
 use policy_core::scheduler::model::Message;
 
 use super::error::{Error, Result, ok_if};
 use super::session::Session;
 use harness_client::clock::local_now;
-use harness_client::ignores_majority;
+use harness_client::{ignores_majority, risks};
 use harness_shell::internal::checker::{self, Verdict};
 use harness_shell::internal::source::Source;
 use harness_shell::internal::watchdog_warning;
@@ -27,9 +28,6 @@ const DEPRECATED: &str = "is deprecated and will be removed in a future release"
 /// outdated for the scheduler, which is no reason to refuse a commit.
 const DEPRECATED_BEFORE: [&str; 3] =
     ["Support for 'score' in rsc_order", "group meta-attribute", "Support for require-all in ordering constraints"];
-
-pub(super) const IGNORED_QUORUM: &str = "no-quorum-policy=ignore with three or more nodes: in a split network a service \
-    may run twice, even with fencing, unless fenced nodes stay off. Use no-quorum-policy=stop";
 
 /// The warning if `cib` sets a watchdog timeout that has no effect, and that it did not have `before`. A file or a
 /// shadow gets none, because it may be meant for another cluster.
@@ -89,8 +87,10 @@ impl Session {
             self.print_error(Error::Tool(text.to_string()));
             return Err(Error::general("could not patch cib (rc=78)"));
         }
+        // The other choices do what their names say, so only `verify` names them.
         if ignores_majority(&after) && !ignores_majority(before) {
-            self.warn(IGNORED_QUORUM);
+            let choices = risks::of(&after, None).choices;
+            choices.iter().filter(|it| it.choice.key == IGNORED_QUORUM.key).for_each(|it| self.warn(&it.to_string()));
         }
         if let Some(text) = ineffective_watchdog(self.store.source(), Some(before), &after) {
             self.warn(&text);
@@ -116,8 +116,14 @@ impl Session {
         ok_if(structure && meaning < Checked::Errors)
     }
 
-    /// Checks the structure of the whole copy. Returns whether it is valid [SH-9.1].
-    fn verify_structure(&mut self) -> bool {
+    /// Names the choices that give up a guarantee, and the nodes that cannot be fenced. Neither fails the check.
+    pub(super) fn warn_of_risks(&mut self) {
+        let risks = risks::of(&self.copy_with_status(), self.store.source().node());
+        risks.lines().for_each(|line| self.warn(&format!("(crm_verify) \twarning: {line}")));
+    }
+
+    /// The working copy with the status that was read last.
+    fn copy_with_status(&mut self) -> Document {
         let mut doc = self.copy().document().clone();
         let root = doc.root();
         let now = self.store.last_read();
@@ -129,7 +135,12 @@ impl Session {
             checker::add_states(&mut doc);
             doc.set_attr(root, "have-quorum", "1");
         }
-        let mut findings = checker::check(&mut doc, "-", local_now());
+        doc
+    }
+
+    /// Checks the structure of the whole copy. Returns whether it is valid [SH-9.1].
+    fn verify_structure(&mut self) -> bool {
+        let mut findings = checker::check(&mut self.copy_with_status(), "-", local_now());
         findings.messages.retain(|message| {
             !message.text.contains(DEPRECATED) || DEPRECATED_BEFORE.iter().any(|part| message.text.contains(part))
         });

@@ -112,9 +112,7 @@ pub(super) fn default_timeouts(session: &mut Session, arguments: &[String]) -> R
 }
 
 pub(super) fn verify(session: &mut Session, _arguments: &[String]) -> Result {
-    if harness_client::ignores_majority(session.copy().document()) {
-        session.warn(super::commit::IGNORED_QUORUM);
-    }
+    session.warn_of_risks();
     let cib = session.copy().document().clone();
     if let Some(text) = ineffective_watchdog(session.store.source(), None, &cib) {
         session.warn(&text);

@@ -17,6 +17,7 @@ use super::external_agent::ExternalAgent;
 use super::session::Session;
 use harness_client::clock::local_now;
 use harness_client::{NodeClient, fencing_history};
+use harness_node::risks::Unfenceable;
 use harness_shell::cib_tools::tool::{Arguments, Finished, STATUS_API, Surroundings};
 use harness_shell::internal::command_line::{Group, Opt, Takes, Tool, USAGE, flag, valued};
 use harness_shell::internal::output::{Form, Output};
@@ -211,11 +212,23 @@ fn show(args: &Arguments, cib: Document, live: Option<&NodeClient>, output: &mut
     } else {
         output.report(None, &report);
     }
+    if live.is_some() && what.nodes && output.form() == Form::Text {
+        unfenceable_nodes(Unfenceable::all(&mut model, &doc, &options), args.value("node"), output);
+    }
     // `pcs` tries changes on a copy of the running cluster's CIB, and checks its status against the same schema.
     if live.is_some() || cluster_value(&doc, "dc-version").is_some_and(|release| release.ends_with("-metronome")) {
         output.keep_to_api(STATUS_API);
     }
     Ok(())
+}
+
+/// Writes the section on the nodes that cannot be fenced, or on one of them.
+fn unfenceable_nodes(mut nodes: Vec<Unfenceable>, only: Option<&str>, output: &mut Output) {
+    nodes.retain(|it| only.is_none_or(|name| name == it.node));
+    if !nodes.is_empty() {
+        output.line("\nFencing Problems:");
+        nodes.iter().for_each(|node| output.line(&format!("  * {node}")));
+    }
 }
 
 /// Replaces old options: `-h FILE` was `--as-html=FILE`, and an agent still uses it.

@@ -60,6 +60,8 @@ pub mod peers;
 mod remote;
 mod request;
 mod ring;
+#[doc(hidden)]
+pub mod risks;
 mod schedule;
 mod services;
 mod storage;

@@ -49,6 +49,8 @@ mod playground;
 mod regressions;
 #[cfg(feature = "shell")]
 mod rehearse;
+#[cfg(feature = "shell")]
+mod risks;
 #[cfg(feature = "sim")]
 mod scenarios;
 #[cfg(feature = "sim")]

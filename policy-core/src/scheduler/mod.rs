@@ -18,6 +18,8 @@
 #[deprecated(since = "0.3.0", note = "a pass of the scheduler: use `Cluster`, `schedule` or `Model`")]
 pub mod actions;
 #[doc(hidden)]
+pub mod choices;
+#[doc(hidden)]
 #[deprecated(since = "0.3.0", note = "a pass of the scheduler: use `Cluster`, `schedule` or `Model`")]
 pub mod collectives;
 #[doc(hidden)]

@@ -27,6 +27,7 @@ pub(super) fn banner(visit: &Context<'_>, snapshot: &Snapshot) -> Markup {
         state.nodes.iter().filter(|node| is(node)).map(|node| node.name.as_str()).collect()
     };
     let (lost, full, away) = (named(|it| it.unclean), named(|it| it.disk_failure().is_some()), named(|it| !it.online));
+    let unfenceable: Vec<&str> = snapshot.risks.unfenceable.iter().map(|it| it.node.as_str()).collect();
     let running =
         t!("running", count = all.iter().filter(|one| one.form == Form::Primitive && one.is_active()).count());
     let of = |key: &str, nodes: &[&str]| t!(key, count = nodes.len(), nodes = nodes.join(", "));
@@ -44,6 +45,7 @@ pub(super) fn banner(visit: &Context<'_>, snapshot: &Snapshot) -> Markup {
         () if !away.is_empty() => {
             (Mark::Care, html! { (of("are-offline", &away)) " " (running) "." }, Some("advice-offline"))
         }
+        () if !unfenceable.is_empty() => (Mark::Care, of("unfenceable", &unfenceable), None),
         () if !all.iter().any(|one| one.is_active()) => (Mark::Off, t!("nothing-runs"), None),
         () => (Mark::Good, t!("all-is-well", running = running), None),
     };
@@ -51,7 +53,8 @@ pub(super) fn banner(visit: &Context<'_>, snapshot: &Snapshot) -> Markup {
         div.verdict.(mark.class()) #verdict role="status" {
             h1 { (mark.with(sentence)) }
             @if let Some(advice) = advice { p { (t!(advice)) } }
-            @if harness_client::ignores_majority(&snapshot.cib) { p { (t!("quorum-ignored")) } }
+            @for chosen in &snapshot.risks.choices { p { (texts::choice(chosen)) } }
+            @for node in &snapshot.risks.unfenceable { p { (texts::untranslated(node)) "." } }
             @for node in &state.nodes {
                 @if let Some(why) = node.disk_failure() {
                     p { (parts::node(&node.name)) ": " span lang="en" { (why) } }

@@ -156,3 +156,26 @@ fn ignoring_quorum_gets_a_warning_from_three_nodes_on() {
         assert_eq!(warns(&ignoring, "/"), expected);
     }
 }
+
+#[test]
+fn a_choice_that_gives_up_a_guarantee_is_named_while_it_is_in_effect() {
+    let (site, _) = site();
+    assert!(get(&site, "/").body.contains("stonith-enabled=false: "));
+    let preview = get(&site, "/change?do=configure+property+enable-startup-probes%3Dfalse").body;
+    assert!(preview.contains("enable-startup-probes=false: ") && !preview.contains("stonith-enabled=false: "));
+}
+
+#[test]
+fn a_node_that_cannot_be_fenced_is_named() {
+    let with_device = |hosts: &str| {
+        let device = format!(
+            "<primitive id='power' class='stonith' type='fence_x'><instance_attributes id='h'>\
+             <nvpair id='h1' name='pcmk_host_list' value='{hosts}'/></instance_attributes></primitive></resources>"
+        );
+        site_of(&CIB.replace(r#"value="false""#, r#"value="true""#).replace("</resources>", &device)).0
+    };
+    assert!(get(&with_device("n1"), "/").body.contains("n2 cannot be fenced: no fence device has it"));
+    let site = with_device("n1 n2");
+    assert!(!get(&site, "/").body.contains("cannot be fenced"));
+    assert!(get(&site, "/change?do=resource+stop+power").body.contains("n1 cannot be fenced: power is disabled"));
+}

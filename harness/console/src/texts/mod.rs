@@ -11,6 +11,7 @@ use harness_client::history::time_of_day;
 use harness_node::journal::sentence::{self, Sentence, Word};
 use harness_node::journal::texts::{Piece, Texts, pieces};
 use maud::{Markup, html};
+use policy_core::scheduler::choices::Chosen;
 use std::cell::Cell;
 use std::sync::LazyLock;
 
@@ -72,6 +73,12 @@ pub(super) fn untranslated(text: impl std::fmt::Display) -> Markup {
     html! { @if CURRENT.get() == 0 { (text) } @else { span lang="en" { (text) } } }
 }
 
+/// The warning about a choice that gives up a guarantee. The English text is in the table of choices.
+pub(super) fn choice(chosen: &Chosen) -> Markup {
+    let translated = find(&format!("choice.{}", chosen.choice.key));
+    html! { (chosen.settings) ": " (translated.unwrap_or(chosen.choice.consequence)) "." }
+}
+
 /// A sentence about the cluster, in which names lead to their pages.
 pub(super) fn with_links(sentence: &Sentence) -> Markup {
     written(sentence, true)
@@ -108,6 +115,7 @@ pub(super) fn span(milliseconds: u64) -> Markup {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use policy_core::scheduler::choices::CHOICES;
     use std::path::Path;
 
     use std::collections::BTreeSet;
@@ -136,7 +144,11 @@ mod tests {
             }
             let is_option =
                 |key: &str| key.strip_prefix("about.").and_then(cib_core::options::cluster_option).is_some();
-            assert_eq!(texts.all().find(|(key, _)| english.get(key).is_none() && !is_option(key)), None);
+            let choices: Vec<String> = CHOICES.iter().map(|choice| format!("choice.{}", choice.key)).collect();
+            assert_eq!(choices.iter().find(|key| texts.get(key).is_none()), None, "{tag}");
+            let is_known =
+                |key: &str| english.get(key).is_some() || is_option(key) || choices.iter().any(|it| it == key);
+            assert_eq!(texts.all().find(|(key, _)| !is_known(key)), None);
         }
     }
 

@@ -66,7 +66,7 @@ impl Services {
 }
 
 /// Operation histories are most of a large CIB, and do not decide which devices a node may use.
-fn without_histories(cib: &Document) -> Document {
+pub(crate) fn without_histories(cib: &Document) -> Document {
     let mut copy = cib.clone();
     let states = cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status));
     states.flat_map(|state| cib.children_named(state, "lrm")).for_each(|history| copy.remove(history));
@@ -89,7 +89,7 @@ pub(crate) fn option<'d>(doc: &'d Document, names: &[&str]) -> Option<&'d str> {
 }
 
 /// Fencing levels in document order; those that cannot be read are left out.
-fn levels(doc: &Document) -> Vec<Level> {
+pub(crate) fn levels(doc: &Document) -> Vec<Level> {
     let Some(top) = doc.path(doc.root(), &["configuration", "fencing-topology"]) else { return Vec::new() };
     doc.children_named(top, "fencing-level")
         .filter_map(|n| {

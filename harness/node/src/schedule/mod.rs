@@ -3,6 +3,7 @@
 pub(crate) mod saved_inputs;
 
 use crate::fencing::promises::Quorum;
+use crate::risks::unfenceable;
 use crate::schedule::saved_inputs::{Series, record_context};
 use crate::services::Writer;
 use crate::services::work::Task;
@@ -13,15 +14,13 @@ use cib_core::xml::Document;
 use policy_core::coordinator::controller::{CibWrite, ScheduleRequest};
 use policy_core::display::report::{Display, Report};
 use policy_core::scheduler::Reprobes;
+use policy_core::scheduler::choices::IGNORED_QUORUM;
 use policy_core::scheduler::graph::CompactGraph;
 use policy_core::scheduler::model::{self, ActionFlags, Level, Model, QuorumPolicy};
 use policy_core::{Options, PlanContext, TransitionPlan, plan_transition, prepare};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-
-const IGNORED_QUORUM: &str = "with no-quorum-policy=ignore and more than two nodes, a service may run twice in a split \
-    network although fencing is enabled. Set no-quorum-policy=stop, or stonith-action=off";
 
 /// How long a coordinator waits for more requests to shut down before it lets the quorum go. Tools stop the nodes of a
 /// cluster one after the other, with hardly a pause.
@@ -49,6 +48,8 @@ pub struct Plan {
     /// The nodes that it fences, each with the cause.
     fencings: Vec<(String, String)>,
     reprobes: Reprobes,
+    /// The nodes and fence devices, to find the nodes that cannot be fenced.
+    devices: unfenceable::State,
 }
 
 /// What a node keeps from one plan to the next.
@@ -58,6 +59,7 @@ pub(crate) struct Planning {
     pub(crate) utc_offset: i32,
     /// The errors that the last plan reported.
     complaints: BTreeSet<String>,
+    unfenceable: unfenceable::Check,
     /// The last plan, if the node is [observed](crate::NodeConfig::observed).
     last: Option<Plan>,
     /// The nodes that were listed when this one started, and have not been in its CIB since.
@@ -142,7 +144,7 @@ pub(crate) fn plan(
         None => prepare_and_plan(stored, request, &context, options)?,
     };
     let (reprobes, fencings, shutdowns) = (plan.reprobes(), plan.fencing_causes(), plan.blocked_shutdowns());
-    let TransitionPlan { model, mut graph, blocked, .. } = plan;
+    let TransitionPlan { mut model, mut graph, blocked, .. } = plan;
     graph.header.transition_id = request.transition;
     record_context(&mut input, &context);
     // Other warnings do not count: Pacemaker, too, keeps a plain `pe-input` when it warns that it may not fence unseen
@@ -152,7 +154,10 @@ pub(crate) fn plan(
         () if graph.steps.iter().any(|s| s.action.element.operation == "stonith") => Series::Warned,
         () => Series::Plain,
     };
-    let warning = model.fenced_nodes_may_rejoin_unseen().then(|| IGNORED_QUORUM.to_owned());
+    // The other choices do what their names say.
+    let warning =
+        IGNORED_QUORUM.in_effect(&mut model).filter(|_| model.options.fencing_enabled).map(|it| it.to_string());
+    let devices = unfenceable::State::of(&mut model);
     let wrong = model.messages.into_iter().filter(|message| matches!(message.level, Level::ConfigError | Level::Error));
     Ok(Plan {
         number: request.transition,
@@ -164,6 +169,7 @@ pub(crate) fn plan(
         series,
         reprobes,
         fencings,
+        devices,
         complaints: wrong.map(|message| message.text).chain(blocked).chain(shutdowns).chain(warning).collect(),
     })
 }
@@ -251,6 +257,9 @@ impl Services {
         let graph = match plan {
             Ok(mut plan) => {
                 source = self.save_input(&plan);
+                let (devices, options) = (std::mem::take(&mut plan.devices), self.scheduling(now));
+                let unfenceable = self.planning.unfenceable.run(devices, &plan.input, &options);
+                plan.complaints.extend(unfenceable.iter().map(ToString::to_string));
                 // Each complaint is logged when it first appears, not again while it lasts.
                 let known = std::mem::take(&mut self.planning.complaints);
                 plan.complaints.difference(&known).for_each(|text| self.call_attention(text));

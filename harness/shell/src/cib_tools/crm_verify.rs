@@ -128,6 +128,12 @@ fn verify(args: &Arguments, around: &Surroundings, output: &mut Output) -> Resul
     for message in shown.iter().filter(is_shown).filter(|_| !unfit) {
         output.complain(&format!("{}: {}", checker::word(message.level), message.text));
     }
+    if is_text && verbosity > 0 && args.has("live-check") {
+        let source = Source::of(around, args.value("socket"));
+        // They do not change the verdict.
+        let risks = source.node().map(|live| harness_client::risks::of(&doc, Some(live))).unwrap_or_default();
+        risks.lines().for_each(|line| output.complain(&format!("warning: {line}")));
+    }
     let end = match verdict {
         Verdict::Fine => return Ok(0),
         Verdict::Doubtful => "Configuration may need attention",

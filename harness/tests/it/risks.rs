@@ -1,0 +1,214 @@
+//! The warnings about choices that give up a guarantee, and about nodes that cannot be fenced.
+
+use cib_core::xml::Document;
+use harness::sim::Simulation;
+use harness::sim::scenario::{AgentFault, Event};
+use harness_node::risks::{Risks, unsafe_votes};
+use policy_core::Options;
+use policy_core::scheduler::choices::CHOICES;
+use std::process::Command;
+use std::time::Duration;
+
+const POWER: &str = "primitive power stonith:fence_dummy params pcmk_host_list=n1,n2,n3";
+const DB: &str = "primitive db ocf:pacemaker:Dummy";
+
+/// The CIB of three nodes that have never run. `;` separates the lines of the configuration.
+fn cib(lines: &str) -> Document {
+    let empty = "<cib validate-with='pacemaker-3.9' epoch='1' num_updates='0' admin_epoch='0'>\
+        <configuration><crm_config/><nodes/><resources/><constraints/></configuration><status/></cib>";
+    let mut cib = Document::parse(empty).unwrap();
+    let text = format!("node 1: n1;node 2: n2;node 3: n3 attributes rack=b;{lines}").replace(';', "\n");
+    cib_core::crmsh::configure(&mut cib, &text).unwrap();
+    cib
+}
+
+fn unfenceable(cib: &Document) -> Vec<String> {
+    Risks::of(cib, &Options::at(0)).unfenceable.iter().map(ToString::to_string).collect()
+}
+
+/// Rows of the manual that are commands, or concern fleets. No configuration of a cluster shows them.
+const NOT_SETTINGS: &[&str] = &[
+    "`corosync-quorumtool -e`",
+    "Deleting the constraint",
+    "`crm corosync push --force`",
+    "Restoring a backup",
+    "fleet without `state_dir`",
+    "`go_on_without_majority`",
+    "`Config::existing_fleet()`",
+];
+
+#[test]
+fn the_manual_lists_the_same_choices() {
+    let page = std::fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/guarantees.md")).unwrap();
+    let section = page.lines().skip_while(|line| *line != "## Choices that give up a guarantee").skip(1);
+    let table = section.take_while(|line| !line.starts_with('#')).filter(|line| line.starts_with('|')).skip(2);
+    let rows: Vec<&str> = table.filter_map(|line| line.split(" | ").next()).collect();
+    let known: Vec<&str> = CHOICES.iter().map(|choice| choice.in_manual).chain(NOT_SETTINGS.iter().copied()).collect();
+    for row in &rows {
+        assert!(known.iter().any(|words| row.contains(words)), "no tool names this choice: {row}");
+    }
+    for words in known {
+        assert!(rows.iter().any(|row| row.contains(words)), "the manual lacks this choice: {words}");
+    }
+}
+
+#[test]
+fn each_choice_is_found_by_its_settings() {
+    let group = format!("{DB};primitive fs ocf:pacemaker:Dummy;group g fs db meta maintenance=true");
+    let primary = "primitive disk ocf:pacemaker:Stateful;colocation c inf: g disks:Promoted;\
+        clone disks disk meta promotable=true";
+    let mut seen = Vec::new();
+    for (lines, expected) in [
+        (DB.to_owned(), ""),
+        (format!("{DB};property stonith-enabled=false startup-fencing=false"), "stonith-enabled=false"),
+        (format!("{DB} meta requires=quorum;clone dbs db"), "requires=quorum|nothing (db)"),
+        (format!("{DB};rsc_defaults requires=nothing"), "requires=quorum|nothing (db)"),
+        ("primitive far ocf:pacemaker:remote;primitive vm ocf:pacemaker:Dummy meta remote-node=guest".to_owned(), ""),
+        ("property no-quorum-policy=ignore".to_owned(), "no-quorum-policy=ignore"),
+        ("property no-quorum-policy=ignore stonith-action=off".to_owned(), ""),
+        (group.clone(), ""),
+        (format!("{group};{primary}"), "colocation (g -> disks)"),
+        (format!("{group};{primary} maintenance=true"), ""),
+        (group.replace(DB, &format!("{DB} meta maintenance=false")), "maintenance=false|is-managed=true (db)"),
+        ("property startup-fencing=false".to_owned(), "startup-fencing=false"),
+        (format!("{DB} op stop interval=0 on-fail=ignore"), "op stop on-fail=ignore (db)"),
+        (format!("{DB};op_defaults on-fail=ignore"), "op stop on-fail=ignore (db)"),
+        (format!("{DB} op monitor interval=10s on-fail=ignore"), ""),
+        ("property enable-startup-probes=false".to_owned(), "enable-startup-probes=false"),
+    ] {
+        let choices = Risks::of(&cib(&format!("{POWER};{lines}")), &Options::at(0)).choices;
+        assert_eq!(Vec::from_iter(choices.iter().map(|it| it.settings.as_str())).join("; "), expected, "{lines}");
+        seen.extend(choices.iter().map(|it| it.choice.key));
+    }
+    let unseen: Vec<&str> = CHOICES.iter().map(|choice| choice.key).filter(|key| !seen.contains(key)).collect();
+    assert_eq!(unseen, ["unsafe-votes"]);
+}
+
+#[test]
+fn unsafe_votes_are_found_in_the_file_of_any_machine() {
+    for address in ["192.0.2.N", "2001:db8::N", "hostN.example"] {
+        let found = |nodes: u32, quorum: &str| {
+            let node = |n: u32| format!("node {{\nnodeid: N\nring0_addr: {address}\n}}\n").replace('N', &n.to_string());
+            let list: String = (1..=nodes).map(node).collect();
+            let text = format!(
+                "totem {{\nversion: 2\ncluster_name: web\n}}\nquorum {{\nprovider: corosync_votequorum\n{quorum}\n}}\n\
+                 nodelist {{\n{list}}}\n"
+            );
+            unsafe_votes(&text).map(|it| it.settings)
+        };
+        assert_eq!((found(2, "two_node: 1"), found(3, "")), (None, None), "{address}");
+        assert_eq!(found(3, "two_node: 1").as_deref(), Some("quorum.two_node (corosync.conf)"), "{address}");
+        assert_eq!(
+            found(4, "expected_votes: 3").as_deref(),
+            Some("quorum.expected_votes (corosync.conf)"),
+            "{address}"
+        );
+    }
+}
+
+#[test]
+fn a_configuration_that_can_fence_all_nodes_raises_no_alarm() {
+    let device = |more: &str| format!("primitive power stonith:fence_dummy {more}");
+    let two = device("params pcmk_host_list=n1,n2");
+    for lines in [
+        POWER.to_owned(),
+        device(""),
+        device("params pcmk_host_map='N1:1 N2:2 N3:3'"),
+        format!("{two} pcmk_host_check=status"),
+        format!("{POWER};clone all power;location l all -inf: n1"),
+        format!("{POWER};fencing_topology n3: missing power"),
+        format!("{POWER};primitive vm ocf:pacemaker:Dummy meta remote-node=guest"),
+        format!("{two};property stonith-enabled=false"),
+        format!("{two};property stonith-watchdog-timeout=10s"),
+        format!("{two};property stonith-watchdog-timeout=10s;fencing_topology n3: power watchdog"),
+    ] {
+        assert_eq!(unfenceable(&cib(&lines)), [""; 0], "{lines}");
+    }
+}
+
+#[test]
+fn a_node_that_cannot_be_fenced_is_named_with_the_reason() {
+    let two = "primitive others stonith:fence_dummy params pcmk_host_list=n1,n2";
+    let own = format!("{two};primitive own stonith:fence_dummy params pcmk_host_list=n3");
+    let (unlisted, levels) = ("no fence device has it in pcmk_host_list", "none of its fencing levels can succeed:");
+    let banned = format!("{own};location a own -inf: n1;location b own -inf: n2");
+    for (lines, reason) in [
+        (two.to_owned(), unlisted.to_owned()),
+        (format!("{own} meta target-role=Stopped"), "own is disabled".to_owned()),
+        (format!("{own};group g own meta target-role=Stopped"), "own is disabled".to_owned()),
+        (banned.clone(), "only n3 itself may use own".to_owned()),
+        (format!("{banned};location c own -inf: n3"), "no node may use own".to_owned()),
+        (format!("{own};fencing_topology n3: own,gone"), format!("{levels} gone is not a fence device")),
+        (format!("{own};fencing_topology pattern:3$ others"), format!("{levels} others does not have it")),
+        (format!("{own};fencing_topology attr:rack=b watchdog"), format!("{levels} watchdog fencing does not apply")),
+    ] {
+        let found = unfenceable(&cib(&lines));
+        let expected = format!("n3 cannot be fenced: {reason}");
+        assert!(found.len() == 1 && found[0].starts_with(&expected), "{lines}: {found:?}");
+    }
+    let remote = cib(&format!("{POWER};primitive far ocf:pacemaker:remote;property stonith-watchdog-timeout=10s"));
+    assert_eq!(unfenceable(&remote), [format!("far cannot be fenced: {unlisted} or pcmk_host_map")]);
+}
+
+#[test]
+fn the_coordinator_logs_when_a_node_can_no_longer_be_fenced() {
+    let at = Duration::from_secs;
+    let configuration = "primitive others stonith:fence_dummy params pcmk_host_list=n1,n2\n\
+        primitive own stonith:fence_dummy params pcmk_host_list=n3 op monitor interval=10s\n\
+        location not-itself own -inf: n3";
+    let (resource, action) = ("own".into(), None);
+    let fails = Event::Agent { resource, action, fault: AgentFault::Fails(1), node: None, times: None };
+    let crm = |line: &str| Event::Crm(line.into());
+    for (events, reason) in [
+        (vec![Event::Stop("n1".into())], None),
+        (vec![crm("resource stop own")], Some("own is disabled")),
+        (
+            vec![crm("resource ban own n2"), Event::Stop("n1".into())],
+            Some("the other nodes that may use own are offline"),
+        ),
+        (vec![fails.clone()], Some("own has failed")),
+        (vec![Event::Standby("n1".into()), fails], Some("own has failed")),
+    ] {
+        let builder = Simulation::builder(1).nodes(&["n1", "n2", "n3"]).configure(configuration);
+        let builder = (60..).step_by(10).zip(events).fold(builder, |builder, (s, event)| builder.at(at(s), event));
+        let mut simulation = builder.build().unwrap();
+        simulation.run_until(at(130));
+        let shown = unfenceable(simulation.node("n2").unwrap().cib());
+        let logged: Vec<_> =
+            simulation.timeline().iter().filter(|line| line.text.contains("cannot be fenced")).collect();
+        let Some(reason) = reason else {
+            assert!(shown.is_empty() && logged.is_empty(), "{shown:?} {logged:?}");
+            continue;
+        };
+        assert!(shown.len() == 1 && shown[0].starts_with(&format!("n3 cannot be fenced: {reason}")), "{shown:?}");
+        assert!(
+            !logged.is_empty() && logged.iter().all(|it| it.time >= at(60) && it.text.contains(&shown[0])),
+            "{logged:?}"
+        );
+    }
+}
+
+#[test]
+fn the_tools_warn_and_succeed() {
+    let lines = "primitive power stonith:fence_dummy params pcmk_host_list=n1,n2\nproperty enable-startup-probes=false";
+    let mut simulation = Simulation::builder(1).nodes(&["n1", "n2", "n3"]).configure(lines).build().unwrap();
+    simulation.run_until(Duration::from_secs(60));
+    let home = tempfile::tempdir().unwrap();
+    for (line, names_node, names_choice) in [
+        ("crm -o core.check_frequency=never configure verify", true, true),
+        ("crm_verify -L -V", true, true),
+        ("crm_verify -L", false, false),
+        ("crm status", true, false),
+        ("crm_mon -1", true, false),
+        ("crm_mon -1 --node=n1", false, false),
+        ("crm_mon --output-as=xml", false, false),
+    ] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_metronome"));
+        command.args(line.split(' ')).env_clear().env("HOME", home.path());
+        let output = harness_shell::internal::simulated::run(&mut simulation, "n1", &mut command).unwrap();
+        let printed = String::from_utf8_lossy(&[&output.stdout[..], &output.stderr[..]].concat()).into_owned();
+        assert!(output.status.success(), "{line}: {printed}");
+        let named = ["n3 cannot be fenced: ", "enable-startup-probes=false: "].map(|text| printed.contains(text));
+        assert_eq!(named, [names_node, names_choice], "{line}: {printed}");
+    }
+}
