@@ -3,7 +3,8 @@
 
 use super::actions::{OnFail, failure_response};
 use super::config::constraints;
-use super::model::{Kind, Model, QuorumPolicy, ResourceFlags, ResourceIx, Score, Task, base_name};
+use super::model::{Kind, LossPolicy, Model, QuorumPolicy, ResourceFlags, ResourceIx, Score, Task, base_name};
+use super::planner::ordered_pairs;
 use cib_core::rules::parse_boolean;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -96,10 +97,22 @@ pub const CHOICES: &[Choice] = &[
     IGNORED_QUORUM,
     Choice {
         key: "managed-primary",
-        in_manual: "Making a group unmanaged",
-        consequence: "what this unmanaged group depends on is still managed, and can be demoted or moved under it. Put \
-            both in maintenance",
+        in_manual: "An unmanaged group is colocated",
+        consequence: "this unmanaged group is not ordered after that resource, which can therefore be demoted or moved \
+            away from it. Add an ordering, or put both in maintenance",
         find: managed_primaries,
+    },
+    Choice {
+        key: "unmanaged-with-ticket",
+        in_manual: "A resource that needs a ticket is unmanaged",
+        consequence: "such a resource is not stopped when its ticket is revoked, and can run at two sites. Stop it by \
+            hand first, or use loss-policy=fence",
+        find: |m| {
+            resources(m, Kind::Primitive, "rsc_ticket + maintenance=true|is-managed=false", |m, r| {
+                let mut tickets = std::iter::successors(Some(r), |&r| m[r].parent).flat_map(|r| &m[r].tickets);
+                !m[r].is(ResourceFlags::MANAGED) && tickets.any(|it| it.loss != LossPolicy::Fence)
+            })
+        },
     },
     Choice {
         key: "managed-member",
@@ -141,6 +154,10 @@ pub const CHOICES: &[Choice] = &[
 
 /// The choices that a CIB makes. `m` must be [just read](Model::read), and is not fit for scheduling afterwards.
 pub fn in_effect(m: &mut Model) -> Vec<Chosen> {
+    // Constraints matter only for unmanaged resources.
+    if m.resources.iter().any(|it| !it.is(ResourceFlags::MANAGED)) {
+        constraints::unpack(m);
+    }
     CHOICES.iter().filter_map(|choice| choice.in_effect(m)).collect()
 }
 
@@ -177,17 +194,18 @@ fn is_unmanaged_group(m: &Model, r: ResourceIx) -> bool {
     m[r].kind() == Kind::Group && (is("maintenance", true) || is("is-managed", false))
 }
 
-/// The mandatory colocations of unmanaged groups with managed resources.
+/// The mandatory colocations of unmanaged groups with managed resources that no ordering holds in place.
 fn managed_primaries(m: &mut Model) -> Option<String> {
     let mut groups = configured(m, Kind::Group);
     groups.retain(|&group| is_unmanaged_group(m, group));
     if groups.is_empty() {
         return None;
     }
-    constraints::unpack(m);
     let m = &*m;
+    let ordered = ordered_pairs(m);
     let mut found = BTreeSet::new();
-    for it in m.colocations.iter().filter(|it| it.explicit && it.score == Score::INFINITY) {
+    let mandatory = m.colocations.iter().filter(|it| it.explicit && it.score == Score::INFINITY);
+    for it in mandatory.filter(|it| !ordered.contains(&(m.top(it.primary), m.top(it.dependent)))) {
         let is_managed = || m.leaves(it.primary).into_iter().any(|r| m[r].is(ResourceFlags::MANAGED));
         let depends =
             |group: &&ResourceIx| m.top(**group) == m.top(it.dependent) && m.top(**group) != m.top(it.primary);

@@ -48,6 +48,11 @@ pub(in crate::scheduler) fn dependencies(m: &Model) -> Vec<Dependency> {
     m.orders.iter().filter_map(of).flat_map(with_local).collect()
 }
 
+/// The top-level resources of each prerequisite, and of the dependent that has to end before it.
+pub(in crate::scheduler) fn ordered_pairs(m: &Model) -> std::collections::BTreeSet<(ResourceIx, ResourceIx)> {
+    dependencies(m).iter().filter(|it| it.symmetric).map(|it| (m.top(it.first.0), m.top(it.then.0))).collect()
+}
+
 pub(super) fn is_promotable(m: &Model, r: ResourceIx) -> bool {
     m[m.top(r)].is(ResourceFlags::PROMOTABLE)
 }

@@ -25,7 +25,7 @@ mod settling;
 mod urgency;
 mod withhold;
 
-pub(super) use dependencies::{Dependency, dependencies};
+pub(super) use dependencies::{Dependency, dependencies, ordered_pairs};
 pub use guests::reconnect_guests;
 pub(crate) use orderings::correct_orderings;
 pub(crate) use presence::Level;
