@@ -2,7 +2,7 @@
 //! node takes them. A host that does not read its messages is disconnected.
 
 use super::channel::{self, HandshakeError, Key, Receiver};
-use super::{Frame, NOT_UNDERSTOOD, send_all};
+use super::{Frame, MAX_UNSENT_MESSAGES, NOT_UNDERSTOOD, send_all};
 use crate::cluster::{Answer, Request};
 use crate::control::{self, Question, Reply, line};
 use crate::node::ToolRequest;
@@ -16,7 +16,7 @@ use tokio::sync::mpsc::error::TrySendError;
 use tokio::sync::{Semaphore, mpsc, oneshot};
 use tokio::task::AbortHandle;
 
-/// The most messages that wait for a host, and the most events that wait for the node.
+/// The most events that wait for the node.
 const QUEUE_CAPACITY: usize = 256;
 /// How long an attempt to connect may take. The controller gives up after the same time [CT-7.8].
 pub(super) const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -100,7 +100,7 @@ impl Connections {
     fn connect(&mut self, remote: &str, address: String, port: u16) {
         let number = self.next;
         self.next += 1;
-        let (messages, to_send) = mpsc::channel(QUEUE_CAPACITY);
+        let (messages, to_send) = mpsc::channel(MAX_UNSENT_MESSAGES);
         let line = Reporter { remote: remote.to_owned(), number, tell: self.tell.clone() };
         let task = tokio::spawn(run_connection(
             line,

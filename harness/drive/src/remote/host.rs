@@ -34,8 +34,10 @@ const LINGER: Duration = Duration::from_secs(10);
 /// How long the connection of a node of 0.4.0 or earlier stays open after a takeover. If such a node pings a closed
 /// connection, it misses the announcement of the takeover, and has the host fenced.
 pub(super) const OLD_NODE_CLOSE_DELAY: Duration = Duration::from_secs(2);
-/// The most messages that wait, in either direction.
+/// The most events that wait for the host.
 const QUEUE_CAPACITY: usize = 256;
+/// The output of agents is not sent while this many messages wait.
+const MAX_BEFORE_TRANSCRIPT: usize = 64;
 /// The most answers that tools wait for.
 const MAX_OUTSTANDING: usize = 1024;
 
@@ -267,7 +269,7 @@ impl Host {
         transcript.log_lines().for_each(|line| self.tell(Kind::of_transcript(&transcript), line));
         let serving = self.executor.serving().and_then(|connection| self.connections.get(&connection));
         // Most of the queue is kept for results: if one of those does not fit, the connection ends.
-        if let Some(to) = serving.filter(|to| to.capacity() > QUEUE_CAPACITY * 3 / 4) {
+        if let Some(to) = serving.filter(|to| to.max_capacity() - to.capacity() < MAX_BEFORE_TRANSCRIPT) {
             let _ = to.try_send(Frame::Message(transcript_message(transcript).to_vec()));
         }
     }
@@ -370,7 +372,7 @@ async fn run_connection(
         }
         _ => return,
     };
-    let (messages, to_send) = mpsc::channel(QUEUE_CAPACITY);
+    let (messages, to_send) = mpsc::channel(super::MAX_UNSENT_MESSAGES);
     let _ = tell.send((connection, ConnectionEvent::Open(from, messages))).await;
     let send_and_linger = async {
         send_all(sender, to_send).await;

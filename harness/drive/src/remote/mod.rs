@@ -25,6 +25,10 @@ use tokio::sync::mpsc;
 /// The port on which hosts listen.
 pub const PORT: u16 = 3121;
 
+/// The most messages that wait to be sent over a connection, which ends if one more does not fit. A plan can order
+/// several operations for each resource of a host at once, so only a peer that has stopped reading gets that far.
+const MAX_UNSENT_MESSAGES: usize = 1 << 16;
+
 /// The longest key for `pacemaker-remoted`, in bytes: the limit of OpenSSL 3.
 pub(crate) const LONGEST_TLS_KEY: usize = 512;
 

@@ -202,6 +202,28 @@ fn sending_to_a_closed_connection_does_not_lose_its_last_message() {
 }
 
 #[test]
+fn a_burst_of_messages_does_not_hide_a_takeover() {
+    runtime().block_on(async {
+        let key = Key::new(b"a secret of some length");
+        let (requests, _asked) = tokio::sync::mpsc::channel(8);
+        let mut connections = Connections::new(Some(key.clone()), Sockets::new(requests).node);
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        connections.carry_out("r1", to(listener.local_addr().unwrap()));
+        let mut host = channel::accept(listener.accept().await.unwrap().0, &key).await.unwrap();
+        assert_eq!(event(&mut connections).await, RemoteEvent::Connected);
+        host.0.send(&Frame::Message(b"taken over".to_vec()).encode()).await.unwrap();
+        (0..2000).for_each(|_| connections.carry_out("r1", RemoteOutput::Send("execute".into())));
+        assert_eq!(event(&mut connections).await, RemoteEvent::Message("taken over".into()));
+        for _ in 0..2000 {
+            assert_eq!(Frame::decode(&host.1.receive().await.unwrap()), Some(Frame::Message(b"execute".to_vec())));
+        }
+        // The memory for a host that does not read is limited.
+        (0..=MAX_UNSENT_MESSAGES).for_each(|_| connections.carry_out("r1", RemoteOutput::Send("execute".into())));
+        assert_eq!(event(&mut connections).await, RemoteEvent::Closed);
+    });
+}
+
+#[test]
 fn a_host_closes_the_connection_of_a_replaced_old_node_late_and_without_a_reset() {
     tokio::task::LocalSet::new().block_on(&runtime(), async {
         let key = Key::new(b"a secret of some length");
