@@ -217,6 +217,28 @@ impl Record {
         self.migrations(resource, &[]).any(|(_, claim)| *claim.machine == *target)
     }
 
+    /// The resource and the machine of each claim for the target of a migration.
+    pub fn targets(&self) -> impl Iterator<Item = (&Name, &Name)> {
+        let all = self.table.claims.iter().flat_map(|(resource, all)| all.values().map(move |claim| (resource, claim)));
+        all.filter(|(_, claim)| claim.source.is_some()).map(|(resource, claim)| (resource, &claim.machine))
+    }
+
+    /// A running `migrate_to` may have reached its target. If that was fenced meanwhile, it was a later boot, which
+    /// gets a claim of its own ([OW-4.4]). Call this before the result.
+    pub fn renew_target(&mut self, resource: &str, source: Name, call: u32) {
+        self.with_queue(&(resource.into(), source), |record, queue| {
+            let Some(entry) = queue.iter_mut().find(|it| it.operation.call == call) else { return };
+            let Operation { resource, task, guests, .. } = entry.operation.clone();
+            if let (Task::MigrateTo(machine), [source, target]) = (task, entry.claims.as_mut_slice())
+                && record.table.claims_on(&resource).all(|(id, _)| id != *target)
+            {
+                *target = record.new_id();
+                let claim = Claim { machine, role: Role::Started, source: Some(*source), has_arrived: false };
+                record.publish(Update::Claim { resource, claims: vec![(*target, claim)], guests });
+            }
+        });
+    }
+
     /// This node has connected to a remote host or guest.
     pub fn handle_connected(&mut self, machine: Name) {
         self.publish(Update::Connected(machine));

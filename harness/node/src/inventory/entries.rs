@@ -104,7 +104,7 @@ pub(crate) fn timeout_ms(parameters: &Parameters) -> u64 {
 /// The result of an operation on a service.
 pub(crate) struct Observation<'a> {
     pub(super) resource: &'a str,
-    task: &'a str,
+    pub(super) task: &'a str,
     interval_ms: u64,
     rc: i32,
     status: i32,

@@ -176,6 +176,9 @@ impl Services {
             }
             _ => {}
         }
+        if seen.task == "migrate_to" && (report.rc == 0 || report.op_status == op_status::TIMEOUT) {
+            self.note_possible_arrival(remote, seen.resource, call);
+        }
         self.note_result(now, remote, (seen.resource, call), outcome);
         let is_target = self.ownership.is_target(self.config.id, remote, seen.resource);
         seen.record_in(&mut self.machines.get(remote)?.inventory, outcome, is_target);

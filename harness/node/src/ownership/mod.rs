@@ -1,6 +1,7 @@
 //! Passes every operation through the ownership record, and feeds that with the membership and fencing ([OW-1]).
 
 mod limits;
+mod migrations;
 mod operations;
 mod refusals;
 
@@ -59,6 +60,7 @@ pub(crate) struct Ownership {
     waiting: BTreeMap<(Name, u32), controller::Operation>,
     limits: Option<Limits>,
     refusals: Refusals,
+    hidden_migrations: migrations::HiddenMigrations,
 }
 
 impl Ownership {
@@ -77,6 +79,7 @@ impl Ownership {
             waiting: BTreeMap::new(),
             limits: None,
             refusals: Refusals::default(),
+            hidden_migrations: migrations::HiddenMigrations::default(),
         }
     }
 
@@ -358,6 +361,7 @@ impl Services {
     /// Carries out the outputs of the record. Returns whether there were any.
     pub(super) fn drain_ownership(&mut self, now: Duration) -> bool {
         self.join_replicas(now);
+        self.review_hidden_migrations(now);
         let mut busy = false;
         while let Some(output) = self.ownership.record.poll_output() {
             busy = true;

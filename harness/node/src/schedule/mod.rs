@@ -185,6 +185,7 @@ impl Services {
         }
         let (mut stored, options) = (self.replica.trusted().document().clone(), self.scheduling(now));
         self.add_unseen_nodes(now, &mut stored);
+        self.doubt_migration_targets(&mut stored);
         let mut context = PlanContext::default();
         context.required_fencing = self.required_fencing(now, &mut stored);
         context.newcomers = self.controller.joined_without_quorum().collect();

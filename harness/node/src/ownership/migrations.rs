@@ -1,0 +1,76 @@
+//! Live migrations that the status does not show ([OW-4.4]).
+//!
+//! The history of a source can be deleted while it migrates. Only the claim of the target then says that the resource
+//! may arrive there after its last probe. Unlike the memory of a coordinator, that outlasts an election.
+
+use super::machine;
+use crate::Services;
+use cib_core::xml::{Document, XmlNode};
+use harness_ownership::Name;
+use std::time::Duration;
+
+/// The resources and targets of the migrations that had not ended at the last plan, which did not know of them.
+#[derive(Clone, Debug, Default)]
+pub(super) struct HiddenMigrations(Vec<(Name, Name)>);
+
+fn states(cib: &Document) -> impl Iterator<Item = XmlNode> {
+    cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status))
+}
+
+fn history_in(cib: &Document, state: XmlNode, resource: &str) -> Option<XmlNode> {
+    cib.children(cib.path(state, &["lrm", "lrm_resources"])?).find(|&history| cib.id(history) == Some(resource))
+}
+
+/// Whether the last result is a stop, or a probe that has found nothing, and no operation is pending.
+fn shows_stopped(cib: &Document, history: XmlNode) -> bool {
+    let call = |&entry: &XmlNode| cib.attr(entry, "call-id").and_then(|id| id.parse().ok()).unwrap_or(u32::MAX);
+    cib.children(history).max_by_key(call).is_some_and(|last| {
+        let result = ["operation", "interval", "rc-code"].map(|name| cib.attr(last, name).unwrap_or_default());
+        matches!(result, ["stop", "0", "0"] | ["monitor", "0", "7"])
+    })
+}
+
+/// Whether a source has begun a migration to this node, and has not been stopped since.
+fn shows_migration(cib: &Document, resource: &str, target: &str) -> bool {
+    let others = states(cib).filter(|&state| cib.attr(state, "uname") != Some(target));
+    let active = others.filter_map(|state| history_in(cib, state, resource)).filter(|&it| !shows_stopped(cib, it));
+    active.flat_map(|history| cib.children(history)).any(|entry| cib.attr(entry, "migrate_target") == Some(target))
+}
+
+impl Services {
+    /// Empties the histories in the scheduler's input that may predate the arrival of a migration, so that the plan
+    /// probes there.
+    pub(crate) fn doubt_migration_targets(&mut self, cib: &mut Document) {
+        let record = &self.ownership.record;
+        let mut hidden = Vec::new();
+        for (resource, target) in record.targets().filter(|_| self.ownership.is_shared()) {
+            let node = self.name_of_machine(target);
+            if record.has_source(resource, target) {
+                hidden.extend((!shows_migration(cib, resource, &node)).then(|| (resource.clone(), target.clone())));
+                continue;
+            }
+            let state = states(cib).find(|&state| cib.attr(state, "uname") == Some(&node));
+            let history = state.and_then(|state| history_in(cib, state, resource)).filter(|&it| shows_stopped(cib, it));
+            for entry in history.into_iter().flat_map(|it| cib.children(it)).collect::<Vec<_>>() {
+                cib.remove(entry);
+            }
+        }
+        self.ownership.hidden_migrations = HiddenMigrations(hidden);
+    }
+
+    /// Plans again when such a migration has ended. That is ordered before the result that would let the plan go on.
+    pub(super) fn review_hidden_migrations(&mut self, now: Duration) {
+        let record = &self.ownership.record;
+        let open = &mut self.ownership.hidden_migrations.0;
+        if open.extract_if(.., |(resource, to)| !record.has_source(resource, to)).count() > 0 {
+            self.controller.plan_again(now, "Migration ended");
+        }
+    }
+
+    /// A `migrate_to` has ended, and its agent has not reported a failure.
+    pub(crate) fn note_possible_arrival(&mut self, remote: Option<&str>, resource: &str, call: u32) {
+        if self.ownership.is_shared() {
+            self.ownership.record.renew_target(resource, machine(self.config.id, remote), call);
+        }
+    }
+}
