@@ -80,6 +80,9 @@ impl Model {
         let mut model = config::unpack(cib, options)?;
         set(&mut model.strict);
         if !model.unreadable {
+            if model.strict.enabled {
+                config::resources::monitor_connections(&mut model);
+            }
             status::unpack(&mut model, cib);
         }
         Ok(model)

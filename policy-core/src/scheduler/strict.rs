@@ -33,6 +33,8 @@ pub(crate) struct Strict {
 
     /// The targets of interrupted migrations whose state is not known until all histories are read.
     pub(crate) migration_ends: Vec<(ResourceIx, NodeIx)>,
+    /// Remote hosts that were fenced, and not connected since. They are neither used nor fenced again.
+    pub(crate) fenced_hosts: BTreeSet<NodeIx>,
     /// Nodes that cannot be unfenced.
     pub(crate) kept_fenced: Vec<NodeIx>,
     /// Primitives with a failed monitor that has expired.
@@ -93,6 +95,7 @@ pub fn require_fencing(input: &mut Document, nodes: &[String]) {
 pub(super) fn fence_required(m: &mut Model) {
     for name in std::mem::take(&mut m.strict.fencing) {
         if let Some(node) = m.node(&name).filter(|&n| m.options.fencing_enabled && !m[n].online() && !m[n].unclean()) {
+            m.strict.fenced_hosts.remove(&node);
             mark_for_fencing(m, node, "it may still run resources", false);
         }
     }

@@ -6,11 +6,11 @@
 use super::actions::{histories, is_unfenced};
 use super::model::{HistoryIx, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role};
 
-/// Whether an unprobed resource may have survived on this member.
+/// Whether an unprobed resource may have survived on this member or remote host.
 pub(super) fn may_have_survived(m: &Model, r: ResourceIx, node: NodeIx) -> bool {
     m.strict.enabled
         && m[r].is(ResourceFlags::NEEDS_UNFENCING)
-        && !m[node].is_remote_type()
+        && !m[node].is_guest()
         && !is_unfenced(m, node)
         && histories(m, r, node).next().is_some()
 }

@@ -88,6 +88,9 @@ impl Services {
             self.add_entry(now, Some(remote), &name, entry);
         }
         self.controller.inherit_remote(remote, primitives);
+        if self.taking_over.contains(remote) {
+            self.controller.read_remote_history(remote, self.replica.trusted());
+        }
     }
 
     pub(crate) fn has_history(&self, node: &str, resource: &str) -> bool {

@@ -2,6 +2,7 @@
 //! itself carries out ([CT-7.8]).
 
 use super::record::op_status;
+use super::remote_history::Handover;
 use super::{Controller, Operation, Output, Report, WriteEnd, status};
 use crate::scheduler::graph::Primitive;
 use std::time::Duration;
@@ -111,6 +112,8 @@ pub(super) struct Connection {
     pub(super) in_maintenance: bool,
     /// What may be active on the host that is being connected.
     pub(super) inherited: Vec<Primitive>,
+    /// Empty unless it was taken over.
+    pub(super) handover: Handover,
 }
 
 impl Connection {
@@ -158,6 +161,7 @@ impl Controller {
                 let port = operation.parameter(&["port"]).and_then(cib_core::rules::parse_integer);
                 connection.port = port.and_then(|port| port.try_into().ok()).unwrap_or(default_port);
                 (connection.expected, connection.taken) = (false, false);
+                connection.handover = Handover::default();
                 connection.in_flight = Some(in_flight(now + timeout));
                 self.try_connection(now, &name);
             }
@@ -296,21 +300,20 @@ impl Controller {
     }
 
     fn connected(&mut self, now: Duration, name: &str, uptime: Duration, next_call: u32, standby: Option<bool>) {
-        let started = self.epoch_seconds(now).saturating_sub(uptime.as_secs());
-        let has_restarted = next_call <= 1 && self.remotes.get(name).is_some_and(|r| r.member && r.since + 1 < started);
         let Some(connection) = self.connections.get_mut(name) else { return };
         let Some(in_flight) = connection.in_flight.clone() else { return };
         // The node that hands the connection over has not noticed yet that it is broken, and that the history is
         // invalid.
-        if has_restarted && in_flight.task == "migrate_from" {
+        if connection.handover.is_outdated(next_call) {
             return self.give_up(now, name, in_flight.call, 1, op_status::ERROR, "Remote executor has restarted");
         }
         (connection.attempt, connection.trying, connection.up) = (None, false, true);
         connection.counts_as_up = true;
+        let next_call = next_call.max(connection.handover.next_call());
         // If this replaces a working connection, the results of that one will not arrive.
         self.release_remote(now, name);
         let mut lrm = super::lrm::Lrm::new(name, name);
-        lrm.next_call = next_call.max(1);
+        lrm.next_call = next_call;
         self.remote_lrms.insert(name.to_owned(), lrm);
         let fresh = in_flight.task == "start";
         self.remote_up(now, name, uptime, fresh);
@@ -381,9 +384,9 @@ impl Controller {
         }
     }
 
-    /// Its host was fenced. Without a monitor nothing records the loss, so the next probe would fail, and have the host
-    /// fenced again.
+    /// Its host was fenced. While its monitor is off, nothing else records the loss.
     pub(super) fn connection_fenced(&mut self, now: Duration, name: &str) {
+        self.abandon_remote_operations(now, name);
         self.connection_lost(now, name);
         let idle = self.connections.get_mut(name).filter(|it| it.in_flight.is_none() && !it.expected);
         if idle.is_some_and(|it| std::mem::take(&mut it.counts_as_up)) {

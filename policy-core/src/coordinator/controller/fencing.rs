@@ -218,8 +218,9 @@ impl Controller {
                 // A remote node that was never connected would otherwise be fenced in every plan.
                 self.mark_remote_fenced(now, &target);
             }
-            if self.transitions.superseded().next().is_some() {
-                // Without the node's history, less may have to be withheld. This plan is carried out first.
+            if self.transitions.superseded().next().is_some() || (is_remote && !on) {
+                // Without the node's history, less may have to be withheld, and the failure of a connection can expire.
+                // This plan is carried out first.
                 self.abort(now, Abort::new(0, Completion::Restart, "Node fenced"));
             }
             return self.confirm(at, false);

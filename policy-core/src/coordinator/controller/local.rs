@@ -2,7 +2,7 @@
 
 use super::agent::agent_of;
 use super::join_history::entries_of;
-use super::record::{Record, ResourceHistory, op_status};
+use super::record::{Record, ResourceHistory, WITHOUT_HISTORY, op_status};
 use super::{Alert, CibWrite, Controller, Event, Message, NodeId, Operation, Output, Receiver, Report, State};
 use crate::coordinator::attributes;
 use crate::coordinator::transition::TransitionKey;
@@ -13,9 +13,6 @@ use std::time::Duration;
 
 /// A recurring operation with a longer start delay than this is answered at once ([CT-6.1]).
 const LONG_DELAY_MS: u64 = 5 * 60 * 1000;
-
-/// The call number for a simulated failure of a resource without history on this node ([CT-6.8]).
-const WITHOUT_HISTORY: i64 = 999_999_999;
 
 /// The origin of entries written with a result.
 const ORIGIN: &str = "controld_update_resource_history";
@@ -345,7 +342,7 @@ impl Controller {
                         || (operation.task == "monitor" && record.report.rc == 7);
                     doc.set_attr(element, "shutdown-lock", &if locked { lock } else { 0 }.to_string());
                 }
-                record.write(doc, element, &self.me.name, ORIGIN);
+                record.write(doc, element, self.on_node(place, record), ORIGIN);
             }
         })
     }
@@ -498,8 +495,13 @@ impl Controller {
                 None => return,
             },
         };
-        let call_id = if remembered.last_call == 0 { WITHOUT_HISTORY } else { remembered.last_call + 1 };
         let agent = remembered.agent.clone();
+        let call_id = match remembered.last_call {
+            // The member that had the connection before may have written its history.
+            _ if remote.is_some() => i64::from(lrm.next_call),
+            0 => WITHOUT_HISTORY,
+            last => last + 1,
+        };
         if call_id == i64::from(lrm.next_call) {
             // A stop with the same call id would not count as later than the failure, and be repeated.
             lrm.next_call += 1;

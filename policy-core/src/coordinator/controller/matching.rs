@@ -147,6 +147,10 @@ impl Controller {
         // The plan may lack the probes of a node that it connects, and not every connection changes the status enough.
         let connects =
             action.element.operation == "start" && action.primitive.as_ref().is_some_and(|it| it.is_connection());
+        // The failure of a connection does not expire before its stop, so only the next plan says when to reconnect.
+        let awaits_expiry = action.element.operation == "stop"
+            && action.primitive.as_ref().is_some_and(|it| it.is_connection())
+            && action.params.iter().chain(&action.attributes).any(|(name, _)| name == "reconnect_interval");
         let priority = transition.priority(id);
         if is_refused {
             self.repetitions.note_refusal();
@@ -163,6 +167,8 @@ impl Controller {
             self.abort(now, if is_probe { abort.except_probes() } else { abort });
         } else if connects {
             self.abort(now, Abort::new(0, Completion::Restart, "Remote node connected"));
+        } else if awaits_expiry {
+            self.abort(now, Abort::new(0, Completion::Restart, "Remote node disconnected"));
         } else {
             self.pass_wanted = true;
         }

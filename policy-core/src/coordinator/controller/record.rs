@@ -32,6 +32,9 @@ pub mod op_status {
     pub const NO_FENCE_DEVICE: i32 = 10;
 }
 
+/// The call number for a simulated failure of a resource without history on a member ([CT-6.8]).
+pub(super) const WITHOUT_HISTORY: i64 = 999_999_999;
+
 /// An operation for the local executor.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
 pub struct Operation {

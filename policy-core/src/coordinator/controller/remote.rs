@@ -5,6 +5,7 @@ use super::record::{Record, op_status};
 use super::{Alert, CibWrite, Controller, Event, Message, NodeId, Operation, Output, Receiver, Report, WriteEnd};
 use crate::coordinator::attributes;
 use crate::scheduler::graph::Place;
+use crate::scheduler::status::DOWN_SINCE;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -68,10 +69,11 @@ impl Controller {
             }
             lrm.next_call = lrm.next_call.max(call.saturating_add(1));
             lrm.resource(&operation.resource, &operation.agent);
+            let changed = self.connections.get(name).map_or(0, |it| it.handover.changed(call));
             let record = Record {
                 operation: Arc::new(operation),
                 call_id: i64::from(call),
-                report: Report::default(),
+                report: Report { changed, ..Report::default() },
                 agent: None,
             };
             lrm.operations.insert(call, record);
@@ -95,6 +97,20 @@ impl Controller {
         }
         if let Some(lrm) = self.remote_lrms.get_mut(name) {
             lrm.operations.clear();
+        }
+    }
+
+    /// Ends all operations on a fenced host. Recorded failures would bring back the history that the fencing deletes,
+    /// and have the host fenced again.
+    pub(super) fn abandon_remote_operations(&mut self, now: Duration, name: &str) {
+        let Some(lrm) = self.remote_lrms.get_mut(name) else { return };
+        for record in std::mem::take(&mut lrm.operations).into_values() {
+            if record.is_awaited() {
+                self.cancelled(&record);
+            } else if record.awaits_result() {
+                let report = self.failed_now(now, 1, op_status::NOT_CONNECTED, "Remote node was fenced");
+                self.reply(&record.operation, report);
+            }
         }
     }
 
@@ -187,7 +203,10 @@ impl Controller {
     /// Records that a remote node was fenced ([CT-9.12]).
     pub(super) fn mark_remote_fenced(&mut self, now: Duration, name: &str) {
         let epoch = self.epoch_seconds(now);
-        let state = self.remote_state(name, &[("node_fenced", epoch)], "send_stonith_update");
+        // Beside Pacemaker an outdated status can win a merge, and no ownership record would notice that.
+        let attributes = [("node_fenced", epoch), (DOWN_SINCE, epoch)];
+        let attributes = if self.beside_pacemaker { &attributes[..1] } else { &attributes };
+        let state = self.remote_state(name, attributes, "send_stonith_update");
         let history = CibWrite::Delete { xpath: format!("/cib/status/node_state[@id='{name}']/lrm") };
         self.write(vec![state, history], WriteEnd::Fenced);
         self.purge_attributes(name);
@@ -205,7 +224,7 @@ impl Controller {
     }
 
     /// A write of attributes of a remote node's state.
-    fn remote_state(&self, name: &str, attributes: &[(&str, u64)], origin: &str) -> CibWrite {
+    pub(super) fn remote_state(&self, name: &str, attributes: &[(&str, u64)], origin: &str) -> CibWrite {
         CibWrite::merge("status", |doc, root| {
             let state = doc.append(root, "node_state");
             doc.set_attr(state, "id", name);

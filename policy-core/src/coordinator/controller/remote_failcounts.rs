@@ -1,8 +1,8 @@
 //! Lets the plan for a lost remote host wait until its failure is counted in the CIB.
 //!
 //! A fail count is a node attribute, so it arrives a moment after the failure and aborts the plan that was made at once
-//! ([CT-5.12]). Usually the next plan does the same. But only the plan that fences a remote host moves its resources
-//! right away: in a later one they wait until every member has tried to connect again.
+//! ([CT-5.12]). Usually the next plan does the same. But beside Pacemaker, only the plan that fences a remote host
+//! moves its resources right away: in a later one they wait until every member has tried to connect again.
 
 use super::{CibChange, Controller, Timer};
 use cib_core::xml::Document;

@@ -64,6 +64,9 @@ fn recover_guest(m: &mut Model, node: NodeIx, reason: &str) {
 }
 
 fn mark_remote(m: &mut Model, node: NodeIx, reason: &str) {
+    if m.strict.fenced_hosts.contains(&node) {
+        return;
+    }
     let unmanaged = m[node].connection.is_some_and(|c| !m[c].is(ResourceFlags::MANAGED));
     if unmanaged {
         let text = format!(

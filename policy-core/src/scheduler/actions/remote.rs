@@ -4,7 +4,7 @@ use super::create::first;
 use super::fence::{launcher, mark_for_fencing};
 use super::probe::is_probed_at_once;
 use crate::scheduler::model::{
-    ActionIx, ActionKey, Kinds, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Task,
+    ActionIx, ActionKey, Kinds, Model, NodeFlags, NodeIx, ResourceFlags, ResourceIx, Role, Task, sym,
 };
 use crate::scheduler::ordering::order;
 use crate::scheduler::status::awaits_maintenance;
@@ -61,7 +61,10 @@ pub fn remote_orderings(m: &mut Model) {
     }
     for at in (0..m.actions.len()).rev() {
         let a = ActionIx::new(at);
-        let Some(r) = m[a].resource else { continue };
+        let Some(r) = m[a].resource else {
+            unfence_after_connection(m, a);
+            continue;
+        };
         if m[r].is(ResourceFlags::REMOTE_CONNECTION) && m[a].task == Task::ClearFailcount {
             order(m, a, (r, Task::Start), Kinds::ORDERED);
             continue;
@@ -99,6 +102,16 @@ pub fn remote_orderings(m: &mut Model) {
     }
 }
 
+/// Unfencing gives the disk back to services that have survived on a remote host. Its connection brings the inventory
+/// that names them, and aborts the transition.
+fn unfence_after_connection(m: &mut Model, a: ActionIx) {
+    let unfences = || m.symbols.find("stonith_action").and_then(|name| m[a].meta.get(name)) == Some(sym::ON);
+    let host = m[a].node.filter(|&node| m.strict.enabled && m[node].is_remote() && unfences());
+    if let Some(connection) = host.and_then(|node| m[node].connection) {
+        order(m, (connection, Task::Start), a, Kinds::ORDERED);
+    }
+}
+
 /// Whether a resource that starts on a remote node stops elsewhere without waiting for the connection to start. Stops on
 /// that node come before a move of the connection, and any of them may be ordered after this one.
 fn may_stop_first(m: &Model, r: ResourceIx, node: NodeIx, connection: ResourceIx) -> bool {
@@ -130,7 +143,7 @@ fn before_stop(m: &mut Model, a: ActionIx, connection: ResourceIx, extra: Kinds)
 
 /// Whether an operation is recurring: its meta interval is above 0.
 fn is_recurring(m: &Model, a: ActionIx) -> bool {
-    let interval = m[a].meta.get(crate::scheduler::model::sym::INTERVAL);
+    let interval = m[a].meta.get(sym::INTERVAL);
     interval.is_some_and(|interval| m.text(interval).parse::<u32>().is_ok_and(|ms| ms > 0))
 }
 

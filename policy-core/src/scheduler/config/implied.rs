@@ -101,11 +101,17 @@ pub(super) fn append_connection(m: &mut Model, parent: Element, of: &Connection<
         append_set(m, primitive, "instance_attributes", &id, &[("addr", of.address), ("port", of.port)]);
     }
     let operations = m.config.append(primitive, "operations");
-    append_op(m, operations, &format!("{}-monitor-30s", of.name), "30s", "monitor", Some("30s"));
+    append_monitor(m, operations, of.name);
     if let Some(timeout) = of.start_timeout {
         append_op(m, operations, &format!("{}-start-0", of.name), "0", "start", Some(timeout));
     }
     primitive
+}
+
+/// Appends the default monitor of a connection.
+pub(super) fn append_monitor(m: &mut Model, operations: Element, connection: &str) -> Element {
+    let id = format!("{connection}-monitor-30s");
+    m.config.append_with(operations, "op", &[("id", &id), ("interval", "30s"), ("name", "monitor"), ("timeout", "30s")])
 }
 
 /// Appends a set of the pairs that have a value.

@@ -14,7 +14,7 @@ mod nodes;
 mod options;
 mod parameters;
 pub mod reference;
-mod resources;
+pub(super) mod resources;
 mod sets;
 mod settings;
 mod tags;

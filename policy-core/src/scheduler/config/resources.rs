@@ -199,6 +199,25 @@ fn operations(m: &mut Model, element: Element) -> std::ops::Range<u32> {
     range
 }
 
+/// Gives each connection without a recurring monitor the one that guests have. A disabled one counts as a monitor.
+pub(crate) fn monitor_connections(m: &mut Model) {
+    for r in (0..m.resources.len()).map(ResourceIx::new) {
+        let is_monitor = |op: OpIx| m[op].name == Task::Monitor && m[op].interval_ms > 0;
+        if !m[r].is(ResourceFlags::REMOTE_CONNECTION) || m[r].ops().any(is_monitor) {
+            continue;
+        }
+        let (primitive, name) = (m[r].element, m.id(r).to_owned());
+        let parent =
+            m.config.child(primitive, "operations").unwrap_or_else(|| m.config.append(primitive, "operations"));
+        let monitor = super::implied::append_monitor(m, parent, &name);
+        let mut all: Vec<Op> = m[r].ops().map(|op| m[op].clone()).collect();
+        all.push(operation(m, monitor));
+        let start = m.ops.len() as u32;
+        m.ops.extend(all);
+        m[r].ops = start..m.ops.len() as u32;
+    }
+}
+
 fn operation(m: &mut Model, element: Element) -> Op {
     let Model { config, symbols, .. } = m;
     let mut read = |name: &str| config.attr(element, name).map(|v| symbols.intern(v));

@@ -244,7 +244,7 @@ fn settle_remote_node(m: &mut Model, r: ResourceIx) {
     if !m[r].is(ResourceFlags::REMOTE_CONNECTION) {
         return;
     }
-    let Some(node) = m[r].remote_node else { return };
+    let Some(node) = m[r].remote_node.filter(|node| !m.strict.fenced_hosts.contains(node)) else { return };
     let up = m[r].assigned.is_some() && m[r].next_role != Role::Stopped;
     let flags = &mut m[node].flags;
     if up {

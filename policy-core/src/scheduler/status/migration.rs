@@ -170,6 +170,20 @@ fn dangle(m: &mut Model, case: &Case) {
     m[case.r].dangling.insert(0, case.node);
 }
 
+/// Settles the move of a connection that maintenance has kept from finishing, and returns whether it is one.
+fn ends_handover(m: &mut Model, case: &Case, target: Symbol, from: Option<EntryIx>) -> bool {
+    m[case.r].role = match from {
+        // The host has closed the connection of the source, whose process has ended since. Nothing is left to stop.
+        Some(from) if m[from].rc == Some(0) && m[from].status == Some(status::DONE) && !m[case.node].online() => {
+            Role::Stopped
+        }
+        // The source still has it, and can pass it to another member.
+        None if m.node(m.text(target)).is_some_and(|node| m[node].is(NodeFlags::MAINTENANCE)) => Role::Started,
+        _ => return false,
+    };
+    true
+}
+
 /// [ST-11.2]
 pub(super) fn migrate_to_succeeded(m: &mut Model, case: &Case) {
     let Some((source, target)) = ends(m, case, |m, c| m[c.entry].migrate_source) else { return };
@@ -182,6 +196,9 @@ pub(super) fn migrate_to_succeeded(m: &mut Model, case: &Case) {
     // Only the target itself opens a connection, so its own history says whether it has one.
     let is_connection = m.strict.enabled && m[case.r].is(ResourceFlags::REMOTE_CONNECTION);
     if ((has_arrived || is_connection) && source_newer) || is_superseded(m, case, source) {
+        return;
+    }
+    if is_connection && ends_handover(m, case, target, from) {
         return;
     }
     if m.strict.enabled && is_anonymous(m, case) {

@@ -6,7 +6,7 @@ use crate::scheduler::config::add_attributes;
 use crate::scheduler::model::{
     Document, Element, Level, Model, NodeFlags, NodeIx, QuorumPolicy, Score, Symbol, TextMap, Ticket, TicketIx, sym,
 };
-use cib_core::rules::{integer_with_minimum, is_true, parse_boolean, parse_integer};
+use cib_core::rules::{is_true, parse_boolean, parse_integer};
 
 /// Reads ticket states [ST-5.6].
 pub(super) fn tickets(m: &mut Model, cib: &Document, section: Element) {
@@ -52,9 +52,7 @@ pub(super) fn unpack(m: &mut Model, status: &Status<'_>, state: &NodeState) {
         return;
     };
     if m[node].is_remote_type() {
-        let fenced = integer_with_minimum(cib.attr(element, "node_fenced"), 0) != 0;
-        m[node].flags.set(NodeFlags::REMOTE_FENCED, fenced);
-        return;
+        return super::remote::read_fencing(m, status, state, node);
     }
     add_attributes(m, node, Some((cib, cib.child(element, "transient_attributes"))), None);
     for (attribute, flag) in [(sym::STANDBY, NodeFlags::STANDBY), (sym::MAINTENANCE, NodeFlags::MAINTENANCE)] {

@@ -5,6 +5,19 @@ use crate::scheduler::config::add_attributes;
 use crate::scheduler::model::{Model, NodeFlags, NodeIx, Resource, ResourceFlags, Role, sym};
 use cib_core::rules::{integer_with_minimum, is_true, parse_boolean};
 
+/// The attribute of a `node_state` that repeats `node_fenced` if the planner may rely on that.
+pub(crate) const DOWN_SINCE: &str = "down_since";
+
+/// Reads whether a remote node was fenced. If nothing was recorded there since, it runs nothing until it is connected.
+pub(super) fn read_fencing(m: &mut Model, status: &Status<'_>, state: &NodeState, node: NodeIx) {
+    let [fenced, down] = ["node_fenced", DOWN_SINCE].map(|name| status.cib.attr(state.element, name));
+    let is_fenced = integer_with_minimum(fenced, 0) != 0;
+    m[node].flags.set(NodeFlags::REMOTE_FENCED, is_fenced);
+    if m.strict.enabled && is_fenced && down == fenced && state.histories.is_empty() && m[node].is_remote() {
+        m.strict.fenced_hosts.insert(node);
+    }
+}
+
 /// Decides whether the node is up, by its connection and launcher [ST-6.2].
 pub(super) fn determine_online(m: &mut Model, node: NodeIx) {
     let Some(connection) = m[node].connection else {
@@ -17,6 +30,15 @@ pub(super) fn determine_online(m: &mut Model, node: NodeIx) {
         (Some(_), &[host]) => Some(host),
         _ => None,
     };
+    if m.strict.fenced_hosts.contains(&node) {
+        // An open connection leads to the boot that was fenced, whether or not its member has recorded the loss.
+        let it = &mut m[connection];
+        if role == Role::Started && it.is(ResourceFlags::MANAGED) && !it.is(ResourceFlags::START_PENDING) {
+            it.flags.insert(ResourceFlags::FAILED | ResourceFlags::STOP_IF_FAILED);
+        }
+        m[node].flags.remove(NodeFlags::ONLINE);
+        return;
+    }
     if role == Role::Started {
         m[node].flags.insert(NodeFlags::ONLINE);
         if m[connection].next_role == Role::Stopped {
@@ -56,7 +78,7 @@ fn lacks_member(m: &Model, node: NodeIx, reasons: NodeFlags) -> bool {
 /// Decides on a node without a status entry. Startup fencing can wait while no member is free to start anything.
 pub(super) fn without_status(m: &mut Model, node: NodeIx) {
     determine_online(m, node);
-    if lacks_member(m, node, NodeFlags::MAINTENANCE | NodeFlags::SHUTDOWN) {
+    if lacks_member(m, node, NodeFlags::MAINTENANCE | NodeFlags::STANDBY | NodeFlags::SHUTDOWN) {
         m[node].flags.remove(NodeFlags::UNCLEAN);
     }
 }

@@ -38,10 +38,10 @@ fn resources_run_on_a_remote_node_through_its_connection() {
     assert_eq!(state(&cluster, "node_fenced").as_deref(), Some("0"));
     assert!(state(&cluster, "in_ccm").unwrap().parse::<u64>().unwrap() > 1_000_000_000);
     assert_eq!(state(&cluster, "join"), None);
-    // Its history is stored under its own name, written by the node that holds the connection.
+    // Its history is stored under its own name, and its results name it, whichever node holds the connection.
     let entry = "//node_state[@id='rem']/lrm[@id='rem']//lrm_rsc_op[@id='d_monitor_10000']";
     assert_eq!(cluster.value(entry, "rc-code").as_deref(), Some("0"));
-    assert_eq!(cluster.value(entry, "on_node").as_deref(), Some("n1"));
+    assert_eq!(cluster.value(entry, "on_node").as_deref(), Some("rem"));
     // Other resources are probed there, too: what has run nowhere is known not to run there.
     assert!(cluster.executed.iter().any(|(node, r, task)| node == "rem" && r == "d" && task == "monitor"));
     // All controllers know of it.
