@@ -300,11 +300,13 @@ impl Controller {
     }
 
     fn connected(&mut self, now: Duration, name: &str, uptime: Duration, next_call: u32, standby: Option<bool>) {
+        let started = self.epoch_seconds(now).saturating_sub(uptime.as_secs());
+        let is_younger = self.remotes.get(name).is_some_and(|r| r.member && r.since + 1 < started);
         let Some(connection) = self.connections.get_mut(name) else { return };
         let Some(in_flight) = connection.in_flight.clone() else { return };
         // The node that hands the connection over has not noticed yet that it is broken, and that the history is
         // invalid.
-        if connection.handover.is_outdated(next_call) {
+        if connection.handover.is_outdated(next_call, is_younger && in_flight.task == "migrate_from") {
             return self.give_up(now, name, in_flight.call, 1, op_status::ERROR, "Remote executor has restarted");
         }
         (connection.attempt, connection.trying, connection.up) = (None, false, true);

@@ -20,17 +20,18 @@ pub(super) struct Handover {
     last_call: u32,
     /// The time of the last result of each recurring operation, by call id. Its results are ordered by that.
     changed: BTreeMap<u32, u64>,
-    /// Whether its executor has run an operation.
-    has_results: bool,
+    /// Whether its executor has run an operation; `None` if the driver has not passed the CIB.
+    has_results: Option<bool>,
     is_fenced: bool,
 }
 
 impl Handover {
     fn read(cib: &Document, state: XmlNode) -> Self {
         let mut handover = Handover { is_fenced: is_fenced(cib, state), ..Handover::default() };
+        let mut has_results = false;
         for (entry, call) in cib.descendants(state).filter_map(|entry| Some((entry, call_of(cib, entry)?))) {
             handover.last_call = handover.last_call.max(call);
-            handover.has_results |= call > 0
+            has_results |= call > 0
                 && cib.attr(entry, "operation") != Some("asyncmon")
                 && cib.attr(entry, "op-status").and_then(|it| it.parse().ok()) == Some(op_status::DONE);
             let time = cib.attr(entry, "last-rc-change").and_then(|time| time.parse::<u64>().ok());
@@ -39,12 +40,13 @@ impl Handover {
                 *last = time.max(*last);
             }
         }
-        handover
+        Handover { has_results: Some(has_results), ..handover }
     }
 
-    /// Whether the status is about an earlier process than the executor that expects this call id.
-    pub(super) fn is_outdated(&self, next_call: u32) -> bool {
-        self.is_fenced || (self.has_results && next_call <= 1)
+    /// Whether the status is about an earlier process than the executor that expects this call id. Without the
+    /// CIB, that is judged by whether the process `is_younger` than the node's membership.
+    pub(super) fn is_outdated(&self, next_call: u32, is_younger: bool) -> bool {
+        self.is_fenced || (self.has_results.unwrap_or(is_younger) && next_call <= 1)
     }
 
     /// The first call id after those in the history.

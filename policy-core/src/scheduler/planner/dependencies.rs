@@ -49,7 +49,7 @@ pub(in crate::scheduler) fn dependencies(m: &Model) -> Vec<Dependency> {
 }
 
 /// The top-level resources of each prerequisite, and of the dependent that has to end before it.
-pub(in crate::scheduler) fn ordered_pairs(m: &Model) -> std::collections::BTreeSet<(ResourceIx, ResourceIx)> {
+pub(in crate::scheduler) fn ordered_pairs(m: &Model) -> BTreeSet<(ResourceIx, ResourceIx)> {
     dependencies(m).iter().filter(|it| it.symmetric).map(|it| (m.top(it.first.0), m.top(it.then.0))).collect()
 }
 
