@@ -86,9 +86,11 @@ async fn wait(
         });
     }
     seen.note_start(child.id().unwrap_or(0));
-    let (readers, sink) = pipes.read(seen);
+    let (readers, mut sink) = pipes.read(seen);
+    sink.note_agent(child.id()).await;
     let status = child.wait().await;
     lock(active).insert(call.run, ProcessState::Starting);
+    sink.note_agent(None).await;
     sink.finish(readers, DRAIN_TIMEOUT).await;
     match status {
         Err(error) => not_started(call, program, &Invocation::default(), &error),
@@ -152,13 +154,18 @@ async fn begin(
     let (call, program, it, places) = (call.clone(), program.to_owned(), it.clone(), places.clone());
     let begin = move || {
         let user = user_of(&call, &places)?;
+        let is_tracked = cfg!(target_os = "linux") && records.is_some();
         let mut record = match records.map(|folder| (Record::create(&folder, &call), folder)) {
             Some((Err(error), folder)) if orphans::needs_record(&call) => {
                 return if is_transient(&error) { Ok(Err(error)) } else { Err(unrecorded(&folder, &error)) };
             }
             created => created.and_then(|(record, _)| record.ok()),
         };
-        let child = start(&program, &it, &places, user.as_ref());
+        let mut child = start(&program, &it, &places, user.as_ref());
+        if let (Ok((_, pipes)), None, true) = (&mut child, &record, is_tracked) {
+            // The next process would not wait for it, and it could stop what that has started.
+            pipes.end_agent_with_runner();
+        }
         match child.as_ref().ok().and_then(|(child, _)| child.id()) {
             Some(process) => record.iter_mut().for_each(|record| record.set_process(process)),
             None => record.take().into_iter().for_each(Record::remove),

@@ -49,6 +49,7 @@ pub use listing::Listing;
 pub use local::{Local, RunError, Watch};
 pub use meta::MetadataError;
 pub use places::{Found, Places};
+pub use sink::output_warning;
 pub use tail::kept_lines;
 
 use crate::executor::KillScope;

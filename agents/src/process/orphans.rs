@@ -131,8 +131,8 @@ fn create_folder(folder: &Path) -> io::Result<()> {
 
 impl Runner {
     /// From now on, agents that [change a resource](Call::changes_resource) are recorded in this directory while they
-    /// run. A start, promotion or migration that cannot be recorded fails; a stop or demotion runs all the same.
-    /// Needs Linux's `/proc`.
+    /// run. A start, promotion or migration that cannot be recorded fails; a stop or demotion runs all the same, but
+    /// is killed if this runner ends. Needs Linux's `/proc`.
     pub fn record_in(&mut self, folder: PathBuf) {
         self.records = Some(folder);
     }

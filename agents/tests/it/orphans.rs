@@ -107,3 +107,29 @@ async fn nothing_is_activated_without_a_record() {
     }
     assert_eq!(fs::read_to_string(dir.path().join("ocf/own/A.ran")).unwrap(), "monitor\ndemote\nstop\n");
 }
+
+#[test]
+fn a_stop_without_a_record_ends_with_its_runner() {
+    let dir = TempDir::new().unwrap();
+    let agent = own_agent(&dir, &format!("{WORK}work"));
+    fs::write(dir.path().join("records"), "").unwrap();
+    incarnation(async {
+        let mut local = recording(&dir);
+        let mut processes = local.runner.report_processes();
+        local.executor.request(Duration::ZERO, op(&agent, "db", "stop", &[])).unwrap();
+        local.drain();
+        processes.recv().await.unwrap();
+        until("the agent runs", || dir.path().join("waits").exists()).await;
+        assert!(pipes_are_open(&dir));
+    });
+    incarnation(until("the agent is killed", || !pipes_are_open(&dir)));
+}
+
+#[test]
+fn a_stop_without_a_record_keeps_its_background_jobs_once_it_has_ended() {
+    let dir = TempDir::new().unwrap();
+    let agent = own_agent(&dir, &format!("{WORK}work &"));
+    fs::write(dir.path().join("records"), "").unwrap();
+    incarnation(async { assert_eq!(recording(&dir).rc(op(&agent, "db", "stop", &[])).await, 0) });
+    incarnation(work_ends_and_leaves_nothing(&dir));
+}

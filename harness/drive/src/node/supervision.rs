@@ -20,6 +20,7 @@ impl Driver<'_> {
         if let Err(error) = self.runner.adopt_orphans(|orphan| self.node.adopt(self.clock.now(), orphan)) {
             self.note(Kind::Fault, format!("cannot keep track of agents across restarts: {error}"));
         }
+        agents::process::output_warning().into_iter().for_each(|text| self.note(Kind::Fault, text));
     }
 
     pub(super) fn configure_supervision(&mut self, config: &Config) {

@@ -148,6 +148,7 @@ impl Host {
             self.executor.adopt(self.clock.now(), orphan)
         });
         lines.extend(adopted.err().map(|error| format!("cannot keep track of agents across restarts: {error}")));
+        lines.extend(agents::process::output_warning());
         lines.into_iter().for_each(|line| self.note(line));
     }
 
