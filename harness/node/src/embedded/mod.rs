@@ -23,7 +23,7 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::ops::Deref;
 use std::time::Duration;
-use storage::Values;
+use storage::{StoredInventory, Values};
 use totem_core::member;
 
 /// What the driver of an [`EmbeddedNode`] has to do or to know.
@@ -107,6 +107,8 @@ pub struct EmbeddedNode {
     native_runs: BTreeSet<RunId>,
     /// Starts and promotions whose entries are not stored yet.
     unrecorded: BTreeMap<RunId, Call>,
+    /// The last id of [`EmbeddedNode::set_boot_id`], also in an earlier process.
+    boot: Option<String>,
     values: Values,
     requests: Requests,
     /// Those of [`EmbeddedNode::request`], which has no ids.
@@ -134,10 +136,10 @@ impl EmbeddedNode {
         let mut values = Values::default();
         stored.into_iter().try_for_each(|(key, value)| values.load(key.as_ref(), value.as_ref()))?;
         let stored = values.stored();
-        let entries: BTreeMap<_, _> =
+        let StoredInventory { boot, resources } =
             stored.file(INVENTORY_FILE).map_err(|_| NodeError::UnreadableValue(storage::RING.to_owned()))?;
         let mut node = Node::assemble(members::restore(config, &stored)?, &stored, now)?;
-        node.services.inherit(entries, false);
+        node.services.inherit(resources, false);
         node.confirm_writes();
         node.services.name_directory("storage");
         node.services.write_results = Some(Vec::new());
@@ -148,6 +150,7 @@ impl EmbeddedNode {
             agents,
             native_runs,
             unrecorded,
+            boot,
             values,
             requests,
             unanswered,
@@ -158,6 +161,23 @@ impl EmbeddedNode {
         };
         embedded.input(now, |node| node.pump(now));
         Ok(embedded)
+    }
+
+    /// Names the present boot of the machine. Call this right after [`new`](Self::new) if a service can outlive the
+    /// node's process. Any text will do that changes with each boot and only then, such as the content of
+    /// `/proc/sys/kernel/random/boot_id`.
+    ///
+    /// The node can then tell a restart from a reboot. After a restart, a service whose probe reports "not installed"
+    /// has to be stopped, or its machine fenced, before it starts elsewhere. Without an id it counts as stopped.
+    pub fn set_boot_id(&mut self, now: Duration, id: &str) {
+        if self.boot.replace(id.to_owned()).is_some_and(|earlier| earlier == id) {
+            let machines = &mut self.node.services.machines;
+            let inherited: Vec<String> = machines.inherited().map(str::to_owned).collect();
+            inherited.iter().for_each(|name| machines.own.inventory.note_run(name));
+        } else {
+            self.store_inventory();
+        }
+        self.input(now, |node| node.pump(now));
     }
 
     /// A datagram has arrived. `link` is 0 unless there are redundant links.
@@ -389,14 +409,18 @@ impl EmbeddedNode {
                 output => self.outputs.extend(for_driver(output)),
             }
         }
-        let services = &mut self.node.services;
-        if std::iter::from_fn(|| services.machines.own.inventory.poll_change().map(drop)).count() > 0 {
-            services.store_file(INVENTORY_FILE, &inventory::resources(&services.machines.own.inventory));
+        if std::iter::from_fn(|| self.node.services.machines.own.inventory.poll_change().map(drop)).count() > 0 {
+            self.store_inventory();
         }
-        if services.durable.has_stored(INVENTORY_FILE) && !self.ended {
+        if self.node.services.durable.has_stored(INVENTORY_FILE) && !self.ended {
             std::mem::take(&mut self.unrecorded).into_values().for_each(|call| self.run(now, call));
         }
         had_outputs
+    }
+
+    fn store_inventory(&mut self) {
+        let resources = inventory::resources(&self.node.services.machines.own.inventory);
+        self.node.services.store_file(INVENTORY_FILE, &StoredInventory { boot: self.boot.clone(), resources });
     }
 
     fn run(&mut self, now: Duration, call: Call) {

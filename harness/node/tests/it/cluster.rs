@@ -24,6 +24,8 @@ pub(crate) struct World {
     pub(crate) fenced: usize,
     /// A deliberate bug: the fence device reports success and does nothing.
     pub(crate) fencing_lies: bool,
+    /// The machine on which the job's monitor reports "not installed".
+    pub(crate) uninstalled: Option<usize>,
     /// Each agent of `ocf:demo:Copy` has a clone of this.
     pub(crate) copies: Arc<()>,
     /// Their promotion scores, by machine.
@@ -51,7 +53,11 @@ impl Agent for Machine {
     }
 
     fn monitor(&mut self, _: &Context<'_>) -> Progress {
-        if self.1.lock().unwrap().running.contains(&self.0) { ExitStatus::OK } else { ExitStatus::NOT_RUNNING }.into()
+        let world = self.1.lock().unwrap();
+        if world.uninstalled == Some(self.0) {
+            return ExitStatus::INSTALLED.into();
+        }
+        if world.running.contains(&self.0) { ExitStatus::OK } else { ExitStatus::NOT_RUNNING }.into()
     }
 }
 
@@ -136,6 +142,8 @@ pub(crate) struct Cluster {
     pub(crate) is_alone: bool,
     /// The nodes are called `0` instead of `n0`, and so on. Their ids begin with 1.
     pub(crate) has_numeric_names: bool,
+    /// The nodes are told in which boot of their machines they run.
+    pub(crate) names_boots: bool,
 }
 
 pub(crate) fn address(at: usize) -> SocketAddr {
@@ -237,7 +245,12 @@ impl Cluster {
         });
         agents.register("demo", "Job", move |_| Box::new(job.clone()));
         agents.register_fence_agent("fence_demo", move |_| Box::new(switch.clone()));
-        EmbeddedNode::new(config.build().unwrap(), agents, self.hosts[at].storage.load(), self.net.now).unwrap()
+        let Host { storage, boots_at, .. } = &self.hosts[at];
+        let mut node = EmbeddedNode::new(config.build().unwrap(), agents, storage.load(), self.net.now).unwrap();
+        if self.names_boots {
+            node.set_boot_id(self.net.now, &format!("{boots_at:?}"));
+        }
+        node
     }
 }
 

@@ -1,6 +1,6 @@
 //! A node's process restarts while its service goes on running.
 
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, NODES};
 use cib_core::cib::{self, Operation};
 use harness_node::Request;
 
@@ -30,4 +30,32 @@ fn a_shutdown_right_after_a_restart_stops_the_service() {
     // The cluster checks each clean exit.
     cluster.pass_until(60_000, |cluster| cluster.hosts[at].node.is_none());
     assert!(cluster.hosts[at].node.is_none());
+}
+
+/// A cluster whose nodes know their boots, and the machine of the job, which has just lost the job's program.
+fn without_program() -> (Cluster, usize) {
+    let mut cluster = Cluster { names_boots: true, ..Cluster::unstarted(1, NODES) };
+    cluster.pass(8000);
+    let at = holder(&cluster).unwrap();
+    cluster.world.lock().unwrap().uninstalled = Some(at);
+    (cluster, at)
+}
+
+#[test]
+fn a_service_that_cannot_be_probed_after_a_restart_is_stopped_first() {
+    let (mut cluster, at) = without_program();
+    cluster.restart_process(at);
+    cluster.pass(60_000);
+    assert!(cluster.log.iter().any(|(_, line)| line.contains("its agent cannot check that")));
+    // The agent checks that the job never runs twice.
+    assert!(holder(&cluster).is_some_and(|other| other != at));
+}
+
+#[test]
+fn a_service_that_cannot_be_probed_after_a_reboot_needs_no_stop() {
+    let (mut cluster, at) = without_program();
+    (0..NODES).for_each(|at| cluster.crash(at));
+    cluster.pass(60_000);
+    assert!(!cluster.log.iter().any(|(_, line)| line.contains("its agent cannot check that")));
+    assert!(holder(&cluster).is_some_and(|other| other != at));
 }
