@@ -2,10 +2,12 @@
 //! which of its parameters identify a service.
 
 use super::guests::probed;
-use super::presence::{action_of, is_planned, primitives};
+use super::presence::{action_of, is_planned, planned, primitives};
+use super::revisions::Revision;
 use super::safeguards::Safeguards;
+use crate::coordinator::controller::op_digest;
 use crate::scheduler::actions::histories;
-use crate::scheduler::graph::CompactGraph;
+use crate::scheduler::graph::{Action, CompactGraph};
 use crate::scheduler::model::{ActionIx, Model, NodeIx, ResourceFlags, ResourceIx, Role, Task, base_name};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -57,21 +59,60 @@ impl Safeguards {
         }
     }
 
-    /// A deleted resource was left active on a node that is absent. Only a probe there could tell it from a new one.
+    /// A deleted resource was left active on a node that is absent. Only a probe there could tell it from a new one, or
+    /// from one with new parameters.
     fn wait_for_absent(&mut self, m: &Model, graph: &CompactGraph, old: ResourceIx, node: NodeIx) {
-        for (a, new) in graph.steps.iter().map(action_of).filter_map(|a| Some((a, m[a].resource?))) {
+        for (step, a) in graph.steps.iter().map(|step| (step, action_of(step))) {
+            let Some(new) = m[a].resource.filter(|&new| !m[a].pseudo() && agent(m, new) == agent(m, old)) else {
+                continue;
+            };
             let role = match m[a].task {
                 Task::Start if m[new].is(ResourceFlags::UNIQUE | ResourceFlags::NEEDS_FENCING) => "active",
                 Task::Promote if m[old].role == Role::Promoted => "promoted",
                 _ => continue,
             };
-            let is_new = || !has_been_started(m, new) && histories(m, new, node).next().is_none();
-            if !m[a].pseudo() && agent(m, new) == agent(m, old) && is_new() {
-                let (old, node) = (m.id(old), m.node_name(node));
-                self.blocked.insert(a, format!("it may be the deleted resource {old}, which is {role} on {node}"));
+            let is_new = !has_been_started(m, new) && histories(m, new, node).next().is_none();
+            if !is_new && !has_other_parameters(m, new, node, &step.action) {
+                continue;
+            }
+            let (old, name) = (m.id(old), m.node_name(node));
+            let reason = format!(
+                "it may be the deleted resource {old}, which is {role} on {name}. Start {name}, or switch it off and \
+                run `stonith_admin --confirm {}`",
+                cib_core::quoting::shell(name)
+            );
+            if m[a].task == Task::Start && can_skip_restart(m, graph, new) {
+                self.revise(Revision::Freeze(new), a, format!("with its new parameters {reason}"));
+            } else {
+                self.blocked.insert(a, reason);
             }
         }
     }
+}
+
+/// Whether a resource has results on a node, but none with the parameters of an action.
+fn has_other_parameters(m: &Model, r: ResourceIx, node: NodeIx, action: &Action) -> bool {
+    let entries = histories(m, r, node).flat_map(|it| m[it].entries());
+    let digests: Vec<&str> = entries.filter_map(|entry| Some(m.text(m[entry].digest?))).collect();
+    !digests.is_empty() && !digests.contains(&&*op_digest(&[&action.attributes[..], &action.params].concat(), 0))
+}
+
+/// Whether a healthy resource is restarted on its node, and nothing else has to go down after it.
+fn can_skip_restart(m: &Model, graph: &CompactGraph, r: ResourceIx) -> bool {
+    let stays = m[r].assigned_node().is_some_and(|node| m[r].active[..] == [node]) && !m[r].is(ResourceFlags::FAILED);
+    let Some(stop) = planned(m, r, Task::Stop, None).filter(|_| stays) else { return false };
+    let (mut after, mut count) = (BTreeSet::from([stop.number()]), 0);
+    while std::mem::replace(&mut count, after.len()) < after.len() {
+        for step in graph.steps.iter().filter(|step| step.action.element.id != stop.number()) {
+            if step.inputs.iter().any(|input| after.contains(input)) && after.insert(step.action.element.id) {
+                let action = &m[action_of(step)];
+                if matches!(action.task, Task::Stop | Task::Demote) && !action.pseudo() {
+                    return false;
+                }
+            }
+        }
+    }
+    true
 }
 
 fn agent(m: &Model, r: ResourceIx) -> impl Ord {
