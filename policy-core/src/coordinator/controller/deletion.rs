@@ -11,6 +11,11 @@ const INACTIVE: &str = "/lrm_resources/lrm_resource[not(@shutdown-lock) and not(
     lrm_rsc_op[@interval='0' and not(../lrm_rsc_op/@call-id > @call-id) and ((@operation='stop' and @rc-code='0') or \
     (@operation='monitor' and (@rc-code='2' or @rc-code='5' or @rc-code='7')))]]";
 
+/// Selects the entries of a history if it shows its resource as stopped.
+pub(super) fn stopped_entries(node: &str, resource: &str) -> String {
+    format!("/cib/status/node_state[@uname='{node}']/lrm{INACTIVE}[@id='{resource}']/lrm_rsc_op")
+}
+
 impl Controller {
     /// Names a resource that an earlier process may have left active on this node. It gets an empty history, so that
     /// the coordinator probes it here whatever `resource-discovery` says. Call this before the first join.
@@ -32,6 +37,14 @@ impl Controller {
             let all = self.append_history(doc, root, place);
             resources.iter().for_each(|it| _ = ResourceHistory::write_resource(it, &it.id, None, doc, all));
         })
+    }
+
+    /// The history of a resource on this node was deleted, but it may be active. An empty one shows that.
+    #[doc(hidden)]
+    pub fn keep_empty_history(&mut self, now: Duration, resource: &Primitive) {
+        self.inherit(resource);
+        self.write(vec![self.empty_histories(&self.own.place, std::slice::from_ref(resource))], WriteEnd::Nothing);
+        self.run(now);
     }
 
     /// Empties the history of a resource that was renamed or stopped without the coordinator.
@@ -149,6 +162,7 @@ impl Controller {
         // Only the CIB knows what an earlier holder of a connection has started.
         let keeps = kept.is_some() || (name.is_some() && remote.is_some() && history.is_none());
         if !deletion.cib_only {
+            self.empty_migration_targets(remote.as_deref(), deletion.resource.as_deref());
             self.forget_resources(remote.as_deref(), deletion.resource.as_deref());
             if let Some((agent, lrm)) = kept.as_ref().zip(self.lrm(remote.as_deref())) {
                 lrm.resource(&agent.id, agent);
@@ -173,6 +187,22 @@ impl Controller {
                 None => lrm,
             };
             self.delete_in_history(&uuid, xpath);
+        }
+    }
+
+    /// Until `migrate_from`, only the history of the source shows that the target may run a resource. Before that is
+    /// deleted, the target's history is emptied: the coordinator may be lost before it has the target probed.
+    fn empty_migration_targets(&mut self, remote: Option<&str>, resource: Option<&str>) {
+        let Some(lrm) = self.lrm(remote) else { return };
+        let histories = lrm.remembered.iter().filter(|(name, _)| resource.is_none_or(|it| it == *name));
+        let target = |(name, history): (&String, &ResourceHistory)| {
+            let last = [&history.last, &history.last_failure].into_iter().flatten().max_by_key(|it| it.call_id)?;
+            let target = last.operation.meta("migrate_target").filter(|_| last.operation.task == "migrate_to")?;
+            Some(CibWrite::Delete { xpath: stopped_entries(target, name) })
+        };
+        let writes: Vec<CibWrite> = histories.filter_map(target).collect();
+        if !writes.is_empty() {
+            self.write(writes, WriteEnd::Nothing);
         }
     }
 

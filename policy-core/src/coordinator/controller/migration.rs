@@ -5,6 +5,7 @@
 //! the coordinator has the target probed again, and once more when the source has answered.
 
 use super::coordinate::Abort;
+use super::deletion::stopped_entries;
 use super::{CibWrite, Controller, Deletion, Message, Receiver, WriteEnd};
 use crate::scheduler::graph::Place;
 use cib_core::xml::{Document, XmlNode};
@@ -124,15 +125,18 @@ impl Controller {
     /// Deletes the histories on the targets of orphaned migrations, so that the next plan probes there.
     pub(super) fn reprobe_migration_targets(&mut self) {
         for Migration { resource, target, .. } in std::mem::take(&mut self.migrations.orphaned) {
-            // A lost member cannot be probed, and its history may be the reason to fence it.
-            if self.peers.named(&target).is_some_and(|peer| !peer.online) {
-                continue;
-            }
+            let state = format!("/cib/status/node_state[@uname='{target}']");
+            // A member keeps an empty history, which is a reason to fence it if it is lost before its probe. So is one
+            // that shows the resource as active.
+            let xpath = match self.peers.named(&target).map(|peer| peer.online) {
+                Some(false) => stopped_entries(&target, &resource),
+                Some(true) => format!("{state}//lrm_resource[@id='{resource}']/lrm_rsc_op"),
+                None => format!("{state}//lrm_resource[@id='{resource}']"),
+            };
             // The plan waits for this write, but not for that of the target.
-            let xpath = format!("/cib/status/node_state[@uname='{target}']//lrm_resource[@id='{resource}']");
             self.write(vec![CibWrite::Delete { xpath }], WriteEnd::Nothing);
             // A member would bring its history back with its next join.
-            if let Some(id) = self.peers.named(&target).map(|peer| peer.id) {
+            if let Some(id) = self.peers.named(&target).filter(|peer| peer.online).map(|peer| peer.id) {
                 let place = Some(Place { name: target, uuid: id.to_string() });
                 let deletion = Deletion { resource: Some(resource), place, cib_only: false, key: None };
                 self.send(Receiver::Node(id), Message::DeleteHistory(deletion));
