@@ -17,8 +17,15 @@ pub enum Promise {
     Given(u64),
     /// It has no watchdog to rely on, and every quorum knows that.
     Ended,
-    /// Its resources may go on running without the cluster.
-    Withdrawn,
+    /// Its resources may go on running without the cluster. If it has a watchdog, a later boot promises these seconds.
+    Withdrawn(Option<u64>),
+}
+
+impl Promise {
+    /// Whether it is [`Promise::Withdrawn`].
+    pub fn is_withdrawn(self) -> bool {
+        matches!(self, Promise::Withdrawn(_))
+    }
 }
 
 /// The sequence of a ring, and a count. A restarted node has a later ring, whatever its disk has lost.
@@ -92,7 +99,7 @@ pub struct Watchdogs {
 impl Watchdogs {
     /// Starts from the declarations on the disk of the node `me`.
     pub fn new(me: u32, stored: Promises) -> Self {
-        let is_bound = matches!(stored.0.get(&me), Some((_, Promise::Given(_) | Promise::Withdrawn)));
+        let is_bound = matches!(stored.0.get(&me), Some((_, Promise::Given(_) | Promise::Withdrawn(_))));
         let (votes, holders, outputs, rules) = Default::default();
         let known = stored.clone();
         Watchdogs { me, votes, sequence: 0, known, stored, declared: None, holders, is_bound, outputs, rules }
@@ -139,9 +146,14 @@ impl Watchdogs {
         self.known.0.get(&node).map(|(_, promise)| *promise)
     }
 
+    /// Whether that is a withdrawal.
+    pub fn has_withdrawn(&self, node: u32) -> bool {
+        self.promise_of(node).is_some_and(Promise::is_withdrawn)
+    }
+
     /// Whether any node has promised, or withdrawn its promise.
     pub fn are_in_use(&self) -> bool {
-        self.known.0.values().any(|(_, promise)| matches!(promise, Promise::Given(_) | Promise::Withdrawn))
+        self.known.0.values().any(|(_, promise)| matches!(promise, Promise::Given(_) | Promise::Withdrawn(_)))
     }
 
     /// Nodes have joined, in the ring with this sequence.
@@ -173,6 +185,17 @@ impl Watchdogs {
         }
     }
 
+    /// An administrator's confirmation that a machine is off is delivered. That ends its withdrawal, because each boot
+    /// begins bound. Returns whether there was one.
+    pub fn handle_confirmation(&mut self, node: u32) -> bool {
+        let Some(&((sequence, count), Promise::Withdrawn(Some(seconds)))) = self.known.0.get(&node) else {
+            return false;
+        };
+        // Not with the sequence of this ring: a later withdrawal that this node has missed has to win.
+        self.merge(&Promises([(node, ((sequence, count.saturating_add(1)), Promise::Given(seconds)))].into()));
+        true
+    }
+
     fn publish(&mut self, node: u32, promise: Promise) -> (Version, Promise) {
         let (sequence, count) = self.known.0.get(&node).map_or((0, 0), |(version, _)| *version);
         let declaration = ((sequence.max(self.sequence), count.saturating_add(1)), promise);
@@ -195,7 +218,7 @@ impl Watchdogs {
 
     /// A node has stored the last declaration of this one.
     pub fn note_holder(&mut self, node: u32) {
-        if matches!(self.declared, Some((_, Promise::Withdrawn))) {
+        if matches!(self.declared, Some((_, Promise::Withdrawn(_)))) {
             self.holders.insert(node);
             self.is_bound &= !self.votes.are_in_every_quorum(&self.holders) && self.rules.has(Rule::ReachEveryQuorum);
         }
@@ -209,7 +232,7 @@ impl Watchdogs {
 
     fn acknowledge(&mut self, except: &Promises) {
         for (&node, declaration @ &(version, promise)) in &self.stored.0 {
-            if promise == Promise::Withdrawn && node != self.me && except.0.get(&node) != Some(declaration) {
+            if promise.is_withdrawn() && node != self.me && except.0.get(&node) != Some(declaration) {
                 self.outputs.push_back(Output::Broadcast(Message::Stored(node, version)));
             }
         }

@@ -204,19 +204,19 @@ impl Services {
             return None;
         }
         if self.needs_withdrawal(now) {
-            if current != Some(Promise::Withdrawn) {
+            if !self.promises.has_withdrawn(self.config.id) {
                 self.call_attention(
                     "this node no longer counts as reset when it is absent: it stops its watchdog or loses quorum, and \
                     leaves resources running. They can be recovered only after a fence device has switched it off, or \
                     `stonith_admin --confirm`",
                 );
             }
-            return Some(Promise::Withdrawn);
+            return Some(Promise::Withdrawn(offer));
         }
         // Only the cluster's configuration counts, not a stored copy.
         (self.quorate && self.cib_is_synchronized()).then_some(match offer {
             Some(seconds) => Promise::Given(seconds),
-            None if is_bound => Promise::Withdrawn,
+            None if is_bound => Promise::Withdrawn(None),
             None => Promise::Ended,
         })
     }
@@ -237,7 +237,7 @@ impl Services {
             self.watchdogs.departures.deadline = None;
             return false;
         }
-        let is_withdrawn = self.promises.promise_of(self.config.id) == Some(Promise::Withdrawn);
+        let is_withdrawn = self.promises.has_withdrawn(self.config.id);
         let is_under_way = (self.promises.is_bound() && self.can_withdraw()) || self.watchdogs.is_writing();
         let deadline = *self.watchdogs.departures.deadline.get_or_insert(now + WITHDRAWAL_TIMEOUT);
         if is_withdrawn && is_under_way && now < deadline && !self.forced_stop.has_ended() {
@@ -313,6 +313,13 @@ impl Services {
 
     /// Tells the members that this node is about to leave.
     pub(crate) fn announce_departure(&mut self) {
+        if self.promises.has_withdrawn(self.config.id) && self.machines.is_idle() && !self.quorate {
+            self.call_attention(format!(
+                "this node has stopped its resources, but cannot tell the absent nodes. They may wait for it: start it \
+                with them, or run `stonith_admin --confirm {}` there",
+                cib_core::quoting::shell(&self.config.name)
+            ));
+        }
         if self.promises.are_in_use() && !self.in_group.is_empty() {
             let answers = |&id: &NodeId| id != self.config.id && self.has_inventory(id) == Some(true);
             self.watchdogs.departures.awaited = self.in_group.iter().copied().filter(answers).collect();
@@ -326,7 +333,7 @@ impl Services {
 /// A message of each kind, for the test that pins their bytes.
 #[cfg(test)]
 pub(crate) fn samples() -> [Message; 4] {
-    let file = r#"{"1":[[8,1],{"Given":10}],"2":[[8,2],"Withdrawn"],"3":[[4,3],"Ended"],"4":[[4,2],"InCib"]}"#;
+    let file = r#"{"1":[[8,1],{"Given":10}],"2":[[8,2],{"Withdrawn":10}],"3":[[4,3],"Ended"],"4":[[4,2],"InCib"]}"#;
     let known = watchdogs::Message::Known(serde_json::from_str(file).unwrap());
     let [known, stored] = [known, watchdogs::Message::Stored(2, (8, 2))].map(Content::Promises);
     [known, stored, Content::Leaving, Content::Ready(3)].map(Message)

@@ -13,7 +13,7 @@ use crate::{Output, Services};
 use cib_core::rules::parse_milliseconds;
 use harness_ownership::watchdogs::Promise;
 use policy_core::display::report::WATCHDOG_INEFFECTIVE;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use totem_core::config::{Overlap, Voting};
 use totem_core::ring::Notice;
@@ -46,6 +46,9 @@ pub(crate) struct State {
     pub(crate) arbiter_has_leases: Option<bool>,
     /// The promise that is being written, and the epoch then. A write may be lost, so it is repeated in the next epoch.
     promise: Option<(i64, Option<String>)>,
+    /// The absent nodes whose withdrawals a confirmation has ended, until the CIB shows that. Each has the epoch of the
+    /// last attempt to write it.
+    confirmed: BTreeMap<u32, Option<i64>>,
     /// The nodes that have promised to be reset within the configured wait.
     promised: BTreeSet<String>,
     /// Those of them that the current node list lacks.
@@ -217,6 +220,7 @@ impl Services {
         let promise = self.own_promise().filter(|_| setting != Setting::Off && refusal.is_none());
         self.watchdogs.offer = promise.map(|promise| promise.as_secs());
         self.copy_promise(now);
+        self.copy_confirmed_promises(now);
         let promised = self.promised();
         let overlap = match self.overlap(self.watchdogs.arbiter_has_leases == Some(true)) {
             Overlap::None => Some(Duration::ZERO),
@@ -329,7 +333,7 @@ impl Services {
     pub(crate) fn has_withdrawn(&self, id: u32) -> bool {
         match self.promises.promise_of(id) {
             None | Some(Promise::InCib) => self.promise_in_cib(&self.name_of(id)).is_some_and(|it| it == STOPPED),
-            Some(promise) => promise == Promise::Withdrawn,
+            Some(promise) => promise.is_withdrawn(),
         }
     }
 
@@ -343,7 +347,7 @@ impl Services {
 
     /// Writes this node's promise to the CIB, if that has another one.
     fn copy_promise(&mut self, now: Duration) {
-        let is_withdrawn = self.promises.promise_of(self.config.id) == Some(Promise::Withdrawn);
+        let is_withdrawn = self.promises.has_withdrawn(self.config.id);
         let promise =
             self.watchdogs.offer.map(|seconds| if is_withdrawn { STOPPED.to_owned() } else { seconds.to_string() });
         if !self.quorate || !self.cib_is_synchronized() {
@@ -362,6 +366,48 @@ impl Services {
             let writer = if self.older_members().is_empty() { Writer::Nobody } else { Writer::Client(0) };
             self.write_cib(now, writer, &[write]);
         }
+    }
+
+    /// An administrator has confirmed that a member is off.
+    pub(crate) fn end_withdrawal(&mut self, id: u32) {
+        if id != self.config.id && self.promises.handle_confirmation(id) {
+            self.watchdogs.confirmed.insert(id, None);
+        }
+    }
+
+    /// Replaces [`STOPPED`] for such members, because it would be heeded.
+    fn copy_confirmed_promises(&mut self, now: Duration) {
+        if !self.quorate || !self.cib_is_synchronized() {
+            return;
+        }
+        for (id, written) in std::mem::take(&mut self.watchdogs.confirmed) {
+            let (name, (_, epoch, _)) = (self.name_of(id), self.cib_version());
+            if let Some(Promise::Given(seconds)) = self.promises.promise_of(id)
+                && !self.in_group.contains(&id)
+                && self.promise_in_cib(&name).is_some_and(|it| it == STOPPED)
+            {
+                self.watchdogs.confirmed.insert(id, Some(epoch));
+                if written != Some(epoch) {
+                    let seconds = seconds.to_string();
+                    let write = crate::request::node_attribute(&id.to_string(), &name, false, PROMISE, Some(&seconds));
+                    self.write_cib(now, Writer::Nobody, &[write]);
+                }
+            }
+        }
+    }
+
+    /// What to tell the administrator if a plan fences one of these nodes, and its watchdog does not count.
+    pub(crate) fn explain_withdrawals(&self, targets: &[(String, String)]) -> Vec<String> {
+        let is_target = |&(id, name): &(u32, &str)| targets.iter().any(|it| it.0 == name) && self.has_withdrawn(id);
+        let explain = |(_, name): (u32, &str)| {
+            format!(
+                "{name} no longer counts as reset by its watchdog, and may have left resources running. Unless a fence \
+                device switches it off, the cluster waits: start {name}, or switch it off and run `stonith_admin \
+                --confirm {}`",
+                cib_core::quoting::shell(name)
+            )
+        };
+        configured_members(self.cib()).filter(is_target).map(explain).collect()
     }
 
     fn promise_in_cib(&self, node: &str) -> Option<String> {

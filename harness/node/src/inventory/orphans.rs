@@ -7,7 +7,7 @@ use harness_ownership::inventory::{Entry, State};
 use harness_ownership::{Name, Role};
 use policy_core::coordinator::controller::{Deletion, Operation, op_digest};
 use policy_core::scheduler::graph::Primitive;
-use policy_core::scheduler::model::{Kind, ResourceFlags, ResourceIx, base_name};
+use policy_core::scheduler::model::{Kind, NodeFlags, NodeIx, Resource, ResourceFlags, ResourceIx, base_name};
 use std::time::Duration;
 
 impl Services {
@@ -67,7 +67,7 @@ impl Services {
     }
 
     /// The controller has deleted a history.
-    pub(crate) fn note_deleted_history(&mut self, remote: Option<&str>, name: &str) {
+    pub(crate) fn note_deleted_history(&mut self, now: Duration, remote: Option<&str>, name: &str) {
         match self.entry_state(remote, name) {
             Some(State::Released) => {
                 self.machines.get(remote).into_iter().for_each(|machine| machine.inventory.remove(name));
@@ -80,6 +80,40 @@ impl Services {
             }
             _ => {}
         }
+        let entry = self.machines.own.inventory.entries().get(name).filter(|_| remote.is_none());
+        if let Some(resource) = entry.map(|it| it.definition.primitive(name)).filter(|_| self.is_configured(now, name))
+        {
+            self.controller.keep_empty_history(now, &resource);
+        }
+    }
+
+    /// The absent members with an empty history of a managed resource. They have left before its probe, so it may be
+    /// active there, although the status counts a node that has asked to shut down as cleanly down ([OW-9.3]).
+    pub(crate) fn left_unprobed(&self, now: Duration) -> Vec<String> {
+        let cib = self.cib();
+        let mut empty = Vec::new();
+        for state in cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status)) {
+            let id = cib.id(state).and_then(|id| id.parse().ok()).filter(|id| !self.in_group.contains(id));
+            let Some((id, node)) = id.zip(cib.attr(state, "uname")) else { continue };
+            let histories = cib.path(state, &["lrm", "lrm_resources"]).into_iter().flat_map(|all| cib.children(all));
+            let is_empty = |&it: &XmlNode| cib.children(it).next().is_none() && cib.attr(it, "shutdown-lock").is_none();
+            empty.extend(histories.filter(is_empty).filter_map(|it| Some((id, node, cib.id(it)?))));
+        }
+        empty.retain(|&(id, ..)| !self.ownership.is_accounted_for(id));
+        let Some(m) = (!empty.is_empty()).then(|| self.read_model(now)).flatten() else { return Vec::new() };
+        empty.retain(|&(id, node, name)| {
+            let is_managed = |it: &Resource| {
+                base_name(m.text(it.id)) == base_name(name)
+                    && it.is(ResourceFlags::MANAGED | ResourceFlags::NEEDS_FENCING)
+                    && !it.flags.any(ResourceFlags::FENCE_DEVICE | ResourceFlags::REMOTE_CONNECTION)
+            };
+            // What a node has left running in its maintenance is not to be recovered.
+            let is_spared = |it: NodeIx| m[it].is(NodeFlags::MAINTENANCE) && self.ownership.has_left(id);
+            m.node(node).is_some_and(|it| !m[it].is_remote_type() && !is_spared(it))
+                && m.resources.iter().any(is_managed)
+        });
+        empty.dedup_by_key(|it| it.0);
+        empty.into_iter().map(|(_, node, _)| node.to_owned()).collect()
     }
 
     /// This node is asked to delete a history. By refreshing a deleted resource, an administrator lets it go.

@@ -10,7 +10,6 @@ use self::limits::Limits;
 use self::refusals::{Dispute, Refusals};
 use crate::{Services, wire};
 use agents::fencer::{self, A_HUMAN, OperationState};
-use harness_ownership::watchdogs::Promise;
 use harness_ownership::{Name, Output, Record, Role, View};
 use policy_core::coordinator::controller::{self, NodeId, State};
 use serde::{Deserialize, Serialize};
@@ -121,12 +120,16 @@ impl Ownership {
         self.record.is_target(resource, &machine(me, remote))
     }
 
-    /// Whether an absent member is known to have no claim, and to grant none.
+    /// Whether an absent member is known to grant no claim, because it has finished its shutdown or was fenced.
+    pub(crate) fn has_left(&self, id: NodeId) -> bool {
+        let name = member(id);
+        self.record.is_settled() && self.record.unaccounted().all(|node| *node != name)
+    }
+
+    /// Whether it is also known to have no claim.
     pub(crate) fn is_accounted_for(&self, id: NodeId) -> bool {
-        let (record, name) = (&self.record, member(id));
-        record.is_settled()
-            && record.unaccounted().all(|node| *node != name)
-            && record.claims(Role::Started, |_| true).iter().all(|(owner, _)| *owner != name)
+        let name = member(id);
+        self.has_left(id) && self.record.claims(Role::Started, |_| true).iter().all(|(owner, _)| *owner != name)
     }
 
     pub(crate) fn is_claimed(&self, resource: &str) -> bool {
@@ -211,11 +214,7 @@ impl Services {
 
     /// A listed node that has left resources running counts even if it was deleted from the CIB.
     pub(super) fn update_ownership_nodes(&mut self) {
-        let withdrawn = self
-            .config
-            .whole_cluster()
-            .into_iter()
-            .filter(|&id| self.promises.promise_of(id) == Some(Promise::Withdrawn));
+        let withdrawn = self.config.whole_cluster().into_iter().filter(|&id| self.promises.has_withdrawn(id));
         let nodes = configured_members(self.cib()).map(|(id, _)| id).chain(withdrawn).map(member).collect();
         self.ownership.record.set_nodes(nodes);
     }
@@ -352,6 +351,7 @@ impl Services {
         let succeeded = record.state == OperationState::Done;
         if succeeded && record.action != "on" && record.delegate.as_deref() == Some(A_HUMAN) {
             let machine = self.machine_named(&record.target);
+            member_id(&machine).into_iter().for_each(|id| self.end_withdrawal(id));
             self.ownership.record.handle_confirmation(machine);
         }
         self.ownership.record.handle_fencing_ended(record.id.0.as_str().into(), succeeded);

@@ -1,14 +1,16 @@
 //! Runs the scheduler: from the CIB to a graph of actions.
 
+mod departures;
+mod failed_probes;
 pub(crate) mod saved_inputs;
 
 use crate::fencing::promises::Quorum;
 use crate::risks::unfenceable;
+use crate::schedule::departures::{Departure, plan_before_departures};
 use crate::schedule::saved_inputs::{Series, record_context};
 use crate::services::Writer;
 use crate::services::work::Task;
 use crate::{NodeEvent, Services, Snapshot};
-use cib_core::cib::pairs;
 use cib_core::rules::DateTime;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::{CibWrite, ScheduleRequest};
@@ -16,7 +18,7 @@ use policy_core::display::report::{Display, Report};
 use policy_core::scheduler::Reprobes;
 use policy_core::scheduler::choices::IGNORED_QUORUM;
 use policy_core::scheduler::graph::CompactGraph;
-use policy_core::scheduler::model::{self, ActionFlags, Level, Model, QuorumPolicy};
+use policy_core::scheduler::model::{Level, Model};
 use policy_core::{Options, PlanContext, TransitionPlan, plan_transition, prepare};
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -50,6 +52,8 @@ pub struct Plan {
     reprobes: Reprobes,
     /// The nodes and fence devices, to find the nodes that cannot be fenced.
     devices: unfenceable::State,
+    /// Whether its shutdowns are left to a later plan.
+    delays_shutdowns: bool,
 }
 
 /// What a node keeps from one plan to the next.
@@ -68,6 +72,8 @@ pub(crate) struct Planning {
     departures_at: Option<Duration>,
     /// The request that waits for that.
     delayed: Option<Box<ScheduleRequest>>,
+    /// If the last plan has left its shutdowns to the next one: the number of changes of the CIB before it ran.
+    shutdowns_delayed_at: Option<u64>,
 }
 
 impl Planning {
@@ -99,38 +105,6 @@ pub(crate) fn prepare_and_plan(
     Ok((input, plan))
 }
 
-/// A machine with a watchdog is reset if it loses quorum while it runs resources. So if the nodes that a plan lets go
-/// would take the `quorum` along, `no-quorum-policy` applies first, and they wait for its stops ([OW-10.3]).
-fn plan_before_departures(
-    mut stored: Document,
-    request: &ScheduleRequest,
-    context: &PlanContext,
-    options: &Options,
-    quorum: &Quorum,
-) -> Result<(Document, TransitionPlan), PlanError> {
-    let (input, plan) = prepare_and_plan(stored.clone(), request, context, options)?;
-    let m = &plan.model;
-    // Unlike the graph, the model also has the shutdowns that wait for a pending action.
-    let shutdowns =
-        m.actions.iter().filter(|it| it.task == model::Task::DoShutdown && it.flags.has(ActionFlags::IN_GRAPH));
-    let leaving = shutdowns.filter_map(|it| m.text(m[it.node?].id).parse().ok()).collect();
-    if !quorum.ends_without(&leaving) {
-        return Ok((input, plan));
-    }
-    // Replicas that stayed would need a withdrawal, which outlasts their stop and blocks the next start without them.
-    if let (QuorumPolicy::Demote, Some(all)) =
-        (m.options.no_quorum_policy, stored.path(stored.root(), &["configuration", "crm_config"]))
-    {
-        pairs::put(&mut stored, all, "cluster_property_set", "cib-bootstrap-options", "no-quorum-policy", "stop");
-    }
-    prepare_and_plan(
-        stored,
-        &ScheduleRequest { have_quorum: false, have_watchdog: true, ..request.clone() },
-        context,
-        options,
-    )
-}
-
 /// Makes the plan for a transition, with what the coordinator logs and saves about it.
 pub(crate) fn plan(
     stored: Document,
@@ -139,9 +113,9 @@ pub(crate) fn plan(
     options: &Options,
     quorum: Option<&Quorum>,
 ) -> Result<Plan, PlanError> {
-    let (mut input, plan) = match quorum {
+    let (mut input, plan, departure) = match quorum {
         Some(quorum) => plan_before_departures(stored, request, &context, options, quorum)?,
-        None => prepare_and_plan(stored, request, &context, options)?,
+        None => prepare_and_plan(stored, request, &context, options).map(|it| (it.0, it.1, Departure::default()))?,
     };
     let (reprobes, fencings, shutdowns) = (plan.reprobes(), plan.fencing_causes(), plan.blocked_shutdowns());
     let TransitionPlan { mut model, mut graph, blocked, .. } = plan;
@@ -158,6 +132,7 @@ pub(crate) fn plan(
     let warning =
         IGNORED_QUORUM.in_effect(&mut model).filter(|_| model.options.fencing_enabled).map(|it| it.to_string());
     let devices = unfenceable::State::of(&mut model);
+    let advice = failed_probes::explain(&model).into_iter().chain(warning).chain(departure.warning);
     let wrong = model.messages.into_iter().filter(|message| matches!(message.level, Level::ConfigError | Level::Error));
     Ok(Plan {
         number: request.transition,
@@ -170,7 +145,8 @@ pub(crate) fn plan(
         reprobes,
         fencings,
         devices,
-        complaints: wrong.map(|message| message.text).chain(blocked).chain(shutdowns).chain(warning).collect(),
+        complaints: wrong.map(|message| message.text).chain(blocked).chain(shutdowns).chain(advice).collect(),
+        delays_shutdowns: departure.is_delayed,
     })
 }
 
@@ -188,6 +164,7 @@ impl Services {
         self.doubt_migration_targets(&mut stored);
         let mut context = PlanContext::default();
         context.required_fencing = self.required_fencing(now, &mut stored);
+        context.required_fencing.extend(self.left_unprobed(now));
         context.newcomers = self.controller.joined_without_quorum().collect();
         context.unfinished = self.controller.unfinished_actions();
         let quorum = self.quorum_for_watchdogs().filter(|_| !request.leaving.is_empty());
@@ -255,12 +232,14 @@ impl Services {
     /// Passes the scheduler's result to the controller.
     pub(crate) fn planned(&mut self, now: Duration, request: &ScheduleRequest, plan: Result<Plan, PlanError>) {
         let mut source = None;
+        self.planning.shutdowns_delayed_at = None;
         let graph = match plan {
             Ok(mut plan) => {
                 source = self.save_input(&plan);
                 let (devices, options) = (std::mem::take(&mut plan.devices), self.scheduling(now));
                 let unfenceable = self.planning.unfenceable.run(devices, &plan.input, &options);
                 plan.complaints.extend(unfenceable.iter().map(ToString::to_string));
+                plan.complaints.extend(self.explain_withdrawals(&plan.fencings));
                 // Each complaint is logged when it first appears, not again while it lasts.
                 let known = std::mem::take(&mut self.planning.complaints);
                 plan.complaints.difference(&known).for_each(|text| self.call_attention(text));
@@ -274,6 +253,7 @@ impl Services {
                     reprobes.forget_later();
                 }
                 self.controller.handle_reprobes(request.reference, reprobes);
+                self.planning.shutdowns_delayed_at = plan.delays_shutdowns.then_some(self.cib_changes);
                 let mut graph = if self.config.observed {
                     let graph = plan.graph.clone();
                     self.planning.last = Some(plan);
@@ -282,6 +262,7 @@ impl Services {
                     plan.graph
                 };
                 self.wait_for_supervisors(&mut graph);
+                self.delay_shutdowns(&mut graph);
                 graph
             }
             Err(reason) => {

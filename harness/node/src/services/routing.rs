@@ -126,6 +126,7 @@ impl Services {
         busy |= self.review_entries(now);
         busy |= self.review_connections(now);
         busy |= self.update_promises(now);
+        busy |= self.plan_delayed_shutdowns(now);
         busy |= self.update_priority();
         busy | self.advance_shutdown(now)
     }
@@ -659,11 +660,11 @@ impl Services {
                 }
             }
             controller::Output::Unregister { remote: Some(remote), resource } => {
-                self.note_deleted_history(Some(&remote), &resource);
+                self.note_deleted_history(now, Some(&remote), &resource);
                 self.send_to_remote(&remote, &ToRemote::Unregister { resource });
             }
             controller::Output::Unregister { remote: None, resource } => {
-                self.note_deleted_history(None, &resource);
+                self.note_deleted_history(now, None, &resource);
                 self.executor.unregister(now, &resource);
             }
             controller::Output::AskAgent { agent, remote } => self.ask_agent(now, agent, remote),

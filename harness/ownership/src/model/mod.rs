@@ -70,6 +70,8 @@ enum Action {
     Fenced,
     /// The node withdraws the promise of its watchdog.
     Withdraw(usize),
+    /// The second node, which has withdrawn, is switched off, and that is confirmed to the first.
+    Confirm(usize, usize),
     /// Its promises become durable.
     Store(usize),
 }
@@ -438,7 +440,9 @@ impl World {
                 let larger = if inside.count_ones() >= outside.count_ones() { inside } else { outside };
                 return (outside == 0 || inside < 1 << outside.trailing_zeros()).then_some(larger);
             }
-            Action::Order(at, Order::MigrateTo(other)) | Action::Fence(at, other) => vec![at, other],
+            Action::Order(at, Order::MigrateTo(other)) | Action::Fence(at, other) | Action::Confirm(at, other) => {
+                vec![at, other]
+            }
             Action::Order(at, _) | Action::Finish(at, _) | Action::Monitor(at) | Action::Deliver(at) => vec![at],
             Action::Reboot(at) | Action::Restart(at) | Action::Leave(at) | Action::Slow(at, _) => vec![at],
             Action::Withdraw(at) | Action::Store(at) => vec![at],
@@ -454,9 +458,12 @@ impl World {
             Action::Order(..) | Action::Monitor(_) => *orders -= 1,
             Action::Form(..) => *views -= 1,
             Action::Slow(..) => *slow -= 1,
-            Action::Reboot(_) | Action::Restart(_) | Action::Leave(_) | Action::Fence(..) | Action::Withdraw(_) => {
-                *faults -= 1
-            }
+            Action::Reboot(_)
+            | Action::Restart(_)
+            | Action::Leave(_)
+            | Action::Fence(..)
+            | Action::Withdraw(_)
+            | Action::Confirm(..) => *faults -= 1,
             _ => {}
         }
         match action {
@@ -478,7 +485,8 @@ impl World {
                 node.is_leaving = true;
                 node.record.leave();
             }),
-            Action::Withdraw(at) => self.with(at, |node| node.watchdogs.declare(Promise::Withdrawn)),
+            Action::Withdraw(at) => self.with(at, |node| node.watchdogs.declare(Promise::Withdrawn(Some(10)))),
+            Action::Confirm(by, target) => self.confirm(by, target),
             Action::Store(at) => self.with(at, Node::store),
             Action::Fence(by, target) if self.fencer != Fencer::Device => self.await_watchdog(by, target),
             Action::Fence(by, target) => {
@@ -606,6 +614,8 @@ impl Model for Cluster {
                     Fencer::Device => world.fencing.is_none(),
                     _ => world.may_await_watchdog(at, target),
                 };
+                actions
+                    .extend(others.clone().filter(|&it| world.may_confirm(at, it)).map(|it| Action::Confirm(at, it)));
                 actions.extend(others.filter(may_fence).map(|target| Action::Fence(at, target)));
             }
         }

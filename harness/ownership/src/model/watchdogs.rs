@@ -64,6 +64,22 @@ impl World {
             });
         }
     }
+
+    /// Whether a confirmation would end a withdrawal.
+    pub(super) fn may_confirm(&self, by: usize, target: usize) -> bool {
+        let is_absent = self.nodes[by].ring.is_some_and(|ring| nodes_of(ring.1).all(|at| at != target));
+        is_absent && self.nodes[by].watchdogs.has_withdrawn(target as u32) && self.may_restart(target)
+    }
+
+    pub(super) fn confirm(&mut self, by: usize, target: usize) {
+        self.restart(target, true);
+        for at in nodes_of(self.with_ring_of(by)) {
+            self.with(at, |node| {
+                node.record.handle_confirmation(name(target));
+                node.watchdogs.handle_confirmation(target as u32);
+            });
+        }
+    }
 }
 
 const BOTH: Action = Action::Form(0b011, Forming::Direct);
@@ -84,6 +100,26 @@ fn a_resource_never_runs_twice_with_watchdogs() {
     for &limits in all {
         assert_eq!(explore(cluster(Fencer::Watchdogs, &[&[ALL], RUNNING, MIGRATED, THIRD_DOWN], limits, None)), None);
         assert_eq!(explore(cluster(Fencer::WatchdogsWithArbiter, &[&[BOTH], PAIR, PEER_DOWN], limits, None)), None);
+    }
+}
+
+/// The confirmed node boots, fences the one that has taken the confirmation, and runs the resource.
+#[test]
+fn a_confirmation_hides_no_later_withdrawal() {
+    let after_boot = |absent: u8, present: u8| {
+        let [absent, present] = [absent, present].map(|members| Action::Form(members, Forming::Direct));
+        [START, Action::Withdraw(0), absent, Action::Confirm(1, 0), present, Action::Fence(0, 1), START]
+    };
+    let cases = [
+        (Fencer::Watchdogs, ALL, after_boot(0b110, 0b101)),
+        (Fencer::WatchdogsWithArbiter, BOTH, after_boot(0b010, 0b001)),
+    ];
+    for (fencer, first, rest) in cases {
+        let actions: &'static [Action] = [&[first][..], &rest].concat().leak();
+        let beginnings: Beginnings = vec![actions].leak();
+        assert_eq!(World::new(fencer, None).after(actions).roles, [Some(crate::Role::Started), None, None]);
+        assert_eq!(explore(cluster(fencer, beginnings, [1, 2, 1, 0], None)), None);
+        assert!(explore(cluster(fencer, beginnings, [1, 2, 1, 0], Some(Rule::StayArmed))).is_some());
     }
 }
 

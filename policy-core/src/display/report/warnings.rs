@@ -2,7 +2,7 @@
 
 use super::scope::View;
 use super::text::Report;
-use crate::scheduler::model::Model;
+use crate::scheduler::model::{Model, NodeIx};
 use cib_core::replica::DISCARDED;
 use std::collections::BTreeSet;
 
@@ -45,7 +45,19 @@ pub(super) fn sections(m: &Model, view: View<'_>, printed: &mut bool, report: &m
     report.section("Discarded Configurations", view.nodes(m).into_iter().filter_map(discarded), printed);
 
     let watchdogs = online().filter_map(|n| m.attribute(n, WATCHDOG_INEFFECTIVE));
-    report.section("Ineffective Watchdogs", BTreeSet::from_iter(watchdogs), printed);
+    let has_withdrawn = |&n: &NodeIx| !m[n].online() && m.attribute(n, "watchdog") == Some("stopped");
+    let withdrawn = view.nodes(m).into_iter().filter(has_withdrawn).map(|n| m.node_name(n)).map(|node| {
+        format!(
+            "{node} may have left resources running, and does not count as reset. Start it, or switch it off and run: \
+            stonith_admin --confirm {}",
+            cib_core::quoting::shell(node)
+        )
+    });
+    report.section(
+        "Ineffective Watchdogs",
+        BTreeSet::from_iter(watchdogs.map(str::to_owned).chain(withdrawn)),
+        printed,
+    );
 
     let offline = m.nodes_in_order().filter(|&n| !m[n].online() && !m[n].is_remote_type());
     let names: Vec<String> = offline.map(|n| format!("{EXCLUDED}{}", m.node_name(n))).collect();

@@ -1,0 +1,98 @@
+//! Plans the shutdowns that take the quorum along, in a cluster with watchdogs ([OW-10.3]).
+//!
+//! A machine is reset if it loses quorum while it runs resources. So `no-quorum-policy` applies before those nodes
+//! leave, but only after their own resources have stopped: another node may join meanwhile.
+
+use super::{PlanError, prepare_and_plan};
+use crate::Services;
+use crate::fencing::promises::Quorum;
+use cib_core::cib::pairs;
+use cib_core::xml::Document;
+use policy_core::coordinator::controller::{ScheduleRequest, State};
+use policy_core::scheduler::graph::CompactGraph;
+use policy_core::scheduler::model::{
+    ActionFlags, Model, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags, ResourceIx, Task,
+};
+use policy_core::{Options, PlanContext, TransitionPlan};
+use std::time::Duration;
+
+/// What follows from the shutdowns of a plan.
+#[derive(Default)]
+pub(super) struct Departure {
+    /// They have to be left out of the graph.
+    pub(super) is_delayed: bool,
+    /// Tells the administrator what else will stop.
+    pub(super) warning: Option<String>,
+}
+
+pub(super) fn plan_before_departures(
+    mut stored: Document,
+    request: &ScheduleRequest,
+    context: &PlanContext,
+    options: &Options,
+    quorum: &Quorum,
+) -> Result<(Document, TransitionPlan, Departure), PlanError> {
+    let (input, plan) = prepare_and_plan(stored.clone(), request, context, options)?;
+    let m = &plan.model;
+    // Unlike the graph, the model also has the actions that wait for a pending one.
+    let planned =
+        |task: Task| m.actions.iter().filter(move |it| it.task == task && it.flags.has(ActionFlags::IN_GRAPH));
+    let leaving: Vec<NodeIx> = planned(Task::DoShutdown).filter_map(|it| it.node).collect();
+    if !quorum.ends_without(&leaving.iter().filter_map(|&it| m.text(m[it].id).parse().ok()).collect()) {
+        return Ok((input, plan, Departure::default()));
+    }
+    let stays = |&it: &NodeIx| m[it].online() && !m[it].is_remote_type() && !m[it].is(NodeFlags::SHUTDOWN);
+    let staying: Vec<NodeIx> = m.nodes_in_order().filter(stays).collect();
+    let warning = warning(m, &leaving, &staying);
+    let mut stops =
+        planned(Task::Stop).filter(|it| !it.pseudo() && it.node.is_some_and(|node| leaving.contains(&node)));
+    let is_draining = stops.any(|it| it.resource.is_some_and(|r| !m[r].is(ResourceFlags::FENCE_DEVICE)));
+    // A fencing can be ordered after the shutdowns, and those stops after it.
+    if is_draining && !staying.is_empty() && planned(Task::Stonith).next().is_none() {
+        return Ok((input, plan, Departure { is_delayed: true, warning }));
+    }
+    // Replicas that stayed would need a withdrawal, which outlasts their stop and blocks the next start without them.
+    if let (QuorumPolicy::Demote, Some(all)) =
+        (m.options.no_quorum_policy, stored.path(stored.root(), &["configuration", "crm_config"]))
+    {
+        pairs::put(&mut stored, all, "cluster_property_set", "cib-bootstrap-options", "no-quorum-policy", "stop");
+    }
+    let request = ScheduleRequest { have_quorum: false, have_watchdog: true, ..request.clone() };
+    let (input, plan) = prepare_and_plan(stored, &request, context, options)?;
+    Ok((input, plan, Departure { is_delayed: false, warning }))
+}
+
+fn warning(m: &Model, leaving: &[NodeIx], staying: &[NodeIx]) -> Option<String> {
+    let is_managed = |r: ResourceIx| m[r].is(ResourceFlags::MANAGED) && !m[r].is(ResourceFlags::FENCE_DEVICE);
+    let has_services = staying.iter().any(|&node| m[node].active.iter().copied().any(is_managed));
+    let names = |nodes: &[NodeIx]| nodes.iter().map(|&it| m.node_name(it)).collect::<Vec<_>>().join(", ");
+    (has_services && !matches!(m.options.no_quorum_policy, QuorumPolicy::Freeze | QuorumPolicy::Ignore)).then(|| {
+        format!(
+            "the shutdown of {} ends the quorum, so the resources on {} are stopped before it completes, unless \
+            another node joins. They start again when quorum is back",
+            names(leaving),
+            names(staying)
+        )
+    })
+}
+
+impl Services {
+    /// Removes the shutdowns from the graph of the last plan, if that leaves them to the next one. Only other shutdowns
+    /// wait for them.
+    pub(super) fn delay_shutdowns(&self, graph: &mut CompactGraph) {
+        if self.planning.shutdowns_delayed_at.is_some() {
+            graph.steps.retain(|step| step.action.element.operation != "do_shutdown");
+        }
+    }
+
+    /// Asks for that next plan once the transition has had an effect, and has ended. Returns whether it has.
+    pub(crate) fn plan_delayed_shutdowns(&mut self, now: Duration) -> bool {
+        let is_due =
+            self.planning.shutdowns_delayed_at.is_some_and(|at| at != self.cib_changes) && self.state() == State::Idle;
+        if is_due {
+            self.planning.shutdowns_delayed_at = None;
+            self.controller.plan_again(now, "Leaving nodes are idle");
+        }
+        is_due
+    }
+}
