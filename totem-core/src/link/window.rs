@@ -7,8 +7,8 @@ use super::packet::Data;
 
 /// Sequence numbers that are remembered.
 const WINDOW: u16 = 4096;
-/// Messages in reassembly at one time, per host.
-const BUFFERS: usize = 32;
+/// Messages in reassembly at one time, per host. One is given up when so many others have begun since its last fragment.
+const BUFFERS: u64 = 32;
 /// Longest message.
 pub const MAX_MESSAGE: usize = 65536;
 /// Most fragments of a message.
@@ -54,6 +54,7 @@ struct Buffer {
     total: u8,
     compress: u8,
     bytes: usize,
+    /// [`Window::arrivals`] at its last fragment.
     arrival: u64,
 }
 
@@ -71,6 +72,7 @@ pub(super) struct Window {
     last_forced: Option<u16>,
     data_since_forced: bool,
     buffers: BTreeMap<u16, Buffer>,
+    /// How many messages have begun to arrive.
     arrivals: u64,
 }
 
@@ -137,7 +139,9 @@ impl Window {
             }
         };
         if !self.buffers.is_empty() {
-            self.buffers.retain(|number, _| usize::from(self.top.wrapping_sub(*number)) <= BUFFERS);
+            // The distance from the top says nothing about their age: a late packet from before a restart of the sender
+            // moves that far ahead.
+            self.buffers.retain(|number, buffer| self.started.has(*number) && self.arrivals - buffer.arrival < BUFFERS);
         }
         seen
     }
@@ -151,6 +155,7 @@ impl Window {
     pub(super) fn take(&mut self, link: u8, data: &Data) -> Option<Reassembled> {
         self.data_since_forced = true;
         self.carried |= bit(link);
+        self.arrivals += u64::from(!self.buffers.contains_key(&data.sequence));
         if self.seen(data.sequence) {
             return None;
         }
@@ -162,16 +167,11 @@ impl Window {
         if !valid || data.payload.is_empty() {
             return None;
         }
-        self.arrivals += 1;
         if !self.buffers.contains_key(&data.sequence) {
             if self.started.has(data.sequence) {
                 return None;
             }
             self.started.put(data.sequence, true);
-            if self.buffers.len() >= BUFFERS {
-                let oldest = self.buffers.iter().min_by_key(|(_, b)| b.arrival).map(|(number, _)| *number);
-                oldest.and_then(|number| self.buffers.remove(&number));
-            }
             let fresh = Buffer {
                 fragments: BTreeMap::new(),
                 total: data.fragments,
@@ -334,7 +334,25 @@ mod tests {
         let mut window = Window::new();
         for s in 1..=1000 {
             window.take(0, &data(s, 1, 2, b"a"));
-            assert!(window.buffers.len() <= BUFFERS + 1);
+            assert!(window.buffers.len() as u64 <= BUFFERS);
         }
+    }
+
+    #[test]
+    fn a_late_packet_from_before_a_restart_does_not_hinder_reassembly() {
+        let mut window = Window::new();
+        window.ping(0, 0, true);
+        assert!(deliver(&mut window, 2000));
+        assert!(window.take(0, &data(5, 1, 2, b"ab")).is_none());
+        assert_eq!(&window.take(0, &data(5, 2, 2, b"c")).unwrap().message[..], b"abc");
+    }
+
+    #[test]
+    fn a_fragment_is_forgotten_before_its_number_is_used_again() {
+        let mut window = Window::new();
+        assert!(window.take(0, &data(5, 1, 2, b"ol")).is_none());
+        (1..=16).for_each(|step| _ = deliver(&mut window, step * 4000));
+        assert!(window.take(0, &data(5, 2, 2, b"w")).is_none());
+        assert_eq!(&window.take(0, &data(5, 1, 2, b"ne")).unwrap().message[..], b"new");
     }
 }
