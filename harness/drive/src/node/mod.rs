@@ -356,7 +356,7 @@ impl<'g> Driver<'g> {
             workers: Workers::start().map_err(DriveError::Sockets)?,
             log: io.log,
             reread: io.reread,
-            reloads: reloads::Reloads::new(beside.reader.take()),
+            reloads: reloads::Reloads::new(beside.reader.take(), config.clone()),
             admin: None,
             beside,
             stop: Some(io.stop),

@@ -7,6 +7,7 @@ use crate::control::{Answer, Question, Reply, Request};
 use crate::keys;
 use crate::ring::RingError;
 use harness_node::Asker;
+use harness_node::admin::reload_warning;
 use harness_node::timeline::Kind;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -48,8 +49,8 @@ type Read = Result<(Reread, Option<Guard>), ReloadError>;
 pub(super) enum ReloadEvent {
     /// A tool wants the whole cluster to reload. The other nodes are told only if this node can use its file.
     Checked(Result<(), ReloadError>, Box<ToolRequest>),
-    /// The whole cluster reloads.
-    Read(Box<Read>),
+    /// The whole cluster reloads. With `true`, it is a step of a push, which has checked the change.
+    Read(Box<Read>, bool),
     /// The admin server wants this node to reload.
     Wanted,
     /// The admin server wants to know how the reloads so far have ended.
@@ -99,6 +100,7 @@ pub(super) struct Reloads {
     /// What becomes of those that the ring's loop has, if it takes them.
     given: VecDeque<Last>,
     last: Last,
+    in_use: Config,
 }
 
 fn with_keys(read: Result<Reread, String>) -> Read {
@@ -108,7 +110,7 @@ fn with_keys(read: Result<Reread, String>) -> Read {
 }
 
 impl Reloads {
-    pub(super) fn new(reader: Option<Reader>) -> Reloads {
+    pub(super) fn new(reader: Option<Reader>, in_use: Config) -> Reloads {
         let (sender, events) = mpsc::unbounded_channel();
         Reloads {
             reader,
@@ -119,6 +121,7 @@ impl Reloads {
             under_way: 0,
             given: VecDeque::new(),
             last: Last::default(),
+            in_use,
         }
     }
 
@@ -191,8 +194,12 @@ impl Driver<'_> {
 
     /// The whole cluster reloads: this node reads its configuration, too.
     pub(super) fn reload(&mut self) {
+        self.begin_reload(false);
+    }
+
+    fn begin_reload(&mut self, is_pushed: bool) {
         self.reloads.under_way += 1;
-        self.read_again(|read| ReloadEvent::Read(Box::new(read)));
+        self.read_again(move |read| ReloadEvent::Read(Box::new(read), is_pushed));
     }
 
     pub(super) fn handle_reload_event(&mut self, event: ReloadEvent) {
@@ -207,8 +214,9 @@ impl Driver<'_> {
                 self.refuse(&error);
                 let _ = ask.reply.send(Reply::Answer(REFUSED));
             }
-            ReloadEvent::Read(read) => match *read {
-                Ok((Reread { config, remarks, text, .. }, protection)) => {
+            ReloadEvent::Read(read, is_pushed) => match *read {
+                Ok((Reread { config, mut remarks, text, .. }, protection)) => {
+                    remarks.extend(reload_warning(&self.reloads.in_use, &config).filter(|_| !is_pushed));
                     remarks.iter().for_each(|text| self.note(Kind::Fault, text.clone()));
                     self.reloads.given.push_back(Last { text: Some(text), remarks, refused: None });
                     self.ring.send(Command::Reload(Box::new(config), protection));
@@ -219,7 +227,7 @@ impl Driver<'_> {
                     self.reloads.end(&REFUSED);
                 }
             },
-            ReloadEvent::Wanted => self.reload(),
+            ReloadEvent::Wanted => self.begin_reload(true),
             ReloadEvent::Asked(waiter) => {
                 self.reloads.waiters.push(waiter);
                 self.reloads.answer_waiters();
@@ -231,6 +239,7 @@ impl Driver<'_> {
     pub(super) fn reloaded(&mut self, config: &Config) {
         self.note_at(Level::Notice, Kind::Fault, "has read the configuration again".to_owned());
         self.node.reconfigure(config);
+        self.reloads.in_use = config.clone();
         self.configure_supervision(config);
         if let Err(error) = self.control_server.admit(config) {
             self.note(Kind::Fault, format!("users of uidgid {{}} cannot get access: {error}"));

@@ -37,6 +37,8 @@ mod undo;
 pub use host::{Host, LastReload, Storage, Validated};
 pub use message::{Content, File, Request, Response, Responses, Step};
 #[doc(hidden)]
+pub use overlap::reload_warning;
+#[doc(hidden)]
 pub use permissions::{Access, AclEntry, Permissions};
 pub use push::{Push, PushError, PushOutput, Pushed};
 pub use ring_status::RingStatus;

@@ -69,7 +69,17 @@ fn location(model: DeviceModel) -> String {
     }
 }
 
+/// The warning for a reload, in which each node changes its votes by itself.
+#[doc(hidden)]
+pub fn reload_warning(old: &Config, new: &Config) -> Option<String> {
+    risk_during("until all nodes have reloaded", old, new).map(|risk| format!("DANGER: {}", risk.text))
+}
+
 pub(super) fn risk(old: &Config, new: &Config) -> Option<Risk> {
+    risk_during("during the push", old, new)
+}
+
+fn risk_during(period: &str, old: &Config, new: &Config) -> Option<Risk> {
     let (before, after) = (Voting::of(old)?, Voting::of(new)?);
     let (mut all, mut added_or_removed) = (0, 0);
     for voter in before.votes.keys().chain(after.votes.keys().filter(|voter| !before.votes.contains_key(voter))) {
@@ -87,7 +97,7 @@ pub(super) fn risk(old: &Config, new: &Config) -> Option<Risk> {
     let unless_stopped = needed > all - added_or_removed;
     let condition = if unless_stopped { "unless the added or removed nodes are stopped, " } else { "" };
     let text = format!(
-        "{condition}a network split during the push can give both sides quorum: of {all} votes, the old file needs {} \
+        "{condition}a network split {period} can give both sides quorum: of {all} votes, the old file needs {} \
          and the new one {}. {}",
         before.threshold,
         after.threshold,
@@ -124,6 +134,13 @@ mod tests {
              quorum {{\nprovider: corosync_votequorum\n{quorum}\n}}\n"
         );
         Config::read(&text, Mode::Legacy, &Host::new("n1", [])).unwrap()
+    }
+
+    #[test]
+    fn a_reload_warns_only_if_the_quorums_may_be_disjoint() {
+        assert_eq!(reload_warning(&config(3, ""), &config(4, "")), None);
+        let warning = reload_warning(&config(3, ""), &config(5, "")).unwrap();
+        assert!(warning.contains("until all nodes have reloaded can give both sides quorum: of 5 votes"), "{warning}");
     }
 
     #[test]

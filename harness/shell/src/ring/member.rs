@@ -431,7 +431,8 @@ fn reload(read: Result<Rereading, String>, handler: &mut Desk, driver: &mut Ring
     let read = read.and_then(|read| driver.reload(&read.config).map(|()| read).map_err(|e| e.to_string()));
     session.daemon.reloaded(read.is_ok());
     match read {
-        Ok(Rereading { config, remarks, .. }) => {
+        Ok(Rereading { config, mut remarks, .. }) => {
+            remarks.extend(harness_node::admin::reload_warning(handler.config(), &config));
             remarks.iter().for_each(|text| session.complain(text));
             if let Some(log) = &mut session.logger {
                 log.reconfigure(&config);
