@@ -8,6 +8,10 @@ use super::{
 use crate::config::Value;
 use crate::wire::NodeId;
 
+const ONLY_WAITING: &str = "This partition has the vote of the quorum device, and lacks quorum only because of \
+    wait_for_all. Start the other nodes, or make sure that they are off and run `corosync-cmapctl -s \
+    quorum.cancel_wait_for_all u8 1`";
+
 impl VoteQuorum {
     pub(super) fn electorate<'a>(&self, members: &'a [Voter]) -> Electorate<'a> {
         Electorate {
@@ -79,6 +83,9 @@ impl VoteQuorum {
                     result.votes
                 );
                 self.log(Level::Notice, text);
+                if result.votes >= result.quorum && self.has_device_vote(self.own_flags()) {
+                    self.log(Level::Warning, ONLY_WAITING);
+                }
                 return;
             }
             Decision::MasterWins => self.log(Level::Debug, "node is quorate as part of master_wins partition"),

@@ -111,7 +111,7 @@ impl ArbiterServer {
         self.run_with_log(stop, |_| {})
     }
 
-    /// Runs the arbiter, and logs refused nodes, and certificates that are new or expire within 30 days.
+    /// Runs the arbiter, and logs refused or waiting nodes, and certificates that are new or expire within 30 days.
     ///
     /// # Errors
     /// If waiting fails.
@@ -188,7 +188,10 @@ impl ArbiterServer {
                 Ok(0) => client.lost = true,
                 Ok(n) => match client.receive(&buffer[..n]) {
                     Ok(bytes) if bytes.is_empty() => {}
-                    Ok(bytes) => self.arbiter.handle_bytes(now, *id, &bytes),
+                    Ok(bytes) => {
+                        self.arbiter.handle_bytes(now, *id, &bytes);
+                        self.arbiter.poll_notice().iter().for_each(|text| log(text));
+                    }
                     Err(error) => {
                         log(&format!("refused {}: {error}", client.from.ip()));
                         client.flush();

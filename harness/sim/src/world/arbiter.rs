@@ -253,6 +253,9 @@ impl Simulation {
                 self.arbiter.server.handle_timeout(self.now);
             }
         }
+        if let Some(text) = self.arbiter.server.poll_notice() {
+            self.note(None, Kind::Detail, text);
+        }
         while let Some(output) = self.arbiter.server.poll_output() {
             let clients = &mut self.arbiter.clients;
             let (node, id, input) = match output {

@@ -82,6 +82,8 @@ pub struct ArbiterClient {
     /// When the `Init` or echo request was sent that has no reply yet.
     asked_at: Option<Duration>,
     lease_end: Option<Duration>,
+    /// When the vote expires, if it came over an earlier connection. Replies on a new one do not renew it.
+    kept_until: Option<Duration>,
     /// What the last arbiter has said about itself.
     has_leases: Option<bool>,
     reconnect_at: Option<Duration>,
@@ -107,6 +109,7 @@ impl ArbiterClient {
             echo_at: None,
             asked_at: None,
             lease_end: None,
+            kept_until: None,
             has_leases: None,
             reconnect_at: None,
             attempts: 0,
@@ -161,7 +164,7 @@ impl ArbiterClient {
         }
         match vote {
             Vote::Ack | Vote::Nack => {
-                self.vote = vote;
+                (self.vote, self.kept_until) = (vote, None);
                 if !self.checking {
                     self.poll_vote(now);
                 }
@@ -190,8 +193,10 @@ impl ArbiterClient {
         let nodes = self.members.iter().map(|n| ListedNode { node: *n, state: 0 }).collect();
         let sequence = self.next();
         let (list, heuristics) = (Some(ListType::Membership), self.heuristics);
+        let vote = (self.keeps_vote() && self.has_leases == Some(true)).then_some(Vote::Ack);
         self.send(&Message {
             list,
+            vote,
             nodes,
             heuristics,
             ring: Some(ring),
@@ -211,14 +216,24 @@ impl ArbiterClient {
         self.send(&Message { list, nodes, quorate, ..Message::numbered(Kind::NodeList, sequence) });
     }
 
-    fn outlives_arbiter(&self) -> bool {
-        let lms = matches!(self.options.algorithm, Algorithm::Lms | Algorithm::TwoNodeLms);
-        lms && self.quorate && self.options.wait_for_all
+    fn may_outlive_arbiter(&self) -> bool {
+        matches!(self.options.algorithm, Algorithm::Lms | Algorithm::TwoNodeLms) && self.options.wait_for_all
     }
 
-    /// Whether this node has the vote until the arbiter revokes it.
+    fn outlives_arbiter(&self) -> bool {
+        self.may_outlive_arbiter() && self.quorate
+    }
+
+    /// Whether this node has the vote, although the arbiter has not decided yet.
     fn keeps_vote(&self) -> bool {
-        self.vote == Vote::Ack && self.outlives_arbiter()
+        self.vote == Vote::Ack && (self.outlives_arbiter() || self.kept_until.is_some())
+    }
+
+    fn expire_kept_vote(&mut self, now: Duration) {
+        if self.kept_until.take_if(|end| *end <= now).is_some() {
+            self.vote = Vote::Nack;
+            self.poll_vote(now);
+        }
     }
 
     fn handle_message(&mut self, now: Duration, message: Message) {
@@ -286,8 +301,11 @@ impl ArbiterClient {
     fn disconnected(&mut self, now: Duration) {
         self.stage = Stage::Disconnected;
         self.framing = Framing::default();
+        // No arbiter gives a lease to others before it has expired, even after a restart [QG-4.11].
+        let is_leased = self.vote == Vote::Ack && self.has_leases == Some(true) && !self.may_outlive_arbiter();
+        self.kept_until = self.kept_until.or(self.lease_end).filter(|end| is_leased && now < *end);
         (self.echo_at, self.lease_end) = (None, None);
-        if !self.outlives_arbiter() {
+        if !self.outlives_arbiter() && self.kept_until.is_none() {
             self.vote = Vote::Nack;
         }
         self.poll_vote(now);
@@ -297,14 +315,15 @@ impl ArbiterClient {
         let spread =
             (u64::from(self.options.node.0).wrapping_mul(2_654_435_761) ^ self.attempts.wrapping_mul(40_503)) % 900;
         let delay = self.cast_interval().mul_f64((spread as f64 + 1.0) / 1000.0);
-        self.reconnect_at = Some(now + delay);
+        // A vote that is kept has to be renewed in time.
+        self.reconnect_at = Some(now + if self.kept_until.is_some() { delay / 8 } else { delay });
     }
 
     fn ring_changed(&mut self, now: Duration, ring: RingId, members: Vec<NodeId>) {
         let has_shrunk = self.members.iter().any(|node| !members.contains(node));
         self.ring = Some(ring);
         self.members = members;
-        self.cast_at = None;
+        (self.cast_at, self.kept_until) = (None, None);
         // After a split, both sides would keep the vote.
         if self.vote == Vote::Ack && (has_shrunk || !self.outlives_arbiter()) {
             self.vote = Vote::Nack;
@@ -332,6 +351,7 @@ impl ArbiterClient {
 
 impl Device for ArbiterClient {
     fn handle_input(&mut self, now: Duration, input: DeviceInput) {
+        self.expire_kept_vote(now);
         match input {
             DeviceInput::Ring { ring, members } => self.ring_changed(now, ring, members),
             DeviceInput::Quorate(quorate) => {
@@ -380,10 +400,12 @@ impl Device for ArbiterClient {
     }
 
     fn handle_timeout(&mut self, now: Duration) {
+        self.expire_kept_vote(now);
         if self.lease_end.is_some_and(|at| at <= now) {
             self.outputs.push_back(DeviceOutput::Log("Server didn't send echo reply message on time".into()));
-            self.lease_end = Some(now + self.heartbeat());
-            if !self.outlives_arbiter() {
+            if self.outlives_arbiter() {
+                self.lease_end = Some(now + self.heartbeat());
+            } else {
                 self.drop_connection(now);
             }
         }
@@ -408,7 +430,7 @@ impl Device for ArbiterClient {
     }
 
     fn poll_timeout(&self) -> Option<Duration> {
-        [self.cast_at, self.echo_at, self.lease_end, self.reconnect_at].into_iter().flatten().min()
+        [self.cast_at, self.echo_at, self.lease_end, self.kept_until, self.reconnect_at].into_iter().flatten().min()
     }
 
     fn poll_output(&mut self) -> Option<DeviceOutput> {
@@ -416,7 +438,7 @@ impl Device for ArbiterClient {
     }
 
     fn lease_end(&self) -> Option<Duration> {
-        self.lease_end.filter(|_| !self.outlives_arbiter())
+        self.kept_until.or(self.lease_end).filter(|_| !self.outlives_arbiter())
     }
 
     fn has_leases(&self) -> Option<bool> {

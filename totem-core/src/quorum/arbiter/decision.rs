@@ -24,7 +24,7 @@ impl Report {
         self.membership.as_ref().map_or(&[], |(_, members)| members)
     }
 
-    fn ring(&self) -> Option<RingId> {
+    pub(super) fn ring(&self) -> Option<RingId> {
         self.membership.as_ref().map(|(ring, _)| *ring)
     }
 }

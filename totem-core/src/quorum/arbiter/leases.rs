@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use super::server::Client;
-use super::{Arbiter, Report};
+use super::server::{Client, Session};
+use super::{Arbiter, ClientId, Report, Vote};
 use crate::wire::NodeId;
 
 /// In the list of supported options: this side treats votes as leases. No message has an option of this number, and the
@@ -33,14 +33,47 @@ impl Arbiter {
         }
     }
 
-    /// Whether a ring apart from these members may have the vote. Of two rings with a common member, only one can work.
-    pub(super) fn is_leased_apart_from(&self, cluster: &str, members: &[NodeId]) -> bool {
-        let is_apart = |lease: &Lease| lease.members.iter().all(|node| !members.contains(node));
-        self.leases.iter().any(|lease| lease.cluster == cluster && is_apart(lease)) || self.may_have_old_vote(cluster)
+    /// A client has reported its ring, and whether that still `has_vote` from an earlier connection.
+    pub(super) fn note_ring(&mut self, now: Duration, id: ClientId, has_vote: bool) {
+        let Some(cluster) = self.cluster_of(id) else { return };
+        let Ok(Session { ring, report, grace_end, .. }) = self.session(id).cloned() else { return };
+        // A machine whose clock has stopped reports a vote that has expired.
+        let has_rival = self.has_lease_apart_from(&cluster, report.members())
+            || self.sessions_of(&cluster).any(|(_, other)| other.may_have_vote && other.ring != ring);
+        let renews_vote = has_vote && !has_rival;
+        if let Ok(session) = self.session(id) {
+            session.may_have_vote |= has_vote;
+            session.renews_vote = renews_vote;
+            session.stored = renews_vote.then_some(Vote::Ack).or(session.stored);
+        }
+        if renews_vote {
+            self.splits.entry(cluster).or_default().holder = report.members().to_vec();
+        } else if let Some(end) = grace_end.filter(|_| self.may_have_old_vote(&cluster, report.members())) {
+            self.notice = Some(format!(
+                "cluster {cluster:?}: node {} waits up to {:.1} s for the vote, because an absent node may hold one \
+                 from before this arbiter started. That ends at once when all nodes have connected",
+                report.node,
+                end.saturating_sub(now).as_secs_f64()
+            ));
+        }
     }
 
-    /// Whether a node of another partition may still hold a vote from before this arbiter started.
-    fn may_have_old_vote(&self, cluster: &str) -> bool {
+    /// Whether a ring apart from these members may have the vote. Of two rings with a common member, only one can work.
+    pub(super) fn is_leased_apart_from(&self, cluster: &str, members: &[NodeId]) -> bool {
+        self.has_lease_apart_from(cluster, members) || self.may_have_old_vote(cluster, members)
+    }
+
+    fn has_lease_apart_from(&self, cluster: &str, members: &[NodeId]) -> bool {
+        let is_apart = |lease: &Lease| lease.members.iter().all(|node| !members.contains(node));
+        self.leases.iter().any(|lease| lease.cluster == cluster && is_apart(lease))
+    }
+
+    /// Whether a node of another partition may still hold a vote from before this arbiter started. None does if the
+    /// ring of these members has held one since then.
+    fn may_have_old_vote(&self, cluster: &str, members: &[NodeId]) -> bool {
+        if self.sessions_of(cluster).any(|(_, s)| s.renews_vote && s.report.members() == members) {
+            return false;
+        }
         let is_connected = |node| self.sessions_of(cluster).any(|(_, s)| s.report.node == node);
         let lacks_node =
             |it: &Report| it.configured.iter().flatten().any(|n| !it.members().contains(n) && !is_connected(*n));

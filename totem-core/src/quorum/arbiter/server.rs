@@ -59,6 +59,8 @@ pub(super) struct Session {
     pub(super) grace_end: Option<Duration>,
     /// Whether the client may still count a vote from before this arbiter started.
     pub(super) has_old_vote: bool,
+    /// Whether its ring had the vote when it connected, and no other ring is known to have it.
+    pub(super) renews_vote: bool,
 }
 
 /// State of the even-split algorithm for one cluster.
@@ -79,6 +81,8 @@ pub struct Arbiter {
     pub(super) splits: BTreeMap<String, Split>,
     pub(super) leases: Vec<Lease>,
     pub(super) outputs: VecDeque<ArbiterOutput>,
+    /// The latest line for the log, until it is polled.
+    pub(super) notice: Option<String>,
     started: Option<Duration>,
 }
 
@@ -92,7 +96,7 @@ impl Arbiter {
     }
 
     /// An arbiter that may replace an earlier one. For 1.5 heartbeats it gives no vote in a cluster with a missing
-    /// node, which may still hold one.
+    /// node, which may still hold one, except to renew a vote that has not expired.
     pub fn restarted(now: Duration) -> Self {
         Arbiter { started: Some(now), ..Arbiter::default() }
     }
@@ -110,10 +114,11 @@ impl Arbiter {
         let Some(at) = self.clients.iter().position(|(other, _)| *other == id) else { return };
         let (_, client) = self.clients.remove(at);
         self.keep_lease(now, &client);
-        if let (Some(cluster), Some(session)) = (client.cluster, client.session)
-            && session.algorithm == Algorithm::FfSplit
-        {
-            self.run_split(&cluster);
+        let Some((cluster, session)) = client.cluster.zip(client.session) else { return };
+        match (session.algorithm, session.stored) {
+            (Algorithm::FfSplit, _) => self.run_split(&cluster),
+            (Algorithm::Lms | Algorithm::TwoNodeLms, Some(Vote::Ack)) => self.offer_lms_again(now, &cluster),
+            _ => {}
         }
     }
 
@@ -183,6 +188,12 @@ impl Arbiter {
     /// The next thing to do, in order.
     pub fn poll_output(&mut self) -> Option<ArbiterOutput> {
         self.outputs.pop_front()
+    }
+
+    /// Why a cluster has to wait for its vote. Call this after [`handle_bytes`](Arbiter::handle_bytes).
+    #[doc(hidden)]
+    pub fn poll_notice(&mut self) -> Option<String> {
+        self.notice.take()
     }
 
     pub(super) fn client(&mut self, id: ClientId) -> Option<&mut Client> {
@@ -281,6 +292,7 @@ impl Arbiter {
                 may_have_vote: false,
                 grace_end,
                 has_old_vote: grace_end.is_some(),
+                renews_vote: false,
             });
         }
         let known: Vec<u16> = (0..=17).collect();
@@ -353,7 +365,11 @@ impl Arbiter {
         }
         let ring = Some(session.ring);
         let ready = session.report.configured.is_some() && session.report.membership.is_some();
-        let vote = match (session.algorithm, list) {
+        let algorithm = session.algorithm;
+        if list == ListType::Membership {
+            self.note_ring(now, id, message.vote == Some(Vote::Ack));
+        }
+        let vote = match (algorithm, list) {
             (Algorithm::Test, _) => Vote::Ack,
             (Algorithm::FfSplit, ListType::InitialConfig) => Vote::AskLater,
             (Algorithm::FfSplit, ListType::Quorum) => Vote::NoChange,

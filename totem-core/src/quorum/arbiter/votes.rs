@@ -6,6 +6,13 @@ use std::time::Duration;
 use super::server::Session;
 use super::{Algorithm, Arbiter, ClientId, Kind, LmsResult, Message, Report, Vote, ffsplit, is_stable, lms};
 
+impl Session {
+    /// Whether it is unknown which vote the client counts.
+    fn is_unconfirmed(&self) -> bool {
+        self.unacknowledged.is_some() || (self.has_old_vote && self.grace_end.is_some())
+    }
+}
+
 /// Last man standing.
 impl Arbiter {
     pub(super) fn decide_lms(&mut self, now: Duration, id: ClientId) -> Vote {
@@ -30,6 +37,13 @@ impl Arbiter {
             return Vote::Nack;
         }
         let mut result = lms(&reports, &stored, asking, preference);
+        // A ring keeps its vote until another one wins it, so that the vote is never left with nobody.
+        let ring = reports.get(asking).and_then(Report::ring);
+        let holds = |s: &Session| s.may_have_vote && s.stored == Some(Vote::Ack) && s.report.ring() == ring;
+        if result.vote == Vote::Nack && together.iter().any(|(_, s)| holds(s)) {
+            result = LmsResult { vote: Vote::Ack, stored: true };
+        }
+        let loses_vote = result.vote == Vote::Nack && stored.get(asking) == Some(&Some(Vote::Ack));
         // Revoke before granting, and wait for the acknowledgement: until then the old holder still counts the vote.
         let members = reports.get(asking).map_or(&[][..], Report::members);
         if result.vote == Vote::Ack
@@ -50,13 +64,28 @@ impl Arbiter {
                 }
             }
         }
+        if loses_vote {
+            self.offer_lms_again(now, &cluster);
+        }
         result.vote
+    }
+
+    /// Decides again for all clients if the last holder has gone or lost. Those that were refused do not ask again.
+    pub(super) fn offer_lms_again(&mut self, now: Duration, cluster: &str) {
+        if self.sessions_of(cluster).any(|(_, s)| s.stored == Some(Vote::Ack)) {
+            return;
+        }
+        let clients = self.clients.iter_mut().filter(|(_, c)| c.cluster.as_deref() == Some(cluster));
+        for session in clients.filter_map(|(_, c)| c.session.as_mut()).filter(|s| s.report.membership.is_some()) {
+            // As newcomers, they yield to a holder that connects again in time.
+            (session.stored, session.retry) = (None, Some(now));
+        }
     }
 
     /// Takes the vote back from clients in other rings. Returns whether some of them have not confirmed that yet.
     /// Without this, they would keep the vote until they ask again, and two partitions could have it at the same time.
     pub(super) fn revoke_elsewhere(&mut self, id: ClientId, cluster: &str) -> bool {
-        let ring = |s: &Session| s.report.membership.as_ref().map(|(ring, _)| *ring);
+        let ring = |s: &Session| s.report.ring();
         let mine = self.sessions_of(cluster).find(|(other, _)| *other == id).and_then(|(_, s)| ring(s));
         // A vote names a ring, so it cannot be revoked before the client has reported one.
         let holds = |s: &Session| s.stored == Some(Vote::Ack) || (s.has_old_vote && ring(s).is_some());
@@ -66,12 +95,10 @@ impl Arbiter {
         for other in holders.map(|(other, _)| other).collect::<Vec<_>>() {
             if let Ok(session) = self.session(other) {
                 session.stored = session.stored.and(Some(Vote::Nack));
-                session.has_old_vote = false;
             }
             self.send_vote(other, Vote::Nack);
         }
-        let is_unconfirmed = |s: &Session| s.unacknowledged.is_some() || (s.has_old_vote && s.grace_end.is_some());
-        self.sessions_of(cluster).any(|(_, s)| ring(s) != mine && is_unconfirmed(s))
+        self.sessions_of(cluster).any(|(_, s)| ring(s) != mine && s.is_unconfirmed())
     }
 }
 
@@ -132,8 +159,7 @@ impl Arbiter {
         let Some(split) = self.splits.get(cluster) else { return };
         let winner = split.winner.clone();
         // A loser that has not acknowledged may still count the vote, and both partitions would be quorate.
-        let waits =
-            self.sessions_of(cluster).any(|(_, s)| s.unacknowledged.is_some() && !winner.contains(&s.report.node));
+        let waits = self.sessions_of(cluster).any(|(_, s)| s.is_unconfirmed() && !winner.contains(&s.report.node));
         if !split.acks_pending || waits || self.is_leased_apart_from(cluster, &winner) {
             return;
         }
@@ -152,7 +178,8 @@ impl Arbiter {
         session.sequence = session.sequence.wrapping_add(1);
         session.unacknowledged = Some(vote);
         session.may_have_vote |= vote == Vote::Ack;
-        let ring = session.report.membership.as_ref().map(|(ring, _)| *ring);
+        session.has_old_vote &= vote != Vote::Nack;
+        let ring = session.report.ring();
         let message = Message { vote: Some(vote), ring, ..Message::numbered(Kind::VoteInfo, session.sequence) };
         self.send(id, &message);
     }

@@ -90,7 +90,7 @@ impl Message {
         let tail: &[u16] = match self.kind {
             Kind::Init => &[0, 4, 5, 9, 11, 12, 21, 13],
             Kind::InitReply => &[6, 4, 5, 0, 7, 8, 10],
-            Kind::NodeList => &[0, 18, 13, 14, 20, 17, 22],
+            Kind::NodeList => &[0, 18, 13, 14, 20, 17, 22, 19],
             Kind::NodeListReply => &[0, 18, 13, 19],
             Kind::HeuristicsChangeReply => &[0, 19, 13, 22],
             _ => &[0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 14, 17, 18, 19, 13, 20, 21, 22, 23],

@@ -6,6 +6,9 @@ use testnet::Group;
 use rand::rngs::ChaCha8Rng;
 use rand::{RngExt, SeedableRng};
 
+use totem_core::quorum::Output;
+use totem_core::sync::Service;
+
 use super::cluster::Cluster;
 use super::growth::section;
 
@@ -79,5 +82,23 @@ fn two_node_ends_with_news_of_a_third_until_an_administrator_decides() {
     assert!(quorate(&cluster).is_empty());
     cluster.rings.running.get_mut(&1).unwrap().service.set_expected(1).unwrap();
     cluster.rings.settle();
+    assert_eq!(quorate(&cluster), [1]);
+}
+
+#[test]
+fn a_partition_that_only_waits_for_all_says_how_to_go_on() {
+    let mut cluster = Cluster::new(3, section("wait_for_all: 1\ndevice {\nmodel: net\n}\n"), BTreeMap::new());
+    cluster.agreement = true;
+    start(&mut cluster, 1, 3);
+    let mut advises_after = |act: &dyn Fn(&mut totem_core::quorum::VoteQuorum)| {
+        act(&mut cluster.rings.running.get_mut(&1).unwrap().service);
+        cluster.rings.settle();
+        let service = &mut cluster.rings.running.get_mut(&1).unwrap().service;
+        let advice = |it: &Output| matches!(it, Output::Log(line) if line.text.contains("cancel_wait_for_all"));
+        std::iter::from_fn(|| service.poll_output()).filter(advice).count() > 0
+    };
+    assert!(!advises_after(&|votes| _ = votes.device_register("d").unwrap()));
+    assert!(advises_after(&|votes| votes.device_poll(Default::default(), "d", true, votes.members().0).unwrap()));
+    assert!(!advises_after(&|votes| votes.cancel_wait_for_all()));
     assert_eq!(quorate(&cluster), [1]);
 }

@@ -71,6 +71,8 @@ fn check(nodes: usize, quorum: &str, voting: Voting) {
     let mut beginnings = vec![Vec::new(), split.to_vec()];
     // One side still waits for the arbiter.
     beginnings.extend(quorum.contains("device").then(|| [&[Step::Cut(nodes - 1)], &split[..]].concat()));
+    // The arbiter restarts in a split, and the holder has yet to reach it.
+    beginnings.extend(quorum.contains("device").then(|| [&split[..], &[Step::Cut(0), Step::RestartArbiter]].concat()));
     let shrinks = |to: usize| {
         (to..nodes).rev().flat_map(|left| [Step::Form(1 << left), Step::Form((1 << left) - 1), Step::Wait(13)])
     };
@@ -140,6 +142,25 @@ fn the_last_of_two_nodes_gets_the_vote_at_once_when_the_other_has_left() {
         let mut world = start(2, quorum, Voting::CURRENT);
         [Step::ResetAtArbiter(0), Step::Pause(0), Step::Form(0b10)].into_iter().for_each(|step| world.apply(step));
         assert_eq!(world.quorums().collect::<Vec<_>>(), [0b10]);
+    }
+}
+
+#[test]
+fn the_holder_keeps_its_quorum_through_a_restart_of_the_arbiter() {
+    for (quorum, nodes) in [FFSPLIT, LMS].into_iter().flat_map(|quorum| [(quorum, 2), (quorum, 4)]) {
+        // The tie breaker prefers the other half.
+        let (mut world, others) = (start(nodes, quorum, Voting::CURRENT), 0..nodes / 2);
+        let holder = world.all() >> others.end << others.end;
+        others.clone().for_each(|at| world.apply(Step::Cut(at)));
+        [Step::Split(holder), Step::Wait(20)].into_iter().for_each(|step| world.apply(step));
+        for is_connected in [false, true] {
+            others.clone().filter(|_| is_connected).for_each(|at| world.apply(Step::Mend(at)));
+            world.apply(Step::Wait(10));
+            for step in [Step::RestartArbiter].into_iter().chain([Step::Wait(1); 30]) {
+                world.apply(step);
+                assert_eq!(world.quorums().collect::<Vec<_>>(), [holder], "{quorum} {nodes} {is_connected}");
+            }
+        }
     }
 }
 
