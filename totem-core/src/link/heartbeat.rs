@@ -64,6 +64,9 @@ pub(super) struct Heartbeats {
     late: bool,
     /// Whether pings are sent more often than configured.
     fast_detection: bool,
+    /// Whether no other link to the host is usable. Then lost pings are repeated early, so that a few of them do not
+    /// cut the host off. Otherwise it is better that a lossy link goes down.
+    pub(super) is_last: bool,
     last_tick: Duration,
     effective: Duration,
     recalculate_at: Duration,
@@ -86,6 +89,7 @@ impl Heartbeats {
             ping_now: false,
             late: false,
             fast_detection: false,
+            is_last: false,
             last_tick: now,
             effective: Duration::from_secs(20),
             recalculate_at: now + RECALCULATION,
@@ -142,7 +146,8 @@ impl Heartbeats {
     }
 
     fn pace(&self) -> Duration {
-        match (self.ping_now || self.late, self.fast_detection) {
+        let repeats = self.is_last && self.connected && self.last_pong < self.last_ping;
+        match (self.ping_now || self.late, self.fast_detection || repeats) {
             (true, _) => FAST_PING_INTERVAL.min(self.timers.interval),
             (false, true) => self.timers.interval / FAST_DETECTION_FACTOR,
             (false, false) => self.timers.interval,

@@ -19,7 +19,8 @@ pub(super) struct Stored {
 #[derive(Clone, Debug, Default)]
 struct Slot {
     stored: Option<Stored>,
-    misses: u32,
+    /// The token's visits at which it was missing; once it is stored, those at which it was resent.
+    visits: u32,
 }
 
 /// The window `[head, head + limit)`. Slots are only made up to the highest sequence touched.
@@ -75,15 +76,24 @@ impl Store {
         if slot.stored.is_some() {
             return false;
         }
-        *slot = Slot { stored: Some(stored), misses: 0 };
+        *slot = Slot { stored: Some(stored), visits: 0 };
         true
     }
 
     /// Counts a token visit at which `seq`, which is in the window, was missing. Returns the number of such visits.
     pub(super) fn miss(&mut self, seq: u32) -> u32 {
         let slot = self.slot(seq);
-        slot.misses = slot.misses.saturating_add(1);
-        slot.misses
+        slot.visits = slot.visits.saturating_add(1);
+        slot.visits
+    }
+
+    /// Counts a retransmission of `seq`. Returns the message, and how often it has been resent.
+    pub(super) fn resend(&mut self, seq: u32) -> Option<(Bytes, u32)> {
+        let index = self.index(seq);
+        let slot = self.slots.get_mut(index)?;
+        let datagram = slot.stored.as_ref()?.datagram.clone();
+        slot.visits = slot.visits.wrapping_add(1);
+        Some((datagram, slot.visits))
     }
 
     /// Frees everything up to `seq`.

@@ -9,6 +9,10 @@ use crate::wire::{
 };
 use bytes::Bytes;
 
+/// After so many retransmissions of a message, the next member is asked too. Otherwise the same one would serve every
+/// request, although its path may drop just such datagrams.
+const RESENDS: u32 = 4;
+
 impl Ring {
     /// The steps of [TM-9.2], with the same numbers. A token of another ring is dropped before it has any effect, and a
     /// copy of a token before it can move the release point.
@@ -97,17 +101,18 @@ impl Ring {
             return 0;
         }
         self.notice(Notice::RetransmitList(token.requests.iter().map(|r| r.seq).collect()));
-        let store = if self.state == State::Recovery { &self.recovery } else { &self.regular };
+        let store = if self.state == State::Recovery { &mut self.recovery } else { &mut self.regular };
         let mut resent = 0;
         let (ring, outputs) = (self.ring, &mut self.outputs);
         token.requests.retain(|request| {
             if resent >= allowed || request.ring != ring {
                 return true;
             }
-            let Some(stored) = store.get(request.seq) else { return true };
-            outputs.push_back(Output::Multicast { datagram: stored.datagram.clone() });
+            let Some((datagram, count)) = store.resend(request.seq) else { return true };
+            outputs.push_back(Output::Multicast { datagram });
             resent += 1;
-            false
+            // Once all have the message it may be released, and then nobody could remove the request.
+            count.is_multiple_of(RESENDS) && lt(token.aru, request.seq)
         });
         self.counters.mcast_retx += u64::from(resent);
         resent

@@ -292,6 +292,8 @@ pub struct Knet {
     manual_mtu: u32,
     search_interval: Duration,
     detects_black_holes: bool,
+    /// See [`Knet::use_all_links_until`].
+    all_links_until: Duration,
     block_unlisted: bool,
     /// Whether hosts may be at other ports than listed.
     follows: bool,
@@ -355,6 +357,7 @@ impl Knet {
             block_unlisted: config.totem.block_unlisted_ips,
             follows: false,
             detects_black_holes: false,
+            all_links_until: Duration::ZERO,
             unlisted_pinged: Duration::ZERO,
             directory: None,
             token_timeout: config.totem.timers.token,

@@ -221,6 +221,7 @@ impl Knet {
         let Some(host) = self.hosts.get_mut(&id) else { return };
         host.rotation = host.carriers().map(|(link, _)| *link).collect();
         host.chosen = host.best();
+        host.paths.iter_mut().for_each(|(link, path)| path.beats.is_last = host.rotation == [*link]);
         let reachable = !host.rotation.is_empty();
         let changed = std::mem::replace(&mut host.reachable, reachable) != reachable;
         if !reachable {

@@ -83,6 +83,11 @@ impl Knet {
         self.mode = mode;
     }
 
+    /// Until then, passive mode uses all links. The chosen one may lose messages although it answers enough pings.
+    pub(crate) fn use_all_links_until(&mut self, end: Duration) {
+        self.all_links_until = end;
+    }
+
     /// The socket and the remote address of a path.
     fn way(&self, id: NodeId, link: u8) -> Option<(u8, SocketAddr)> {
         self.hosts.get(&id)?.paths.get(&link).map(|path| (path.socket, path.remote))
@@ -134,8 +139,8 @@ impl Knet {
         let mode = self.mode;
         let Some(host) = self.hosts.get_mut(&id) else { return SmallVec::new() };
         match mode {
-            LinkMode::Passive => host.chosen.into_iter().collect(),
-            LinkMode::Active => host.carriers().map(|(link, _)| *link).collect(),
+            LinkMode::Passive if now >= self.all_links_until => host.chosen.into_iter().collect(),
+            LinkMode::Passive | LinkMode::Active => host.carriers().map(|(link, _)| *link).collect(),
             LinkMode::RoundRobin => {
                 let answers = |link: &u8| host.paths.get(link).is_some_and(|path| !path.beats.is_silent(now));
                 let next = host.rotation.iter().position(answers).unwrap_or(0);

@@ -199,6 +199,9 @@ impl Member {
         };
         let is_waiting = self.ring.state() != State::Operational || self.ring.lacks_message_for(RETRANSMISSIONS);
         self.connectivity.progress.note_state(now, is_waiting);
+        if let Some(links) = self.links.as_mut().filter(|_| is_amiss) {
+            links.use_all_links_until(now + timers.token * 2);
+        }
         let is_late = |links: &crate::link::Knet| links.is_waiting_since(now.saturating_sub(patience));
         if is_amiss || self.links.as_ref().is_some_and(is_late) {
             self.check_paths();

@@ -1,7 +1,7 @@
 //! The state machine: when to probe, which members to propose, and whose messages the ring may see.
 
 use super::clique::Graph;
-use super::path::{Path, State, Timing};
+use super::path::{BAD_NETWORK, Path, State, Timing};
 use super::probe::{Flags, Probe, Report};
 use super::set::{CAPACITY, Set};
 use super::{PathFault, exclusion::Finding};
@@ -13,8 +13,7 @@ use twox_hash::XxHash3_128;
 
 /// With two members, there is no third whose view could decide.
 const MIN_NODES: usize = 3;
-/// From this baseline on, the network itself is bad, and links fail by chance. It is good again at the second.
-const BAD_NETWORK: u32 = 3;
+/// A [bad network](BAD_NETWORK) is good again at this baseline.
 const GOOD_NETWORK: u32 = 1;
 /// News is answered after this time, so that one probe answers several.
 const BATCH_DELAY: Duration = Duration::from_millis(2);
@@ -141,9 +140,11 @@ impl Monitor {
         !self.nodes.is_empty() && members.iter().all(|&node| self.place_of(node).is_some_and(supports))
     }
 
-    /// What this member says about itself.
+    /// What this member says about itself. A fleet removes members without waiting for a stall, so it would do that by
+    /// chance in a bad network.
     pub(super) fn flags(&self, context: &Context) -> Flags {
-        Flags { abstains: context.flags.abstains || self.is_network_bad, ..context.flags }
+        let abstains = context.flags.abstains || (self.is_network_bad && context.timing.lease.is_some());
+        Flags { abstains, ..context.flags }
     }
 
     /// Whether neither this member nor another one of its ring abstains.

@@ -10,6 +10,8 @@ const CLEAN: u32 = 2;
 /// How many faults a silence counts as that stalls a fleet, and an outage that only delays the ring.
 const STALL: u32 = LOSSY / 2;
 const OUTAGE: u32 = LOSSY / 3;
+/// From this baseline on, the network itself is bad, and links fail by chance.
+pub(super) const BAD_NETWORK: u32 = 3;
 
 /// The times that follow from the token timeout.
 #[derive(Clone, Copy, Debug)]
@@ -159,8 +161,8 @@ impl Path {
     /// Unless `loss_harms`, the ring makes up for lost packets by retransmissions.
     pub(super) fn judge(&mut self, now: Duration, me: usize, baseline: u32, loss_harms: bool, timing: Timing) {
         self.is_loss_common = baseline > 0;
-        // A cluster waits for its ring to stall in any case.
-        let patience = if self.is_loss_common && timing.lease.is_some() { 2 } else { 1 };
+        // A cluster waits for its ring to stall in any case, which takes more loss to happen by chance.
+        let patience = if baseline >= BAD_NETWORK || (self.is_loss_common && timing.lease.is_some()) { 2 } else { 1 };
         if self.state != State::Down && now >= self.silent_since + timing.token * patience {
             self.state = State::Down;
             self.outage.get_or_insert(self.silent_since);

@@ -8,6 +8,8 @@ use rand::seq::SliceRandom;
 use rand::{RngExt, SeedableRng};
 use std::time::Duration;
 use testnet::{Driver, Path, ms};
+use totem_core::groups::GroupName;
+use totem_core::ring::Guarantee;
 use world::{BROKEN, Setup, Use, World};
 
 const USES: [Use; 3] = [Use::Fleet, Use::PowerSwitch, Use::Watchdog];
@@ -293,6 +295,74 @@ fn loss_everywhere_excludes_nobody() {
 #[test]
 fn ten_minutes_of_some_loss_everywhere_exclude_nobody() {
     assert_loss_excludes_nobody(3, 1, |_| Duration::from_secs(600));
+}
+
+#[test]
+fn in_passive_mode_a_flapping_link_costs_no_member_while_another_one_works() {
+    let periods = [(800, 200), (1500, 100), (400, 100), (650, 100), (2000, 3000)];
+    let cases = [Use::PowerSwitch, Use::Watchdog].into_iter().cartesian_product(periods);
+    assert_none_fails(cases.zip(0..).map(|((purpose, (down, up)), seed)| {
+        let mut world = World::formed(Setup { nodes: 3, links: 2, purpose, seed });
+        let (begin, end) = (world.net.now, world.net.now + length(&world, 10));
+        while world.net.now < end {
+            for (cut, time) in [(Some(2), down), (None, up)] {
+                world.router.first_link_cut = cut;
+                world.run(ms(time));
+            }
+        }
+        let mut rings = world.machines.iter().flat_map(|machine| &machine.rings);
+        let smaller = rings.find(|(time, ring)| *time > begin && ring.len() < 3);
+        (format!("{purpose:?}, down {down} ms, up {up} ms"), smaller.map_or(Ok(()), |it| Err(format!("{it:?}"))))
+    }));
+}
+
+#[test]
+fn lost_pings_do_not_break_the_ring_of_a_cluster_with_one_link() {
+    for seed in 0..3 {
+        let mut world = World::formed(Setup { nodes: 3, links: 1, purpose: Use::Watchdog, seed });
+        let begin = world.net.now;
+        world.net.paths.iter_mut().for_each(|from| from.fill(Path { loss: 100, ..Path::default() }));
+        world.run(length(&world, 20));
+        let mut rings = world.machines.iter().flat_map(|machine| &machine.rings);
+        assert_eq!(rings.find(|(time, ring)| *time > begin && ring.len() < 3), None, "seed {seed}");
+    }
+}
+
+#[test]
+fn a_cluster_excludes_an_end_of_a_broken_path_while_all_paths_lose_packets() {
+    let clusters = (0..3).flat_map(|seed| setups(3, seed)).filter(|it| it.purpose != Use::Fleet);
+    assert_none_fails(clusters.map(|setup| {
+        let mut world = World::formed(setup);
+        world.net.paths.iter_mut().for_each(|from| from.fill(Path { loss: 50, ..Path::default() }));
+        world.run(world.token() * 8);
+        (world.net.paths[0][2], world.net.paths[2][0]) = (BROKEN, BROKEN);
+        let settled = world.net.now + world.token() * 5;
+        world.run(length(&world, 20));
+        // A token may be lost by chance, but the members stay the same.
+        let rings = &world.machines[1].rings;
+        let kept = &rings.iter().rfind(|(time, _)| *time <= settled).unwrap().1;
+        let is_stable = kept.len() == 2 && rings.iter().all(|(time, ring)| *time <= settled || ring == kept);
+        (format!("{setup:?}"), is_stable.then_some(()).ok_or(format!("{rings:?}")))
+    }));
+}
+
+#[test]
+fn other_members_resend_what_a_path_drops_for_its_size() {
+    for (links, ends) in (0..2).cartesian_product([[0, 1], [1, 2], [0, 2]]) {
+        let mut world = World::formed(Setup { nodes: 3, links, purpose: Use::Watchdog, seed: 0 });
+        let begin = world.net.now;
+        let group = GroupName::new(b"g").unwrap();
+        (1..=3).for_each(|node| _ = world.with(node, |member, _| member.join(group.clone()).unwrap()));
+        world.run(ms(100));
+        world.router.small_only = Some(ends);
+        for node in 1..=3 {
+            world.with(node, |member, _| member.send(&group, vec![0; 5000].into(), Guarantee::Agreed).unwrap());
+        }
+        world.run(ms(500));
+        assert!(world.machines.iter().all(|machine| machine.heard.len() == 3), "{links} links, {ends:?}");
+        world.run(world.token() * 4);
+        assert_eq!(check_rule(&world, begin, 0, &[0, 1, 2]), Ok(()), "{links} links, {ends:?}");
+    }
 }
 
 #[test]

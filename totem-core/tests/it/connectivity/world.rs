@@ -1,6 +1,6 @@
 //! Members in virtual time, on a network whose paths fail one by one.
 
-use crate::members::{Members, Process, Router};
+use crate::members::{Members, Process, Router, node_at};
 use bytes::Bytes;
 use rand::RngExt;
 use std::collections::BTreeMap;
@@ -44,6 +44,10 @@ pub(super) struct Probing {
     pub(super) old: Option<usize>,
     /// The machine that has a priority.
     pub(super) preferred: Option<usize>,
+    /// The machines between which datagrams of over 1000 bytes are dropped.
+    pub(super) small_only: Option<[usize; 2]>,
+    /// The machine whose first link is cut.
+    pub(super) first_link_cut: Option<usize>,
 }
 
 impl Router for Probing {
@@ -51,6 +55,13 @@ impl Router for Probing {
         world.router.probes += usize::from(world.router.setup.links == 0 && bytes[3] == 77);
         if let Some(at) = bytes.windows(3).position(|part| part == b"mtc").filter(|_| world.router.old == Some(from)) {
             bytes = [&bytes[..at], &bytes[at + 4..]].concat().into();
+        }
+        let ends = [from, node_at(to) as usize - 1];
+        if bytes.len() > 1000 && world.router.small_only.is_some_and(|it| ends.iter().all(|end| it.contains(end))) {
+            return;
+        }
+        if link == LinkIx(0) && world.router.first_link_cut.is_some_and(|at| ends.contains(&at)) {
+            return;
         }
         world.forward(from, link, to, bytes);
     }
@@ -63,8 +74,11 @@ fn id(at: usize) -> NodeId {
 impl World {
     /// Nobody runs yet.
     pub(super) fn new(setup: Setup) -> World {
-        let mut world =
-            World::stopped(setup.seed, setup.nodes, Probing { setup, probes: 0, old: None, preferred: None });
+        let mut world = World::stopped(
+            setup.seed,
+            setup.nodes,
+            Probing { setup, probes: 0, old: None, preferred: None, small_only: None, first_link_cut: None },
+        );
         world.net.profile.delay = (100, 299);
         world
     }
