@@ -85,7 +85,11 @@ impl Knet {
         match *self {}
     }
 
-    pub(crate) fn send_redundantly(&mut self, _now: Duration, _to: NodeId, _message: &Bytes) {
+    pub(crate) fn send_redundantly(&mut self, _now: Duration, _to: NodeId, _message: &Bytes, _is_silent: bool) {
+        match *self {}
+    }
+
+    pub(crate) fn use_all_links_until(&mut self, _end: Duration) {
         match *self {}
     }
 

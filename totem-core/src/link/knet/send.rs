@@ -73,14 +73,16 @@ impl Knet {
         }
     }
 
-    /// As [`send`](Self::send), but over all links where they take turns, so that the failure of one loses nothing.
-    pub(crate) fn send_redundantly(&mut self, now: Duration, to: NodeId, message: &Bytes) {
+    /// As [`send`](Self::send), but over all links where they take turns, so that the failure of one loses nothing. In
+    /// passive mode it uses the others only if the host `is_silent`, because they would hide its losses.
+    pub(crate) fn send_redundantly(&mut self, now: Duration, to: NodeId, message: &Bytes, is_silent: bool) {
         let mode = self.mode;
-        if mode == LinkMode::RoundRobin {
+        if mode == LinkMode::RoundRobin || is_silent {
             self.mode = LinkMode::Active;
         }
+        let all_links_until = std::mem::take(&mut self.all_links_until);
         self.send(now, Some(to), message);
-        self.mode = mode;
+        (self.mode, self.all_links_until) = (mode, all_links_until);
     }
 
     /// Until then, passive mode uses all links. The chosen one may lose messages although it answers enough pings.

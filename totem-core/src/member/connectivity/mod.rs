@@ -212,8 +212,9 @@ impl Member {
         let context = self.context();
         self.connectivity.monitor.handle_timeout(now, &context);
         while let Some((to, probe)) = self.connectivity.monitor.poll_output() {
+            let is_silent = self.connectivity.monitor.is_silent(to);
             match &mut self.links {
-                Some(links) => links.send_redundantly(now, to, &probe),
+                Some(links) => links.send_redundantly(now, to, &probe, is_silent),
                 None => self.unicast(to, probe),
             }
         }

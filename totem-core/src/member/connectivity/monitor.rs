@@ -460,6 +460,11 @@ impl Monitor {
         !(self.reporting(|report| report.recent.contains(place)) & self.report.recent).is_empty()
     }
 
+    /// Whether this member has had no answer from that one just now.
+    pub(super) fn is_silent(&self, node: NodeId) -> bool {
+        self.place_of(node).is_some_and(|at| !self.report.recent.contains(at))
+    }
+
     fn is_heard(&self, place: usize) -> bool {
         self.report.recent.contains(place) || self.is_heard_by_others(place)
     }
