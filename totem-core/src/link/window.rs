@@ -7,7 +7,7 @@ use super::packet::Data;
 
 /// Sequence numbers that are remembered.
 const WINDOW: u16 = 4096;
-/// Messages in reassembly at one time, per host. One is given up when so many others have begun since its last fragment.
+/// Messages in reassembly at one time, per host. One is given up after so many others since its last fragment.
 const BUFFERS: u64 = 32;
 /// Longest message.
 pub const MAX_MESSAGE: usize = 65536;

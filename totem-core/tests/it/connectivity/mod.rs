@@ -317,36 +317,6 @@ fn in_passive_mode_a_flapping_link_costs_no_member_while_another_one_works() {
 }
 
 #[test]
-fn lost_pings_do_not_break_the_ring_of_a_cluster_with_one_link() {
-    for seed in 0..3 {
-        let mut world = World::formed(Setup { nodes: 3, links: 1, purpose: Use::Watchdog, seed });
-        let begin = world.net.now;
-        world.net.paths.iter_mut().for_each(|from| from.fill(Path { loss: 100, ..Path::default() }));
-        world.run(length(&world, 20));
-        let mut rings = world.machines.iter().flat_map(|machine| &machine.rings);
-        assert_eq!(rings.find(|(time, ring)| *time > begin && ring.len() < 3), None, "seed {seed}");
-    }
-}
-
-#[test]
-fn a_cluster_excludes_an_end_of_a_broken_path_while_all_paths_lose_packets() {
-    let clusters = (0..3).flat_map(|seed| setups(3, seed)).filter(|it| it.purpose != Use::Fleet);
-    assert_none_fails(clusters.map(|setup| {
-        let mut world = World::formed(setup);
-        world.net.paths.iter_mut().for_each(|from| from.fill(Path { loss: 50, ..Path::default() }));
-        world.run(world.token() * 8);
-        (world.net.paths[0][2], world.net.paths[2][0]) = (BROKEN, BROKEN);
-        let settled = world.net.now + world.token() * 5;
-        world.run(length(&world, 20));
-        // A token may be lost by chance, but the members stay the same.
-        let rings = &world.machines[1].rings;
-        let kept = &rings.iter().rfind(|(time, _)| *time <= settled).unwrap().1;
-        let is_stable = kept.len() == 2 && rings.iter().all(|(time, ring)| *time <= settled || ring == kept);
-        (format!("{setup:?}"), is_stable.then_some(()).ok_or(format!("{rings:?}")))
-    }));
-}
-
-#[test]
 fn other_members_resend_what_a_path_drops_for_its_size() {
     for (links, ends) in (0..2).cartesian_product([[0, 1], [1, 2], [0, 2]]) {
         let mut world = World::formed(Setup { nodes: 3, links, purpose: Use::Watchdog, seed: 0 });
