@@ -79,7 +79,8 @@ pub enum Refusal {
     Owned(Vec<(Name, Name)>),
     /// The target of a migration is not a member.
     TargetAbsent(Name),
-    /// Quorum has ended or is about to, and the watchdog would reset a machine that runs a resource.
+    /// Quorum has ended or is about to, and the watchdog would reset a machine that runs a resource. Or the others
+    /// would count on that reset in vain.
     QuorumEnds,
 }
 

@@ -142,10 +142,15 @@ impl Services {
         self.quorate && (leaving.is_empty() || !self.quorum_for_watchdogs().is_some_and(|it| it.ends_without(leaving)))
     }
 
-    /// Whether this machine may get another entry. It must not if it would be reset for that.
+    /// Whether this machine may get another entry. It must not if it would be reset for that, or only count as reset.
     pub(crate) fn may_activate(&self) -> bool {
         let is_armed = self.promises.is_bound() && self.config.watchdog.is_some();
-        !self.shutdown.is_leaving() && (!is_armed || self.keeps_quorum())
+        !self.shutdown.is_leaving() && (!is_armed || self.keeps_quorum()) && !self.lacks_promised_watchdog()
+    }
+
+    /// Whether absent nodes that can get quorum alone still rely on a watchdog that this node no longer has.
+    pub(crate) fn lacks_promised_watchdog(&self) -> bool {
+        self.promises.is_bound() && self.config.watchdog.is_none() && !self.rivals().is_empty()
     }
 
     /// Whether this machine can go on without the cluster, and not be reset.
@@ -337,4 +342,26 @@ pub(crate) fn samples() -> [Message; 4] {
     let known = watchdogs::Message::Known(serde_json::from_str(file).unwrap());
     let [known, stored] = [known, watchdogs::Message::Stored(2, (8, 2))].map(Content::Promises);
     [known, stored, Content::Leaving, Content::Ready(3)].map(Message)
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::{Node, NodeConfig, Stored};
+    use harness_ownership::watchdogs::Watchdogs;
+    use std::time::Duration;
+
+    #[test]
+    fn a_node_without_its_promised_watchdog_starts_nothing_until_every_quorum_can_learn_that() {
+        let members =
+            (1..=4).map(|id| (id, format!("n{id}"), std::net::SocketAddr::from(([10, 0, 0, id as u8], 7000))));
+        let config = NodeConfig::builder("n1", Duration::ZERO).members(members).build().unwrap();
+        let mut services = Node::new(config, Stored::default(), Duration::ZERO).unwrap().services;
+        services.in_group = vec![1, 2];
+        assert!(services.may_activate());
+        services.promises = Watchdogs::new(1, serde_json::from_str(r#"{"1":[[4,1],{"Given":10}]}"#).unwrap());
+        services.configure_votes();
+        assert!(!services.may_activate());
+        services.in_group.push(3);
+        assert!(services.may_activate());
+    }
 }

@@ -172,8 +172,7 @@ fn names_that_are_the_ids_of_other_members_are_not_mistaken_for_them() {
 
 /// n3 has missed the removal of n4, which then starts with its old list.
 #[test]
-#[should_panic(expected = "nobody is fenced")]
-fn known_defect_a_removed_member_takes_one_along_that_has_missed_the_removal() {
+fn a_removed_member_takes_none_along_that_has_missed_the_removal() {
     let mut cluster = Cluster::with_spares(1, 2);
     for new in [3, 4] {
         assert_eq!(cluster.ask(0, add(new)), Outcome::Stored);
