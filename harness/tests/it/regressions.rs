@@ -76,14 +76,10 @@ fn regression_scenarios_hold() {
         if !case.name.starts_with("ownership-") {
             case.text += "\nrefusals fail\n";
         }
-        let defect = case.line("# Known defect:").map(|name| Case::read(&directory("known-defects").join(name)));
         let own = case.seed();
         for seed in testkit::seeds(own..own + 1) {
             let Some(what) = case.failure(seed) else { continue };
-            match defect.as_ref().filter(|defect| seed != own && what.contains(defect.expected_failure())) {
-                Some(defect) => println!("{}, seed {seed}: the known defect {}", case.name, defect.name),
-                None => failures.lock().unwrap().push(format!("{}, seed {seed}: {what}", case.name)),
-            }
+            failures.lock().unwrap().push(format!("{}, seed {seed}: {what}", case.name));
         }
         true
     });

@@ -32,6 +32,7 @@ const NOT_SETTINGS: &[&str] = &[
     "Deleting the constraint",
     "`crm corosync push --force`",
     "Restoring a backup",
+    "`set_boot_id`",
     "without `state_dir`",
     "`go_on_without_majority`",
     "`Config::existing_fleet()`",
