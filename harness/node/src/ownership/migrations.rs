@@ -3,7 +3,7 @@
 //! The history of a source can be deleted while it migrates. Only the claim of the target then says that the resource
 //! may arrive there after its last probe. Unlike the memory of a coordinator, that outlasts an election.
 
-use super::machine;
+use super::{machine, member_id};
 use crate::Services;
 use cib_core::xml::{Document, XmlNode};
 use harness_ownership::Name;
@@ -56,6 +56,19 @@ impl Services {
             }
         }
         self.ownership.hidden_migrations = HiddenMigrations(hidden);
+    }
+
+    /// The absent members that a migration may have reached after a fencing has deleted their histories.
+    pub(crate) fn targets_since_fencing(&self) -> Vec<String> {
+        let (cib, record) = (self.cib(), &self.ownership.record);
+        let targets = record.targets().filter(|_| self.ownership.is_shared() && record.is_settled());
+        let absent = targets.filter(|(_, target)| member_id(target).is_some_and(|id| !self.in_group.contains(&id)));
+        let lacks_history = |(resource, node): &(&Name, String)| {
+            let state = states(cib).find(|&state| cib.attr(state, "uname") == Some(node));
+            state.is_some_and(|state| history_in(cib, state, resource).is_none())
+        };
+        let named = absent.map(|(resource, target)| (resource, self.name_of_machine(target)));
+        named.filter(lacks_history).map(|(_, node)| node).collect()
     }
 
     /// Plans again when such a migration has ended. That is ordered before the result that would let the plan go on.

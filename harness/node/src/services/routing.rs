@@ -454,7 +454,6 @@ impl Services {
     /// Tells all components of a change of the group.
     pub(crate) fn notify_group_change(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
         self.exchange_promises(now, joined, left);
-        self.repeat_shutdown_request(joined);
         self.cancel_announcements(now, left);
         self.note_join_times(now, joined, left);
         self.ownership.note_departures(left.iter().copied());

@@ -2,7 +2,7 @@
 
 use crate::fencing::promises::Unmanaged;
 use crate::{Services, Wish};
-use policy_core::coordinator::controller::{Message, NodeId, State};
+use policy_core::coordinator::controller::State;
 use std::time::Duration;
 
 /// How long a shutdown waits at most before it begins.
@@ -11,7 +11,7 @@ const WAIT_TIMEOUT: Duration = Duration::from_secs(60);
 const DEPARTURE_TIMEOUT: Duration = Duration::from_secs(20 * 60);
 /// How long a node stays in the ring after withdrawing its votes, so that the others learn of it [QG-2.10].
 const LEAVE_DELAY: Duration = Duration::from_millis(500);
-/// How long it waits at most until the members know that it has shut down.
+/// How long it waits at most for the delivery of its resignation from the in-sync replicas.
 const RESIGNATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, Default)]
@@ -29,25 +29,16 @@ pub(crate) enum Shutdown {
     Withdrawing {
         until: Duration,
     },
-    /// The node leaves at this time, or earlier if the condition holds.
+    /// The node leaves at this time, or, if `early`, once its resignation is delivered.
     Resigning {
         until: Duration,
-        early: Option<Awaited>,
+        early: bool,
     },
     /// To the other nodes it has left. Local programs still use its ring.
     RingOnly {
         until: Duration,
     },
     Ended,
-}
-
-/// What the members have to get from a node before it leaves.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Awaited {
-    /// Its CIB. One that has just arrived learns from it what this node has stopped, and what it leaves running.
-    Cib,
-    /// Also its resignation from the in-sync replicas.
-    CibAndResignation,
 }
 
 impl Shutdown {
@@ -106,13 +97,6 @@ impl Services {
         self.announce_departure();
     }
 
-    /// Nodes that arrive after the controller has ended have missed its request, and would count this one as lost.
-    pub(super) fn repeat_shutdown_request(&mut self, joined: &[NodeId]) {
-        if self.shutdown.is_leaving() && !self.is_beside_pacemaker() {
-            joined.iter().for_each(|&node| self.send_to_controller(node, Message::ShutdownRequest));
-        }
-    }
-
     /// Takes the next step, if it can. Returns whether it has.
     pub(super) fn advance_shutdown(&mut self, now: Duration) -> bool {
         let is_overdue = self.shutdown.poll_timeout().is_some_and(|at| at <= now);
@@ -127,7 +111,7 @@ impl Services {
             Shutdown::Withdrawing { .. } if is_overdue || self.watchdogs.departures.awaited.is_empty() => {
                 self.resign(now);
             }
-            Shutdown::Resigning { early, .. } if is_overdue || early.is_some_and(|it| self.members_have(it)) => {
+            Shutdown::Resigning { early, .. } if is_overdue || (early && self.ownership.has_resigned()) => {
                 // A watchdog that has to reset this machine must not be fed any longer.
                 if self.keeps_ring && self.may_leave() {
                     self.shutdown = Shutdown::RingOnly { until: now + DEPARTURE_TIMEOUT };
@@ -142,11 +126,6 @@ impl Services {
             _ => return false,
         }
         true
-    }
-
-    fn members_have(&self, awaited: Awaited) -> bool {
-        let has_company = self.in_group.len() > 1 && !self.is_beside_pacemaker();
-        (!has_company || self.cib_is_synchronized()) && (awaited == Awaited::Cib || self.ownership.has_resigned())
     }
 
     fn may_begin_shutdown(&mut self, now: Duration) -> bool {
@@ -181,13 +160,13 @@ impl Services {
 
     /// Tells the others what they need to go on without this node.
     fn resign(&mut self, now: Duration) {
-        let awaited = if self.ownership.resign() { Awaited::CibAndResignation } else { Awaited::Cib };
+        let must_be_told = self.ownership.resign();
         self.shutdown = if self.config.totem.quorum.allow_downscale {
             self.drain_ownership(now);
             self.ring_commands.push_back(Wish::WithdrawVotes);
-            Shutdown::Resigning { until: now + LEAVE_DELAY, early: None }
+            Shutdown::Resigning { until: now + LEAVE_DELAY, early: false }
         } else {
-            Shutdown::Resigning { until: now + RESIGNATION_TIMEOUT, early: Some(awaited) }
+            Shutdown::Resigning { until: if must_be_told { now + RESIGNATION_TIMEOUT } else { now }, early: true }
         };
     }
 }

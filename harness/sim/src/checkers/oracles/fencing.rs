@@ -2,7 +2,7 @@
 //!
 //! It is enough that it has been off since it was last in service. A watchdog does not reset a machine that waits for
 //! its first quorum, nor one whose cluster was shut down with nothing active on it. Nor does it reset one that keeps
-//! its quorum because of an old node list, which is a limit in `docs/guarantees.md`.
+//! its quorum because of an old node list, which an assumption in `docs/guarantees.md` rules out.
 
 use super::Oracles;
 use crate::{NodeIx, Simulation};
