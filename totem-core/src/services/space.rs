@@ -240,6 +240,17 @@ impl Services {
         self.is_open() && self.others_suffice(ahead, |report| report.intact)
     }
 
+    /// Whether a request removes one of two voters while the other relies on its file for an overwrite.
+    fn removes_last_copy(&self, request: &Request) -> bool {
+        let What::Operation(Operation::Voter { node, votes: false, .. }) = &request.what else { return false };
+        let voters = &self.replica.ledger.voters;
+        // This member's own report may still be in flight.
+        let report = |voter: &NodeId| if *voter == self.me { self.own_space() } else { self.space_of(voter).copied() };
+        voters.len() == 2
+            && voters.contains(node)
+            && voters.iter().filter(|voter| *voter != node).filter_map(report).any(|it| it.queued || !it.intact)
+    }
+
     // ---- requests ----------------------------------------------------------------------------------------------
 
     /// Whether a request that was made at `since` can be sent now, behind so many others with so many bytes.
@@ -248,6 +259,9 @@ impl Services {
     /// It will not fit on the volumes of a majority.
     pub(super) fn has_space(&self, request: &Request, since: Duration, ahead: (usize, usize)) -> Result<bool, Refusal> {
         let Some(least) = self.disk.space.reports.values().map(|report| report.free).min() else { return Ok(true) };
+        if self.removes_last_copy(request) {
+            return Ok(false);
+        }
         let (bytes, data) = ((request.size() + ahead.1 + (ahead.0 + 1) * REQUEST_OVERHEAD) as u64, self.data_bytes());
         let has_plenty = |report: &SpaceReport| report.free > report.capacity / 8 * 5;
         if least / 8 > data + bytes * self.hellos.len() as u64 && self.disk.space.reports.values().all(has_plenty) {

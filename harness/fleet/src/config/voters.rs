@@ -31,12 +31,6 @@ fn spare(present: usize, voters: usize) -> Option<usize> {
     present.checked_sub(voters / 2 + 1)
 }
 
-/// Whether every majority of one set shares a member with every majority of the other.
-fn majorities_intersect(a: &BTreeSet<NodeId>, b: &BTreeSet<NodeId>) -> bool {
-    let needed_in_common = |own: &BTreeSet<_>, other| (own.len() / 2 + 1).saturating_sub(own.difference(other).count());
-    needed_in_common(a, b) + needed_in_common(b, a) > a.intersection(b).count()
-}
-
 impl Core {
     /// Adds this member as a voter, or removes a voter that has left or that no member lists any more.
     pub(crate) fn update_voters(&mut self) {
@@ -57,7 +51,7 @@ impl Core {
         let gone = self.unlisted_voters(&voters).pop_first();
         let gone = gone.or_else(|| self.lost_newcomer(&voters));
         let request = match gone.filter(|_| !is_leaving).or_else(|| self.departed_voter()) {
-            _ if !voters.contains(&me) && (is_leaving || self.defers_vote()) => return,
+            _ if !voters.contains(&me) && is_leaving => return,
             _ if !voters.contains(&me) && self.may_be_removed(now) => {
                 return self.reconfiguration.votes.postponed = true;
             }
@@ -79,22 +73,6 @@ impl Core {
     pub(crate) fn has_vote(&self) -> bool {
         let is_pending = self.reconfiguration.votes.pending.is_some() && !self.reconfiguration.votes.is_voter;
         !is_pending && self.services.voters().contains(&Config::number(&self.config.name))
-    }
-
-    /// Whether this member, which has no vote, waits for the voters to get a list that names it. Without a state
-    /// directory they can restart with their old lists and no memory of it, so every majority of the voters must still
-    /// share a member with every majority of those lists.
-    pub(crate) fn defers_vote(&self) -> bool {
-        let (me, mut voters) = (Config::number(&self.config.name), self.services.voters());
-        if self.services.is_durable() || voters.contains(&me) || self.changed_members().any(|node| node == me) {
-            return false;
-        }
-        let lists =
-            self.introductions().filter(|(node, theirs)| voters.contains(node) && !theirs.members.contains(&me));
-        let lists = Vec::from_iter(lists.map(|(_, theirs)| &theirs.members));
-        // New members decide at the same time, so those before this one in the list count as voters already.
-        voters.extend(self.config.voters().take_while(|node| *node != me).chain([me]));
-        lists.into_iter().any(|list| !majorities_intersect(&voters, list))
     }
 
     pub(crate) fn resume_voter_update(&mut self) {

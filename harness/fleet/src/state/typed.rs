@@ -281,7 +281,7 @@ impl<S: StateMachine> TypedState<S> {
 impl Fleet {
     /// Registers a replicated state machine. All members must use the same name and initial value. That value counts
     /// only until the first command, or above 64 KiB until the first snapshot is stored. It is used as serde reads it
-    /// back.
+    /// back. Do not send the first command during a deploy that changes it.
     ///
     /// It runs on its own thread, as with [`replicated_slow`](Fleet::replicated_slow). Logs call it `typed/NAME`, and
     /// it is independent of any [`State`](crate::State) called `NAME`.

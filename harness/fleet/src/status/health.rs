@@ -20,8 +20,7 @@ pub struct Health {
     /// peers do not affect liveness.
     pub live: bool,
     /// Whether the member has the state, a vote, a working disk and quorum. A [read-only](crate::Config::read_only)
-    /// member is ready if it follows such a member. A new member without a state directory is ready while its vote
-    /// waits for the others to get the new list. Leadership does not affect readiness.
+    /// member is ready if it follows such a member. Leadership does not affect readiness.
     pub ready: bool,
     /// The details.
     pub view: View,
@@ -69,9 +68,7 @@ impl Core {
         let (health, roster) = (self.services.health(), self.roster.borrow().clone());
         let hangs = health.writing_since.is_some_and(|since| now > since + WRITE_TIMEOUT);
         let writable = self.shared.can_act() && self.shared.view.borrow().iter().all(|view| view.awaited.is_empty());
-        // The rollout that ends a deferral waits for this member to be ready.
-        let is_member = self.upstream.is_some() || (health.caught_up && (self.has_vote() || self.defers_vote()));
-        let has_state = self.services.has_state() && is_member;
+        let has_state = self.services.has_state() && (self.upstream.is_some() || (health.caught_up && self.has_vote()));
         let ready = writable && has_state && self.leave_deadline.is_none() && !hangs && health.stopped.is_empty();
 
         let mut troubles =

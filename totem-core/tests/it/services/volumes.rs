@@ -409,6 +409,28 @@ fn two_voters_lose_nothing_in_a_power_failure_during_an_overwrite() {
     }
 }
 
+#[test]
+fn the_second_voter_keeps_its_vote_until_the_first_has_overwritten_its_file() {
+    for sender in 0..2 {
+        let mut world = shrunken(2);
+        world.write_ms = 20;
+        for step in 0.. {
+            assert!(step < 40_000);
+            if world.machines[0].disk.is_overwriting() {
+                break;
+            }
+            if step % 20 == 0 {
+                world.request(0, Request::current());
+            }
+            world.run(ms(1));
+        }
+        world.request(sender, Request::remove_voter(id(1)));
+        let voters = |world: &World| world.services(0).unwrap().voters().len();
+        world.wait_for("the removal", ms(1), ms(10_000), |world| voters(world) == 1);
+        assert!(!world.machines[0].disk.is_overwriting());
+    }
+}
+
 /// The remaining voter has missed a write that the removed one has stored.
 #[test]
 fn no_file_is_overwritten_beside_one_voter_that_is_behind() {

@@ -24,10 +24,10 @@ fn add_pods(world: &mut World, count: usize) -> Result<(), Stuck> {
 }
 
 fn grow(world: &mut World, count: usize) -> Result<(), Stuck> {
-    let before = world.members().len();
+    let old = Vec::from_iter(world.members().into_iter().rev());
     add_pods(world, count)?;
     world.await_ready()?;
-    world.roll_out_old_pods(before, ms(300))
+    world.roll_out(&old, ms(300))
 }
 
 #[test]
@@ -292,67 +292,23 @@ fn a_rollout_replaces_a_member_that_still_runs() {
     });
 }
 
-/// Starts a majority of an old list of this length. The caller then kills those pods, so without `state_dir` only the
-/// earlier writes have to stay.
-fn run_with_old_list(world: &mut World, length: usize, time: Duration) -> Result<(), Stuck> {
-    let earlier = world.oracle().acknowledged.clone();
-    let new = std::mem::replace(&mut world.setup.members, (0..length).collect());
-    (0..=length / 2).try_for_each(|pod| world.start(pod))?;
-    world.setup.members = new;
-    world.run(time);
-    world.oracle().acknowledged = earlier;
-    Ok(())
-}
-
-/// It has no state and lists only itself, so nothing tells it of the others.
-fn evict_first_pod(world: &mut World) -> Result<(), Stuck> {
-    world.await_ready()?;
-    (1..3).for_each(|pod| world.freeze_resolver(pod, seconds(10)));
-    world.delete(&[0], Exit::Leaves);
-    run_with_old_list(world, 1, seconds(15))?;
-    world.delete(&[0], Exit::IsKilled);
-    Ok(())
-}
-
+/// A choice in `docs/guarantees.md`. The first pod has no state and lists only itself, so nothing tells it of the others.
 #[test]
-fn the_first_pod_may_be_evicted_with_its_old_list_without_state_dir() {
-    check(Setup { state_dir: false, ..Setup::new(StatefulSet, 1) }, |world| {
-        add_pods(world, 3)?;
-        evict_first_pod(world)
-    });
-}
-
-/// The choice in `docs/guarantees.md`: `add_member` gives a vote at once.
-#[test]
-fn after_add_member_without_state_dir_an_old_list_starts_a_second_fleet() {
-    let world = super::run(0, Setup { state_dir: false, ..Setup::new(HostNames, 1) }, |world| {
+fn after_growing_without_state_dir_an_old_list_starts_a_second_fleet() {
+    let world = super::run(0, Setup { state_dir: false, ..Setup::new(StatefulSet, 1) }, |world| {
         world.bootstrap()?;
-        (1..3).try_for_each(|pod| world.add_member(0, pod).and_then(|()| world.await_ready()))?;
-        evict_first_pod(world)
+        add_pods(world, 3)?;
+        world.await_ready()?;
+        (1..3).for_each(|pod| world.freeze_resolver(pod, seconds(10)));
+        world.delete(&[0], Exit::Leaves);
+        let new = std::mem::replace(&mut world.setup.members, [0].into());
+        world.start(0)?;
+        world.setup.members = new;
+        world.run(seconds(15));
+        world.delete(&[0], Exit::IsKilled);
+        Ok(())
     });
     assert!(world.oracle().broken.iter().any(|(rule, _)| *rule == Rule::OneHolder));
-}
-
-#[test]
-fn most_old_members_may_restart_apart_with_their_old_list_without_state_dir() {
-    // The new members are admitted, or the third member lists them already.
-    for restarted in [&[][..], &[2]] {
-        check(Setup { state_dir: false, ..Setup::new(Addresses, 3) }, |world| {
-            world.setup.members = (0..5).collect();
-            for &pod in restarted {
-                world.stop(&[pod], Exit::Leaves);
-                world.start(pod)?;
-                world.run(seconds(5));
-            }
-            (3..5).try_for_each(|pod| world.start(pod))?;
-            world.await_ready()?;
-            world.cut_off(&[0, 1]);
-            world.stop(&[0, 1], Exit::IsKilled);
-            run_with_old_list(world, 3, seconds(8))?;
-            world.stop(&[0, 1], Exit::IsKilled);
-            Ok(())
-        });
-    }
 }
 
 #[test]

@@ -204,16 +204,7 @@ impl World {
             self.start(pod)?;
         }
         self.await_ready()?;
-        self.roll_out_old_pods(before.min(replicas), downtime)
-    }
-
-    /// Gives the first pods the new list, from the highest ordinal down.
-    pub(super) fn roll_out_old_pods(&mut self, count: usize, downtime: Duration) -> Done {
-        if count == 1 && !self.setup.state_dir {
-            self.note("the others wait for the first pod, which may come back with its old list and act alone");
-            self.oracle().bystanders.clear();
-        }
-        self.roll_out(&Vec::from_iter((0..count).rev()), downtime)
+        self.roll_out(&Vec::from_iter((0..before.min(replicas)).rev()), downtime)
     }
 
     pub(super) fn add_member(&mut self, caller: usize, pod: usize) -> Done {
