@@ -137,17 +137,9 @@ impl Member {
         if is_expected && (!is_excluded || header.kind == Kind::Multicast) {
             return true;
         }
-        let context = self.context();
-        let monitor = &mut self.connectivity.monitor;
-        // The others may not list the sender, which would then draw this member away from them. If they do, their joins
-        // name it.
-        if !is_expected && !context.flags.abstains && monitor.has_minority_list(&context) {
-            monitor.alert(self.now, &context);
-            return false;
-        }
         let Some(theirs) = monitor.flags_of(place).filter(|flags| !flags.abstains) else { return true };
-        let is_admitted = monitor.admitted().contains(place);
-        if !monitor.is_enabled(&context) {
+        let (is_admitted, context) = (monitor.admitted().contains(place), self.context());
+        if !self.connectivity.monitor.is_enabled(&context) {
             return true;
         }
         let needs_admission = match (context.flags.has_quorum, theirs.has_quorum) {
@@ -159,7 +151,7 @@ impl Member {
         };
         let passes = !is_excluded && (is_admitted || !needs_admission);
         if !passes {
-            monitor.alert(self.now, &context);
+            self.connectivity.monitor.alert(self.now, &context);
         }
         passes
     }

@@ -153,13 +153,6 @@ impl Monitor {
             && (context.members & self.others()).iter().all(|at| !self.paths[at].flags.abstains)
     }
 
-    /// Whether most members of a ring with quorum share a node list that this one lacks.
-    pub(super) fn has_minority_list(&self, context: &Context) -> bool {
-        let lists = (context.members & self.others()).iter().filter_map(|at| self.paths[at].list);
-        let is_common = |list| lists.clone().filter(|&it| it == list).count() * 2 > context.members.len() as usize;
-        context.flags.has_quorum && lists.clone().any(|list| list != self.list && is_common(list))
-    }
-
     // ---- inputs ------------------------------------------------------------------------------------------------
 
     /// A join or merge detect has come, with or without the marker.
@@ -196,7 +189,6 @@ impl Monitor {
 
     pub(super) fn handle_probe(&mut self, now: Duration, mut probe: Probe, is_in_ring: bool, timing: Timing) {
         let Some(from) = self.place_of(probe.from).filter(|&from| from != self.place) else { return };
-        self.paths[from].list = Some(probe.list);
         if probe.list != self.list {
             let flags = Flags { abstains: true, ..probe.report.flags };
             (probe.report, probe.faults) = (Report { flags, ..Report::default() }, Vec::new());

@@ -57,8 +57,6 @@ pub(super) struct Path {
     pub(super) supports: Option<bool>,
     /// What it last said about itself.
     pub(super) flags: Flags,
-    /// The digest of the node list in its last probe.
-    pub(super) list: Option<u32>,
     /// Its last probe, and when that came.
     last: Option<(Probe, Duration)>,
     pub(super) state: State,

@@ -534,6 +534,12 @@ impl Member {
         if lists.contacts.is_some() && !ring.contains(&from) && ring.len() * 2 > self.config.peers.len() {
             return false;
         }
+        // This member may be the outdated one, and list a node that the others have removed. It would be fenced if it
+        // gave up a ring with quorum for a smaller one.
+        let gained = advert.ring.iter().filter(|node| !ring.contains(node)).count().max(1);
+        if against.len() > gained && self.votes.as_ref().is_some_and(|votes| votes.is_quorate()) {
+            return false;
+        }
         // Of two that do not reach each other, the one stays whose list is that of this member.
         let odd = against.iter().all(|node| !lists.agree(me, *node));
         let now = self.now;
