@@ -64,6 +64,11 @@ impl Requests {
         self.next_timeout
     }
 
+    /// The requests in flight, and the first unsent one.
+    pub(super) fn sent_and_next(&self) -> impl Iterator<Item = &Request> {
+        self.pending.iter().take(self.in_flight + 1).map(|it| &it.request)
+    }
+
     /// The requests that have waited at least so long to be sent.
     pub(super) fn unsent_for(&self, wait: Duration, now: Duration) -> impl Iterator<Item = &Request> {
         let unsent = self.pending.iter().skip(self.in_flight);

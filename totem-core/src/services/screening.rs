@@ -39,6 +39,8 @@ pub(super) struct Details {
     pub(super) leases: Option<KnownLeases>,
     /// One of its states has replayed commands to another result.
     pub(super) replay_differs: bool,
+    /// A member without a vote was in its replica's last view, and is absent. That one may have got a vote since.
+    pub(super) lacks_non_voter: bool,
 }
 
 /// What a member's replica says about leases that others may have forgotten. [SV-12.16]
@@ -71,6 +73,7 @@ impl Wire for Details {
         ((self.cluster, self.nonce), (self.unverified, self.damaged)).put(out);
         ((self.diverged, self.slow), (self.existing, self.state_version)).put(out);
         ((self.provenance, self.restored), (self.leases, self.replay_differs)).put(out);
+        self.lacks_non_voter.put(out);
     }
 
     fn take(from: &mut Bytes) -> Result<Self, Malformed> {
@@ -80,6 +83,7 @@ impl Wire for Details {
         let is_older = from.is_empty();
         let (provenance, restored) = if is_older { (None, false) } else { Wire::take(from)? };
         let (leases, replay_differs) = if from.is_empty() { (None, false) } else { Wire::take(from)? };
+        let lacks_non_voter = !from.is_empty() && Wire::take(from)?;
         Ok(Self {
             cluster,
             nonce,
@@ -94,6 +98,7 @@ impl Wire for Details {
             is_older,
             leases,
             replay_differs,
+            lacks_non_voter,
         })
     }
 }
@@ -319,12 +324,18 @@ impl Screening {
         let lost = count(&|hello, details| details.damaged || !(has_history(hello) || details.unverified.is_some()));
         let any = |test: fn(&Details) -> bool| self.details.values().any(test);
         let waits_for_all = best.remember && present < best.voters.len();
+        // Half of the voters and a new one are a majority, which the other half may not have heard of.
+        let may_have_grown = best.remember
+            && lost * 2 >= best.voters.len()
+            && self.details.values().all(|details| details.leases.is_some())
+            && any(|details| details.lacks_non_voter);
         if present < needed {
             Some(Primary::NoMajority { present, needed })
         } else if best.remember && lost >= needed && any(|details| details.damaged) {
             // These may have been the only ones that had stored some change.
             Some(Primary::Damaged { lost, voters: best.voters.len() })
         } else if (waits_for_all && any(|details| details.damaged || details.unverified.is_some()))
+            || may_have_grown
             || (lost == present && any(|details| details.existing))
         {
             Some(Primary::NoMemory { remember, needed })

@@ -136,7 +136,10 @@ impl Services {
             compacted: if self.can_compact() { capacity.saturating_sub(self.data_bytes()) } else { 0 },
             intact: disk.is_intact,
             failing: disk.is_failing,
-            queued: self.needs_overwrite() || disk.rewrite.prepares_overwrite() || disk.is_restoring_file(),
+            queued: self.needs_overwrite()
+                || disk.rewrite.prepares_overwrite()
+                || disk.is_restoring_file()
+                || self.gives_up_second_vote(),
             waiting: disk.space.waiting,
         })
     }
@@ -240,15 +243,30 @@ impl Services {
         self.is_open() && self.others_suffice(ahead, |report| report.intact)
     }
 
-    /// Whether a request removes one of two voters while the other relies on its file for an overwrite.
-    fn removes_last_copy(&self, request: &Request) -> bool {
-        let What::Operation(Operation::Voter { node, votes: false, .. }) = &request.what else { return false };
+    /// The voter that a request removes, if that leaves a single one.
+    fn removed_second_voter(&self, request: &Request) -> Option<NodeId> {
+        let What::Operation(Operation::Voter { node, votes: false, .. }) = request.what else { return None };
         let voters = &self.replica.ledger.voters;
+        (voters.len() == 2 && voters.contains(&node)).then_some(node)
+    }
+
+    /// Whether this member is about to give up the second vote. The other voter must not rely on its file then, so it
+    /// takes a turn in the queue.
+    fn gives_up_second_vote(&self) -> bool {
+        self.replica.ledger.voters.len() == 2
+            && self.requests.sent_and_next().any(|request| self.removed_second_voter(request) == Some(self.me))
+    }
+
+    /// Whether a request removes one of two voters while the other may rely on its file for an overwrite.
+    fn removes_last_copy(&self, request: &Request) -> bool {
+        let Some(removed) = self.removed_second_voter(request) else { return false };
+        if removed == self.me && self.disk.space.capacity.is_some() {
+            return self.disk.space.queue.first() != Some(&self.me) || !self.disk.space.sent.queued;
+        }
         // This member's own report may still be in flight.
         let report = |voter: &NodeId| if *voter == self.me { self.own_space() } else { self.space_of(voter).copied() };
-        voters.len() == 2
-            && voters.contains(node)
-            && voters.iter().filter(|voter| *voter != node).filter_map(report).any(|it| it.queued || !it.intact)
+        let remaining = self.replica.ledger.voters.iter().filter(|voter| **voter != removed);
+        remaining.filter_map(report).any(|report| report.queued || !report.intact)
     }
 
     // ---- requests ----------------------------------------------------------------------------------------------
@@ -266,6 +284,11 @@ impl Services {
         let has_plenty = |report: &SpaceReport| report.free > report.capacity / 8 * 5;
         if least / 8 > data + bytes * self.hellos.len() as u64 && self.disk.space.reports.values().all(has_plenty) {
             return Ok(true);
+        }
+        // Commands are data until their state's next snapshot, and a single voter never regains space for a copy.
+        let takes_last_space = self.snapshot_fits() && copy_space(data + bytes) + bytes > self.free_bytes();
+        if request.frees_space && self.replica.ledger.voters.len() == 1 && takes_last_space {
+            return Ok(self.now >= since.saturating_add(MAX_DELAY));
         }
         let growth = self.growth(request, ahead.1 as u64);
         let fit = |node| self.space_of(node).map_or(Fit::Now, |report| self.fit(report, bytes, growth));

@@ -128,6 +128,7 @@ impl Core {
         let running = listed().find(|theirs| is_new_to(theirs) && !theirs.voters.is_empty() && !theirs.is_provisional);
         let rule = running.map_or_else(|| self.bootstrap_rule(), |it| BootstrapRule::Join(it.voters.clone()));
         let omitting = listed().filter(|theirs| !theirs.members.contains(&me)).count();
+        let listing = 1 + listed().filter(|theirs| theirs.members.contains(&me)).count();
         self.services.set_bootstrap_rule(self.clock.now(), rule);
         let awaited = self.services.awaited_for_bootstrap().into_iter().map(|node| roster.name(node));
         let awaited = Vec::from_iter(awaited.filter(|_| self.config.is_stateful_set).collect::<BTreeSet<_>>());
@@ -136,7 +137,7 @@ impl Core {
 
         let has_vote = self.reconfiguration.votes.is_voter && self.has_vote();
         let (admission, state) = (&mut self.reconfiguration.admission, self.services.is_provisional());
-        admission.is_complete |= has_vote && omitting * 2 < members.len();
+        admission.is_complete |= has_vote && listing * 2 > members.len();
         let mut own = Introduction::default();
         (own.name, own.addresses, own.members) = (self.config.name.clone(), roster.own().to_vec(), members);
         own.voters = state.map(|_| self.services.voters()).unwrap_or_default();

@@ -176,6 +176,48 @@ async fn a_command_that_frees_space_passes_when_the_volume_is_full() {
     world.run(notes.command(&add)).await.unwrap();
 }
 
+#[tokio::test]
+async fn many_commands_that_free_space_leave_a_single_voter_space_for_a_snapshot() {
+    #[derive(Default, Serialize, Deserialize)]
+    struct Ids(std::collections::BTreeSet<String>);
+
+    #[derive(Serialize, Deserialize)]
+    enum Command {
+        Add(Vec<String>),
+        Delete(String),
+    }
+
+    impl StateMachine for Ids {
+        type Command = Command;
+        type Reply = ();
+
+        fn apply(&mut self, command: Command, _: &Context) {
+            match command {
+                Command::Add(ids) => self.0.extend(ids),
+                Command::Delete(id) => _ = self.0.remove(&id),
+            }
+        }
+
+        fn frees_space(command: &Command) -> bool {
+            matches!(command, Command::Delete(_))
+        }
+    }
+
+    let mut world = World::with_capacity(1, true, 200_000).await;
+    let ids = world.run(world.fleet(0).state("ids", Ids::default())).await.unwrap();
+    let (id, mut total) = (|n: usize| format!("{n:036}"), 0);
+    while world.run(ids.command(&Command::Add((total..total + 50).map(id).collect()))).await.is_ok() {
+        total += 50;
+        world.pause(500).await;
+    }
+    world.pause(5000).await;
+    for n in 0..total / 2 {
+        world.run(ids.command(&Command::Delete(id(n)))).await.unwrap();
+    }
+    world.pause(60_000).await;
+    world.run(ids.command(&Command::Add(vec![id(0)]))).await.unwrap();
+}
+
 async fn assert_reported(world: &mut World, count: usize, version: u32) {
     (0..count).for_each(|i| world.start(i, version));
     world.pause(5000).await;

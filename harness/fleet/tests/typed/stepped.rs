@@ -9,6 +9,7 @@ use totem_core::services::Write;
 struct Machine {
     process: Option<(Stepped, Fleet)>,
     file: Vec<u8>,
+    has_failed: bool,
     commit: Option<Bytes>,
     ring_sequence: u64,
     run: u64,
@@ -85,6 +86,18 @@ impl World {
                 Effect::Transmit(to, datagram) => sent.push((to, datagram)),
                 Effect::Ring(number) => machine.ring_sequence = number,
                 Effect::Write(ticket, write, commit) => {
+                    let needed = match &write {
+                        Write::Append(_) if machine.has_failed => continue,
+                        Write::Append(bytes) | Write::Replace(bytes) => machine.file.len() + bytes.len(),
+                        Write::Overwrite(bytes) => bytes.len(),
+                        Write::Resume { len, bytes, .. } => *len as usize + bytes.len(),
+                        _ => 0,
+                    };
+                    machine.has_failed = needed as u64 > self.capacity;
+                    if machine.has_failed {
+                        member.handle_stored(self.now, Err("no space left on device".to_owned()));
+                        continue;
+                    }
                     match write {
                         Write::Append(bytes) => machine.file.extend_from_slice(&bytes),
                         Write::Replace(bytes) | Write::Overwrite(bytes) => machine.file = bytes.into(),

@@ -431,6 +431,59 @@ fn the_second_voter_keeps_its_vote_until_the_first_has_overwritten_its_file() {
     }
 }
 
+#[test]
+fn no_overwrite_begins_while_the_removal_of_the_second_voter_is_in_flight() {
+    for (sender, offset) in (0..2).flat_map(|sender| (0..6).map(move |offset| (sender, offset))) {
+        let mut world = with_volumes(&[VOLUME, 10 * VOLUME]);
+        assert!((0..30).all(|key| put(&mut world, key, VALUE)) && (0..5).all(|_| put(&mut world, 0, VALUE)));
+        world.run(ms(100));
+        world.write_ms = 50;
+        world.resize(0, file_len(&world, 0) + 5 * VALUE);
+        world.run(ms(2) / 5 * offset);
+        world.request(sender, Request::remove_voter(id(1)));
+        let voters = |world: &World| world.services(1).unwrap().voters().len();
+        for _ in 0..1000 {
+            world.run(ms(1));
+            assert!(voters(&world) == 2 || !world.machines[0].disk.is_overwriting(), "{sender}, {offset}");
+        }
+        assert_eq!(voters(&world), 1);
+    }
+}
+
+/// The second member has never stored that the third has a vote. [SV-19] rule 8
+#[test]
+fn a_file_that_names_two_voters_and_a_lost_one_wait_for_the_member_that_was_joining() {
+    for is_emptied in [false, true] {
+        let mut world = with_volumes(&[VOLUME, 10 * VOLUME, 10 * VOLUME]);
+        assert!(is_done(&mut world, Request::remove_voter(id(2))));
+        world.run(ms(500));
+        world.machines[1].disk.hangs_until = world.net.now + ms(600_000);
+        assert!(is_done(&mut world, Request::add_voter(id(2))));
+        assert!((0..55).all(|key| put(&mut world, key, VALUE)));
+        world.write_ms = 10;
+        for step in 0.. {
+            assert!(step < 20_000);
+            if world.machines[0].disk.is_overwriting() {
+                break;
+            }
+            if step % 20 == 0 {
+                world.request(0, Request::write(Batch::new().put("0", vec![2; VALUE])));
+            }
+            world.run(ms(1));
+        }
+        world.machines[0].disk.files.state.clear();
+        world.machines[1].disk.hangs_until = world.net.now;
+        (0..2).for_each(|i| world.machines[i].disk.writes.clear());
+        (0..3).for_each(|i| world.crash(i, i == 0 && is_emptied));
+        (0..2).for_each(|i| world.start(i));
+        world.run(ms(8000));
+        assert!(!world.services(1).unwrap().is_primary());
+        world.start(2);
+        world.run(ms(15_000));
+        assert!((0..3).all(|i| (0..55).all(|key| has(&world, i, &key.to_string()))));
+    }
+}
+
 /// The remaining voter has missed a write that the removed one has stored.
 #[test]
 fn no_file_is_overwritten_beside_one_voter_that_is_behind() {

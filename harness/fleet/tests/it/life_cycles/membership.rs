@@ -326,6 +326,27 @@ fn all_members_vote_after_growing_without_state_dir() {
     }
 }
 
+/// The absent old pod must not count as one that lists them.
+#[test]
+fn new_members_that_have_lost_their_votes_before_the_rollout_are_admitted_again() {
+    for naming in [StatefulSet, Addresses] {
+        check(Setup::new(naming, 3), |world| {
+            world.stop(&[0], Exit::Leaves);
+            (3..5).for_each(|pod| world.pods[pod].is_new = true);
+            add_pods(world, 5)?;
+            world.run(seconds(3));
+            let new = std::mem::replace(&mut world.setup.members, (0..3).collect());
+            world.start(0)?;
+            world.setup.members = new;
+            world.await_ready()?;
+            world.run(seconds(3));
+            world.cut_off(&[3, 4]);
+            world.run(seconds(3));
+            Ok(())
+        });
+    }
+}
+
 #[test]
 fn an_empty_member_admits_no_removed_one() {
     check(Setup { state_dir: false, ..Setup::new(Addresses, 5) }, |world| {
