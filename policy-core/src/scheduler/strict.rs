@@ -33,6 +33,8 @@ pub(crate) struct Strict {
 
     /// The targets of interrupted migrations whose state is not known until all histories are read.
     pub(crate) migration_ends: Vec<(ResourceIx, NodeIx)>,
+    /// The resources, sources and targets of migrations that lack the `migrate_from` of a remote node that is unread.
+    pub(crate) half_migrated: Vec<(ResourceIx, NodeIx, NodeIx)>,
     /// Remote hosts that were fenced, and not connected since. They are neither used nor fenced again.
     pub(crate) fenced_hosts: BTreeSet<NodeIx>,
     /// Nodes that cannot be unfenced.

@@ -143,14 +143,28 @@ fn is_outdated(m: &Model, case: &Case, target: Symbol, from: EntryIx) -> bool {
 /// The resource may be active on this node. If that is a remote node or guest, it may not count as online yet, because
 /// their histories are read last.
 fn suspect(m: &mut Model, case: &Case, name: Symbol) {
-    let is_unread = |&node: &NodeIx| m[node].is_remote_type() && !m[node].is(NodeFlags::UNPACKED);
-    if let Some(node) = m.node(m.text(name)).filter(is_unread).filter(|_| m.strict.enabled) {
+    if let Some(node) = unread_node(m, name) {
         m.strict.migration_ends.push((case.r, node));
     }
 }
 
-/// Has resources stopped on the remote nodes where an interrupted migration may have left them.
+fn unread_node(m: &Model, name: Symbol) -> Option<NodeIx> {
+    m.node(m.text(name)).filter(|&it| m.strict.enabled && m[it].is_remote_type() && !m[it].is(NodeFlags::UNPACKED))
+}
+
+/// Continues the migrations that only lack the `migrate_from` of a working remote node. Has resources stopped on the
+/// remote nodes where any other interrupted migration may have left them.
 pub(super) fn recover_on_remote_nodes(m: &mut Model) {
+    for (r, source, target) in std::mem::take(&mut m.strict.half_migrated) {
+        if !m[target].online() || m[target].unclean() {
+            fail(m, r);
+            continue;
+        }
+        if !m[r].active.contains(&target) {
+            super::active::add(m, r, target, false);
+        }
+        (m[r].partial_source, m[r].partial_target) = (Some(source), Some(target));
+    }
     for (r, node) in std::mem::take(&mut m.strict.migration_ends) {
         if (m[node].online() || m[node].unclean()) && !m[r].active.contains(&node) {
             m[r].role = Role::Started;
@@ -238,7 +252,12 @@ pub(super) fn migrate_to_succeeded(m: &mut Model, case: &Case) {
                 begin_partial(m, case, source, node);
             }
         }
-        None if !source_newer => fail(m, case.r),
+        None if !source_newer => match online_node(m, source).zip(unread_node(m, target)) {
+            Some((from, to)) if !target_newer && !unknown_on(m, case, target) => {
+                m.strict.half_migrated.push((case.r, from, to));
+            }
+            _ => fail(m, case.r),
+        },
         None => {}
     }
 }
