@@ -347,7 +347,10 @@ impl Fencer {
         for duplicate in duplicates {
             let Some(operation) = self.operations.get_mut(&duplicate) else { continue };
             operation.duplicate_of = None;
-            let goes_on = record.state == OperationState::Failed && operation.record.action != record.action;
+            // If the target is present, the coordinator decides again whether it has to be fenced.
+            let is_present = self.peers.iter().any(|peer| peer.eq_ignore_ascii_case(&record.target));
+            let goes_on =
+                record.state == OperationState::Failed && operation.record.action != record.action && !is_present;
             if let Some(request) = operation.local_request.clone().filter(|_| goes_on) {
                 self.begin(now, &duplicate, request.clone(), Some(request), None);
                 continue;

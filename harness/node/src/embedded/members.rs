@@ -231,7 +231,8 @@ impl Services {
         let m = Model::read(self.cib(), &options).map_err(|error| error.to_string())?;
         let state = m.node(name).map(|node| &m[node]);
         // After a restart of the cluster, the record knows nothing, and a member that has not been seen is unclean.
-        let awaits_fencing = state.is_some_and(|it| it.unclean()) || !self.ownership.is_accounted_for(id);
+        let is_accounted_for = self.ownership.is_settled() && self.ownership.is_accounted_for(id);
+        let awaits_fencing = state.is_some_and(|it| it.unclean()) || !is_accounted_for;
         if state.is_some_and(|it| it.online()) || (awaits_fencing && m.options.fencing_enabled) {
             return Err(format!("services may still run on {name}: wait until it has been shut down or fenced"));
         }

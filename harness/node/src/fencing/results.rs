@@ -140,7 +140,7 @@ impl Services {
     pub(crate) fn fencing_ended(&mut self, now: Duration, mut record: Record) {
         // Pacemaker and older releases pass the name on as it was typed.
         record.target = self.canonical_name(&record.target);
-        self.note_fencing_result(&record);
+        self.note_fencing_result(now, &record);
         let outcome = translate::outcome(&record, &self.config.name);
         let Some(id) = self.member_named(&record.target) else {
             return self.remote_fencing_ended(now, &record, &outcome);

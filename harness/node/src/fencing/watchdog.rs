@@ -369,9 +369,12 @@ impl Services {
     }
 
     /// An administrator has confirmed that a member is off.
-    pub(crate) fn end_withdrawal(&mut self, id: u32) {
-        if id != self.config.id && self.promises.handle_confirmation(id) {
+    pub(crate) fn end_withdrawal(&mut self, now: Duration, id: u32) {
+        if id != self.config.id {
+            // The CIB may still lack an earlier confirmation.
+            self.promises.handle_confirmation(id);
             self.watchdogs.confirmed.insert(id, None);
+            self.copy_confirmed_promises(now);
         }
     }
 

@@ -7,6 +7,7 @@ use super::{machine, member_id};
 use crate::Services;
 use cib_core::xml::{Document, XmlNode};
 use harness_ownership::Name;
+use policy_core::scheduler::model::{NodeFlags, ResourceFlags, base_name};
 use std::time::Duration;
 
 /// The resources and targets of the migrations that had not ended at the last plan, which did not know of them.
@@ -59,7 +60,7 @@ impl Services {
     }
 
     /// The absent members that a migration may have reached after a fencing has deleted their histories.
-    pub(crate) fn targets_since_fencing(&self) -> Vec<String> {
+    pub(crate) fn targets_since_fencing(&self, now: Duration) -> Vec<String> {
         let (cib, record) = (self.cib(), &self.ownership.record);
         let targets = record.targets().filter(|_| self.ownership.is_shared() && record.is_settled());
         let absent = targets.filter(|(_, target)| member_id(target).is_some_and(|id| !self.in_group.contains(&id)));
@@ -68,7 +69,15 @@ impl Services {
             state.is_some_and(|state| history_in(cib, state, resource).is_none())
         };
         let named = absent.map(|(resource, target)| (resource, self.name_of_machine(target)));
-        named.filter(lacks_history).map(|(_, node)| node).collect()
+        let found: Vec<_> = named.filter(lacks_history).collect();
+        let Some(m) = (!found.is_empty()).then(|| self.read_model(now)).flatten() else { return Vec::new() };
+        // The claim of a target lasts as long as the resource runs there, and a refresh deletes histories, too.
+        let is_due = |(resource, node): &(&Name, String)| {
+            let mut managed = m.resources.iter().filter(|it| it.is(ResourceFlags::MANAGED));
+            managed.any(|it| base_name(m.text(it.id)) == base_name(resource))
+                && m.node(node).is_some_and(|it| !m[it].is(NodeFlags::MAINTENANCE))
+        };
+        found.into_iter().filter(is_due).map(|(_, node)| node).collect()
     }
 
     /// Plans again when such a migration has ended. That is ordered before the result that would let the plan go on.

@@ -120,10 +120,17 @@ impl Ownership {
         self.record.is_target(resource, &machine(me, remote))
     }
 
+    /// Whether the record has been merged since the last change of the membership.
+    pub(crate) fn is_settled(&self) -> bool {
+        self.record.is_settled()
+    }
+
     /// Whether an absent member is known to grant no claim, because it has finished its shutdown or was fenced.
     pub(crate) fn has_left(&self, id: NodeId) -> bool {
         let name = member(id);
-        self.record.is_settled() && self.record.unaccounted().all(|node| *node != name)
+        // An in-sync replica is complete during a merge, too. The plan for a change of the ring is often made then.
+        let is_known = self.record.is_settled() || self.record.is_in_sync();
+        is_known && self.record.unaccounted().all(|node| *node != name)
     }
 
     /// Whether it is also known to have no claim.
@@ -347,11 +354,11 @@ impl Services {
         }
     }
 
-    pub(super) fn note_fencing_result(&mut self, record: &fencer::Record) {
+    pub(super) fn note_fencing_result(&mut self, now: Duration, record: &fencer::Record) {
         let succeeded = record.state == OperationState::Done;
         if succeeded && record.action != "on" && record.delegate.as_deref() == Some(A_HUMAN) {
             let machine = self.machine_named(&record.target);
-            member_id(&machine).into_iter().for_each(|id| self.end_withdrawal(id));
+            member_id(&machine).into_iter().for_each(|id| self.end_withdrawal(now, id));
             self.ownership.record.handle_confirmation(machine);
         }
         self.ownership.record.handle_fencing_ended(record.id.0.as_str().into(), succeeded);

@@ -164,7 +164,7 @@ impl Services {
         self.doubt_migration_targets(&mut stored);
         let mut context = PlanContext::default();
         context.required_fencing = self.required_fencing(now, &mut stored);
-        context.required_fencing.extend(self.left_unprobed(now).into_iter().chain(self.targets_since_fencing()));
+        context.required_fencing.extend(self.left_unprobed(now).into_iter().chain(self.targets_since_fencing(now)));
         context.newcomers = self.controller.joined_without_quorum().collect();
         context.unfinished = self.controller.unfinished_actions();
         let quorum = self.quorum_for_watchdogs().filter(|_| !request.leaving.is_empty());
