@@ -9,22 +9,24 @@ use super::message::Hello;
 use super::screening::Screening;
 use crate::wire::{NodeId, RingId};
 
-/// The decision, and the progress of state transfer since.
+/// The decision, and the progress of state transfer since. Only `ready` and `standing` change: the one grows up to
+/// `members`, and the other goes from `Transferring` to `Yes` once.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Agreement {
-    pub(super) ring: RingId,
-    pub(super) members: Vec<Arrival>,
+    ring: RingId,
+    members: Vec<Arrival>,
     /// Who has the best copy of the state.
-    pub(super) ready: BTreeSet<NodeId>,
+    ready: BTreeSet<NodeId>,
     /// Whose copy is sent to those who do not, and the serial of its message.
-    pub(super) source: (NodeId, u64),
-    pub(super) standing: Primary,
+    source: (NodeId, u64),
+    standing: Primary,
     voters: BTreeSet<NodeId>,
-    pub(super) continuous: bool,
+    /// A majority has run since it last took part in a primary view.
+    continuous: bool,
     /// No member has state, but an absent voter may. Locks and events work. Nothing is stored until all voters have
     /// been present, or a majority has state.
-    pub(super) provisional: bool,
-    pub(super) bootstrap: Option<Bootstrap>,
+    provisional: bool,
+    bootstrap: Option<Bootstrap>,
 }
 
 impl Agreement {
@@ -97,10 +99,68 @@ impl Agreement {
         })
     }
 
+    /// Keeps a view that would bootstrap from acting, for want of a majority of so many voters.
+    pub(super) fn refuse_bootstrap(&mut self, voters: usize) {
+        debug_assert!(!self.is_active(), "an active view is refused");
+        if self.bootstrap.is_some() {
+            self.standing = Primary::NoMemory { remember: 0, needed: voters / 2 + 1 };
+        }
+    }
+
+    pub(super) fn ring(&self) -> RingId {
+        self.ring
+    }
+
+    pub(super) fn members(&self) -> &[Arrival] {
+        &self.members
+    }
+
+    pub(super) fn has_member(&self, node: NodeId) -> bool {
+        self.members.iter().any(|member| member.node == node)
+    }
+
+    pub(super) fn source(&self) -> (NodeId, u64) {
+        self.source
+    }
+
+    pub(super) fn standing(&self) -> Primary {
+        self.standing
+    }
+
+    /// Whether a majority has run since it last took part in a primary view.
+    pub(super) fn is_continuous(&self) -> bool {
+        self.continuous
+    }
+
+    pub(super) fn is_provisional(&self) -> bool {
+        self.provisional
+    }
+
+    /// Whether the view is going to bootstrap, and has not done so yet.
+    pub(super) fn is_bootstrap_pending(&self) -> bool {
+        self.bootstrap.is_some() && !self.is_active()
+    }
+
+    /// Whether a member has the state.
+    pub(super) fn is_ready(&self, node: NodeId) -> bool {
+        self.ready.contains(&node)
+    }
+
+    /// Whether all members have the state.
+    pub(super) fn is_whole(&self) -> bool {
+        debug_assert!(self.ready.iter().all(|node| self.has_member(*node)), "a stranger counts as ready");
+        self.ready.len() == self.members.len()
+    }
+
+    /// A member has completed the transfer with this serial. Returns whether it is ready now, and was not before.
+    pub(super) fn note_ready(&mut self, from: NodeId, serial: u64) -> bool {
+        // A late `Ready` of an earlier transfer does not show that the member has this view's state.
+        self.source.1 == serial && self.has_member(from) && self.ready.insert(from)
+    }
+
     /// Absent voters that may have state.
     pub(super) fn awaited(&self) -> Vec<NodeId> {
-        let absent = |node: &&NodeId| !self.members.iter().any(|member| member.node == **node);
-        self.voters.iter().filter(absent).filter(|_| self.provisional).copied().collect()
+        self.voters.iter().copied().filter(|node| self.provisional && !self.has_member(*node)).collect()
     }
 
     /// Whether the view accepts changes.

@@ -60,7 +60,7 @@ impl Services {
 
     /// A rollback needs the commands if this program applies them differently, or writes what the old one cannot read.
     fn may_drop_commands(&self) -> bool {
-        let differs = self.checks.differing.values().any(|members| !members.is_empty());
+        let differs = self.view.checks().differing().next().is_some();
         !self.has_older_program()
             && !differs
             && self.replays.are_sound()

@@ -69,7 +69,7 @@ impl Services {
     pub(super) fn check_conflict(&mut self, mut next: EncodedChange) -> EncodedChange {
         self.conflicts.changes += 1;
         if let Change::Activate { ring, .. } = next.change {
-            let view = link(0, &(ring, self.agreement.as_ref().map(|it| it.source)).encoded()) as u64;
+            let view = link(0, &(ring, self.view.agreement().map(|it| it.source())).encoded()) as u64;
             self.conflicts = Conflicts { view, changes: 1, forgotten: 1, ..Conflicts::default() };
         } else if let Change::Command(command) = &mut next.change
             && let Some(key) = command.guard.as_ref().and_then(|guard| self.conflicts.unused_key(guard))

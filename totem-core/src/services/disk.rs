@@ -1,28 +1,19 @@
-//! Persistence of the replica, and the durable position of each voter. [SV-10.6]
+//! Persistence of the replica. [SV-10.6]
 //!
 //! One file holds a snapshot and a log of later changes. When the log is long, it is [rewritten](super::rewrite).
 
 use super::ledger::EncodedChange;
-use super::message::{Message, OutgoingMessage};
 use super::replica::{CHANGE_OVERHEAD, Record};
 use super::rewrite::Rewrite;
 use super::space::Space;
 use super::storage::{End, Recovered};
 use super::{Commit, Output, Position, Services, Write};
-use crate::member::Signal;
-use crate::ring::Guarantee;
-use crate::wire::NodeId;
 use bytes::Bytes;
-use smallvec::SmallVec;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::time::Duration;
 
-/// The first reminder comes after this part of the failure timeout, and each later one twice as late, up to all of it.
-const REMINDER_DIVISOR: u32 = 32;
 /// How long after its last write a disk counts as idle.
 const IDLE_AFTER: Duration = Duration::from_secs(1);
-/// The shortest time between two reminders.
-const MIN_REMINDER_INTERVAL: Duration = Duration::from_millis(1);
 
 /// The issued and the completed writes.
 #[derive(Default)]
@@ -62,12 +53,6 @@ pub(super) struct Disk {
     unreadable_since: Option<Duration>,
     /// The member has asked to leave, so this may be its last write.
     pub(super) is_leaving: bool,
-    /// The position last announced, and whether that message is in flight.
-    announced: Position,
-    announcing: bool,
-    /// The durable positions reported in this era.
-    voters: BTreeMap<NodeId, Position>,
-    direct: Option<Direct>,
 }
 
 struct Pending {
@@ -108,36 +93,15 @@ impl Disk {
         self.pending.iter_mut().for_each(|write| write.is_current = false);
     }
 
-    /// Whether a member has stored this view.
-    pub(super) fn has_heard_from(&self, node: &NodeId) -> bool {
-        self.voters.contains_key(node)
-    }
-
-    /// Whether a member has stored this view, and the change at this position.
-    pub(super) fn has_stored(&self, node: &NodeId, at: Position) -> bool {
-        self.voters.get(node).is_some_and(|stored| *stored >= at)
+    /// The position of the last completed write.
+    pub(super) fn stored(&self) -> Position {
+        self.stored
     }
 
     /// The last ticket that is not under way.
     fn done(&self) -> u64 {
         self.ticket - self.pending.len() as u64
     }
-}
-
-/// In an open term, durable positions are reported outside the total order. [SV-18.6]
-#[derive(Default)]
-struct Direct {
-    /// The durable position last reported.
-    reported: Position,
-    reminder: Option<Reminder>,
-}
-
-/// The change after `place` waits for the disks.
-struct Reminder {
-    place: Position,
-    /// When to ask the others, and how long that is after the last time.
-    due: Duration,
-    after: Duration,
 }
 
 impl Services {
@@ -343,111 +307,7 @@ impl Services {
         Some(self.disk.pending.front()?.since)
     }
 
-    /// This member's durable position, if it is valid in this view.
-    fn stored(&self) -> Option<Position> {
-        // A position from an earlier ring may belong to a history that this view has discarded.
-        let opened = self.replica.ledger.ring.seq == self.disk.stored.ring;
-        (self.config.durable && opened && self.is_open()).then_some(self.disk.stored)
-    }
-
-    /// Reports the durable position to all: in an open term directly, otherwise in the total order. [SV-18.6]
-    pub(super) fn report_stored(&mut self) {
-        self.report_space();
-        let stored = self.stored();
-        if stored.is_some() {
-            self.report_durable();
-        }
-        let (Some(term), Some(direct)) = (self.term, &mut self.disk.direct) else { return self.announce_stored() };
-        let Some(at) = stored.filter(|at| *at > direct.reported) else { return };
-        direct.reported = at;
-        for &to in self.participants.iter().filter(|to| **to != self.me) {
-            self.sends.push_back(OutgoingMessage::signal(Signal::Stored { term, to, number: at.number }));
-        }
-        self.note_stored(self.me, at);
-        self.send_pending();
-    }
-
-    /// A fast path message has arrived, so all members support direct reports.
-    pub(super) fn enable_direct_reports(&mut self) {
-        if self.config.durable && self.disk.direct.is_none() {
-            self.disk.direct = Some(Direct::default());
-            self.report_stored();
-            self.answer();
-        }
-    }
-
-    /// Announces the durable position in the total order, with one message in flight at most.
-    pub(super) fn announce_stored(&mut self) {
-        if let Some(at) = self.stored().filter(|at| *at > self.disk.announced && !self.disk.announcing) {
-            (self.disk.announced, self.disk.announcing) = (at, true);
-            self.send(&Message::Stored { era: self.replica.ledger.era, at }, Guarantee::Agreed);
-        }
-    }
-
-    pub(super) fn on_stored(&mut self, from: NodeId, era: u64, at: Position) {
-        // A report from another era may describe a file that has been replaced since.
-        if era != self.replica.ledger.era || !self.is_open() {
-            return;
-        }
-        self.note_stored(from, at);
-        if from == self.me {
-            self.disk.announcing = false;
-            self.report_stored();
-        }
-    }
-
-    fn note_stored(&mut self, node: NodeId, at: Position) {
-        let known = self.disk.voters.entry(node).or_default();
-        // Direct reports bypass the total order, and may arrive out of order.
-        *known = at.max(*known);
-        self.answer();
-    }
-
-    /// Keeps a reminder while changes wait for their commit.
-    pub(super) fn await_stores(&mut self) {
-        let place = (!self.is_committed(self.delivered())).then_some(self.committed.at);
-        let Some(Direct { reminder, .. }) = &mut self.disk.direct else { return };
-        if reminder.as_ref().map(|reminder| reminder.place) != place {
-            let after = self.failure_timeout / REMINDER_DIVISOR;
-            *reminder = place.map(|place| Reminder { place, due: self.now.saturating_add(after), after });
-        }
-    }
-
-    /// When to [remind](Self::remind) the others.
-    pub(super) fn next_reminder(&self) -> Option<Duration> {
-        Some(self.disk.direct.as_ref()?.reminder.as_ref()?.due)
-    }
-
-    /// Asks the others to repeat reports that may have been lost.
-    pub(super) fn remind(&mut self) {
-        let reminder = self.disk.direct.as_mut().and_then(|direct| direct.reminder.as_mut());
-        if let (Some(term), Some(reminder)) = (self.term, reminder.filter(|reminder| reminder.due <= self.now)) {
-            reminder.after = reminder.after.saturating_mul(2).min(self.failure_timeout).max(MIN_REMINDER_INTERVAL);
-            reminder.due = self.now.saturating_add(reminder.after);
-            self.sends.push_back(OutgoingMessage::signal(Signal::Remind(term)));
-        }
-    }
-
-    /// Discards the reports of the last view.
-    pub(super) fn forget_stores(&mut self) {
-        self.disk.voters.clear();
-        (self.disk.announcing, self.disk.announced, self.disk.direct) = (false, Position::default(), None);
-    }
-
     pub(super) fn waits_for_disks(&self) -> bool {
         self.config.durable && !self.provisional
-    }
-
-    /// The last delivered change that a majority of the voters has on disk, or that needs no disk.
-    pub(super) fn safe_position(&self) -> Option<Position> {
-        if !self.waits_for_disks() {
-            return Some(self.delivered());
-        }
-        // Only voters count: a majority of them is what every later primary view intersects.
-        let voters = &self.replica.ledger.voters;
-        let mut stored: SmallVec<[Position; 8]> =
-            voters.iter().filter_map(|node| self.disk.voters.get(node).copied()).collect();
-        stored.sort_unstable();
-        Some(self.delivered().min(*stored.iter().nth_back(voters.len() / 2)?))
     }
 }

@@ -3,6 +3,7 @@
 use super::codec::wire;
 use super::extension::Extension;
 use super::fingerprint::Digest;
+use super::view::Reports;
 use super::{Position, Report, Services, StateFault};
 use crate::wire::NodeId;
 use std::cmp::Reverse;
@@ -40,34 +41,15 @@ impl Check {
     }
 }
 
-type Reports = BTreeMap<NodeId, Report>;
-
-/// The checks of one view, and what is known from earlier ones.
+/// What the checks of all views have shown about the other members.
 #[derive(Default)]
-pub(super) struct Checks {
-    count: u64,
-    due: Option<Duration>,
-    reports: BTreeMap<(Check, String), Reports>,
+pub(super) struct Comparisons {
     /// By state and member: the run of that member whose content has once been equal to this member's.
     matched: BTreeMap<(String, NodeId), u64>,
     /// By state: the members whose last snapshot of bytes was like that of this member, in any state version.
     alike: BTreeMap<String, BTreeSet<NodeId>>,
     /// By state: the members that have ever reported on it, and whether their replay differed the last time.
     reporters: BTreeMap<String, BTreeMap<NodeId, bool>>,
-    /// By state: who differed from this member at the last check.
-    pub(super) differing: BTreeMap<String, Vec<NodeId>>,
-    pub(super) formats: super::formats::Formats,
-    /// The longest request timeout that a member has announced.
-    pub(super) longest_patience: Duration,
-    /// This member has made a command in this view.
-    pub(super) has_sent: bool,
-}
-
-impl Checks {
-    pub(super) fn end_view(&mut self) {
-        let Self { matched, alike, reporters, longest_patience, .. } = std::mem::take(self);
-        *self = Self { matched, alike, reporters, longest_patience, ..Self::default() };
-    }
 }
 
 /// The largest group of members with the same value. A tie goes to the older state version, then to the lowest id.
@@ -83,43 +65,42 @@ fn reference(reports: &Reports, value: impl Fn(&Report) -> Option<u64>) -> BTree
 impl Services {
     /// A state has changed.
     pub(super) fn check_later(&mut self) {
-        if self.checks.due.is_none() {
-            self.checks.due = self.config.check_interval.map(|interval| self.now.saturating_add(interval));
+        if self.next_check().is_none() {
+            self.view.checks_mut().schedule(self.config.check_interval.map(|wait| self.now.saturating_add(wait)));
         }
     }
 
     pub(super) fn check_soon(&mut self) {
-        self.checks.due = self.config.check_interval.and(Some(self.now));
+        self.view.checks_mut().schedule(self.config.check_interval.and(Some(self.now)));
     }
 
     pub(super) fn check_now(&mut self) {
-        self.checks.due = None;
+        self.view.checks_mut().schedule(None);
         if self.config.check_interval.is_some() && self.is_open() && !self.replica.copies.is_empty() {
-            self.send_extension(&Extension::Check { number: self.checks.count + 1 });
+            self.send_extension(&Extension::Check { number: self.view.checks().next_number() });
         }
     }
 
     pub(super) fn next_check(&self) -> Option<Duration> {
-        self.checks.due
+        self.view.checks().due()
     }
 
     pub(super) fn on_check(&mut self, number: u64) {
-        if number != self.checks.count + 1 {
-            return;
-        }
-        (self.checks.count, self.checks.due) = (number, None);
-        if !self.is_open() || self.config.check_interval.is_none() {
+        // A member that is still catching up counts the check too, or it would not know the number of the next.
+        if !self.view.checks_mut().begin(number) || !self.is_open() || self.config.check_interval.is_none() {
             return;
         }
         self.announce_formats();
         // Some members have not reported: they are slow, or do not have the state.
-        for ((check, state), reports) in std::mem::take(&mut self.checks.reports) {
+        for ((check, state), reports) in self.view.checks_mut().take_all_reports() {
             let is_open = (number.saturating_sub(OPEN_CHECKS)..number).contains(&check.number);
-            let runs_it = |node: &NodeId| self.checks.reporters.get(&state).is_some_and(|all| all.contains_key(node));
-            let awaited = self.hellos.keys().filter(|node| is_open && runs_it(node) && !reports.contains_key(node));
+            let runs_it =
+                |node: &NodeId| self.comparisons.reporters.get(&state).is_some_and(|all| all.contains_key(node));
+            let awaited =
+                self.view.hellos().keys().filter(|node| is_open && runs_it(node) && !reports.contains_key(node));
             self.compare(&state, &reports, awaited.count());
             if is_open {
-                self.checks.reports.insert((check, state), reports);
+                self.view.checks_mut().keep_reports((check, state), reports);
             }
         }
         self.replica.copies.check(Check { at: self.delivered(), number });
@@ -144,37 +125,42 @@ impl Services {
         if !self.is_open() || self.config.check_interval.is_none() {
             return;
         }
-        self.checks.reporters.entry(state.clone()).or_default().insert(from, report.replay_differs);
+        self.comparisons.reporters.entry(state.clone()).or_default().insert(from, report.replay_differs);
         self.note_witness(&state, from, &report);
         let key = (check, state);
-        let mut reports = self.checks.reports.remove(&key).unwrap_or_default();
+        let mut reports = self.view.checks_mut().take_reports(&key);
         reports.insert(from, report);
         self.record_if_agreed(&key.1, &reports, from);
-        if reports.len() == self.hellos.len() {
+        if reports.len() == self.view.hellos().len() {
             return self.compare(&key.1, &reports, 0);
         }
         if report.commands.1 > 0 {
             self.check_later();
         }
-        self.checks.reports.insert(key, reports);
+        self.view.checks_mut().keep_reports(key, reports);
     }
 
     /// The member whose report completes a majority of those that run a state records it.
     fn record_if_agreed(&mut self, state: &str, reports: &Reports, from: NodeId) {
         let (Some(&own), true) = (reports.get(&from), from == self.me) else { return };
-        let running =
-            self.checks.reporters.get(state).into_iter().flatten().filter(|it| self.hellos.contains_key(it.0));
+        let running = self
+            .comparisons
+            .reporters
+            .get(state)
+            .into_iter()
+            .flatten()
+            .filter(|it| self.view.hellos().contains_key(it.0));
         let agreeing = reports.iter().filter(|(_, report)| report.outline.is_some() && !own.contradicts(report, false));
         if agreeing.count() == running.count() / 2 + 1 {
-            let alike = self.checks.alike.get(state).into_iter().flatten().copied().chain([self.me]);
+            let alike = self.comparisons.alike.get(state).into_iter().flatten().copied().chain([self.me]);
             self.record_report(state, own, alike.collect());
         }
     }
 
     /// Whether another member of this view runs a state, and reports no changed replay of it.
     pub(super) fn runs_unchanged_elsewhere(&self, state: &str) -> bool {
-        let mut reporters = self.checks.reporters.get(state).into_iter().flatten();
-        reporters.any(|(node, differs)| !differs && *node != self.me && self.hellos.contains_key(node))
+        let mut reporters = self.comparisons.reporters.get(state).into_iter().flatten();
+        reporters.any(|(node, differs)| !differs && *node != self.me && self.view.hellos().contains_key(node))
     }
 
     /// `awaited` more reports may still come.
@@ -191,11 +177,12 @@ impl Services {
         let evidence = |part: Part| move |report: &Report| part(report, &own)?.evidence(&part(&own, &own)?);
         let matches = |part: Part, report: &Report| Some(part(report, &own)?.matches(&part(&own, &own)?));
         let (replies, content) = (evidence(Report::replies), evidence(Report::content));
-        let run = |node: &NodeId| self.hellos.get(node).map(|hello| hello.run);
+        let run = |node: &NodeId| self.view.hellos().get(node).map(|hello| hello.run);
         // Two programs may write equal states differently. That is not the cause if they once wrote the same, and
         // others still do.
         let by_content = reference(reports, content);
-        let has_matched = |node: &NodeId| self.checks.matched.get(&(state.to_owned(), *node)).copied() == run(node);
+        let has_matched =
+            |node: &NodeId| self.comparisons.matched.get(&(state.to_owned(), *node)).copied() == run(node);
         let by_replies = reference(reports, replies);
         let lead = |group: &BTreeSet<NodeId>, part: Part| {
             let same = reports.values().filter(|report| evidence(part)(report) == evidence(part)(&own)).count();
@@ -207,9 +194,9 @@ impl Services {
             lead(&by_replies, Report::replies).max(lead(&by_content, Report::content).filter(|_| counts_content));
         let mut differing = Vec::new();
         for (node, report) in reports {
-            let alike = self.checks.alike.entry(state.to_owned()).or_default();
+            let alike = self.comparisons.alike.entry(state.to_owned()).or_default();
             _ = if report.content == own.content { alike.insert(*node) } else { alike.remove(node) };
-            let has_differed = self.checks.differing.get(state).is_some_and(|nodes| nodes.contains(node));
+            let has_differed = self.view.checks().has_differed(state, node);
             let has_same_content = matches(Report::content, report);
             if has_same_content == Some(false)
                 || matches(Report::replies, report) == Some(false)
@@ -218,10 +205,10 @@ impl Services {
             {
                 differing.push(*node);
             } else if let Some(run) = has_same_content.and(run(node)) {
-                self.checks.matched.insert((state.to_owned(), *node), run);
+                self.comparisons.matched.insert((state.to_owned(), *node), run);
             }
         }
-        self.checks.differing.insert(state.to_owned(), differing);
+        self.view.checks_mut().set_differing(state, differing);
         match lead {
             Some(lead) if awaited == 0 || lead > awaited => self.stop_state(state, StateFault::Diverged),
             Some(_) => self.check_later(),

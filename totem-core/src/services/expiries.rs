@@ -9,10 +9,10 @@ use super::extension::Extension;
 use super::ledger::{Change, Due, Effect};
 use super::message::Message;
 use super::timeline::Timeline;
+use super::view::{ExpiryExchange, ViewState};
 use super::{Position, Services};
 use crate::ring::Guarantee;
 use crate::wire::NodeId;
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 /// Bytes of expiries that are proposed together. The next ones follow when these are delivered.
@@ -27,11 +27,7 @@ pub(super) struct Expiries {
     times: CowMap<Due, Duration>,
     /// The same, by time.
     queue: CowMap<(Duration, Due), ()>,
-    /// Proposed in this view, and not delivered yet.
-    proposed: BTreeSet<Due>,
     timeline: Timeline,
-    /// The timelines of the others in this view. They apply once this member has their history.
-    received: Timeline,
     /// The deadlines that have yet to be computed from the timeline.
     scan: Option<Scan>,
 }
@@ -50,33 +46,30 @@ impl Expiries {
     }
 
     fn disarm(&mut self, due: Due) {
-        self.proposed.remove(&due);
         if let Some(time) = self.times.remove(&due) {
             self.queue.remove(&(time, due));
         }
     }
 
     /// Follows the effects of a change that was just applied, and removes those that concern deadlines.
-    pub(super) fn take_effects(&mut self, now: Duration, effects: &mut Vec<Effect>) {
+    pub(super) fn take_effects(&mut self, now: Duration, effects: &mut Vec<Effect>, view: &mut ViewState) {
         for effect in effects.extract_if(.., |effect| matches!(effect, Effect::Deadline { .. })) {
             match effect {
                 Effect::Deadline { due, after: Some(after) } => {
                     self.timeline.record(now, due.version());
                     self.arm(due, now.saturating_add(after));
                 }
-                Effect::Deadline { due, after: None } => self.disarm(due),
+                Effect::Deadline { due, after: None } => {
+                    view.expiries_mut().into_iter().for_each(|exchange| exchange.settle(&due));
+                    self.disarm(due);
+                }
                 _ => {}
             }
         }
     }
 
-    /// Proposals may have been lost, and the next view may have another history.
-    pub(super) fn end_view(&mut self) {
-        (self.proposed, self.received) = Default::default();
-    }
-
     /// The next expiries to propose, earliest first.
-    fn take_late(&mut self, now: Duration) -> Vec<Due> {
+    fn late(&self, now: Duration) -> Vec<Due> {
         let (mut late, mut bytes) = (Vec::new(), 0);
         for (time, due) in self.queue.keys() {
             if *time > now || bytes >= WINDOW {
@@ -85,7 +78,6 @@ impl Expiries {
             bytes += due.encoded().len();
             late.push(due.clone());
         }
-        self.proposed.extend(late.iter().cloned());
         late
     }
 }
@@ -93,7 +85,8 @@ impl Expiries {
 impl Services {
     /// The replica was loaded or replaced. Its deadlines count from now, until another member knows better.
     pub(super) fn reset_expiries(&mut self) {
-        self.expiries = Expiries { received: std::mem::take(&mut self.expiries.received), ..Expiries::default() };
+        self.expiries = Expiries::default();
+        self.view.expiries_mut().into_iter().for_each(ExpiryExchange::forget_proposals);
         if self.initialised && !self.config.read_only {
             self.expiries.timeline.record(self.now, self.replica.history.at);
             self.expiries.scan = Some(Box::new(self.replica.ledger.dues()));
@@ -110,8 +103,10 @@ impl Services {
 
     pub(super) fn on_ages(&mut self, from: NodeId, ages: Vec<(Position, Duration)>) {
         // The ring may also have members of another cluster.
-        if self.agreement.iter().flat_map(|agreement| &agreement.members).any(|member| member.node == from) {
-            self.expiries.received.merge(self.now, Timeline::from_ages(self.now, ages));
+        if self.view.agreement().is_some_and(|agreement| agreement.has_member(from))
+            && let Some(exchange) = self.view.expiries_mut()
+        {
+            exchange.receive(self.now, Timeline::from_ages(self.now, ages));
         }
         if self.is_open() {
             self.adopt_ages();
@@ -119,14 +114,17 @@ impl Services {
     }
 
     fn adopt_ages(&mut self) {
-        if self.expiries.timeline.merge(self.now, std::mem::take(&mut self.expiries.received)) {
+        let Some(exchange) = self.view.expiries_mut() else { return };
+        if self.expiries.timeline.merge(self.now, exchange.take_received()) {
             self.expiries.scan = Some(Box::new(self.replica.ledger.dues()));
         }
     }
 
     /// One member proposes for all. [SV-1.4] rule 2
     fn may_propose_expiries(&self) -> bool {
-        self.expiries.proposed.is_empty() && self.is_open() && self.replica.ledger.ready.first() == Some(&self.me)
+        !self.view.expiries().is_some_and(ExpiryExchange::is_proposing)
+            && self.is_open()
+            && self.replica.ledger.ready.first() == Some(&self.me)
     }
 
     /// When to call [`fire`](Self::fire).
@@ -141,8 +139,10 @@ impl Services {
     pub(super) fn fire(&mut self) {
         self.continue_scan();
         if self.expiries.scan.is_none() && self.may_propose_expiries() {
-            for due in self.expiries.take_late(self.now) {
-                self.send(&Message::Propose { change: Change::Due { due } }, Guarantee::Safe);
+            let late = self.expiries.late(self.now);
+            self.view.expiries_mut().into_iter().for_each(|exchange| exchange.propose(&late));
+            for due in late {
+                self.view.send(&Message::Propose { change: Change::Due { due } }, Guarantee::Safe);
             }
         }
     }

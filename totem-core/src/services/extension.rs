@@ -84,7 +84,7 @@ wire!(enum Extension, "extension" {
 impl Services {
     pub(super) fn send_extension(&mut self, extension: &Extension) {
         let records = vec![Record::Part { part: extension.encoded().into() }];
-        self.send(&Message::Piece { serial: 0, number: 0, records, digest: None }, Guarantee::Safe);
+        self.view.send(&Message::Piece { serial: 0, number: 0, records, digest: None }, Guarantee::Safe);
     }
 
     pub(super) fn on_extension(&mut self, from: NodeId, mut records: Vec<Record>) {
@@ -93,7 +93,7 @@ impl Services {
         match extension {
             Extension::Details { serial, details } => drop(self.details.insert(from, (serial, details))),
             Extension::Space { report } => self.on_space(from, *report),
-            _ if self.agreement.is_none() => {}
+            _ if self.view.agreement().is_none() => {}
             Extension::Check { number } => self.on_check(number),
             Extension::Report { state, check, report } => self.on_report(from, state, check, *report),
             Extension::NeedSnapshot { state, from } => self.on_snapshot_needed(state, from),
@@ -103,9 +103,7 @@ impl Services {
             Extension::Behind { behind } => self.on_behind(from, behind),
             Extension::Durable => self.on_durable(from),
             Extension::Formats { typed } => self.on_formats(from, typed),
-            Extension::Timeout { patience } => {
-                self.checks.longest_patience = patience.max(self.checks.longest_patience)
-            }
+            Extension::Timeout { patience } => self.retention.note_timeout(patience),
             Extension::Ages { ages } => self.on_ages(from, ages),
         }
     }

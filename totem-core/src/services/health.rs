@@ -3,7 +3,7 @@
 use super::extension::Extension;
 use super::{ClusterId, Defect, Refusal, Services};
 use crate::wire::NodeId;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 use thiserror::Error;
 
@@ -62,14 +62,12 @@ pub(super) struct Faults {
     pub(super) diverged: bool,
     /// This member has been more than a lease behind since it last got a snapshot.
     pub(super) slow: bool,
-    /// Members of this view for which commands are held back.
-    pub(super) behind: BTreeSet<NodeId>,
 }
 
 impl Services {
     /// This member's health issues.
     pub fn health(&self) -> Health {
-        let differing = self.checks.differing.clone().into_iter().filter(|(_, members)| !members.is_empty());
+        let differing = self.view.checks().differing().map(|(state, members)| (state.clone(), members.clone()));
         Health {
             caught_up: self.up_to_date && self.session.is_some() && self.is_stored(),
             cluster: self.cluster,
@@ -155,18 +153,17 @@ impl Services {
         let delay = self.now.saturating_sub(arrival);
         if delay > self.failure_timeout / BEHIND && self.replica.copies.has_live() {
             self.faults.slow |= delay > self.failure_timeout;
-            if self.is_open() && self.faults.behind.insert(self.me) {
+            if self.is_open() && self.view.set_behind(self.me, true) {
                 self.send_extension(&Extension::Behind { behind: true });
             }
         }
     }
 
     pub(super) fn on_behind(&mut self, from: NodeId, behind: bool) {
+        self.view.set_behind(from, behind);
         if !behind {
-            self.faults.behind.remove(&from);
             return self.send_pending();
         }
-        self.faults.behind.insert(from);
         // It has applied everything that was ordered before its own message.
         if from == self.me {
             self.send_extension(&Extension::Behind { behind: false });

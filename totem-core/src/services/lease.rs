@@ -111,7 +111,7 @@ impl Services {
     /// The sessions of absent members, and when each expires.
     fn ends(&self) -> impl Iterator<Item = (Option<Session>, Duration)> {
         let ledger = &self.replica.ledger;
-        let continuous = self.agreement.as_ref().is_some_and(|agreement| agreement.continuous);
+        let continuous = self.view.is_continuous();
         let absent = ledger.sessions.iter().filter(|(_, session_state)| !session_state.present).map(
             |(session, session_state)| {
                 (Some(*session), LeaseWait { renewed: session_state.renewed, wait: session_state.timing.wait() })
@@ -139,7 +139,7 @@ impl Services {
 
     pub(super) fn next_end(&self) -> Option<Duration> {
         let ledger = &self.replica.ledger;
-        let members = self.agreement.as_ref()?.members.len();
+        let members = self.view.agreement()?.members().len();
         // In an open state each member has a session, so none is left for an absent one.
         if !self.is_open() || ledger.unknown_holders.is_none() && ledger.sessions.len() == members {
             return None;
@@ -154,7 +154,7 @@ impl Services {
         for session in over {
             self.lease.proposed.insert((era, session));
             // Clocks differ, so expiry takes effect through the total order, at the same position for all.
-            self.send(&Message::Propose { change: Change::Over { session, era } }, Guarantee::Safe);
+            self.view.send(&Message::Propose { change: Change::Over { session, era } }, Guarantee::Safe);
         }
     }
 }

@@ -1,6 +1,6 @@
 //! This member's own lease: when the token renews it, and what cuts it short. [SV-12.3] [SV-12.10]
 
-use super::message::{Message, OutgoingMessage};
+use super::message::Message;
 use super::{Position, Services};
 use crate::link::Lapse;
 use crate::member::Signal;
@@ -87,7 +87,7 @@ impl Services {
         let session = self.session.filter(|_| may_renew)?;
         let session = self.replica.ledger.sessions.get(&session).filter(|session| session.present)?;
         // The others compute their wait from the length in the session, or from their own if they have lost the state.
-        let lengths = self.agreement.as_ref()?.members.iter().map(|member| member.timing.length);
+        let lengths = self.view.agreement()?.members().iter().map(|member| member.timing.length);
         Some((self.ring, lengths.fold(session.timing.length, Duration::min)))
     }
 
@@ -101,9 +101,8 @@ impl Services {
 
     /// This member has entered a primary view. A majority that kept running would know of any view without it.
     pub(super) fn check_presence(&mut self) {
-        let previous = self.hellos.values().filter_map(|hello| hello.history).max().unwrap_or_default();
-        let was_never_absent = self.presence == Presence::Confirmed(previous.at.ring)
-            && self.agreement.as_ref().is_some_and(|agreement| agreement.continuous);
+        let previous = self.view.hellos().values().filter_map(|hello| hello.history).max().unwrap_or_default();
+        let was_never_absent = self.presence == Presence::Confirmed(previous.at.ring) && self.view.is_continuous();
         self.presence = match was_never_absent || !self.waits_for_disks() {
             true => Presence::Confirmed(self.ring.seq),
             false => Presence::Committing(self.delivered()),
@@ -125,11 +124,11 @@ impl Services {
     /// Requests the token, even on an idle ring. [`proven`](Self::proven) then advances if this node is still a member.
     pub fn call_token(&mut self, now: Duration) {
         self.enter(now);
-        if self.term.is_some() {
-            return self.sends.push_back(OutgoingMessage::signal(Signal::Call));
+        if self.view.term().is_some() {
+            return self.view.signal(Signal::Call);
         }
         // No transfer has this serial, so the message is a no-op. It only ends the token hold.
-        self.send(&Message::Ready { serial: 0 }, Guarantee::Agreed);
+        self.view.send(&Message::Ready { serial: 0 }, Guarantee::Agreed);
     }
 
     /// Reports a suspected VM pause, such as a step of the wall clock. The lease is cut to a quarter of the token

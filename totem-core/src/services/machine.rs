@@ -1,29 +1,28 @@
 //! The state machine of the services: its inputs, and how it applies changes.
 
-use super::agreement::Agreement;
 use super::checkpoints::Checkpoints;
 use super::codec::Malformed;
 use super::committed::Committed;
-use super::compaction::Compaction;
 use super::conflicts::Conflicts;
 use super::disk::Disk;
-use super::divergence::Checks;
+use super::divergence::Comparisons;
 use super::expiries::Expiries;
 use super::health::Faults;
 use super::jobs::Jobs;
 use super::lease::Lease;
 use super::ledger::{Answer, Change, Effect, EncodedChange, Verdict};
 use super::local_lease::{LocalLease, Presence};
-use super::message::{Hello, Message, Messages, OutgoingMessage, Route};
+use super::message::{Message, Messages};
 use super::mirror::Mirror;
-use super::provenance::{DurableReports, Provenance};
+use super::provenance::Provenance;
 use super::replays::Replays;
 use super::replica::Replica;
 use super::request::Operation;
 use super::requests::Requests;
+use super::retention::Retention;
 use super::scaling::Scaling;
 use super::screening::{Details, Screening};
-use super::transfer::{Inbound, Outbound};
+use super::view::ViewState;
 use super::watch::Watches;
 use super::{ClusterId, Defect, StateFault, storage};
 use super::{Config, ConfigError, Event, Identity, Output, Participant, Position, Primary, Session, State};
@@ -60,29 +59,19 @@ pub struct Services {
     pub(super) now: Duration,
     connection: Option<ConnectionId>,
     pub(super) outputs: VecDeque<Output>,
-    pub(super) sends: VecDeque<OutgoingMessage>,
-    /// The ring did not take it yet.
-    pub(super) refused: Option<(Bytes, Guarantee)>,
 
     // the view
     pub(super) ring: RingId,
     pub(super) synchronised: bool,
     /// In a transitional configuration, where delivery here does not imply delivery at all old members.
     pub(super) transitional: bool,
-    /// The name of this view's fast path term.
-    pub(super) term: Option<u64>,
-    /// The term has ended, and its remaining changes may be missing at other members.
-    pub(super) unsettled: bool,
     pub(super) participants: BTreeSet<NodeId>,
     pub(super) serial: u64,
-    pub(super) hellos: BTreeMap<NodeId, Hello>,
-    /// What came with them; nothing from older releases.
-    pub(super) hello_details: BTreeMap<NodeId, Option<Details>>,
     /// What members have said before the `Hello` with this serial.
     pub(super) details: BTreeMap<NodeId, (u64, Details)>,
     /// That of the last agreement.
     pub(super) screening: Screening,
-    pub(super) agreement: Option<Agreement>,
+    pub(super) view: ViewState,
     /// Members of the last view that was told.
     pub(super) last_members: Vec<Participant>,
     pub(super) force_bootstrap: bool,
@@ -97,7 +86,6 @@ pub struct Services {
     pub(super) cluster: Option<ClusterId>,
     /// `None` unless the driver stores commit records.
     pub(super) provenance: Option<Provenance>,
-    pub(super) durable_reports: DurableReports,
     pub(super) nonce: u64,
     /// The replica has applied everything that was delivered.
     pub(super) up_to_date: bool,
@@ -109,8 +97,6 @@ pub struct Services {
     /// The effects that need no disk, of changes that are not known to every member of a primary view.
     pub(super) tentative: Vec<(Position, Effect)>,
     pub(super) jobs: Jobs,
-    pub(super) inbound: Option<Inbound>,
-    pub(super) outbound: Option<Outbound>,
     pub(super) failures: u32,
 
     pub(super) disk: Disk,
@@ -123,8 +109,8 @@ pub struct Services {
     pub(super) watches: Watches,
     pub(super) mirror: Mirror,
     pub(super) faults: Faults,
-    pub(super) checks: Checks,
-    pub(super) compaction: Compaction,
+    pub(super) comparisons: Comparisons,
+    pub(super) retention: Retention,
     pub(super) checkpoints: Checkpoints,
     pub(super) replays: Replays,
     pub(super) conflicts: Conflicts,
@@ -156,20 +142,14 @@ impl Services {
             now,
             connection: None,
             outputs: VecDeque::new(),
-            sends: VecDeque::new(),
-            refused: None,
             ring: RingId::default(),
             synchronised: false,
             transitional: false,
-            term: None,
-            unsettled: false,
             participants: BTreeSet::new(),
             serial: 0,
-            hellos: BTreeMap::new(),
-            hello_details: BTreeMap::new(),
             details: BTreeMap::new(),
             screening: Screening::default(),
-            agreement: None,
+            view: ViewState::default(),
             last_members: Vec::new(),
             force_bootstrap: false,
             scaling: Scaling::default(),
@@ -178,7 +158,6 @@ impl Services {
             defect: None,
             cluster: None,
             provenance: None,
-            durable_reports: DurableReports::default(),
             nonce: identity.nonce,
             up_to_date: false,
             provisional: false,
@@ -186,8 +165,6 @@ impl Services {
             committed: Committed::default(),
             tentative: Vec::new(),
             jobs: Jobs::default(),
-            inbound: None,
-            outbound: None,
             failures: 0,
             disk: Disk::default(),
             session: None,
@@ -199,8 +176,8 @@ impl Services {
             watches: Watches::default(),
             mirror: Mirror::default(),
             faults: Faults::default(),
-            checks: Checks::default(),
-            compaction: Compaction::default(),
+            comparisons: Comparisons::default(),
+            retention: Retention::default(),
             checkpoints: Checkpoints::default(),
             replays: Replays::default(),
             conflicts: Conflicts::default(),
@@ -347,7 +324,7 @@ impl Services {
                 Err(member::Busy::Refused(_)) => {}
                 Err(_) => {
                     // after the next visit of the token, or the end of synchronisation
-                    self.refused = Some((messages, guarantee));
+                    self.view.send_again((messages, guarantee));
                     break;
                 }
             }
@@ -365,7 +342,7 @@ impl Services {
     /// The next message for [`Member::multicast`]. Send it unchanged and in order, even if the ring has changed. Stop
     /// polling while the ring is backlogged: messages that stay here can still be batched.
     pub fn poll_send(&mut self) -> Option<(Bytes, Guarantee)> {
-        self.refused.take().or_else(|| self.sends.pop_front().map(OutgoingMessage::close))
+        self.view.poll_send()
     }
 
     /// The connection over which the member sends and receives for these services, once they have [joined](Self::join).
@@ -417,7 +394,7 @@ impl Services {
     pub fn found(&mut self, now: Duration) {
         self.enter(now);
         self.force_bootstrap = true;
-        self.send(&Message::ViewChange, Guarantee::Safe);
+        self.view.send(&Message::ViewChange, Guarantee::Safe);
     }
 
     // ---- outputs -----------------------------------------------------------------------------------------------
@@ -426,29 +403,13 @@ impl Services {
         self.outputs.push_back(Output::Event(event));
     }
 
-    pub(super) fn send(&mut self, message: &Message, guarantee: Guarantee) {
-        let route = match (message, self.term) {
-            (Message::Propose { .. } | Message::Stored { .. } | Message::Piece { serial: 0, .. }, Some(term)) => {
-                Route::FastPath(term)
-            }
-            _ => Route::Ring(guarantee),
-        };
-        if !self.sends.back_mut().is_some_and(|last| last.add(message, route)) {
-            self.sends.push_back(OutgoingMessage::new(message, route));
-        }
-    }
-
-    pub(super) fn is_free_to_send(&self) -> bool {
-        self.sends.len() < 4
-    }
-
     fn on_payload(&mut self, from: NodeId, payload: &Bytes) -> Result<(), Malformed> {
         if let Some(signal) = Signal::read(payload).filter(|_| self.config.short_way) {
             return self.on_signal(from, signal, &payload.slice(Signal::LEN..));
         }
         let read = self.on_messages(from, payload);
         // Any message of the ring ends a term, not only one that asks for it.
-        if self.unsettled {
+        if self.view.is_unsettled() {
             self.start_view_change();
         }
         read
@@ -472,7 +433,9 @@ impl Services {
                 self.on_proposal(from, EncodedChange { change, bytes: layout });
             }
             Message::Piece { serial: 0, records, .. } => self.on_extension(from, records),
-            Message::Piece { serial, number, records, digest } => self.on_piece(from, serial, number, records, digest),
+            Message::Piece { serial, number, records, digest } => {
+                self.on_piece((from, serial), number, records, digest)
+            }
             Message::Ready { serial } => self.on_ready(from, serial),
             Message::ViewChange => self.start_view_change(),
             Message::Stored { era, at } => self.on_stored(from, era, at),
@@ -483,12 +446,12 @@ impl Services {
 
     /// Whether changes take effect now, and here.
     pub(super) fn is_open(&self) -> bool {
-        self.up_to_date && self.is_certain() && self.agreement.as_ref().is_some_and(Agreement::is_active)
+        self.up_to_date && self.is_certain() && self.view.is_active()
     }
 
     /// Whether every member has what is delivered now.
     fn is_certain(&self) -> bool {
-        !self.transitional && !self.unsettled
+        !self.transitional && !self.view.is_unsettled()
     }
 
     fn on_proposal(&mut self, from: NodeId, proposal: EncodedChange) {
@@ -498,7 +461,7 @@ impl Services {
             // Each member derives these locally. They are never proposed.
             Change::Activate { .. } | Change::Ready { .. } => false,
         };
-        if valid && self.agreement.as_ref().is_some_and(Agreement::is_active) {
+        if valid && self.view.is_active() {
             self.step(proposal);
         }
     }
@@ -530,7 +493,7 @@ impl Services {
         let at = self.replica.history.at;
         self.initialised = true;
         self.persist(next);
-        self.expiries.take_effects(self.now, &mut effects);
+        self.expiries.take_effects(self.now, &mut effects, &mut self.view);
         if is_committed {
             self.committed.at = at;
         }
@@ -622,10 +585,9 @@ impl Services {
     /// A transfer has failed. Retries with a view change, up to a limit.
     pub(super) fn fail(&mut self, from: NodeId, error: Malformed) {
         self.emit(Event::Malformed { from, error: error.clone() });
-        self.inbound = None;
         self.failures += 1;
         if self.failures < FAILURES {
-            self.send(&Message::ViewChange, Guarantee::Safe);
+            self.view.send(&Message::ViewChange, Guarantee::Safe);
         } else if let Malformed::State { state, reason } = error {
             self.stop_state(&state, StateFault::Failed(format!("it refuses its snapshot: {reason}")));
         }
@@ -635,7 +597,7 @@ impl Services {
     pub(super) fn restart_session(&mut self, run: u64) {
         (self.run, self.continuous) = (run, false);
         self.end_view();
-        self.send(&Message::ViewChange, Guarantee::Safe);
+        self.view.send(&Message::ViewChange, Guarantee::Safe);
     }
 
     /// The copy cannot be used any more.
@@ -650,16 +612,6 @@ impl Services {
     /// The answer that a request of this session has got.
     pub(super) fn answer_of(&self, number: u64) -> Option<&Answer> {
         self.replica.ledger.sessions.get(&self.session?)?.answers.get(number)
-    }
-
-    /// Whether this view is provisional, and offers only locks and events.
-    pub(super) fn is_provisional_view(&self) -> bool {
-        self.agreement.as_ref().is_some_and(|agreement| agreement.provisional)
-    }
-
-    /// Whether changes can be made here, or soon.
-    pub(super) fn is_viable(&self) -> bool {
-        self.agreement.as_ref().is_none_or(Agreement::is_viable)
     }
 
     fn on_visit(&mut self, visit: Visit) {

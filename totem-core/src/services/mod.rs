@@ -104,6 +104,7 @@ mod copies;
 mod cow_map;
 mod disk;
 mod divergence;
+mod durability;
 mod ensemble;
 mod expiries;
 mod extension;
@@ -143,6 +144,7 @@ mod timeline;
 mod transfer;
 mod usage;
 mod versions;
+mod view;
 mod view_change;
 mod watch;
 

@@ -121,7 +121,7 @@ impl Services {
 
     /// Precedes each command of this member.
     pub(super) fn record_own_version(&mut self) {
-        if self.config.check_interval.is_none() || std::mem::replace(&mut self.checks.has_sent, true) {
+        if self.config.check_interval.is_none() || !self.view.note_command() {
             return;
         }
         let before = sender_version(&self.replica.ledger.map, self.me, self.delivered());
@@ -133,7 +133,7 @@ impl Services {
 
     /// A report verifies a replay if its member has run since the command, or has the version that sent it.
     pub(super) fn note_witness(&mut self, state: &str, from: NodeId, report: &Report) {
-        let session = self.hellos.get(&from).and_then(|hello| self.replica.ledger.session(from, hello.run));
+        let session = self.view.hellos().get(&from).and_then(|hello| self.replica.ledger.session(from, hello.run));
         let Some(Replay { unrecorded, .. }) = self.replays.0.get_mut(state) else { return };
         unrecorded.take_if(|it| it.version == report.state_version || session.is_some_and(|own| own.opened < it.at));
     }

@@ -163,10 +163,10 @@ impl Services {
         if let Some(state) = self.faults.stopped.keys().next().filter(|_| claims) {
             self.ensure_running(state)?;
         }
-        if !request.waits() && !self.is_viable() {
+        if !request.waits() && !self.view.is_viable() {
             return Err(Refusal::NoMajority);
         }
-        if request.needs_memory() && self.is_provisional_view() {
+        if request.needs_memory() && self.view.is_provisional() {
             return Err(Refusal::Unfounded);
         }
         if self.requests.pending.len() >= WAITING {
@@ -238,7 +238,7 @@ impl Services {
             && self.requests.bytes_in_flight < MAX_BYTES_IN_FLIGHT
         {
             let place = self.requests.in_flight;
-            if !self.faults.behind.is_empty() && self.requests.pending[place].request.state_name().is_some() {
+            if self.view.holds_back_commands() && self.requests.pending[place].request.state_name().is_some() {
                 return;
             }
             // It would block members that can use the lock, such as those without a disk.
@@ -348,7 +348,7 @@ impl Services {
         let settled = requests.pending.front().and_then(|first| first.number).unwrap_or(number);
         let guard = pending.request.guard.clone().filter(|guard| self.sends_guard(guard));
         let change = Change::Command(Command { session, number, settled, guard, operation });
-        self.send(&Message::Propose { change }, Guarantee::Safe);
+        self.view.send(&Message::Propose { change }, Guarantee::Safe);
     }
 
     /// The view is active: requests in flight are answered from the state, or resent. Their numbers prevent double
@@ -401,7 +401,7 @@ impl Services {
     pub(super) fn abandon_session(&mut self) {
         (self.run, self.session) = (link(0, &self.run.to_le_bytes()) as u64, None);
         self.begin_session();
-        self.send(&Message::ViewChange, Guarantee::Safe);
+        self.view.send(&Message::ViewChange, Guarantee::Safe);
     }
 
     /// The old session has expired. Its locks are lost, its waits are requested again, and its other requests have an
@@ -497,9 +497,9 @@ impl Services {
 
     /// What this view will not do is refused, unless it was sent. [SV-1.4] rule 4
     pub(super) fn refuse_unsent(&mut self) {
-        if !self.is_viable() {
+        if !self.view.is_viable() {
             self.give_up(|pending, _| pending.number.is_none(), &Refusal::NoMajority);
-        } else if self.is_provisional_view() {
+        } else if self.view.is_provisional() {
             let kept = |pending: &Pending, _| pending.number.is_none() && pending.request.needs_memory();
             self.give_up(kept, &Refusal::Unfounded);
         }

@@ -17,6 +17,16 @@ const LONGEST_PATIENCE: Duration = Duration::from_secs(3600);
 const EVICTED_KEYS: usize = 5 * IdempotencyTable::KEYS;
 const EVICTED_BYTES: usize = 3 * IdempotencyTable::BYTES;
 
+/// The longest request timeout that a member has announced, in any view.
+#[derive(Default)]
+pub(super) struct Retention(Duration);
+
+impl Retention {
+    pub(super) fn note_timeout(&mut self, timeout: Duration) {
+        self.0 = self.0.max(timeout);
+    }
+}
+
 impl Services {
     pub(super) fn announce_timeout(&mut self) {
         if self.config.check_interval.is_some() {
@@ -27,7 +37,7 @@ impl Services {
     /// How long idempotency keys are kept: twice the longest [timeout](super::Config::patience) of any member that
     /// this one has met, up to two hours.
     pub fn key_retention(&self) -> Duration {
-        2 * self.config.patience.max(self.checks.longest_patience).min(LONGEST_PATIENCE)
+        2 * self.config.patience.max(self.retention.0).min(LONGEST_PATIENCE)
     }
 }
 

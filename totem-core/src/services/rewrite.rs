@@ -136,7 +136,7 @@ impl Services {
         let keeps_log = is_turn(0) || (self.disk.failures == 0 && self.replays.may_have_changed());
         if self.snapshot_fits() && !(keeps_log && self.log_fits()) {
             Some(Action::Save(Purpose::Replace))
-        } else if self.writing_since().is_some() || self.agreement.is_none() {
+        } else if self.writing_since().is_some() || self.view.agreement().is_none() {
             None
         } else {
             let resumes = self.resumed_len().is_some() && !is_turn(1);

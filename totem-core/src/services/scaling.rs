@@ -39,9 +39,9 @@ impl Services {
         self.enter(now);
         let before = self.initial_voters();
         self.scaling.rule = rule;
-        let is_undecided = self.synchronised && !self.agreement.as_ref().is_some_and(|it| it.is_viable());
+        let is_undecided = self.synchronised && !self.view.agreement().is_some_and(|it| it.is_viable());
         if is_undecided && self.participants.contains(&self.me) && self.initial_voters() != before {
-            self.send(&Message::ViewChange, Guarantee::Safe);
+            self.view.send(&Message::ViewChange, Guarantee::Safe);
         }
     }
 

@@ -190,12 +190,12 @@ impl Services {
 
     /// The report of a member of this view. Older releases send none.
     fn space_of(&self, node: &NodeId) -> Option<&SpaceReport> {
-        let run = self.hellos.get(node)?.run;
+        let run = self.view.hellos().get(node)?.run;
         self.disk.space.reports.get(node).filter(|report| report.run == run)
     }
 
     pub(super) fn is_space_awaited(&self) -> bool {
-        self.hellos.keys().filter_map(|node| self.space_of(node)).any(|report| report.waiting)
+        self.view.hellos().keys().filter_map(|node| self.space_of(node)).any(|report| report.waiting)
     }
 
     // ---- overwriting -------------------------------------------------------------------------------------------
@@ -207,14 +207,15 @@ impl Services {
         // overwrite may be their only way to recover.
         let is_sound = self.disk.is_intact && !self.disk.is_failing;
         let test = |report: &SpaceReport| test(report) && !(is_sound && report.failing);
-        let others = self.hellos.keys().filter(|node| **node != self.me && !excluded.contains(node));
-        let passes = |node: &&NodeId| self.space_of(node).map_or_else(|| self.disk.has_heard_from(node), test);
+        let others = self.view.hellos().keys().filter(|node| **node != self.me && !excluded.contains(node));
+        let stored = |node: &NodeId| self.view.stores()?.position_of(node);
+        let passes = |node: &&NodeId| self.space_of(node).map_or_else(|| stored(node).is_some(), test);
         let (ledger, mut passing) = (&self.replica.ledger, others.filter(passes));
         // Each of two voters stores every change, but those from before they became two may be on other disks.
         // Older releases may not repair a damaged member without a majority.
         let has_all = |node| {
             ledger.voters.contains(node)
-                && self.disk.has_stored(node, ledger.voters_changed)
+                && stored(node).is_some_and(|at| at >= ledger.voters_changed)
                 && self.space_of(node).is_some()
         };
         majority(&ledger.voters, passing.clone()) || (ledger.voters.len() == 2 && passing.any(has_all))
@@ -282,7 +283,9 @@ impl Services {
         }
         let (bytes, data) = ((request.size() + ahead.1 + (ahead.0 + 1) * REQUEST_OVERHEAD) as u64, self.data_bytes());
         let has_plenty = |report: &SpaceReport| report.free > report.capacity / 8 * 5;
-        if least / 8 > data + bytes * self.hellos.len() as u64 && self.disk.space.reports.values().all(has_plenty) {
+        if least / 8 > data + bytes * self.view.hellos().len() as u64
+            && self.disk.space.reports.values().all(has_plenty)
+        {
             return Ok(true);
         }
         // Commands are data until their state's next snapshot, and a single voter never regains space for a copy.
@@ -292,7 +295,8 @@ impl Services {
         }
         let growth = self.growth(request, ahead.1 as u64);
         let fit = |node| self.space_of(node).map_or(Fit::Now, |report| self.fit(report, bytes, growth));
-        let fits = |when| majority(&self.replica.ledger.voters, self.hellos.keys().filter(|node| fit(node) <= when));
+        let fits =
+            |when| majority(&self.replica.ledger.voters, self.view.hellos().keys().filter(|node| fit(node) <= when));
         match growth {
             _ if fits(Fit::Now) || !self.waits_for_disks() => Ok(true),
             Growth::Essential => Ok(!fits(Fit::AfterCompaction) || self.now >= since.saturating_add(MAX_DELAY)),
@@ -349,7 +353,7 @@ impl Services {
             _ => copy_space(data).max(eighth),
         };
         // Every member may send as much at the same time.
-        let needed = (bytes + margin).max(bytes * self.hellos.len() as u64);
+        let needed = (bytes + margin).max(bytes * self.view.hellos().len() as u64);
         if report.free >= needed {
             Fit::Now
         } else if report.compacted >= needed.max(report.free.saturating_add(eighth / 3)) {

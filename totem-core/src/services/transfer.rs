@@ -5,172 +5,109 @@
 //! log covers all receivers, they get only the changes that they lack.
 
 use super::Services;
-use super::codec::{Malformed, Wire};
-use super::ledger::{Change, EncodedChange};
+use super::codec::Malformed;
+use super::ledger::EncodedChange;
 use super::message::Message;
-use super::replica::{History, Record, SnapshotBuilder, link};
+use super::replica::{Record, SnapshotBuilder};
+use super::view::{Content, Inbound, Transfer};
 use crate::ring::Guarantee;
 use crate::wire::NodeId;
-use std::iter::Peekable;
-
-/// Bytes of records in one message.
-const PIECE: usize = 60 * 1024;
-
-/// The sender's side of a transfer.
-pub(super) struct Outbound {
-    serial: u64,
-    records: Peekable<Box<dyn Iterator<Item = Record> + Send + Sync>>,
-    number: u64,
-    digest: u128,
-}
-
-/// The receiver's side of a transfer.
-pub(super) struct Inbound {
-    source: (NodeId, u64),
-    number: u64,
-    digest: u128,
-    copy: SnapshotBuilder,
-    /// The position of an incremental transfer.
-    following: Option<History>,
-    /// Changes since the view change.
-    queue: Vec<EncodedChange>,
-    bytes: usize,
-}
 
 impl Services {
     /// Starts a transfer of the state as of the view change.
     pub(super) fn begin_transfer(&mut self) {
-        let Some(agreement) = self.agreement.as_ref().filter(|agreement| agreement.is_viable()) else { return };
-        let source = agreement.source;
-        if agreement.ready.len() == agreement.members.len() {
-            return;
-        }
+        let Some(agreement) = self.view.agreement().filter(|it| it.is_viable() && !it.is_whole()) else { return };
+        let source = agreement.source();
         if !self.up_to_date {
-            let (copy, queue) = (SnapshotBuilder::default(), Vec::new());
-            self.inbound = Some(Inbound { source, number: 0, digest: 0, copy, following: None, queue, bytes: 0 });
+            self.view.transfer_mut().into_iter().for_each(|transfer| transfer.begin_receiving(source));
         } else if source.0 == self.me {
-            let behind = self.hellos.iter().filter(|(node, _)| !agreement.ready.contains(node));
+            let behind = self.view.hellos().iter().filter(|(node, _)| !agreement.is_ready(**node));
             let may_follow = |node, at| at >= self.replica.copies.last_begun && !self.screening.needs_snapshot(node);
             let places = behind.map(|(node, hello)| hello.history.filter(|history| may_follow(*node, history.at)));
-            let changes = self.replica.since(places);
-            let records: Box<dyn Iterator<Item = Record> + Send + Sync> = match changes {
+            let records: Box<dyn Iterator<Item = Record> + Send + Sync> = match self.replica.since(places) {
                 Some(changes) => Box::new(changes.into_iter()),
                 None => Box::new(self.replica.records()),
             };
-            self.outbound = Some(Outbound { serial: source.1, records: records.peekable(), number: 0, digest: 0 });
+            if let Some(transfer) = self.view.transfer_mut() {
+                transfer.begin_sending(source.1, records);
+            }
             self.send_chunks();
         }
     }
 
     /// Sends the next pieces, as many as one visit of the token may carry.
     pub(super) fn send_chunks(&mut self) {
-        if self.transitional || self.outbound.is_none() || !self.is_free_to_send() {
+        if self.transitional || !self.view.may_send_pieces() {
             return;
         }
         let mut sent = 0;
         while sent < self.config.transfer
-            && let Some(outbound) = &mut self.outbound
+            && let Some((piece, size)) = self.view.transfer_mut().and_then(Transfer::next_piece)
         {
-            let (mut records, mut size) = (Vec::new(), 0);
-            while size < PIECE
-                && let Some(record) = outbound.records.next()
-            {
-                let bytes = record.encoded();
-                size += bytes.len();
-                outbound.digest = link(outbound.digest, &bytes);
-                records.push(record);
-            }
-            let digest = outbound.records.peek().is_none().then_some(outbound.digest);
-            let (serial, number) = (outbound.serial, outbound.number);
-            outbound.number += 1;
-            if digest.is_some() {
-                self.outbound = None;
-            }
             sent += size;
-            self.send(&Message::Piece { serial, number, records, digest }, Guarantee::Agreed);
+            self.view.send(&piece, Guarantee::Agreed);
         }
     }
 
-    pub(super) fn on_piece(
+    /// `source` is the sender, and the serial of its transfer.
+    pub(super) fn on_piece(&mut self, source: (NodeId, u64), number: u64, records: Vec<Record>, digest: Option<u128>) {
+        let Some(inbound) = self.view.transfer_mut().and_then(|it| it.take_for_piece(source, number)) else { return };
+        debug_assert!(!self.up_to_date, "a transfer to a member that has the state");
+        if let Err(error) = self.receive_piece(inbound, source.1, records, digest) {
+            self.fail(source.0, error);
+        }
+    }
+
+    fn receive_piece(
         &mut self,
-        from: NodeId,
+        mut inbound: Inbound,
         serial: u64,
-        number: u64,
         records: Vec<Record>,
         digest: Option<u128>,
-    ) {
-        let Some(mut inbound) = self.inbound.take_if(|i| i.source == (from, serial) && i.number == number) else {
-            return;
-        };
-        inbound.number += 1;
-        let mut complete = false;
+    ) -> Result<(), Malformed> {
         for record in records {
-            inbound.digest = link(inbound.digest, &record.encoded());
-            match self.receive_record(&mut inbound, record) {
-                Ok(end) => complete |= end,
-                Err(error) => return self.fail(from, error),
+            if let Some(next) = inbound.receive(record, self.replica.history)? {
+                self.advance(&next);
             }
         }
-        match digest {
-            Some(digest) if digest != inbound.digest || !complete => {
-                self.fail(from, Malformed::Digest { what: "the state" });
-            }
-            Some(_) => self.install(inbound),
-            None => self.inbound = Some(inbound),
+        if let Some(digest) = digest {
+            let (content, buffered) = inbound.finish(digest)?;
+            self.install(content, buffered)?;
+            // Only after the installation: `Ready` counts this member towards the majority that activates the view.
+            self.view.send(&Message::Ready { serial }, Guarantee::Safe);
+            self.catch_up();
+        } else if let Some(transfer) = self.view.transfer_mut() {
+            transfer.put_back(inbound);
         }
-    }
-
-    fn receive_record(&mut self, inbound: &mut Inbound, record: Record) -> Result<bool, Malformed> {
-        let Some(place) = &mut inbound.following else {
-            if let Record::Follow { from } = record {
-                inbound.following = Some(from);
-                return Ok(false);
-            }
-            return inbound.copy.add(record);
-        };
-        let Record::Change { bytes } = record else { return Ok(record == Record::End) };
-        let change = Change::decoded(bytes.clone())?;
-        // The stream starts at the member that is furthest behind. Apply only what directly follows this replica's own
-        // history, digest included.
-        let here = *place == self.replica.history;
-        *place = place.after(&change, &bytes);
-        if here {
-            self.advance(&EncodedChange { change, bytes });
-        }
-        Ok(false)
+        Ok(())
     }
 
     /// A change that this member cannot apply yet.
     pub(super) fn queue(&mut self, next: EncodedChange) {
-        let Some(inbound) = &mut self.inbound else { return };
-        inbound.bytes += size_of::<EncodedChange>() + next.bytes.len();
-        inbound.queue.push(next);
-        if inbound.bytes > self.config.backlog {
-            // Dropping a change would leave a gap, so restart with a newer snapshot.
-            self.inbound = None;
-            self.send(&Message::ViewChange, Guarantee::Safe);
+        if self.view.transfer_mut().is_some_and(|transfer| !transfer.buffer(next, self.config.backlog)) {
+            // The next view sends a newer snapshot.
+            self.view.send(&Message::ViewChange, Guarantee::Safe);
         }
     }
 
-    fn install(&mut self, inbound: Inbound) {
-        let Inbound { source, copy, queue, following, .. } = inbound;
+    fn install(&mut self, content: Content, buffered: Vec<EncodedChange>) -> Result<(), Malformed> {
+        let by_snapshot = matches!(content, Content::Snapshot(_));
         // A provisional state counts for nothing once it is replaced.
-        self.initialised &= !self.provisional || following.is_some();
+        self.initialised &= !self.provisional || !by_snapshot;
         if !self.awaits_bootstrap() {
-            self.adopt_cluster(following.is_none());
+            self.adopt_cluster(by_snapshot);
         }
-        self.provisional = self.is_provisional_view();
-        if let Some(place) = following {
-            if place != self.replica.history {
-                return self.fail(source.0, Malformed::Digest { what: "the changes since this member was away" });
+        self.provisional = self.view.is_provisional();
+        match content {
+            Content::Snapshot(copy) => self.install_snapshot(copy, buffered),
+            Content::Changes(place) if place != self.replica.history => {
+                Err(Malformed::Digest { what: "the changes since this member was away" })
             }
-            queue.iter().for_each(|next| self.advance(next));
-        } else if let Err(error) = self.install_snapshot(copy, queue) {
-            return self.fail(source.0, error);
+            Content::Changes(_) => {
+                buffered.iter().for_each(|next| self.advance(next));
+                Ok(())
+            }
         }
-        // Only after the installation: `Ready` counts this member towards the majority that activates the view.
-        self.send(&Message::Ready { serial: source.1 }, Guarantee::Safe);
-        self.catch_up();
     }
 
     /// Replaces the replica with a snapshot and the changes since.

@@ -1,17 +1,16 @@
 //! View change: the members exchange their histories, and activate the view when a majority has the best state.
 
 use super::agreement::Agreement;
-use super::compaction::Compaction;
 use super::extension::Extension;
 use super::ledger::Change;
 use super::message::{Hello, Message};
-use super::provenance::{DurableReports, Provenance};
+use super::provenance::Provenance;
 use super::replica::History;
-use super::screening::{Details, KnownLeases, Screening};
+use super::screening::{Details, KnownLeases};
+use super::view::ViewState;
 use super::{Defect, Event, Participant, Primary, Services, View};
 use crate::ring::{ConfigurationChange, ConfigurationKind, Guarantee};
 use crate::wire::{NodeId, RingId};
-use std::collections::VecDeque;
 
 impl Services {
     pub(super) fn on_configuration(&mut self, change: &ConfigurationChange) {
@@ -28,27 +27,17 @@ impl Services {
 
     /// The view is over: nothing changes until the members of the next one have agreed.
     pub(super) fn end_view(&mut self) {
+        // Only the old view can tell whether the replica was received for a bootstrap that never happened.
         if self.up_to_date && self.awaits_bootstrap() && self.replica.history != History::default() {
             self.forget();
         }
-        (self.agreement, self.term, self.unsettled) = (None, None, false);
-        self.hellos.clear();
-        self.hello_details.clear();
-        // Unsent messages belong to the old view. Pending requests are resent when the next one is active.
-        (self.refused, self.sends) = (None, VecDeque::new());
-        (self.inbound, self.outbound) = (None, None);
-        self.forget_stores();
-        self.durable_reports = DurableReports::default();
-        self.checks.end_view();
-        self.expiries.end_view();
-        self.compaction = Compaction::default();
-        self.faults.behind.clear();
+        self.view = ViewState::default();
     }
 
     /// Whether this member came without a state into a view that has yet to bootstrap. What it receives until then
     /// may lack grants, so it must not count towards a majority that continues without a wait. [SV-12.16] rule 4
     pub(super) fn awaits_bootstrap(&self) -> bool {
-        let is_pending = self.agreement.as_ref().is_some_and(|it| it.bootstrap.is_some() && !it.is_active());
+        let is_pending = self.view.agreement().is_some_and(Agreement::is_bootstrap_pending);
         is_pending && !self.initialised && self.defect.is_none()
     }
 
@@ -87,7 +76,7 @@ impl Services {
         };
         self.introduce_space();
         self.send_extension(&Extension::Details { serial: self.serial, details: self.own_details(history) });
-        self.send(&Message::Hello { hello: Box::new(hello) }, Guarantee::Safe);
+        self.view.send(&Message::Hello { hello: Box::new(hello) }, Guarantee::Safe);
     }
 
     fn own_details(&self, history: History) -> Details {
@@ -131,19 +120,19 @@ impl Services {
     pub(super) fn on_hello(&mut self, from: NodeId, hello: Hello) {
         let details = self.details.remove(&from).filter(|(serial, _)| *serial == hello.serial);
         let current = hello.ring == self.ring && hello.members == self.participants;
-        if self.agreement.is_some() || !current || !self.participants.contains(&from) {
+        let details = details.map(|(_, details)| details);
+        if !current || !self.participants.contains(&from) || !self.view.add_hello(from, hello, details) {
             return;
         }
-        self.hellos.insert(from, hello);
-        self.hello_details.insert(from, details.map(|(_, details)| details));
         // Wait for all, not for a majority: each member computes the agreement by itself, and needs the same input.
-        if self.hellos.len() < self.participants.len() {
+        if self.view.hellos().len() < self.participants.len() {
             return;
         }
         let Some(agreement) = self.agree() else { return };
-        self.up_to_date = agreement.is_viable() && agreement.ready.contains(&self.me);
-        self.agreement = Some(agreement);
+        self.up_to_date = agreement.is_viable() && agreement.is_ready(self.me);
+        self.view.agree(agreement);
         self.refuse_unsent();
+        // Activation first: the snapshot then includes it, unless the view has to wait for the transfer.
         self.activate();
         self.begin_transfer();
         self.emit_view();
@@ -152,18 +141,18 @@ impl Services {
 
     /// Decides once all `Hello`s are delivered.
     fn agree(&mut self) -> Option<Agreement> {
-        let details: Option<_> = self.hello_details.iter().map(|(node, details)| Some((*node, (*details)?))).collect();
-        let is_screened = details.is_some();
-        self.screening = details.map(|all| Screening::of(self.me, &mut self.hellos, all)).unwrap_or_default();
+        let screening = self.view.screen(self.me);
+        let is_screened = screening.is_some();
+        self.screening = screening.unwrap_or_default();
         // The replica may be the wrong one, so it is not read again until a primary view has committed it. After a tie
         // a restored backup is exempt: that was put here on purpose.
         if self.screening.is_outnumbered || (self.screening.blocked == Some(Primary::Foreign) && !self.is_restored()) {
             self.committed.is_known = false;
         }
-        let mut agreement = Agreement::of(&self.hellos, &self.screening)?;
+        let mut agreement = Agreement::of(self.view.hellos(), &self.screening)?;
         // Older releases take this member for one without memory, and would go on without what it has.
-        if !is_screened && self.defect.is_some() && agreement.bootstrap.is_some() {
-            agreement.standing = Primary::NoMemory { remember: 0, needed: self.voters().len() / 2 + 1 };
+        if !is_screened && self.defect.is_some() {
+            agreement.refuse_bootstrap(self.voters().len());
         }
         Some(agreement)
     }
@@ -188,7 +177,7 @@ impl Services {
     /// Whether there is evidence that this replica has acknowledged changes that the agreed one lacks.
     fn may_lose_changes(&self) -> bool {
         let own = self.screening.details.get(&self.me).and_then(|details| details.unverified);
-        let is_ahead = own > self.hellos.values().filter_map(|hello| hello.history).max();
+        let is_ahead = own > self.view.hellos().values().filter_map(|hello| hello.history).max();
         let Some((own, agreed)) = self.provenance.zip(self.screening.provenance) else { return is_ahead };
         // An intact replica of this cluster is ahead only by a view that never became durable.
         (is_ahead && (self.defect.is_some() || self.cluster.is_none()))
@@ -198,38 +187,30 @@ impl Services {
 
     /// Activates the view as soon as a majority of the voters has the state.
     fn activate(&mut self) {
-        if let Some(agreement) = &mut self.agreement
-            && let Some(change) = agreement.activate()
-        {
-            self.force_bootstrap = false;
-            if self.up_to_date {
-                self.provisional = agreement.provisional;
-                // If it has diverged, there is no better copy.
-                self.faults.diverged = false;
-                self.adopt_cluster(false);
-            }
-            // Holders may have renewed their leases in this very ring, so the wait for them counts from here.
-            if self.screening.regrant {
-                self.lease.enter_ring(self.now);
-            }
-            self.step(change.into());
+        let Some(change) = self.view.activate() else { return };
+        self.force_bootstrap = false;
+        if self.up_to_date {
+            self.provisional = self.view.is_provisional();
+            // If it has diverged, there is no better copy.
+            self.faults.diverged = false;
+            self.adopt_cluster(false);
         }
+        // Holders may have renewed their leases in this very ring, so the wait for them counts from here.
+        if self.screening.regrant {
+            self.lease.enter_ring(self.now);
+        }
+        self.step(change.into());
     }
 
     pub(super) fn on_ready(&mut self, from: NodeId, serial: u64) {
-        let Some(agreement) = &mut self.agreement else { return };
-        // A late `Ready` of an earlier transfer does not show that the member has this view's state.
-        if agreement.source.1 != serial || !agreement.members.iter().any(|member| member.node == from) {
+        if !self.view.note_ready(from, serial) {
             return;
         }
-        if !agreement.ready.insert(from) {
-            return;
-        }
-        if agreement.is_active() {
+        if self.view.is_active() {
             self.step(Change::Ready { node: from }.into());
         } else {
             self.activate();
-            if self.agreement.as_ref().is_some_and(Agreement::is_active) {
+            if self.view.is_active() {
                 self.emit_view();
             }
         }
@@ -238,12 +219,12 @@ impl Services {
 
     /// One event for each view, and one more when its state opens later. [SV-3]
     fn emit_view(&mut self) {
-        let Some(agreement) = &self.agreement else { return };
+        let Some(agreement) = self.view.agreement() else { return };
         if self.transitional {
             return;
         }
-        let members: Vec<_> = agreement.members.iter().map(|m| Participant { node: m.node, run: m.run }).collect();
-        let view = self.next_view(agreement.ring, members, agreement.standing, agreement.awaited());
+        let members: Vec<_> = agreement.members().iter().map(|m| Participant { node: m.node, run: m.run }).collect();
+        let view = self.next_view(agreement.ring(), members, agreement.standing(), agreement.awaited());
         self.emit(Event::View(view));
     }
 
