@@ -60,7 +60,7 @@ impl Iterator for Backup {
 impl Services {
     /// A backup of this member's copy as it is now; `None` unless that is a sound copy of a primary view.
     pub fn backup(&self) -> Option<Backup> {
-        let is_sound = (self.is_open() || self.config.read_only) && self.has_state() && !self.faults.diverged;
+        let is_sound = (self.is_open() || self.config.read_only) && self.has_state() && !self.status.has_diverged();
         let is_sound = is_sound && !self.has_worse_replay();
         let header = Some([MAGIC, &[FORMAT]].concat().into());
         is_sound.then(|| Backup { at: self.delivered(), header, records: self.replica.records(), digest: Some(0) })

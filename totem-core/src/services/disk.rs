@@ -159,7 +159,7 @@ impl Services {
 
     /// The size of the file with the changes that it lacks, if it can be [resumed](Self::resume_file).
     pub(super) fn resumed_len(&self) -> Option<u64> {
-        let end = self.disk.end.filter(|_| self.disk.space.capacity.is_some() && self.defect.is_none())?;
+        let end = self.disk.end.filter(|_| self.disk.space.capacity.is_some() && self.status.defect().is_none())?;
         Some(end.len + self.replica.log_since(end.history)?)
     }
 
@@ -173,7 +173,7 @@ impl Services {
             place = next;
         }
         self.disk.log = bytes.len().max(1);
-        let commit = Box::new(Commit { history, ..self.next_commit(None) });
+        let commit = Box::new(self.status.commit(history, None));
         self.write(Write::Resume { len, commit, bytes: bytes.into() });
     }
 
@@ -187,7 +187,7 @@ impl Services {
     /// When to record that the stored data is committed, so that it can be read after a restart without a majority. That
     /// costs a sync, so it waits for a pause in the writes.
     pub(super) fn next_readable_record(&self) -> Option<Duration> {
-        let since = self.disk.unreadable_since.filter(|_| self.disk.log > 0 && self.provenance.is_some())?;
+        let since = self.disk.unreadable_since.filter(|_| self.disk.log > 0 && self.status.provenance().is_some())?;
         let idle = self.disk.pending.is_empty().then(|| self.now.max(since.saturating_add(IDLE_AFTER)));
         self.disk.is_leaving.then_some(self.now).or(idle).filter(|_| self.readable().is_some())
     }
@@ -196,11 +196,6 @@ impl Services {
         if self.next_readable_record().is_some_and(|due| due <= self.now) {
             self.renew_commit();
         }
-    }
-
-    fn next_commit(&self, readable: Option<Position>) -> Commit {
-        let (history, provenance) = (self.replica.history, self.provenance.unwrap_or_default());
-        Commit { history, cluster: self.cluster, diverged: self.faults.diverged, provenance, readable }
     }
 
     pub(super) fn write(&mut self, write: Write) {
@@ -231,7 +226,7 @@ impl Services {
         // The effects of a change that is being appended are not known yet.
         let readable = self.readable().filter(|_| matches!(&write, Write::Append(bytes) if bytes.is_empty()));
         self.disk.unreadable_since = readable.is_none().then_some(self.now);
-        let (commit, len) = (self.next_commit(readable), self.disk.len);
+        let (commit, len) = (self.status.commit(self.replica.history, readable), self.disk.len);
         let is_snapshot = matches!(write, Write::Replace(_) | Write::Overwrite(_));
         let (fits, since) = (len <= space, self.now);
         self.disk.pending.push_back(Pending { commit, len, is_current: true, is_snapshot, fits, since, bytes });
@@ -294,7 +289,7 @@ impl Services {
     /// Whether this replica's first snapshot and the end of the bootstrap are durable, or need not be.
     pub(super) fn is_stored(&self) -> bool {
         let is_written = self.disk.first_snapshot.is_some_and(|ticket| ticket <= self.disk.done());
-        (is_written && !self.disk.bootstrapping) || !self.config.durable || self.provisional
+        (is_written && !self.disk.bootstrapping) || !self.config.durable || self.status.is_provisional()
     }
 
     /// Whether a [checkpoint](Self::store_checkpoint) or another snapshot is on its way to a working disk.
@@ -308,6 +303,6 @@ impl Services {
     }
 
     pub(super) fn waits_for_disks(&self) -> bool {
-        self.config.durable && !self.provisional
+        self.config.durable && !self.status.is_provisional()
     }
 }

@@ -1,9 +1,7 @@
 //! The members tell each other how far their disks are. A change is committed once a majority has it. [SV-10.6]
 
 use super::extension::Extension;
-use super::ledger::majority;
 use super::message::Message;
-use super::provenance::Provenance;
 use super::view::Stores;
 use super::{Position, Services};
 use crate::member::Signal;
@@ -38,7 +36,7 @@ impl Services {
             return;
         }
         let term = term.name();
-        for &to in self.participants.iter().filter(|to| **to != self.me) {
+        for &to in self.membership.participants().iter().filter(|to| **to != self.me) {
             self.view.signal(Signal::Stored { term, to, number: at.number });
         }
         self.note_stored(self.me, at);
@@ -118,12 +116,7 @@ impl Services {
         let is_open = self.is_open();
         let Some(stored) = self.view.stores_mut().map(|stores| stores.note_durable(from)) else { return };
         // A member that is still catching up gets here again with its own report.
-        let Some(before) = self.provenance.filter(|_| is_open) else { return };
-        let voters = &self.replica.ledger.voters;
-        let bootstrapping = before.bootstrapping && !majority(voters, stored);
-        let after = Provenance { bootstrapping, backup: before.backup.filter(|_| !voters.is_subset(stored)), ..before };
-        if after != before {
-            self.provenance = Some(after);
+        if is_open && self.status.note_durable(&self.replica.ledger.voters, stored) {
             self.renew_commit();
         }
     }

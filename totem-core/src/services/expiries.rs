@@ -87,7 +87,7 @@ impl Services {
     pub(super) fn reset_expiries(&mut self) {
         self.expiries = Expiries::default();
         self.view.expiries_mut().into_iter().for_each(ExpiryExchange::forget_proposals);
-        if self.initialised && !self.config.read_only {
+        if self.status.is_initialised() && !self.config.read_only {
             self.expiries.timeline.record(self.now, self.replica.history.at);
             self.expiries.scan = Some(Box::new(self.replica.ledger.dues()));
         }

@@ -91,7 +91,7 @@ impl Services {
         let Some(Record::Part { mut part }) = records.pop() else { return };
         let Ok(extension) = Extension::take(&mut part) else { return };
         match extension {
-            Extension::Details { serial, details } => drop(self.details.insert(from, (serial, details))),
+            Extension::Details { serial, details } => self.hello_state.note_details(from, serial, details),
             Extension::Space { report } => self.on_space(from, *report),
             _ if self.view.agreement().is_none() => {}
             Extension::Check { number } => self.on_check(number),

@@ -58,10 +58,6 @@ pub(super) struct Faults {
     pub(super) stopped: BTreeMap<String, StateFault>,
     /// The session ends as soon as its lease has.
     resigning: bool,
-    /// The copy includes a state that has diverged.
-    pub(super) diverged: bool,
-    /// This member has been more than a lease behind since it last got a snapshot.
-    pub(super) slow: bool,
 }
 
 impl Services {
@@ -69,10 +65,10 @@ impl Services {
     pub fn health(&self) -> Health {
         let differing = self.view.checks().differing().map(|(state, members)| (state.clone(), members.clone()));
         Health {
-            caught_up: self.up_to_date && self.session.is_some() && self.is_stored(),
-            cluster: self.cluster,
+            caught_up: self.status.is_up_to_date() && self.session.is_some() && self.is_stored(),
+            cluster: self.status.cluster(),
             foreign: self.screening.foreign.clone(),
-            defect: self.defect,
+            defect: self.status.defect(),
             writing_since: self.writing_since(),
             low_space: self.is_space_low(),
             stopped: self.faults.stopped.clone().into_iter().collect(),
@@ -87,9 +83,9 @@ impl Services {
     /// should be read. A copy from the disk or from another member counts once it is known to be committed.
     pub fn has_state(&self) -> bool {
         // After a restart nobody knows which of the states has diverged.
-        let has_diverged = self.faults.diverged && self.faults.stopped.is_empty();
-        let is_committed = self.committed.is_known && !self.provisional;
-        is_committed && self.defect.is_none() && !has_diverged
+        let has_diverged = self.status.has_diverged() && self.faults.stopped.is_empty();
+        let is_committed = self.committed.is_known && !self.status.is_provisional();
+        is_committed && self.status.defect().is_none() && !has_diverged
     }
 
     /// Checks that a state has not stopped at this member.
@@ -122,7 +118,7 @@ impl Services {
         }
         self.replica.copies.unregister(state);
         if fault == StateFault::Diverged {
-            self.faults.diverged = true;
+            self.status.note_divergence();
             self.renew_commit();
         }
         self.faults.stopped.insert(state.to_owned(), fault);
@@ -152,7 +148,9 @@ impl Services {
     pub(super) fn note_delay(&mut self, arrival: Duration) {
         let delay = self.now.saturating_sub(arrival);
         if delay > self.failure_timeout / BEHIND && self.replica.copies.has_live() {
-            self.faults.slow |= delay > self.failure_timeout;
+            if delay > self.failure_timeout {
+                self.status.note_slowness();
+            }
             if self.is_open() && self.view.set_behind(self.me, true) {
                 self.send_extension(&Extension::Behind { behind: true });
             }

@@ -122,7 +122,10 @@ impl Services {
             .filter(|_| self.is_open());
         all.filter(|(session, _)| !self.lease.proposed.contains(&(ledger.era, *session))).map(
             move |(session, ending)| {
-                (session, self.lease.ends(ending, session.map(|session| session.node), self.ring, continuous))
+                (
+                    session,
+                    self.lease.ends(ending, session.map(|session| session.node), self.membership.ring(), continuous),
+                )
             },
         )
     }

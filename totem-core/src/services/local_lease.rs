@@ -88,7 +88,7 @@ impl Services {
         let session = self.replica.ledger.sessions.get(&session).filter(|session| session.present)?;
         // The others compute their wait from the length in the session, or from their own if they have lost the state.
         let lengths = self.view.agreement()?.members().iter().map(|member| member.timing.length);
-        Some((self.ring, lengths.fold(session.timing.length, Duration::min)))
+        Some((self.membership.ring(), lengths.fold(session.timing.length, Duration::min)))
     }
 
     /// Renews the lease with the last token visit.
@@ -104,19 +104,19 @@ impl Services {
         let previous = self.view.hellos().values().filter_map(|hello| hello.history).max().unwrap_or_default();
         let was_never_absent = self.presence == Presence::Confirmed(previous.at.ring) && self.view.is_continuous();
         self.presence = match was_never_absent || !self.waits_for_disks() {
-            true => Presence::Confirmed(self.ring.seq),
+            true => Presence::Confirmed(self.membership.ring().seq),
             false => Presence::Committing(self.delivered()),
         };
     }
 
     pub(super) fn is_presence_confirmed(&self) -> bool {
-        self.presence == Presence::Confirmed(self.ring.seq)
+        self.presence == Presence::Confirmed(self.membership.ring().seq)
     }
 
     /// The changes up to this position are committed.
     pub(super) fn confirm_presence(&mut self, committed: Position) {
         if matches!(self.presence, Presence::Committing(at) if at <= committed) {
-            self.presence = Presence::Confirmed(self.ring.seq);
+            self.presence = Presence::Confirmed(self.membership.ring().seq);
             self.renew_lease();
         }
     }

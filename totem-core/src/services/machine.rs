@@ -8,37 +8,36 @@ use super::disk::Disk;
 use super::divergence::Comparisons;
 use super::expiries::Expiries;
 use super::health::Faults;
+use super::hellos::HelloState;
 use super::jobs::Jobs;
 use super::lease::Lease;
 use super::ledger::{Answer, Change, Effect, EncodedChange, Verdict};
 use super::local_lease::{LocalLease, Presence};
+use super::membership::Membership;
 use super::message::{Message, Messages};
 use super::mirror::Mirror;
-use super::provenance::Provenance;
 use super::replays::Replays;
 use super::replica::Replica;
 use super::request::Operation;
 use super::requests::Requests;
 use super::retention::Retention;
 use super::scaling::Scaling;
-use super::screening::{Details, Screening};
+use super::screening::Screening;
+use super::status::ReplicaStatus;
 use super::view::ViewState;
+use super::view_change::LastMembers;
 use super::watch::Watches;
-use super::{ClusterId, Defect, StateFault, storage};
-use super::{Config, ConfigError, Event, Identity, Output, Participant, Position, Primary, Session, State};
+use super::{Config, ConfigError, Event, Identity, Output, Position, Primary, Session, State, StateFault, storage};
 use crate::config::CsError;
 use crate::deadlines::earliest;
 use crate::groups::ConnectionId;
 use crate::member::{self, Member, Signal};
 use crate::ring::{Guarantee, Visit};
-use crate::wire::{NodeId, RingId};
+use crate::wire::NodeId;
 use bytes::{Buf, Bytes};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::fmt;
 use std::time::Duration;
-
-/// Consecutive failed transfers after which a member stops retrying.
-const FAILURES: u32 = 2;
 
 /// Replicated state, locks, queues, events and timers beside a [`Member`].
 ///
@@ -56,48 +55,30 @@ pub struct Services {
     pub(super) failure_timeout: Duration,
     pub(super) me: NodeId,
     pub(super) run: u64,
+    /// This member's share of the identity, if a cluster is bootstrapped.
+    pub(super) nonce: u64,
     pub(super) now: Duration,
     connection: Option<ConnectionId>,
     pub(super) outputs: VecDeque<Output>,
 
-    // the view
-    pub(super) ring: RingId,
-    pub(super) synchronised: bool,
-    /// In a transitional configuration, where delivery here does not imply delivery at all old members.
-    pub(super) transitional: bool,
-    pub(super) participants: BTreeSet<NodeId>,
-    pub(super) serial: u64,
-    /// What members have said before the `Hello` with this serial.
-    pub(super) details: BTreeMap<NodeId, (u64, Details)>,
-    /// That of the last agreement.
-    pub(super) screening: Screening,
+    pub(super) membership: Membership,
+    /// Everything that ends with the view.
     pub(super) view: ViewState,
-    /// Members of the last view that was told.
-    pub(super) last_members: Vec<Participant>,
-    pub(super) force_bootstrap: bool,
+
+    // what outlasts a view
+    pub(super) hello_state: HelloState,
+    /// That of the last agreement. Health and the state version are read from it during a view change too.
+    pub(super) screening: Screening,
+    pub(super) last_members: LastMembers,
     pub(super) scaling: Scaling,
 
     // the state
     pub(super) replica: Replica,
-    /// The replica holds a state: bootstrapped, received, or read from disk.
-    pub(super) initialised: bool,
-    /// Why the stored state is not trusted.
-    pub(super) defect: Option<Defect>,
-    pub(super) cluster: Option<ClusterId>,
-    /// `None` unless the driver stores commit records.
-    pub(super) provenance: Option<Provenance>,
-    pub(super) nonce: u64,
-    /// The replica has applied everything that was delivered.
-    pub(super) up_to_date: bool,
-    /// The state was started by a majority without state, and is not stored yet.
-    pub(super) provisional: bool,
-    /// This run has taken part in a primary view.
-    pub(super) continuous: bool,
+    pub(super) status: ReplicaStatus,
     pub(super) committed: Committed,
     /// The effects that need no disk, of changes that are not known to every member of a primary view.
     pub(super) tentative: Vec<(Position, Effect)>,
     pub(super) jobs: Jobs,
-    pub(super) failures: u32,
 
     pub(super) disk: Disk,
     pub(super) session: Option<Session>,
@@ -120,7 +101,7 @@ impl fmt::Debug for Services {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Services")
             .field("node", &self.me)
-            .field("ring", &self.ring)
+            .field("ring", &self.membership.ring())
             .field("primary", &self.is_open())
             .field("position", &self.position())
             .finish_non_exhaustive()
@@ -139,33 +120,21 @@ impl Services {
             config,
             me: identity.node,
             run: identity.run,
+            nonce: identity.nonce,
             now,
             connection: None,
             outputs: VecDeque::new(),
-            ring: RingId::default(),
-            synchronised: false,
-            transitional: false,
-            participants: BTreeSet::new(),
-            serial: 0,
-            details: BTreeMap::new(),
-            screening: Screening::default(),
+            membership: Membership::default(),
             view: ViewState::default(),
-            last_members: Vec::new(),
-            force_bootstrap: false,
+            hello_state: HelloState::default(),
+            screening: Screening::default(),
+            last_members: LastMembers::default(),
             scaling: Scaling::default(),
             replica: Replica::default(),
-            initialised: false,
-            defect: None,
-            cluster: None,
-            provenance: None,
-            nonce: identity.nonce,
-            up_to_date: false,
-            provisional: false,
-            continuous: false,
+            status: ReplicaStatus::default(),
             committed: Committed::default(),
             tentative: Vec::new(),
             jobs: Jobs::default(),
-            failures: 0,
             disk: Disk::default(),
             session: None,
             requests: Requests::default(),
@@ -193,14 +162,9 @@ impl Services {
             return Err(Malformed::Digest { what: "a stored record" });
         }
         self.disk = Disk::recovered(&found, identity.stored.len() as u64);
-        (self.initialised, self.defect) = (found.initialised, found.defect);
+        self.status = ReplicaStatus::recovered(&found, identity.commits && self.config.durable);
         let readable = found.commit.filter(|it| it.history == self.replica.history).and_then(|it| it.readable);
         (self.committed.at, self.committed.is_known) = (readable.unwrap_or(self.delivered()), readable.is_some());
-        let provenance = found.commit.map(|commit| commit.provenance).unwrap_or_default();
-        self.provenance = (identity.commits && self.config.durable).then_some(provenance);
-        if let Some(commit) = found.commit {
-            (self.cluster, self.faults.diverged) = (commit.cluster, commit.diverged);
-        }
         self.reset_expiries();
         Ok(())
     }
@@ -248,7 +212,8 @@ impl Services {
     pub fn into_final(mut self) -> Self {
         self.end_view();
         (self.replica.copies, self.disk) = Default::default();
-        (self.connection, self.synchronised, self.config.read_only) = (None, false, true);
+        self.membership.close();
+        (self.connection, self.config.read_only) = (None, true);
         self
     }
 
@@ -282,15 +247,15 @@ impl Services {
         self.enter(now);
         match output {
             member::Output::Configuration(change) => self.on_configuration(change),
-            member::Output::Synchronized(ring) if *ring == self.ring => {
-                self.synchronised = true;
+            member::Output::Synchronized(ring) if *ring == self.membership.ring() => {
+                self.membership.end_synchronisation();
                 self.start_view_change();
             }
             member::Output::Group(change) if Some(change.to) == self.connection => {
                 let participants: BTreeSet<_> = change.members.iter().map(|member| member.node).collect();
-                if participants != self.participants || self.synchronised {
-                    self.lease.note_absence(self.now, &self.participants, &participants);
-                    self.participants = participants;
+                if participants != *self.membership.participants() || self.membership.is_synchronised() {
+                    self.lease.note_absence(self.now, self.membership.participants(), &participants);
+                    self.membership.set_participants(participants);
                     self.start_view_change();
                 }
             }
@@ -393,7 +358,7 @@ impl Services {
     #[doc(alias = "bootstrap")]
     pub fn found(&mut self, now: Duration) {
         self.enter(now);
-        self.force_bootstrap = true;
+        self.hello_state.force_bootstrap();
         self.view.send(&Message::ViewChange, Guarantee::Safe);
     }
 
@@ -417,7 +382,7 @@ impl Services {
 
     pub(super) fn on_messages(&mut self, from: NodeId, messages: &Bytes) -> Result<(), Malformed> {
         // During a state transfer the changes are buffered.
-        for read in Messages::read(messages, !self.up_to_date)? {
+        for read in Messages::read(messages, !self.status.is_up_to_date())? {
             let (message, layout) = read?;
             self.on_message(from, message, layout);
         }
@@ -446,12 +411,12 @@ impl Services {
 
     /// Whether changes take effect now, and here.
     pub(super) fn is_open(&self) -> bool {
-        self.up_to_date && self.is_certain() && self.view.is_active()
+        self.status.is_up_to_date() && self.is_certain() && self.view.is_active()
     }
 
     /// Whether every member has what is delivered now.
     fn is_certain(&self) -> bool {
-        !self.transitional && !self.view.is_unsettled()
+        !self.membership.is_transitional() && !self.view.is_unsettled()
     }
 
     fn on_proposal(&mut self, from: NodeId, proposal: EncodedChange) {
@@ -469,7 +434,7 @@ impl Services {
     /// One change at its position in the total order.
     pub(super) fn step(&mut self, next: EncodedChange) {
         let next = self.check_conflict(next);
-        if !self.up_to_date {
+        if !self.status.is_up_to_date() {
             self.queue(next);
             return;
         }
@@ -491,7 +456,7 @@ impl Services {
         self.apply(next, &mut effects);
         self.replica.copies.is_committed = false;
         let at = self.replica.history.at;
-        self.initialised = true;
+        self.status.initialise();
         self.persist(next);
         self.expiries.take_effects(self.now, &mut effects, &mut self.view);
         if is_committed {
@@ -553,7 +518,7 @@ impl Services {
 
     /// This member has the state of a primary view.
     pub(super) fn take_part(&mut self) {
-        self.continuous = true;
+        self.hello_state.note_participation();
         self.check_presence();
         self.announce_timeout();
         self.verify_replays(false);
@@ -567,15 +532,17 @@ impl Services {
         self.committed.at = self.delivered();
         self.verify_replays(true);
         self.apply_committed();
-        self.initialised = !self.awaits_bootstrap();
+        if !self.awaits_bootstrap() {
+            self.status.initialise();
+        }
         self.rewrite_file();
         self.reset_expiries();
     }
 
     /// State transfer is complete.
     pub(super) fn catch_up(&mut self) {
-        self.up_to_date = true;
-        self.failures = 0;
+        self.status.catch_up();
+        self.hello_state.note_transfer();
         if self.is_open() {
             self.take_part();
             self.emit_effects();
@@ -585,8 +552,7 @@ impl Services {
     /// A transfer has failed. Retries with a view change, up to a limit.
     pub(super) fn fail(&mut self, from: NodeId, error: Malformed) {
         self.emit(Event::Malformed { from, error: error.clone() });
-        self.failures += 1;
-        if self.failures < FAILURES {
+        if self.hello_state.note_failed_transfer() {
             self.view.send(&Message::ViewChange, Guarantee::Safe);
         } else if let Malformed::State { state, reason } = error {
             self.stop_state(&state, StateFault::Failed(format!("it refuses its snapshot: {reason}")));
@@ -595,14 +561,15 @@ impl Services {
 
     /// Rejoins with a new session, because the replica and the session's request numbers may be stale.
     pub(super) fn restart_session(&mut self, run: u64) {
-        (self.run, self.continuous) = (run, false);
+        self.run = run;
+        self.hello_state.note_rollback();
         self.end_view();
         self.view.send(&Message::ViewChange, Guarantee::Safe);
     }
 
     /// The copy cannot be used any more.
     pub(super) fn forget(&mut self) {
-        (self.initialised, self.up_to_date, self.provisional) = (false, false, false);
+        self.status.forget();
         self.committed.abandon(std::mem::take(&mut self.replica.ledger.map));
         self.replica.reset();
         self.reset_expiries();

@@ -52,7 +52,7 @@ impl Services {
     /// while this member is in no primary view, or [another](Self::has_worse_replay) should send the whole state.
     /// Nothing piles up for a mirror that is slow.
     pub fn feed(&self, feed: &mut Feed) -> Option<Portion> {
-        if !self.is_open() || !self.committed.is_known || self.provisional {
+        if !self.is_open() || !self.committed.is_known || self.status.is_provisional() {
             return None;
         }
         let (mut records, mut complete, generation) = (Vec::new(), false, self.committed.generation);
@@ -122,7 +122,7 @@ impl Services {
             let members = present
                 .map(|(session, session_state)| Participant { node: session.node, run: session_state.run })
                 .collect();
-            let view = self.next_view(ledger.ring, members, Primary::Yes, Vec::new());
+            let view = self.last_members.next_view(ledger.ring, members, Primary::Yes, Vec::new());
             self.emit(Event::View(view));
         }
         Ok(())
@@ -132,7 +132,7 @@ impl Services {
     pub fn handle_unfed(&mut self) {
         if std::mem::take(&mut self.mirror).shown_era.is_some() {
             let standing = Primary::NoMajority { present: 0, needed: self.voters().len() / 2 + 1 };
-            let view = self.next_view(self.replica.ledger.ring, Vec::new(), standing, Vec::new());
+            let view = self.last_members.next_view(self.replica.ledger.ring, Vec::new(), standing, Vec::new());
             self.emit(Event::View(view));
         }
     }

@@ -110,7 +110,8 @@ impl Services {
     fn next_action(&self) -> Option<(Duration, Action)> {
         let (disk, rewrite) = (&self.disk, &self.disk.rewrite);
         // One snapshot at a time is in memory.
-        if !self.waits_for_disks() || !self.initialised || !disk.is_available() || rewrite.saving.is_some() {
+        if !self.waits_for_disks() || !self.status.is_initialised() || !disk.is_available() || rewrite.saving.is_some()
+        {
             return None;
         }
         if self.needs_overwrite() {

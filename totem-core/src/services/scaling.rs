@@ -33,14 +33,14 @@ pub(super) struct Scaling {
 impl Services {
     /// Restricts bootstraps while this member has no state. [`found`](Self::found) overrides the rule.
     pub fn set_bootstrap_rule(&mut self, now: Duration, rule: BootstrapRule) {
-        if self.initialised || rule == self.scaling.rule {
+        if self.status.is_initialised() || rule == self.scaling.rule {
             return;
         }
         self.enter(now);
         let before = self.initial_voters();
         self.scaling.rule = rule;
-        let is_undecided = self.synchronised && !self.view.agreement().is_some_and(|it| it.is_viable());
-        if is_undecided && self.participants.contains(&self.me) && self.initial_voters() != before {
+        let is_undecided = self.membership.is_synchronised() && !self.view.agreement().is_some_and(|it| it.is_viable());
+        if is_undecided && self.membership.contains(self.me) && self.initial_voters() != before {
             self.view.send(&Message::ViewChange, Guarantee::Safe);
         }
     }
@@ -48,11 +48,14 @@ impl Services {
     /// The absent members for which [`BootstrapRule::Majorities`] makes a majority wait.
     pub fn awaited_for_bootstrap(&self) -> BTreeSet<NodeId> {
         let BootstrapRule::Majorities(sets) = &self.scaling.rule else { return BTreeSet::new() };
-        let is_new = !self.initialised && self.defect.is_none() && !self.config.existing;
-        if !is_new || !majority(&self.config.voters.iter().copied().collect(), &self.participants) {
+        let is_new = self.status.is_new() && !self.config.existing;
+        if !is_new || !majority(&self.config.voters.iter().copied().collect(), self.membership.participants()) {
             return BTreeSet::new();
         }
-        sets.iter().filter(|set| !majority(set, &self.participants)).flat_map(|set| set - &self.participants).collect()
+        sets.iter()
+            .filter(|set| !majority(set, self.membership.participants()))
+            .flat_map(|set| set - self.membership.participants())
+            .collect()
     }
 
     /// The voters that a member without a state announces. They count only if no member has one, and every release
@@ -66,7 +69,7 @@ impl Services {
     }
 
     pub(super) fn joins_existing(&self) -> bool {
-        self.config.existing || (!self.initialised && matches!(self.scaling.rule, BootstrapRule::Join(_)))
+        self.config.existing || (!self.status.is_initialised() && matches!(self.scaling.rule, BootstrapRule::Join(_)))
     }
 
     /// Whether this member stores its state.
@@ -76,7 +79,7 @@ impl Services {
 
     /// Whether this member's state is provisional; `None` if it has none, not even an uncommitted one. [SV-10.6]
     pub fn is_provisional(&self) -> Option<bool> {
-        self.initialised.then_some(self.provisional)
+        self.status.is_initialised().then_some(self.status.is_provisional())
     }
 
     /// The members that this one has seen [leave](super::Request::leave), and not return. They may be in the view.

@@ -96,7 +96,7 @@ impl Services {
     /// records.
     pub fn handle_capacity(&mut self, now: Duration, bytes: u64) {
         self.enter(now);
-        self.disk.space.capacity = self.provenance.map(|_| bytes);
+        self.disk.space.capacity = self.status.provenance().map(|_| bytes);
         self.save_if_due();
     }
 
@@ -151,8 +151,8 @@ impl Services {
 
     /// Precedes the `Hello`, so each view begins with all reports and an empty queue.
     pub(super) fn introduce_space(&mut self) {
-        self.disk.space.reports.retain(|node, _| self.participants.contains(node));
-        self.disk.space.queue.retain(|node| self.participants.contains(node));
+        self.disk.space.reports.retain(|node, _| self.membership.contains(*node));
+        self.disk.space.queue.retain(|node| self.membership.contains(*node));
         if let Some(own) = self.own_space() {
             // Whether it can compact depends on the view. Until it knows, requests wait instead of being refused.
             let compacted = own.capacity.saturating_sub(self.data_bytes());

@@ -18,7 +18,7 @@ impl Services {
     pub(super) fn begin_transfer(&mut self) {
         let Some(agreement) = self.view.agreement().filter(|it| it.is_viable() && !it.is_whole()) else { return };
         let source = agreement.source();
-        if !self.up_to_date {
+        if !self.status.is_up_to_date() {
             self.view.transfer_mut().into_iter().for_each(|transfer| transfer.begin_receiving(source));
         } else if source.0 == self.me {
             let behind = self.view.hellos().iter().filter(|(node, _)| !agreement.is_ready(**node));
@@ -37,7 +37,7 @@ impl Services {
 
     /// Sends the next pieces, as many as one visit of the token may carry.
     pub(super) fn send_chunks(&mut self) {
-        if self.transitional || !self.view.may_send_pieces() {
+        if self.membership.is_transitional() || !self.view.may_send_pieces() {
             return;
         }
         let mut sent = 0;
@@ -52,7 +52,6 @@ impl Services {
     /// `source` is the sender, and the serial of its transfer.
     pub(super) fn on_piece(&mut self, source: (NodeId, u64), number: u64, records: Vec<Record>, digest: Option<u128>) {
         let Some(inbound) = self.view.transfer_mut().and_then(|it| it.take_for_piece(source, number)) else { return };
-        debug_assert!(!self.up_to_date, "a transfer to a member that has the state");
         if let Err(error) = self.receive_piece(inbound, source.1, records, digest) {
             self.fail(source.0, error);
         }
@@ -92,12 +91,10 @@ impl Services {
 
     fn install(&mut self, content: Content, buffered: Vec<EncodedChange>) -> Result<(), Malformed> {
         let by_snapshot = matches!(content, Content::Snapshot(_));
-        // A provisional state counts for nothing once it is replaced.
-        self.initialised &= !self.provisional || !by_snapshot;
+        let is_replaced = self.status.begin_installation(by_snapshot, self.view.is_provisional());
         if !self.awaits_bootstrap() {
-            self.adopt_cluster(by_snapshot);
+            self.adopt_cluster(is_replaced);
         }
-        self.provisional = self.view.is_provisional();
         match content {
             Content::Snapshot(copy) => self.install_snapshot(copy, buffered),
             Content::Changes(place) if place != self.replica.history => {
@@ -120,7 +117,7 @@ impl Services {
         let from = self.delivered();
         self.committed.abandon(std::mem::take(&mut self.replica.ledger.map));
         copy.install(&mut self.replica).inspect_err(|_| self.forget())?;
-        (self.faults.diverged, self.faults.slow) = (false, false);
+        self.status.note_snapshot();
         for next in since {
             self.apply(&next, &mut Vec::new());
         }

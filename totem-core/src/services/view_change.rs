@@ -8,27 +8,44 @@ use super::provenance::Provenance;
 use super::replica::History;
 use super::screening::{Details, KnownLeases};
 use super::view::ViewState;
-use super::{Defect, Event, Participant, Primary, Services, View};
+use super::{Event, Participant, Primary, Services, View};
 use crate::ring::{ConfigurationChange, ConfigurationKind, Guarantee};
 use crate::wire::{NodeId, RingId};
+
+/// The members of the last view that the users were told of.
+#[derive(Default)]
+pub(super) struct LastMembers(Vec<Participant>);
+
+impl LastMembers {
+    /// A view, with who came and went since the last one.
+    pub(super) fn next_view(
+        &mut self,
+        ring: RingId,
+        members: Vec<Participant>,
+        standing: Primary,
+        awaited: Vec<NodeId>,
+    ) -> View {
+        let less = |a: &[Participant], b: &[Participant]| a.iter().filter(|m| !b.contains(m)).map(|m| m.node).collect();
+        let (came, went) = (less(&members, &self.0), less(&self.0, &members));
+        self.0.clone_from(&members);
+        View { ring, members, came, went, standing, awaited }
+    }
+}
 
 impl Services {
     pub(super) fn on_configuration(&mut self, change: &ConfigurationChange) {
         if change.kind == ConfigurationKind::Transitional {
-            self.transitional = true;
-            return;
+            return self.membership.begin_transition();
         }
-        self.ring = change.ring;
-        self.synchronised = false;
+        self.membership.install(change.ring);
         self.end_view();
-        self.transitional = false;
         self.lease.enter_ring(self.now);
     }
 
     /// The view is over: nothing changes until the members of the next one have agreed.
     pub(super) fn end_view(&mut self) {
         // Only the old view can tell whether the replica was received for a bootstrap that never happened.
-        if self.up_to_date && self.awaits_bootstrap() && self.replica.history != History::default() {
+        if self.status.is_up_to_date() && self.awaits_bootstrap() && self.replica.history != History::default() {
             self.forget();
         }
         self.view = ViewState::default();
@@ -38,60 +55,45 @@ impl Services {
     /// may lack grants, so it must not count towards a majority that continues without a wait. [SV-12.16] rule 4
     pub(super) fn awaits_bootstrap(&self) -> bool {
         let is_pending = self.view.agreement().is_some_and(Agreement::is_bootstrap_pending);
-        is_pending && !self.initialised && self.defect.is_none()
+        is_pending && self.status.is_new()
     }
 
     /// Starts a view change by sending this member's `Hello`.
     pub(super) fn start_view_change(&mut self) {
-        if !self.synchronised {
+        if !self.membership.is_synchronised() {
             return;
         }
         // Stop applying changes before reading the history, or the `Hello` would be stale when it is delivered.
         self.end_view();
-        if !self.participants.contains(&self.me) {
+        if !self.membership.contains(self.me) {
             return;
         }
-        self.serial += 1;
         let ledger = &self.replica.ledger;
-        let (voters, limits) = match self.initialised {
+        let (voters, limits) = match self.status.is_initialised() {
             true => (ledger.voters.clone(), ledger.limits),
             false => (self.initial_voters(), self.config.limits),
         };
-        let history = self.replica.history;
-        let history = if self.provisional { history.provisional() } else { history };
-        let hello = Hello {
-            ring: self.ring,
-            members: self.participants.clone(),
-            serial: self.serial,
-            run: self.run,
-            timing: self.config.timing,
-            limits,
-            voters,
-            // A damaged replica may lack changes that it has acknowledged, so it must not count towards a majority.
-            history: (self.initialised && self.defect.is_none()).then_some(history),
-            continuous: self.continuous,
-            remember: self.config.recovery == super::Recovery::Remember,
-            force_bootstrap: self.force_bootstrap,
-            failures: self.failures,
-        };
+        let (history, unverified) = self.status.rank(self.replica.history);
+        let hello = self.hello_state.next_hello(&self.config, &self.membership, self.run, (voters, limits, history));
+        // These go first, so that every member has them when the last `Hello` makes it decide.
         self.introduce_space();
-        self.send_extension(&Extension::Details { serial: self.serial, details: self.own_details(history) });
+        self.send_extension(&Extension::Details { serial: hello.serial, details: self.own_details(unverified) });
         self.view.send(&Message::Hello { hello: Box::new(hello) }, Guarantee::Safe);
     }
 
-    fn own_details(&self, history: History) -> Details {
+    fn own_details(&self, unverified: Option<History>) -> Details {
         let restored = self.is_restored();
-        let provenance = self.provenance.map(|own| match restored {
-            true => Provenance { bootstrapping: true, backup: own.backup.or(self.cluster), ..own },
+        let provenance = self.status.provenance().map(|own| match restored {
+            true => Provenance { bootstrapping: true, backup: own.backup.or(self.status.cluster()), ..own },
             false => own,
         });
         Details {
-            cluster: self.cluster,
+            cluster: self.status.cluster(),
             nonce: self.nonce,
-            unverified: (self.initialised && self.defect.is_some()).then_some(history),
-            damaged: self.is_damaged(),
-            diverged: self.faults.diverged,
-            slow: self.faults.slow,
+            unverified,
+            damaged: self.status.is_damaged(),
+            diverged: self.status.has_diverged(),
+            slow: self.status.is_slow(),
             existing: self.joins_existing(),
             state_version: self.config.state_version,
             provenance,
@@ -108,28 +110,26 @@ impl Services {
         let ledger = &self.replica.ledger;
         let mut last_view = ledger.sessions.iter().filter(|(_, state)| state.present).map(|(session, _)| session.node);
         self.waits_for_disks()
-            && !self.is_damaged()
-            && last_view.any(|node| !ledger.voters.contains(&node) && !self.participants.contains(&node))
+            && !self.status.is_damaged()
+            && last_view.any(|node| !ledger.voters.contains(&node) && !self.membership.contains(node))
     }
 
     /// Whether the replica is a restored backup that no view has used: each activation opens sessions.
     pub(super) fn is_restored(&self) -> bool {
-        self.initialised && !self.is_damaged() && self.replica.ledger.sessions.is_empty()
+        self.status.is_initialised() && !self.status.is_damaged() && self.replica.ledger.sessions.is_empty()
     }
 
     pub(super) fn on_hello(&mut self, from: NodeId, hello: Hello) {
-        let details = self.details.remove(&from).filter(|(serial, _)| *serial == hello.serial);
-        let current = hello.ring == self.ring && hello.members == self.participants;
-        let details = details.map(|(_, details)| details);
-        if !current || !self.participants.contains(&from) || !self.view.add_hello(from, hello, details) {
+        let details = self.hello_state.take_details(from, &hello);
+        if !self.membership.is_current(from, &hello) || !self.view.add_hello(from, hello, details) {
             return;
         }
         // Wait for all, not for a majority: each member computes the agreement by itself, and needs the same input.
-        if self.view.hellos().len() < self.participants.len() {
+        if self.view.hellos().len() < self.membership.participants().len() {
             return;
         }
         let Some(agreement) = self.agree() else { return };
-        self.up_to_date = agreement.is_viable() && agreement.is_ready(self.me);
+        self.status.note_agreement(agreement.is_viable() && agreement.is_ready(self.me));
         self.view.agree(agreement);
         self.refuse_unsent();
         // Activation first: the snapshot then includes it, unless the view has to wait for the transfer.
@@ -151,48 +151,40 @@ impl Services {
         }
         let mut agreement = Agreement::of(self.view.hellos(), &self.screening)?;
         // Older releases take this member for one without memory, and would go on without what it has.
-        if !is_screened && self.defect.is_some() {
+        if !is_screened && self.status.defect().is_some() {
             agreement.refuse_bootstrap(self.voters().len());
         }
         Some(agreement)
     }
 
-    fn is_damaged(&self) -> bool {
-        self.defect.is_some_and(|defect| defect != Defect::Unverified)
-    }
-
-    /// The replica is the one that the members have agreed on, or is about to be replaced by a snapshot of that.
-    pub(super) fn adopt_cluster(&mut self, by_snapshot: bool) {
-        let is_replaced = by_snapshot && self.initialised && !self.provisional;
-        if self.is_damaged() || (is_replaced && self.may_lose_changes()) {
+    /// The replica is the one that the members have agreed on, or is about to become that. `is_replaced`: a snapshot
+    /// takes the place of a permanent state.
+    pub(super) fn adopt_cluster(&mut self, is_replaced: bool) {
+        if self.status.is_damaged() || (is_replaced && self.may_lose_changes()) {
             self.emit(Event::Discarded);
-        } else if is_replaced && self.provenance.is_some() {
+        } else if is_replaced && self.status.provenance().is_some() {
             self.emit(Event::Superseded);
         }
-        (self.defect, self.cluster) = (None, self.screening.cluster.or(self.cluster));
-        let agreed = self.screening.provenance;
-        self.provenance = self.provenance.map(|own| agreed.unwrap_or(Provenance { bootstrapping: false, ..own }));
+        self.status.adopt(&self.screening);
     }
 
     /// Whether there is evidence that this replica has acknowledged changes that the agreed one lacks.
     fn may_lose_changes(&self) -> bool {
         let own = self.screening.details.get(&self.me).and_then(|details| details.unverified);
         let is_ahead = own > self.view.hellos().values().filter_map(|hello| hello.history).max();
-        let Some((own, agreed)) = self.provenance.zip(self.screening.provenance) else { return is_ahead };
+        let Some((own, agreed)) = self.status.provenance().zip(self.screening.provenance) else { return is_ahead };
         // An intact replica of this cluster is ahead only by a view that never became durable.
-        (is_ahead && (self.defect.is_some() || self.cluster.is_none()))
+        (is_ahead && (self.status.defect().is_some() || self.status.cluster().is_none()))
             || own.forced_ring != agreed.forced_ring
-            || (self.cluster != self.screening.cluster && !self.is_restored())
+            || (self.status.cluster() != self.screening.cluster && !self.is_restored())
     }
 
     /// Activates the view as soon as a majority of the voters has the state.
     fn activate(&mut self) {
         let Some(change) = self.view.activate() else { return };
-        self.force_bootstrap = false;
-        if self.up_to_date {
-            self.provisional = self.view.is_provisional();
-            // If it has diverged, there is no better copy.
-            self.faults.diverged = false;
+        self.hello_state.note_activation();
+        if self.status.is_up_to_date() {
+            self.status.note_activation(self.view.is_provisional());
             self.adopt_cluster(false);
         }
         // Holders may have renewed their leases in this very ring, so the wait for them counts from here.
@@ -220,25 +212,11 @@ impl Services {
     /// One event for each view, and one more when its state opens later. [SV-3]
     fn emit_view(&mut self) {
         let Some(agreement) = self.view.agreement() else { return };
-        if self.transitional {
+        if self.membership.is_transitional() {
             return;
         }
         let members: Vec<_> = agreement.members().iter().map(|m| Participant { node: m.node, run: m.run }).collect();
-        let view = self.next_view(agreement.ring(), members, agreement.standing(), agreement.awaited());
+        let view = self.last_members.next_view(agreement.ring(), members, agreement.standing(), agreement.awaited());
         self.emit(Event::View(view));
-    }
-
-    /// A view, with who came and went since the last one.
-    pub(super) fn next_view(
-        &mut self,
-        ring: RingId,
-        members: Vec<Participant>,
-        standing: Primary,
-        awaited: Vec<NodeId>,
-    ) -> View {
-        let less = |a: &[Participant], b: &[Participant]| a.iter().filter(|m| !b.contains(m)).map(|m| m.node).collect();
-        let (came, went) = (less(&members, &self.last_members), less(&self.last_members, &members));
-        self.last_members.clone_from(&members);
-        View { ring, members, came, went, standing, awaited }
     }
 }
