@@ -46,7 +46,7 @@ impl Services {
         let Checkpoints { changed: Some(changed), last, is_urgent, .. } = self.checkpoints else { return false };
         let is_affordable = |at| now.saturating_sub(at).as_secs() >= self.data_bytes() / BYTES_PER_SECOND;
         let is_idle =
-            now.saturating_sub(changed) >= IDLE_AFTER && !self.replica.copies.has_commands_after(self.committed.at);
+            now.saturating_sub(changed) >= IDLE_AFTER && !self.replica.copies.has_commands_after(self.committed.at());
         let is_due = (is_urgent || (is_idle && last.is_none_or(is_affordable))) && self.may_drop_commands();
         if is_due {
             (self.checkpoints.changed, self.checkpoints.is_urgent) = (None, false);

@@ -3,7 +3,7 @@
 //! A member applies and stores a change when it is delivered, because the next view may need it. But that view may
 //! also drop it. So maps and queues are read through an undo log, and commands reach the users' states at their commit.
 
-use super::ledger::{Effect, Map};
+use super::ledger::{Change, Effect, Map};
 use super::{Entry, Event, Position, Services};
 use bytes::Bytes;
 use itertools::{EitherOrBoth, Itertools};
@@ -75,21 +75,68 @@ struct Replaced {
 #[derive(Default)]
 pub(super) struct Committed {
     /// Reads show the state at this position.
-    pub(super) at: Position,
+    at: Position,
     /// That state is known to be committed. One from the disk or from a snapshot may end with changes that are not,
     /// and they cannot be undone.
-    pub(super) is_known: bool,
+    is_known: bool,
     /// How often the replica was replaced. Positions can be compared only within one generation.
-    pub(super) generation: u64,
+    generation: u64,
     /// The last change that has ended the session of an absent member.
-    pub(super) last_session_end: Position,
-    pub(super) undo: Undo,
-    /// The effects of later changes.
+    last_session_end: Position,
+    undo: Undo,
+    /// The effects of later changes, in their order.
     effects: VecDeque<(Position, Effect)>,
     replaced: Option<Replaced>,
 }
 
 impl Committed {
+    /// For a replica from the disk that ends at `delivered`. `readable` is from its commit record.
+    pub(super) fn recovered(delivered: Position, readable: Option<Position>) -> Self {
+        Self { at: readable.unwrap_or(delivered), is_known: readable.is_some(), ..Self::default() }
+    }
+
+    pub(super) fn at(&self) -> Position {
+        self.at
+    }
+
+    pub(super) fn is_known(&self) -> bool {
+        self.is_known
+    }
+
+    pub(super) fn generation(&self) -> u64 {
+        self.generation
+    }
+
+    pub(super) fn last_session_end(&self) -> Position {
+        self.last_session_end
+    }
+
+    pub(super) fn undo(&self) -> &Undo {
+        &self.undo
+    }
+
+    /// A change was applied. `is_committed`: its delivery alone has committed it.
+    pub(super) fn note_change(&mut self, at: Position, change: &Change, is_committed: bool) {
+        if is_committed {
+            debug_assert!(self.is_known, "a change is committed before those that precede it");
+            self.at = at;
+        }
+        if matches!(change, Change::Over { .. }) {
+            self.last_session_end = at;
+        }
+    }
+
+    /// The replica may be that of another cluster, so it is not read until a primary view has committed it.
+    pub(super) fn distrust(&mut self) {
+        self.is_known = false;
+    }
+
+    /// A snapshot that ends here has taken the place of the [abandoned](Self::abandon) replica.
+    pub(super) fn note_snapshot(&mut self, at: Position) {
+        debug_assert!(!self.is_known && self.effects.is_empty(), "the old replica was not abandoned");
+        self.at = at;
+    }
+
     /// Keeps an effect until its change is committed.
     pub(super) fn defer(&mut self, at: Position, mut effect: Effect) {
         if let Effect::Entry { key, before } = &mut effect {
@@ -164,7 +211,7 @@ impl Services {
             self.safe_position().into_iter().for_each(|safe| self.commit_up_to(safe));
         }
         self.await_stores();
-        if self.disk.is_leaving {
+        if self.disk.is_leaving() {
             self.record_readable();
         }
     }

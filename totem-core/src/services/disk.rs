@@ -1,21 +1,15 @@
-//! Persistence of the replica. [SV-10.6]
-//!
-//! One file holds a snapshot and a log of later changes. When the log is long, it is [rewritten](super::rewrite).
+//! The state file as this member knows it: the issued and the completed writes. [SV-10.6]
 
-use super::ledger::EncodedChange;
-use super::replica::{CHANGE_OVERHEAD, Record};
-use super::rewrite::Rewrite;
-use super::space::Space;
 use super::storage::{End, Recovered};
-use super::{Commit, Output, Position, Services, Write};
-use bytes::Bytes;
+use super::{Commit, Position, Write};
 use std::collections::VecDeque;
 use std::time::Duration;
 
 /// How long after its last write a disk counts as idle.
 const IDLE_AFTER: Duration = Duration::from_secs(1);
 
-/// The issued and the completed writes.
+/// Writes get consecutive tickets, and complete in that order. One snapshot at most is being written. A change is
+/// appended only behind a snapshot of this replica, and only if the file has all changes before it.
 #[derive(Default)]
 pub(super) struct Disk {
     ticket: u64,
@@ -27,32 +21,35 @@ pub(super) struct Disk {
     first_snapshot: Option<u64>,
     last_snapshot: u64,
     /// Nothing is written until this time, and until the disk is free. Then it gets a snapshot.
-    pub(super) paused: Option<Duration>,
-    /// Writes that have failed one after the other.
-    pub(super) failures: u32,
-    /// One of them should have fitted.
-    pub(super) is_failing: bool,
-    pub(super) has_snapshot_failed: bool,
+    paused: Option<Duration>,
+    failures: Failures,
     /// Bytes of log after the snapshot; 0 if the file lacks a change, or belongs to another history.
-    pub(super) log: usize,
+    log: usize,
     /// The size of the file after the pending writes, and before them. After a failure it may be smaller.
-    pub(super) len: u64,
+    len: u64,
     stored_len: u64,
     /// How far the file is durable, if it belongs to this replica's history.
     end: Option<End>,
     /// The replica has changed in this run. Until then the file stays as it is.
-    pub(super) is_used: bool,
+    is_used: bool,
     /// After a crash now, the file would be trusted.
-    pub(super) is_intact: bool,
-    pub(super) rewrite: Rewrite,
-    pub(super) space: Space,
+    is_intact: bool,
     stored: Position,
     /// The commit record on disk says that the bootstrap is incomplete.
     bootstrapping: bool,
     /// When the last write began or ended, if its commit record has no readable position.
     unreadable_since: Option<Duration>,
     /// The member has asked to leave, so this may be its last write.
-    pub(super) is_leaving: bool,
+    is_leaving: bool,
+}
+
+/// The writes that have failed since the last good one.
+#[derive(Default)]
+struct Failures {
+    count: u32,
+    has_snapshot: bool,
+    /// One of them should have fitted.
+    is_unexplained: bool,
 }
 
 struct Pending {
@@ -74,23 +71,21 @@ impl Disk {
         Self { len, stored_len: len, end: found.end, is_intact, ..Self::default() }
     }
 
-    pub(super) fn is_appending(&self) -> bool {
-        self.log > 0
+    // ---- the file ----------------------------------------------------------------------------------------------
+
+    /// The size of the file after the pending writes.
+    pub(super) fn file_bytes(&self) -> u64 {
+        self.len
     }
 
-    /// Whether a snapshot can be written now.
-    pub(super) fn is_available(&self) -> bool {
-        self.is_used && self.paused.is_none() && self.last_snapshot <= self.done()
+    /// Its bytes behind the snapshot.
+    pub(super) fn log_bytes(&self) -> usize {
+        self.log
     }
 
-    /// Whether a pending write will make the file intact.
-    pub(super) fn is_restoring_file(&self) -> bool {
-        !self.is_intact && self.last_snapshot > self.done()
-    }
-
-    fn forget_end(&mut self) {
-        self.end = None;
-        self.pending.iter_mut().for_each(|write| write.is_current = false);
+    /// How far the file is durable, if it belongs to this replica's history.
+    pub(super) fn end(&self) -> Option<End> {
+        self.end
     }
 
     /// The position of the last completed write.
@@ -98,211 +93,246 @@ impl Disk {
         self.stored
     }
 
-    /// The last ticket that is not under way.
-    fn done(&self) -> u64 {
-        self.ticket - self.pending.len() as u64
-    }
-}
-
-impl Services {
-    /// A change that was just applied.
-    pub(super) fn persist(&mut self, EncodedChange { change, bytes: layout }: &EncodedChange) {
-        if !self.waits_for_disks() {
-            return;
-        }
-        let len = CHANGE_OVERHEAD + layout.len();
-        self.disk.is_used = true;
-        self.disk.space.deduct(change, self.replica.history.at, len as u64);
-        if self.disk.paused.is_none() && self.disk.pending_bytes > self.config.backlog / 4 {
-            self.pause_writing(self.now);
-        }
-        if self.disk.paused.is_some() {
-            return;
-        }
-        let mut bytes = Vec::with_capacity(len);
-        Record::Change { bytes: layout.clone() }.framed(&mut bytes);
-        let bytes = Bytes::from(bytes);
-        // The append would fail, and the next snapshot includes the change.
-        if len as u64 > self.free_bytes() && self.can_compact() {
-            self.disk.log = 0;
-        }
-        // Never append to the file of another history, or after a skipped change: replay would build a state that never
-        // existed.
-        if self.disk.is_appending() {
-            self.disk.log += len;
-            self.write(Write::Append(bytes.clone()));
-        }
-        self.note_change(&bytes);
+    pub(super) fn is_used(&self) -> bool {
+        self.is_used
     }
 
-    /// Rewrites the file after the replica was replaced.
-    pub(super) fn rewrite_file(&mut self) {
-        self.abandon_file();
-        self.disk.is_used = true;
-        self.save_if_due();
+    pub(super) fn is_intact(&self) -> bool {
+        self.is_intact
     }
 
-    /// No change is appended before the next snapshot.
-    pub(super) fn abandon_file(&mut self) {
-        self.stop_appending();
-        self.disk.forget_end();
+    pub(super) fn is_appending(&self) -> bool {
+        self.log > 0
     }
 
-    fn stop_appending(&mut self) {
-        (self.disk.log, self.disk.rewrite.saving, self.disk.first_snapshot) = (0, None, None);
+    /// Whether this replica's first snapshot and the end of the bootstrap are durable.
+    pub(super) fn has_replica(&self) -> bool {
+        self.first_snapshot.is_some_and(|ticket| ticket <= self.done()) && !self.bootstrapping
     }
 
-    fn pause_writing(&mut self, until: Duration) {
-        self.stop_appending();
-        self.disk.paused = Some(until);
+    /// The replica has changed, so the file has to follow.
+    pub(super) fn mark_used(&mut self) {
+        self.is_used = true;
     }
 
-    /// The size of the file with the changes that it lacks, if it can be [resumed](Self::resume_file).
-    pub(super) fn resumed_len(&self) -> Option<u64> {
-        let end = self.disk.end.filter(|_| self.disk.space.capacity.is_some() && self.status.defect().is_none())?;
-        Some(end.len + self.replica.log_since(end.history)?)
+    /// A change is not appended, so no later one is before the next snapshot.
+    pub(super) fn skip_change(&mut self) {
+        self.log = 0;
     }
 
-    /// Continues the file from its last acknowledged write, which takes no space for a second copy.
-    pub(super) fn resume_file(&mut self) {
-        debug_assert!(self.disk.pending.is_empty(), "a write that may still be acknowledged is cut off");
-        let Some(End { history, len }) = self.disk.end else { return };
-        let (mut place, mut bytes) = (history, Vec::new());
-        while let Some((change, next)) = self.replica.change_after(place) {
-            Record::Change { bytes: change }.framed(&mut bytes);
-            place = next;
-        }
-        self.disk.log = bytes.len().max(1);
-        let commit = Box::new(self.status.commit(history, None));
-        self.write(Write::Resume { len, commit, bytes: bytes.into() });
+    /// The next write replaces or resumes the file, and has so many bytes of log. Changes are appended behind it.
+    pub(super) fn begin_log(&mut self, bytes: usize) {
+        self.log = bytes.max(1);
     }
 
-    /// Has the commit record written again.
-    pub(super) fn renew_commit(&mut self) {
-        if self.disk.log > 0 {
-            self.write(Write::Append(Bytes::new()));
-        }
+    /// The file belongs to another history than the replica.
+    pub(super) fn abandon(&mut self) {
+        (self.log, self.first_snapshot) = (0, None);
+        self.forget_end();
     }
 
-    /// When to record that the stored data is committed, so that it can be read after a restart without a majority. That
-    /// costs a sync, so it waits for a pause in the writes.
-    pub(super) fn next_readable_record(&self) -> Option<Duration> {
-        let since = self.disk.unreadable_since.filter(|_| self.disk.log > 0 && self.status.provenance().is_some())?;
-        let idle = self.disk.pending.is_empty().then(|| self.now.max(since.saturating_add(IDLE_AFTER)));
-        self.disk.is_leaving.then_some(self.now).or(idle).filter(|_| self.readable().is_some())
+    fn forget_end(&mut self) {
+        self.end = None;
+        self.pending.iter_mut().for_each(|write| write.is_current = false);
     }
 
-    pub(super) fn record_readable(&mut self) {
-        if self.next_readable_record().is_some_and(|due| due <= self.now) {
-            self.renew_commit();
-        }
-    }
+    // ---- writes ------------------------------------------------------------------------------------------------
 
-    pub(super) fn write(&mut self, write: Write) {
-        debug_assert!(self.disk.paused.is_none(), "a write while writing is paused");
-        debug_assert!(
-            !matches!(write, Write::Append(_)) || self.disk.first_snapshot.is_some(),
-            "a change is appended to the file of another history"
-        );
-        let bytes = if let Write::Append(bytes) = &write {
+    /// Returns the ticket of a write to a volume with this capacity. `commit` describes the file after it.
+    pub(super) fn issue(&mut self, write: &Write, commit: Commit, capacity: u64, now: Duration) -> u64 {
+        debug_assert!(self.paused.is_none(), "a write while writing is paused");
+        debug_assert!(self.is_appending(), "a write to a file that lacks a change");
+        let bytes = if let Write::Append(bytes) = write {
+            debug_assert!(self.first_snapshot.is_some(), "a change is appended to the file of another history");
+            self.log += bytes.len();
             2 * size_of::<Pending>() + bytes.len()
         } else {
-            debug_assert!(self.disk.last_snapshot <= self.disk.done(), "two snapshots are being written");
-            self.disk.last_snapshot = self.disk.ticket + 1;
-            self.disk.first_snapshot.get_or_insert(self.disk.last_snapshot);
+            debug_assert!(!self.is_writing_snapshot(), "two snapshots are being written");
+            self.last_snapshot = self.ticket + 1;
+            self.first_snapshot.get_or_insert(self.last_snapshot);
             0
         };
-        self.disk.ticket += 1;
-        let space = if matches!(write, Write::Replace(_)) { self.free_bytes() } else { self.capacity() };
-        self.disk.len = match &write {
-            Write::Append(bytes) => self.disk.len + bytes.len() as u64,
+        self.ticket += 1;
+        // A replacement has to fit beside the old file.
+        let space = if matches!(write, Write::Replace(_)) { capacity.saturating_sub(self.len) } else { capacity };
+        self.len = match write {
+            Write::Append(bytes) => self.len + bytes.len() as u64,
             Write::Resume { len, bytes, .. } => len + bytes.len() as u64,
             Write::Replace(bytes) | Write::Overwrite(bytes) => bytes.len() as u64,
         };
         if matches!(write, Write::Overwrite(_)) {
-            self.disk.is_intact = false;
-            self.disk.forget_end();
+            self.is_intact = false;
+            self.forget_end();
         }
-        // The effects of a change that is being appended are not known yet.
-        let readable = self.readable().filter(|_| matches!(&write, Write::Append(bytes) if bytes.is_empty()));
-        self.disk.unreadable_since = readable.is_none().then_some(self.now);
-        let (commit, len) = (self.status.commit(self.replica.history, readable), self.disk.len);
-        let is_snapshot = matches!(write, Write::Replace(_) | Write::Overwrite(_));
-        let (fits, since) = (len <= space, self.now);
-        self.disk.pending.push_back(Pending { commit, len, is_current: true, is_snapshot, fits, since, bytes });
-        self.disk.pending_bytes += bytes;
-        self.outputs.push_back(Output::Persist { ticket: self.disk.ticket, write });
+        self.unreadable_since = commit.readable.is_none().then_some(now);
+        let (len, is_snapshot) = (self.len, matches!(write, Write::Replace(_) | Write::Overwrite(_)));
+        let fits = len <= space;
+        self.pending.push_back(Pending { commit, len, is_current: true, is_snapshot, fits, since: now, bytes });
+        self.pending_bytes += bytes;
+        self.ticket
     }
 
-    /// What [`Output::Persist`] asked for with this ticket, and everything before it, is on disk.
-    pub fn handle_stored(&mut self, now: Duration, ticket: u64) {
-        self.enter(now);
-        while self.disk.done() < ticket
-            && let Some(write) = self.disk.pending.pop_front()
+    /// The writes up to this ticket are durable. Returns whether a snapshot is among them.
+    pub(super) fn complete(&mut self, ticket: u64, now: Duration) -> bool {
+        let mut has_snapshot = false;
+        while self.done() < ticket
+            && let Some(write) = self.pending.pop_front()
         {
-            self.disk.pending_bytes -= write.bytes;
+            self.pending_bytes -= write.bytes;
             // The position recorded with the write, not the current one: later changes are not durable yet.
-            (self.disk.stored, self.disk.failures) = (write.commit.history.at, 0);
-            self.disk.bootstrapping = write.commit.provenance.bootstrapping;
-            self.disk.unreadable_since = self.disk.unreadable_since.and(Some(self.now));
-            (self.disk.stored_len, self.disk.has_snapshot_failed, self.disk.is_failing) = (write.len, false, false);
-            self.disk.rewrite.is_owed &= !write.is_snapshot;
-            self.disk.end = write.is_current.then_some(End { history: write.commit.history, len: write.len });
-            self.disk.is_intact |= self.disk.last_snapshot <= self.disk.done();
+            (self.stored, self.stored_len) = (write.commit.history.at, write.len);
+            self.bootstrapping = write.commit.provenance.bootstrapping;
+            self.unreadable_since = self.unreadable_since.and(Some(now));
+            self.failures = Failures::default();
+            self.end = write.is_current.then_some(End { history: write.commit.history, len: write.len });
+            self.is_intact |= !self.is_writing_snapshot();
+            has_snapshot |= write.is_snapshot;
         }
-        self.save_if_due();
-        debug_assert!(
-            !self.disk.pending.is_empty() || self.disk.pending_bytes == 0,
-            "finished writes count as backlog"
-        );
-        self.report_stored();
+        debug_assert!(!self.pending.is_empty() || self.pending_bytes == 0, "finished writes count as backlog");
+        has_snapshot
     }
 
-    /// The commit record for a write; `None` if the write is no longer wanted. To have damage noticed and repaired, a
-    /// driver syncs the write, then stores and syncs this record in a file of its own, and only then calls
-    /// [`handle_stored`](Self::handle_stored). The last record of several writes is enough. [SV-17.4]
-    ///
-    /// A [`Write::Replace`] and its record should take effect together: see [`Commit::describes`].
-    pub fn commit(&self, ticket: u64) -> Option<Commit> {
-        let index = usize::try_from(ticket.checked_sub(self.disk.done() + 1)?).ok()?;
-        Some(self.disk.pending.get(index)?.commit)
-    }
-
-    /// A write or a sync has failed, so the end of the file is unknown. The driver drops every [`Write::Append`] until
-    /// the next write of another kind, which comes after a second, or up to eight after further failures.
-    pub fn handle_store_failed(&mut self, now: Duration) {
-        self.enter(now);
+    /// A write has failed on a volume with this capacity. Writing pauses for a second, or up to eight.
+    pub(super) fn fail(&mut self, capacity: u64, now: Duration) {
         // After a failed sync, a later successful one says nothing about the earlier data. So no pending write may be
         // acknowledged, and all of them are written again from memory.
-        self.pause_writing(self.now.saturating_add(Duration::from_secs(1 << self.disk.failures.min(3))));
-        self.disk.has_snapshot_failed |= self.disk.pending.iter().any(|write| write.is_snapshot);
-        self.disk.is_failing |= self.disk.pending.front().is_some_and(|write| write.fits);
+        self.pause(now.saturating_add(Duration::from_secs(1 << self.failures.count.min(3))));
+        self.failures.count = self.failures.count.saturating_add(1);
+        self.failures.has_snapshot |= self.pending.iter().any(|write| write.is_snapshot);
+        self.failures.is_unexplained |= self.pending.front().is_some_and(|write| write.fits);
         // Any of them that fits may have taken effect.
-        let possible = self.disk.pending.iter().map(|write| write.len).filter(|len| *len <= self.capacity());
-        self.disk.stored_len = possible.fold(self.disk.stored_len, u64::max);
-        self.disk.len = self.disk.stored_len;
-        self.disk.pending.clear();
-        (self.disk.pending_bytes, self.disk.failures) = (0, self.disk.failures.saturating_add(1));
-        self.report_space();
+        let possible = self.pending.iter().map(|write| write.len).filter(|len| *len <= capacity);
+        self.stored_len = possible.fold(self.stored_len, u64::max);
+        self.len = self.stored_len;
+        self.pending.clear();
+        self.pending_bytes = 0;
     }
 
-    /// Whether this replica's first snapshot and the end of the bootstrap are durable, or need not be.
-    pub(super) fn is_stored(&self) -> bool {
-        let is_written = self.disk.first_snapshot.is_some_and(|ticket| ticket <= self.disk.done());
-        (is_written && !self.disk.bootstrapping) || !self.config.durable || self.status.is_provisional()
+    /// The last ticket that is not under way.
+    fn done(&self) -> u64 {
+        self.ticket - self.pending.len() as u64
     }
 
-    /// Whether a [checkpoint](Self::store_checkpoint) or another snapshot is on its way to a working disk.
-    pub fn is_storing_snapshot(&self) -> bool {
-        let is_due = self.next_save().is_some_and(|due| due <= self.now);
-        self.disk.paused.is_none() && (is_due || self.disk.last_snapshot > self.disk.done())
+    /// The commit record of a write that is under way.
+    pub(super) fn commit(&self, ticket: u64) -> Option<Commit> {
+        let index = usize::try_from(ticket.checked_sub(self.done() + 1)?).ok()?;
+        Some(self.pending.get(index)?.commit)
     }
 
+    /// Since when the oldest write has been under way.
     pub(super) fn writing_since(&self) -> Option<Duration> {
-        Some(self.disk.pending.front()?.since)
+        Some(self.pending.front()?.since)
     }
 
-    pub(super) fn waits_for_disks(&self) -> bool {
-        self.config.durable && !self.status.is_provisional()
+    /// The memory that the pending changes take.
+    pub(super) fn backlog(&self) -> usize {
+        self.pending_bytes
+    }
+
+    pub(super) fn is_writing_snapshot(&self) -> bool {
+        self.last_snapshot > self.done()
+    }
+
+    /// Whether a snapshot can be written now.
+    pub(super) fn is_available(&self) -> bool {
+        self.is_used && !self.is_paused() && !self.is_writing_snapshot()
+    }
+
+    /// Whether a pending write will make the file intact.
+    pub(super) fn is_restoring_file(&self) -> bool {
+        !self.is_intact && self.is_writing_snapshot()
+    }
+
+    // ---- failures and pauses -----------------------------------------------------------------------------------
+
+    /// How many writes have failed one after the other.
+    pub(super) fn failures(&self) -> u32 {
+        self.failures.count
+    }
+
+    /// Whether one of them should have fitted.
+    pub(super) fn is_failing(&self) -> bool {
+        self.failures.is_unexplained
+    }
+
+    pub(super) fn has_snapshot_failed(&self) -> bool {
+        self.failures.has_snapshot
+    }
+
+    /// The file misses the changes of the pause, so nothing is appended to it afterwards.
+    pub(super) fn pause(&mut self, until: Duration) {
+        (self.log, self.first_snapshot, self.paused) = (0, None, Some(until));
+    }
+
+    pub(super) fn is_paused(&self) -> bool {
+        self.paused.is_some()
+    }
+
+    /// When the pause ends; `None` while writes are under way.
+    pub(super) fn pause_ends(&self) -> Option<Duration> {
+        self.paused.filter(|_| self.pending.is_empty())
+    }
+
+    pub(super) fn end_pause(&mut self) {
+        self.paused = None;
+    }
+
+    // ---- the readable position ---------------------------------------------------------------------------------
+
+    pub(super) fn note_leaving(&mut self) {
+        self.is_leaving = true;
+    }
+
+    pub(super) fn is_leaving(&self) -> bool {
+        self.is_leaving
+    }
+
+    /// When to write a commit record with a readable position, if the last one has none. That costs a sync, so it
+    /// waits for a pause in the writes.
+    pub(super) fn readable_record_due(&self, now: Duration) -> Option<Duration> {
+        let since = self.unreadable_since.filter(|_| self.is_appending())?;
+        let idle = self.pending.is_empty().then(|| now.max(since.saturating_add(IDLE_AFTER)));
+        self.is_leaving.then_some(now).or(idle)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::services::replica::History;
+    use crate::services::status::ReplicaStatus;
+
+    const NOW: Duration = Duration::ZERO;
+
+    fn issue(disk: &mut Disk, write: &Write, number: u64) -> u64 {
+        let history = History { at: Position { ring: 4, number }, chain: 0 };
+        disk.issue(write, ReplicaStatus::default().commit(history, None), 100, NOW)
+    }
+
+    /// A snapshot at change 1 and the change 2 are under way.
+    fn writing() -> (Disk, [u64; 2]) {
+        let mut disk = Disk::default();
+        disk.begin_log(0);
+        let tickets =
+            [issue(&mut disk, &Write::Replace("snapshot".into()), 1), issue(&mut disk, &Write::Append("2".into()), 2)];
+        (disk, tickets)
+    }
+
+    #[test]
+    fn a_write_makes_only_its_own_position_durable() {
+        let (mut disk, [snapshot, change]) = writing();
+        assert!(!disk.has_replica() && disk.complete(snapshot, NOW) && disk.has_replica());
+        assert_eq!(disk.stored().number, 1);
+        assert!(!disk.complete(change, NOW));
+        assert_eq!((disk.stored().number, disk.backlog()), (2, 0));
+    }
+
+    #[test]
+    fn no_write_is_acknowledged_after_a_failure() {
+        let (mut disk, [_, change]) = writing();
+        disk.fail(100, NOW);
+        disk.complete(change, NOW);
+        assert_eq!((disk.stored(), disk.commit(change)), (Position::default(), None));
+        assert!(disk.is_failing() && disk.is_paused() && !disk.is_appending());
     }
 }

@@ -84,7 +84,7 @@ impl Services {
 
     /// Keeps a reminder while changes wait for their commit.
     pub(super) fn await_stores(&mut self) {
-        let place = (!self.is_committed(self.delivered())).then_some(self.committed.at);
+        let place = (!self.is_committed(self.delivered())).then_some(self.committed.at());
         if let Some(term) = self.view.term_mut() {
             term.await_commit(place, self.now, self.failure_timeout);
         }

@@ -98,7 +98,7 @@ impl Services {
             self.stop_state(name, StateFault::Failed(reason));
             return None;
         }
-        match external.next(self.committed.at)? {
+        match external.next(self.committed.at())? {
             Step::Restore(None) => Some(Step::Restore(external.kept.start(name, &self.replica.ledger.map))),
             step => Some(step),
         }

@@ -55,9 +55,24 @@ pub struct Health {
 
 #[derive(Default)]
 pub(super) struct Faults {
-    pub(super) stopped: BTreeMap<String, StateFault>,
+    stopped: BTreeMap<String, StateFault>,
     /// The session ends as soon as its lease has.
     resigning: bool,
+}
+
+impl Faults {
+    /// The first of the states that have stopped. With one, this member holds no lock and takes no message.
+    pub(super) fn first_stopped(&self) -> Option<&String> {
+        self.stopped.keys().next()
+    }
+
+    pub(super) fn any_stopped(&self) -> bool {
+        !self.stopped.is_empty()
+    }
+
+    pub(super) fn of(&self, state: &str) -> Option<&StateFault> {
+        self.stopped.get(state)
+    }
 }
 
 impl Services {
@@ -65,11 +80,11 @@ impl Services {
     pub fn health(&self) -> Health {
         let differing = self.view.checks().differing().map(|(state, members)| (state.clone(), members.clone()));
         Health {
-            caught_up: self.status.is_up_to_date() && self.session.is_some() && self.is_stored(),
+            caught_up: self.status.is_up_to_date() && self.session().is_some() && self.is_stored(),
             cluster: self.status.cluster(),
             foreign: self.screening.foreign.clone(),
             defect: self.status.defect(),
-            writing_since: self.writing_since(),
+            writing_since: self.disk.writing_since(),
             low_space: self.is_space_low(),
             stopped: self.faults.stopped.clone().into_iter().collect(),
             differing: differing.collect(),
@@ -84,7 +99,7 @@ impl Services {
     pub fn has_state(&self) -> bool {
         // After a restart nobody knows which of the states has diverged.
         let has_diverged = self.status.has_diverged() && self.faults.stopped.is_empty();
-        let is_committed = self.committed.is_known && !self.status.is_provisional();
+        let is_committed = self.committed.is_known() && !self.status.is_provisional();
         is_committed && self.status.defect().is_none() && !has_diverged
     }
 

@@ -15,7 +15,7 @@ const RINGS: usize = 64;
 /// All times are on this member's clock.
 #[derive(Default)]
 pub(super) struct Lease {
-    pub(super) last_visit: Option<Visit>,
+    last_visit: Option<Visit>,
     /// When the last token of each ring had certainly been taken from the network.
     tokens: BTreeMap<RingId, Duration>,
     /// The last token, until a later reading of the clock: a driver may have read it long before it read its sockets.
@@ -50,6 +50,10 @@ impl Lease {
                 oldest.map(|ring| self.tokens.remove(&ring));
             }
         }
+    }
+
+    pub(super) fn last_visit(&self) -> Option<Visit> {
+        self.last_visit
     }
 
     /// A visit that was not seen before.

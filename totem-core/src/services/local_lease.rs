@@ -83,8 +83,8 @@ impl Services {
     /// A token alone proves nothing: a minority has one, too. Only a token of the primary view's own ring shows that
     /// the members that could end this session still count it as present.
     fn renewal(&self) -> Option<(RingId, Duration)> {
-        let may_renew = self.is_presence_confirmed() && self.is_open() && self.faults.stopped.is_empty();
-        let session = self.session.filter(|_| may_renew)?;
+        let may_renew = self.is_presence_confirmed() && self.is_open() && !self.faults.any_stopped();
+        let session = self.session().filter(|_| may_renew)?;
         let session = self.replica.ledger.sessions.get(&session).filter(|session| session.present)?;
         // The others compute their wait from the length in the session, or from their own if they have lost the state.
         let lengths = self.view.agreement()?.members().iter().map(|member| member.timing.length);
@@ -94,7 +94,7 @@ impl Services {
     /// Renews the lease with the last token visit.
     pub(super) fn renew_lease(&mut self) {
         self.local_lease.renewal = self.renewal();
-        if let Some(visit) = self.lease.last_visit {
+        if let Some(visit) = self.lease.last_visit() {
             self.local_lease.handle_visit(visit);
         }
     }

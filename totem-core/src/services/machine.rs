@@ -21,13 +21,15 @@ use super::replica::Replica;
 use super::request::Operation;
 use super::requests::Requests;
 use super::retention::Retention;
+use super::rewrite::Rewrite;
 use super::scaling::Scaling;
 use super::screening::Screening;
+use super::space::Space;
 use super::status::ReplicaStatus;
 use super::view::ViewState;
 use super::view_change::LastMembers;
 use super::watch::Watches;
-use super::{Config, ConfigError, Event, Identity, Output, Position, Primary, Session, State, StateFault, storage};
+use super::{Config, ConfigError, Event, Identity, Output, Position, Primary, State, StateFault, storage};
 use crate::config::CsError;
 use crate::deadlines::earliest;
 use crate::groups::ConnectionId;
@@ -80,8 +82,11 @@ pub struct Services {
     pub(super) tentative: Vec<(Position, Effect)>,
     pub(super) jobs: Jobs,
 
+    // its file
     pub(super) disk: Disk,
-    pub(super) session: Option<Session>,
+    pub(super) rewrite: Rewrite,
+    pub(super) space: Space,
+
     pub(super) requests: Requests,
     pub(super) lease: Lease,
     pub(super) local_lease: LocalLease,
@@ -136,7 +141,8 @@ impl Services {
             tentative: Vec::new(),
             jobs: Jobs::default(),
             disk: Disk::default(),
-            session: None,
+            rewrite: Rewrite::default(),
+            space: Space::default(),
             requests: Requests::default(),
             lease: Lease::default(),
             local_lease: LocalLease::default(),
@@ -164,7 +170,7 @@ impl Services {
         self.disk = Disk::recovered(&found, identity.stored.len() as u64);
         self.status = ReplicaStatus::recovered(&found, identity.commits && self.config.durable);
         let readable = found.commit.filter(|it| it.history == self.replica.history).and_then(|it| it.readable);
-        (self.committed.at, self.committed.is_known) = (readable.unwrap_or(self.delivered()), readable.is_some());
+        self.committed = Committed::recovered(self.delivered(), readable);
         self.reset_expiries();
         Ok(())
     }
@@ -196,7 +202,7 @@ impl Services {
 
     /// Gives the registered states their commands, up to the position that reads show.
     pub(super) fn apply_committed(&mut self) {
-        let applied = self.replica.copies.apply_up_to(self.committed.at);
+        let applied = self.replica.copies.apply_up_to(self.committed.at());
         for (kept, verdict) in applied.verdicts {
             if let Some(session_state) = self.replica.ledger.sessions.get_mut(&kept.from)
                 && let Some(answer) = session_state.answers.get_mut(kept.number)
@@ -211,7 +217,7 @@ impl Services {
     #[must_use]
     pub fn into_final(mut self) -> Self {
         self.end_view();
-        (self.replica.copies, self.disk) = Default::default();
+        (self.replica.copies, self.disk, self.rewrite, self.space) = Default::default();
         self.membership.close();
         (self.connection, self.config.read_only) = (None, true);
         self
@@ -459,12 +465,7 @@ impl Services {
         self.status.initialise();
         self.persist(next);
         self.expiries.take_effects(self.now, &mut effects, &mut self.view);
-        if is_committed {
-            self.committed.at = at;
-        }
-        if matches!(next.change, Change::Over { .. }) {
-            self.committed.last_session_end = at;
-        }
+        self.committed.note_change(at, &next.change, is_committed);
         for effect in effects {
             match effect {
                 Effect::Entry { .. } | Effect::Length { .. } | Effect::Taken { .. } if !is_committed => {
@@ -499,7 +500,7 @@ impl Services {
         if opened {
             self.take_part();
         } else if self.waits_for_disks()
-            || matches!(change, Change::Command(command) if Some(command.session) == self.session)
+            || matches!(change, Change::Command(command) if Some(command.session) == self.session())
         {
             // Reports of the disks can arrive before their change.
             self.answer();
@@ -529,7 +530,7 @@ impl Services {
     /// A snapshot has replaced the replica, so the tentative effects of the old one are void.
     pub(super) fn replaced(&mut self) {
         self.tentative.clear();
-        self.committed.at = self.delivered();
+        self.committed.note_snapshot(self.delivered());
         self.verify_replays(true);
         self.apply_committed();
         if !self.awaits_bootstrap() {
@@ -578,7 +579,7 @@ impl Services {
 
     /// The answer that a request of this session has got.
     pub(super) fn answer_of(&self, number: u64) -> Option<&Answer> {
-        self.replica.ledger.sessions.get(&self.session?)?.answers.get(number)
+        self.replica.ledger.sessions.get(&self.session()?)?.answers.get(number)
     }
 
     fn on_visit(&mut self, visit: Visit) {

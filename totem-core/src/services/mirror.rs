@@ -52,10 +52,10 @@ impl Services {
     /// while this member is in no primary view, or [another](Self::has_worse_replay) should send the whole state.
     /// Nothing piles up for a mirror that is slow.
     pub fn feed(&self, feed: &mut Feed) -> Option<Portion> {
-        if !self.is_open() || !self.committed.is_known || self.status.is_provisional() {
+        if !self.is_open() || !self.committed.is_known() || self.status.is_provisional() {
             return None;
         }
-        let (mut records, mut complete, generation) = (Vec::new(), false, self.committed.generation);
+        let (mut records, mut complete, generation) = (Vec::new(), false, self.committed.generation());
         while records.len() < PORTION && !complete {
             if feed.copy.take_if(|_| feed.generation != generation).is_some() {
                 feed.at = History::UNKNOWN;
@@ -87,7 +87,7 @@ impl Services {
     /// How far this copy is, for [`Feed::new`] at a member.
     pub fn bookmark(&self) -> Bytes {
         // A new member would replay the first commands of a state on its own initial value.
-        let needs_copy = self.needs_snapshot() || !self.committed.is_known;
+        let needs_copy = self.needs_snapshot() || !self.committed.is_known();
         if needs_copy { History::UNKNOWN } else { self.replica.history }.encoded().into()
     }
 

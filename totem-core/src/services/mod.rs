@@ -127,6 +127,7 @@ mod message;
 mod mirror;
 mod names;
 mod output;
+mod persistence;
 mod provenance;
 mod recent;
 mod replays;

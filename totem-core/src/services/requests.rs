@@ -45,6 +45,8 @@ struct Interest {
 /// All requests that have not ended, or hold something.
 #[derive(Default)]
 pub(super) struct Requests {
+    /// The session in which they are numbered, once a primary view knows it.
+    session: Option<Session>,
     last_id: u64,
     /// Numbered ones first, in order.
     pending: VecDeque<Pending>,
@@ -60,6 +62,10 @@ pub(super) struct Requests {
 }
 
 impl Requests {
+    pub(super) fn session(&self) -> Option<Session> {
+        self.session
+    }
+
     pub(super) fn next_timeout(&self) -> Option<Duration> {
         self.next_timeout
     }
@@ -77,8 +83,10 @@ impl Requests {
 
     /// Gives the first unsent request its number, and counts it as in flight.
     fn number_next(&mut self) {
+        debug_assert!(self.session.is_some(), "a request is numbered without a session");
         self.last_number += 1;
         let pending = &mut self.pending[self.in_flight];
+        debug_assert!(pending.number.is_none(), "a request gets a second number, and could take effect twice");
         pending.number = Some(self.last_number);
         if let Some(interest) = self.interests.get_mut(&pending.id) {
             interest.number = pending.number;
@@ -103,7 +111,8 @@ impl Services {
         self.requests.last_id += 1;
         let id = RequestId(self.requests.last_id);
         if matches!(request.what, What::Operation(Operation::Leave)) {
-            (self.disk.is_leaving, self.requests.leaving) = (true, Leaving::default());
+            self.disk.note_leaving();
+            self.requests.leaving = Leaving::default();
             self.hasten_checkpoint();
             self.record_readable();
         }
@@ -160,7 +169,7 @@ impl Services {
             return Err(Refusal::ReadOnly);
         }
         let claims = matches!(request.what, What::Operation(Operation::Lock { .. } | Operation::Receive { .. }));
-        if let Some(state) = self.faults.stopped.keys().next().filter(|_| claims) {
+        if let Some(state) = self.faults.first_stopped().filter(|_| claims) {
             self.ensure_running(state)?;
         }
         if !request.waits() && !self.view.is_viable() {
@@ -184,7 +193,7 @@ impl Services {
         bounds::bytes(request.size() as u64, LARGEST, "one request")?;
         match &request.what {
             What::Operation(Operation::Apply { state, .. }) if !self.replica.copies.is_registered(state.as_str()) => {
-                let fault = self.faults.stopped.get(state.as_str());
+                let fault = self.faults.of(state.as_str());
                 let reason = fault.map_or_else(String::new, |fault| format!(": {fault}"));
                 Err(Refusal::Missing { what: format!("state {state:?} at this member{reason}") })
             }
@@ -232,8 +241,8 @@ impl Services {
     /// Sends queued requests as far as the window allows.
     pub(super) fn send_pending(&mut self) {
         self.send_chunks();
-        self.disk.space.waiting = false;
-        let Some(session) = self.session.filter(|_| self.is_open()) else { return };
+        self.space.end_wait();
+        let Some(session) = self.session().filter(|_| self.is_open()) else { return };
         while self.requests.in_flight < MAX_IN_FLIGHT.min(self.requests.pending.len())
             && self.requests.bytes_in_flight < MAX_BYTES_IN_FLIGHT
         {
@@ -331,7 +340,7 @@ impl Services {
 
     fn send_request(&mut self, place: usize) {
         let requests = &self.requests;
-        let (Some(session), Some(pending)) = (self.session, requests.pending.get(place)) else { return };
+        let (Some(session), Some(pending)) = (self.session(), requests.pending.get(place)) else { return };
         let Some(number) = pending.number else { return };
         let operation = match &pending.request.what {
             What::Operation(Operation::Voter { node, votes, .. }) => {
@@ -355,21 +364,21 @@ impl Services {
     /// execution.
     pub(super) fn resume(&mut self) {
         let session = self.replica.ledger.session(self.me, self.run);
-        if session != self.session {
-            self.session = session;
+        if session != self.session() {
+            self.requests.session = session;
             self.begin_session();
         }
-        let generation = self.committed.generation;
+        let generation = self.committed.generation();
         if std::mem::replace(&mut self.requests.generation, generation) != generation && !self.compare_with_snapshot() {
             self.abandon_session();
         }
-        for (claim, queue, message) in self.session.iter().flat_map(|s| self.replica.ledger.queues.taken_by(*s)) {
+        for (claim, queue, message) in self.session().iter().flat_map(|s| self.replica.ledger.queues.taken_by(*s)) {
             self.committed.defer(self.replica.history.at, Effect::Taken { claim, queue: queue.clone(), message });
         }
         self.exchange_ages();
         self.answer();
         let done = self
-            .session
+            .session()
             .and_then(|s| self.replica.ledger.sessions.get(&s))
             .map_or(0, |session_state| session_state.last);
         for place in 0..self.requests.in_flight {
@@ -384,7 +393,7 @@ impl Services {
     /// returns whether it agrees with all that this member's users were told. [SV-12.16] rule 3
     fn compare_with_snapshot(&mut self) -> bool {
         let (ledger, requests) = (&self.replica.ledger, &self.requests);
-        let Some(session) = self.session else { return true };
+        let Some(session) = self.session() else { return true };
         for interest in requests.interests.values().filter(|interest| !interest.released) {
             let Some(claim) = interest.number.map(|number| Claim { session, number }) else { continue };
             match (interest.token, ledger.locks.hold(claim).and_then(|hold| hold.token)) {
@@ -399,7 +408,7 @@ impl Services {
 
     /// Asks for a new session. The others end the old one, as that of a member that has died.
     pub(super) fn abandon_session(&mut self) {
-        (self.run, self.session) = (link(0, &self.run.to_le_bytes()) as u64, None);
+        (self.run, self.requests.session) = (link(0, &self.run.to_le_bytes()) as u64, None);
         self.begin_session();
         self.view.send(&Message::ViewChange, Guarantee::Safe);
     }
@@ -448,7 +457,7 @@ impl Services {
     /// Answers what has taken effect, or never will.
     pub(super) fn answer(&mut self) {
         self.advance_commit();
-        let Some(session_state) = self.session.and_then(|session| self.replica.ledger.sessions.get(&session)) else {
+        let Some(session_state) = self.session().and_then(|session| self.replica.ledger.sessions.get(&session)) else {
             return;
         };
         let last = session_state.last;
@@ -558,12 +567,14 @@ impl Services {
     }
 
     fn mine(&self, claim: Claim) -> Option<RequestId> {
-        if Some(claim.session) != self.session { None } else { self.requests.by_number.get(&claim.number).copied() }
+        if Some(claim.session) != self.session() { None } else { self.requests.by_number.get(&claim.number).copied() }
     }
 
     /// Shows a committed grant.
     fn show_grant(&mut self, id: RequestId) {
-        let (Some(session), Some(interest)) = (self.session, self.requests.interests.get_mut(&id)) else { return };
+        let (Some(session), Some(interest)) = (self.session(), self.requests.interests.get_mut(&id)) else {
+            return;
+        };
         let Some(number) = interest.number else { return };
         let Some(hold) = self.replica.ledger.locks.hold(Claim { session, number }) else { return };
         if hold.token != interest.token && !interest.released {

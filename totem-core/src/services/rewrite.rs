@@ -19,7 +19,7 @@ const RETRY_AFTER: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub(super) struct Rewrite {
-    pub(super) saving: Option<Saving>,
+    saving: Option<Saving>,
     /// Bytes of commands in the file that a snapshot of their state has replaced.
     obsolete: usize,
     /// Bytes of the last snapshot that only encoding reveals, such as those of locks and of states that run here.
@@ -28,11 +28,11 @@ pub(super) struct Rewrite {
     changed: Option<Duration>,
     postponed_until: Duration,
     /// A state has got its first snapshot, and no file with that is durable yet.
-    pub(super) is_owed: bool,
+    is_owed: bool,
 }
 
 /// A snapshot that is being encoded.
-pub(super) struct Saving {
+struct Saving {
     purpose: Purpose,
     records: Records,
     counted: u64,
@@ -70,7 +70,7 @@ impl Services {
 
     /// The estimated size of a snapshot.
     pub(super) fn data_bytes(&self) -> u64 {
-        self.counted_bytes() + self.disk.rewrite.uncounted
+        self.counted_bytes() + self.rewrite.uncounted
     }
 
     /// Whether a snapshot fits beside the file.
@@ -85,7 +85,7 @@ impl Services {
 
     fn is_compaction_due(&self) -> bool {
         let (data, capacity, free) = (self.data_bytes(), self.capacity(), self.free_bytes());
-        let garbage = self.disk.len.saturating_sub(data);
+        let garbage = self.disk.file_bytes().saturating_sub(data);
         // Early enough for a second copy to fit. Once it does not, as late as possible.
         let is_short = free < capacity / 4 + if data <= free { data } else { 0 };
         let spare = if self.needs_second_copy() { free.saturating_sub(copy_space(data)) } else { free };
@@ -93,7 +93,7 @@ impl Services {
             || (is_short && garbage > spare.clamp(capacity / 256, capacity / 16))
             || (garbage > capacity / 64 && self.is_space_awaited())
             || self.replica.copies.has_first_snapshot
-            || self.disk.rewrite.is_owed
+            || self.rewrite.is_owed
     }
 
     fn log_fits(&self) -> bool {
@@ -108,7 +108,7 @@ impl Services {
 
     /// What to do next with the file, and when.
     fn next_action(&self) -> Option<(Duration, Action)> {
-        let (disk, rewrite) = (&self.disk, &self.disk.rewrite);
+        let (disk, rewrite) = (&self.disk, &self.rewrite);
         // One snapshot at a time is in memory.
         if !self.waits_for_disks() || !self.status.is_initialised() || !disk.is_available() || rewrite.saving.is_some()
         {
@@ -120,7 +120,9 @@ impl Services {
         if !disk.is_appending() {
             return Some((self.now, self.first_write()?));
         }
-        if (self.is_compaction_due() || disk.log.max(rewrite.obsolete) > self.config.log) && self.snapshot_fits() {
+        if (self.is_compaction_due() || disk.log_bytes().max(rewrite.obsolete) > self.config.log)
+            && self.snapshot_fits()
+        {
             return Some((self.now.max(rewrite.postponed_until), Action::Save(Purpose::Replace)));
         }
         // The uncounted data may have shrunk.
@@ -131,13 +133,13 @@ impl Services {
     /// How to get a file that changes can be appended to.
     fn first_write(&self) -> Option<Action> {
         // After a failure neither the free space nor the file is certain, so both ways are tried in turn.
-        let is_uncertain = self.disk.has_snapshot_failed || !self.log_fits();
-        let is_turn = |parity| is_uncertain && self.disk.failures % 2 == parity;
+        let is_uncertain = self.disk.has_snapshot_failed() || !self.log_fits();
+        let is_turn = |parity| is_uncertain && self.disk.failures() % 2 == parity;
         // A rollback needs the commands that this program has replayed.
-        let keeps_log = is_turn(0) || (self.disk.failures == 0 && self.replays.may_have_changed());
+        let keeps_log = is_turn(0) || (self.disk.failures() == 0 && self.replays.may_have_changed());
         if self.snapshot_fits() && !(keeps_log && self.log_fits()) {
             Some(Action::Save(Purpose::Replace))
-        } else if self.writing_since().is_some() || self.view.agreement().is_none() {
+        } else if self.disk.writing_since().is_some() || self.view.agreement().is_none() {
             None
         } else {
             let resumes = self.resumed_len().is_some() && !is_turn(1);
@@ -149,8 +151,8 @@ impl Services {
         match self.next_action().filter(|(due, _)| *due <= self.now) {
             Some((_, Action::Save(purpose))) => self.save(purpose),
             Some((_, Action::Resume)) => {
-                if self.snapshot_fits() && self.disk.failures > 0 {
-                    self.disk.rewrite.postponed_until = self.now.saturating_add(RETRY_AFTER);
+                if self.snapshot_fits() && self.disk.failures() > 0 {
+                    self.rewrite.postponed_until = self.now.saturating_add(RETRY_AFTER);
                 }
                 self.resume_file();
             }
@@ -161,14 +163,14 @@ impl Services {
 
     /// So many bytes of the file are no longer needed.
     pub(super) fn note_obsolete(&mut self, bytes: usize) {
-        self.disk.rewrite.obsolete += bytes;
+        self.rewrite.obsolete += bytes;
         self.save_if_due();
     }
 
     /// The record of a change. A snapshot in progress does not include it, and will replace the file that has it.
     pub(super) fn note_change(&mut self, record: &[u8]) {
-        self.disk.rewrite.changed.get_or_insert(self.now);
-        if let Some(saving) = &mut self.disk.rewrite.saving {
+        self.rewrite.changed.get_or_insert(self.now);
+        if let Some(saving) = &mut self.rewrite.saving {
             saving.since.extend_from_slice(record);
             if saving.since.len() * AHEAD > saving.file.len() {
                 self.save_more();
@@ -179,44 +181,45 @@ impl Services {
 
     /// When to [continue](Self::continue_saving).
     pub(super) fn next_save(&self) -> Option<Duration> {
-        let unpaused = self.disk.paused.filter(|_| self.writing_since().is_none());
-        self.disk.rewrite.saving.as_ref().map(|_| self.now).or(unpaused).or_else(|| Some(self.next_action()?.0))
+        let encodes = self.rewrite.saving.as_ref().map(|_| self.now);
+        encodes.or(self.disk.pause_ends()).or_else(|| Some(self.next_action()?.0))
     }
 
     pub(super) fn continue_saving(&mut self) {
         if self.next_save().is_some_and(|due| due <= self.now) {
-            self.disk.paused = None;
+            self.disk.end_pause();
             self.save_more();
             self.save_if_due();
         }
     }
 
     fn save(&mut self, purpose: Purpose) {
+        debug_assert!(self.rewrite.saving.is_none(), "two snapshots are being encoded");
         let (records, counted) = (self.replica.records(), self.counted_bytes());
         let saving = Saving { purpose, records, counted, file: Vec::new(), since: Vec::new() };
         if purpose != Purpose::Measure {
-            self.disk.rewrite.obsolete = 0;
-            self.disk.rewrite.is_owed |= std::mem::take(&mut self.replica.copies.has_first_snapshot);
+            self.rewrite.obsolete = 0;
+            self.rewrite.is_owed |= std::mem::take(&mut self.replica.copies.has_first_snapshot);
         }
         // Commands that are not committed yet may still shrink their states.
-        self.disk.rewrite.changed = self.replica.copies.has_commands_after(self.committed.at).then_some(self.now);
-        self.disk.rewrite.saving = Some(saving);
+        self.rewrite.changed = self.replica.copies.has_commands_after(self.committed.at()).then_some(self.now);
+        self.rewrite.saving = Some(saving);
         self.save_more();
     }
 
     /// Encodes more of the snapshot, and writes it when it is complete.
     fn save_more(&mut self) {
-        let Some(mut saving) = self.disk.rewrite.saving.take() else { return };
+        let Some(mut saving) = self.rewrite.saving.take() else { return };
         let enough = saving.file.len() + ENCODE_CHUNK;
         while saving.file.len() < enough {
             let Some(record) = saving.records.next() else { return self.finish_saving(saving) };
             record.framed(&mut saving.file);
         }
-        self.disk.rewrite.saving = Some(saving);
+        self.rewrite.saving = Some(saving);
     }
 
     fn finish_saving(&mut self, Saving { purpose, counted, mut file, since, .. }: Saving) {
-        self.disk.rewrite.uncounted = (file.len() as u64).saturating_sub(counted);
+        self.rewrite.uncounted = (file.len() as u64).saturating_sub(counted);
         file.extend_from_slice(&since);
         let len = file.len() as u64;
         let write = match purpose {
@@ -227,12 +230,22 @@ impl Services {
             Purpose::Overwrite if len <= self.capacity() && self.may_overwrite() => Write::Overwrite(file.into()),
             _ => return,
         };
-        self.disk.log = since.len().max(1);
+        self.disk.begin_log(since.len());
         self.write(write);
     }
 }
 
 impl Rewrite {
+    /// Drops the snapshot that is being encoded: it will miss a change, or is of a replica that was given up.
+    pub(super) fn cancel(&mut self) {
+        self.saving = None;
+    }
+
+    /// A snapshot is durable.
+    pub(super) fn note_stored(&mut self) {
+        self.is_owed = false;
+    }
+
     pub(super) fn prepares_overwrite(&self) -> bool {
         self.saving.as_ref().is_some_and(|saving| saving.purpose == Purpose::Overwrite)
     }

@@ -50,7 +50,7 @@ impl Sharding {
     pub fn admits(&self, services: &Services, guard: Token) -> bool {
         let earlier = |lock: &str| services.holders(lock).iter().filter(|holder| holder.token < guard).count();
         // The end of a session can be undone until it is committed, and its member then has its guard again.
-        let is_final = is_certain(services) && services.is_committed(services.committed.last_session_end);
+        let is_final = is_certain(services) && services.is_committed(services.committed.last_session_end());
         is_final && earlier(&self.name) == earlier(&self.lock_name("guard"))
     }
 

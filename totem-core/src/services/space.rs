@@ -45,7 +45,7 @@ wire!(struct SpaceReport { run, number, history, capacity, free, compacted, inta
 
 #[derive(Default)]
 pub(super) struct Space {
-    pub(super) capacity: Option<u64>,
+    capacity: Option<u64>,
     /// The last report of each member. Later changes are deducted from its free space.
     reports: BTreeMap<NodeId, SpaceReport>,
     /// The members that want to overwrite their files, in the total order of their reports.
@@ -53,10 +53,20 @@ pub(super) struct Space {
     sent: SpaceReport,
     /// A member has caught up, and its estimates may differ from everyone else's.
     is_report_due: bool,
-    pub(super) waiting: bool,
+    waiting: bool,
 }
 
 impl Space {
+    /// Whether the driver has reported a capacity.
+    pub(super) fn is_limited(&self) -> bool {
+        self.capacity.is_some()
+    }
+
+    /// The requests are considered again, so none [waits](Services::await_space) until one is found not to fit.
+    pub(super) fn end_wait(&mut self) {
+        self.waiting = false;
+    }
+
     /// Accounts for a change that takes so many bytes on disk.
     pub(super) fn deduct(&mut self, change: &Change, at: Position, bytes: u64) {
         self.is_report_due |= matches!(change, Change::Activate { .. } | Change::Ready { .. });
@@ -96,25 +106,25 @@ impl Services {
     /// records.
     pub fn handle_capacity(&mut self, now: Duration, bytes: u64) {
         self.enter(now);
-        self.disk.space.capacity = self.status.provenance().map(|_| bytes);
+        self.space.capacity = self.status.provenance().map(|_| bytes);
         self.save_if_due();
     }
 
     /// How soon after a command an external state should give a [snapshot](Self::handle_snapshot), so that the space of
     /// deleted data is freed. `None` if too little is at stake.
     pub fn snapshot_interval(&self) -> Option<Duration> {
-        let (data, is_low) = (self.disk.space.capacity.map(|_| self.data_bytes())?, self.is_space_low());
+        let (data, is_low) = (self.space.capacity.map(|_| self.data_bytes())?, self.is_space_low());
         let seconds = (1 + data / (8 << 20)) * if is_low { 1 } else { 30 };
         (is_low || data > MIN_GARBAGE / 4).then_some(Duration::from_secs(seconds))
     }
 
     pub(super) fn capacity(&self) -> u64 {
-        self.disk.space.capacity.unwrap_or(u64::MAX)
+        self.space.capacity.unwrap_or(u64::MAX)
     }
 
     /// The free space after the pending writes.
     pub(super) fn free_bytes(&self) -> u64 {
-        self.capacity().saturating_sub(self.disk.len)
+        self.capacity().saturating_sub(self.disk.file_bytes())
     }
 
     /// Whether the volume is too small for the longest file, a snapshot beside it, and one more large change.
@@ -125,34 +135,34 @@ impl Services {
     // ---- reports -----------------------------------------------------------------------------------------------
 
     fn own_space(&self) -> Option<SpaceReport> {
-        let (disk, capacity) = (&self.disk, self.disk.space.capacity?);
-        let is_stuck = disk.is_used && !disk.is_appending() && !self.snapshot_fits();
+        let (disk, capacity) = (&self.disk, self.space.capacity?);
+        let is_stuck = disk.is_used() && !disk.is_appending() && !self.snapshot_fits();
         Some(SpaceReport {
             run: self.run,
-            number: disk.space.sent.number + 1,
+            number: self.space.sent.number + 1,
             history: self.replica.history,
             capacity,
             free: if is_stuck { 0 } else { self.free_bytes() },
             compacted: if self.can_compact() { capacity.saturating_sub(self.data_bytes()) } else { 0 },
-            intact: disk.is_intact,
-            failing: disk.is_failing,
+            intact: disk.is_intact(),
+            failing: disk.is_failing(),
             queued: self.needs_overwrite()
-                || disk.rewrite.prepares_overwrite()
+                || self.rewrite.prepares_overwrite()
                 || disk.is_restoring_file()
                 || self.gives_up_second_vote(),
-            waiting: disk.space.waiting,
+            waiting: self.space.waiting,
         })
     }
 
     fn send_space(&mut self, report: SpaceReport) {
-        (self.disk.space.sent, self.disk.space.is_report_due) = (report, false);
+        (self.space.sent, self.space.is_report_due) = (report, false);
         self.send_extension(&Extension::Space { report: Box::new(report) });
     }
 
     /// Precedes the `Hello`, so each view begins with all reports and an empty queue.
     pub(super) fn introduce_space(&mut self) {
-        self.disk.space.reports.retain(|node, _| self.membership.contains(*node));
-        self.disk.space.queue.retain(|node| self.membership.contains(*node));
+        self.space.reports.retain(|node, _| self.membership.contains(*node));
+        self.space.queue.retain(|node| self.membership.contains(*node));
         if let Some(own) = self.own_space() {
             // Whether it can compact depends on the view. Until it knows, requests wait instead of being refused.
             let compacted = own.capacity.saturating_sub(self.data_bytes());
@@ -163,19 +173,19 @@ impl Services {
     /// Corrects what the others know, with one report in flight at most.
     pub(super) fn report_space(&mut self) {
         let Some(own) = self.own_space().filter(|_| self.is_open()) else { return };
-        let known = self.disk.space.reports.get(&self.me).copied().unwrap_or_default();
+        let known = self.space.reports.get(&self.me).copied().unwrap_or_default();
         let sizes = [(own.capacity, known.capacity), (own.free, known.free), (own.compacted, known.compacted)];
         let differs = sizes.iter().any(|(own_size, size)| own_size.abs_diff(*size) > own.capacity / 128)
             || own.failing != known.failing
             || (own.intact, own.queued, own.waiting) != (known.intact, known.queued, known.waiting);
-        if (differs || self.disk.space.is_report_due) && known.number == self.disk.space.sent.number {
+        if (differs || self.space.is_report_due) && known.number == self.space.sent.number {
             self.send_space(own);
         }
     }
 
     pub(super) fn on_space(&mut self, from: NodeId, mut report: SpaceReport) {
         report.free = report.free.saturating_sub(self.replica.log_since(report.history).unwrap_or(0));
-        let space = &mut self.disk.space;
+        let space = &mut self.space;
         space.reports.insert(from, report);
         if !report.queued {
             space.queue.retain(|node| *node != from);
@@ -191,7 +201,7 @@ impl Services {
     /// The report of a member of this view. Older releases send none.
     fn space_of(&self, node: &NodeId) -> Option<&SpaceReport> {
         let run = self.view.hellos().get(node)?.run;
-        self.disk.space.reports.get(node).filter(|report| report.run == run)
+        self.space.reports.get(node).filter(|report| report.run == run)
     }
 
     pub(super) fn is_space_awaited(&self) -> bool {
@@ -205,7 +215,7 @@ impl Services {
     fn others_suffice(&self, excluded: &[NodeId], test: fn(&SpaceReport) -> bool) -> bool {
         // A sound file is not given up for one on a failing disk. Members with bad disks count each other, since an
         // overwrite may be their only way to recover.
-        let is_sound = self.disk.is_intact && !self.disk.is_failing;
+        let is_sound = self.disk.is_intact() && !self.disk.is_failing();
         let test = |report: &SpaceReport| test(report) && !(is_sound && report.failing);
         let others = self.view.hellos().keys().filter(|node| **node != self.me && !excluded.contains(node));
         let stored = |node: &NodeId| self.view.stores()?.position_of(node);
@@ -235,9 +245,9 @@ impl Services {
     /// acknowledged change. Those ahead in the queue may delete their files at any time, so they do not count; those
     /// behind do not count this member.
     pub(super) fn may_overwrite(&self) -> bool {
-        let space = &self.disk.space;
+        let space = &self.space;
         let ahead = match space.queue.iter().position(|node| *node == self.me) {
-            _ if !self.disk.is_intact => &[],
+            _ if !self.disk.is_intact() => &[],
             Some(place) if space.sent.queued => &space.queue[..place],
             _ => return false,
         };
@@ -261,8 +271,8 @@ impl Services {
     /// Whether a request removes one of two voters while the other may rely on its file for an overwrite.
     fn removes_last_copy(&self, request: &Request) -> bool {
         let Some(removed) = self.removed_second_voter(request) else { return false };
-        if removed == self.me && self.disk.space.capacity.is_some() {
-            return self.disk.space.queue.first() != Some(&self.me) || !self.disk.space.sent.queued;
+        if removed == self.me && self.space.capacity.is_some() {
+            return self.space.queue.first() != Some(&self.me) || !self.space.sent.queued;
         }
         // This member's own report may still be in flight.
         let report = |voter: &NodeId| if *voter == self.me { self.own_space() } else { self.space_of(voter).copied() };
@@ -277,15 +287,13 @@ impl Services {
     /// # Errors
     /// It will not fit on the volumes of a majority.
     pub(super) fn has_space(&self, request: &Request, since: Duration, ahead: (usize, usize)) -> Result<bool, Refusal> {
-        let Some(least) = self.disk.space.reports.values().map(|report| report.free).min() else { return Ok(true) };
+        let Some(least) = self.space.reports.values().map(|report| report.free).min() else { return Ok(true) };
         if self.removes_last_copy(request) {
             return Ok(false);
         }
         let (bytes, data) = ((request.size() + ahead.1 + (ahead.0 + 1) * REQUEST_OVERHEAD) as u64, self.data_bytes());
         let has_plenty = |report: &SpaceReport| report.free > report.capacity / 8 * 5;
-        if least / 8 > data + bytes * self.view.hellos().len() as u64
-            && self.disk.space.reports.values().all(has_plenty)
-        {
+        if least / 8 > data + bytes * self.view.hellos().len() as u64 && self.space.reports.values().all(has_plenty) {
             return Ok(true);
         }
         // Commands are data until their state's next snapshot, and a single voter never regains space for a copy.
@@ -324,7 +332,7 @@ impl Services {
 
     /// Asks the members to compact their files.
     pub(super) fn await_space(&mut self) {
-        self.disk.space.waiting = true;
+        self.space.waiting = true;
         self.report_space();
     }
 

@@ -147,7 +147,7 @@ impl Services {
         // The replica may be the wrong one, so it is not read again until a primary view has committed it. After a tie
         // a restored backup is exempt: that was put here on purpose.
         if self.screening.is_outnumbered || (self.screening.blocked == Some(Primary::Foreign) && !self.is_restored()) {
-            self.committed.is_known = false;
+            self.committed.distrust();
         }
         let mut agreement = Agreement::of(self.view.hellos(), &self.screening)?;
         // Older releases take this member for one without memory, and would go on without what it has.

@@ -25,7 +25,7 @@ impl Watches {
 impl Services {
     /// Reads show the state at this position. It is committed if the member [has a state](Self::has_state).
     pub fn position(&self) -> Position {
-        self.committed.at
+        self.committed.at()
     }
 
     /// Whether this member's copy belongs to a primary view now. What is read here may still be older than what others
@@ -37,17 +37,17 @@ impl Services {
 
     /// An entry of the map, as this member knows it.
     pub fn get(&self, key: &[u8]) -> Option<&Entry> {
-        self.committed.undo.get(&self.replica.ledger.map, key)
+        self.committed.undo().get(&self.replica.ledger.map, key)
     }
 
     /// All entries with this key prefix, in key order.
     pub fn entries<'a>(&'a self, prefix: &'a [u8]) -> impl Iterator<Item = (&'a Bytes, &'a Entry)> {
-        self.committed.undo.entries(&self.replica.ledger.map, prefix)
+        self.committed.undo().entries(&self.replica.ledger.map, prefix)
     }
 
     /// The entries with this prefix, to read later or on another thread. The call is quick even for a million.
     pub fn snapshot_entries(&self, prefix: &[u8]) -> impl Iterator<Item = (Bytes, Entry)> + Send + use<> {
-        self.committed.undo.snapshot(&self.replica.ledger.map, prefix)
+        self.committed.undo().snapshot(&self.replica.ledger.map, prefix)
     }
 
     /// A registered state, as this member knows it.
@@ -79,7 +79,7 @@ impl Services {
 
     /// This member's session, once a primary view knows it.
     pub fn session(&self) -> Option<Session> {
-        self.session
+        self.requests.session()
     }
 
     /// Reports each later write or deletion of an entry with this key prefix. With `since`, entries written after that
@@ -146,6 +146,6 @@ impl Services {
             let changed = pairs.filter(|pair| !matches!(pair, EitherOrBoth::Both(old, new) if old == new));
             keys.extend(changed.map(|pair| pair.into_right().0.clone()));
         }
-        keys.into_iter().for_each(|key| self.emit_entry(key, self.committed.at));
+        keys.into_iter().for_each(|key| self.emit_entry(key, self.committed.at()));
     }
 }

@@ -52,7 +52,7 @@ impl Services {
     /// The oldest job that is due. After `None`, wait for [`Event::JobDue`]. Every claim must be given to
     /// [`release_job`](Self::release_job) in the end.
     pub fn poll_job(&mut self, queue: &str, retry: Retry) -> Option<JobClaim> {
-        if self.config.read_only || !self.faults.stopped.is_empty() {
+        if self.config.read_only || self.faults.any_stopped() {
             return None;
         }
         if !self.jobs.due.contains_key(queue) {
