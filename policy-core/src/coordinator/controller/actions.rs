@@ -201,7 +201,7 @@ impl Controller {
     }
 
     fn fail_lost(&mut self, now: Duration, lost: Vec<ActionRef>) {
-        if self.is_dc && !lost.is_empty() {
+        if self.is_dc() && !lost.is_empty() {
             lost.into_iter().for_each(|at| self.end_action(at, ActionEnd::LostWithNode, true));
             self.abort(now, Abort::restart(Event::NODE_FAILURE));
         }

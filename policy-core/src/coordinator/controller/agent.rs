@@ -1,8 +1,6 @@
 //! The part of an agent's meta-data that a controller needs: how it reloads, and which parameters are secret
 //! ([CT-6.6a]).
 
-use std::collections::BTreeMap;
-
 use super::FeatureSet;
 use crate::scheduler::graph::Primitive;
 
@@ -107,9 +105,6 @@ pub(super) fn agent_of(primitive: &Primitive, task: &str) -> Option<AgentKey> {
     (has_parameters && TASKS.contains(&task))
         .then(|| (class.to_owned(), text(&primitive.provider), text(&primitive.agent)))
 }
-
-/// The meta-data of agents; `None`: the agent has none.
-pub(super) type Known = BTreeMap<AgentKey, Option<std::sync::Arc<AgentMeta>>>;
 
 #[cfg(test)]
 mod tests {

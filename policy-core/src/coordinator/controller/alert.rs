@@ -71,7 +71,8 @@ pub struct AlertTarget {
 impl Controller {
     /// Calls all agents that are configured for this event, the last configured first.
     pub(super) fn alert(&mut self, alert: &Alert) {
-        let calls = self.alerts.wanting(alert).map(|to| Output::Alert { to: to.clone(), alert: alert.clone() });
+        let calls =
+            self.settings.alerts().wanting(alert).map(|to| Output::Alert { to: to.clone(), alert: alert.clone() });
         self.outputs.extend(calls);
     }
 

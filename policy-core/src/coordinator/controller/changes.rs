@@ -1,7 +1,8 @@
 //! Reactions to changes of the CIB, above all for the current transition ([CT-5.12]).
 
 use super::coordinate::Abort;
-use super::{Controller, Event, Expected, Generation, Membership, NodeId, Output, Peer, State};
+use super::options::moment;
+use super::{Controller, Event, Generation, Membership, NodeId, Output, Peer};
 use crate::coordinator::attributes::Request;
 use crate::coordinator::transition::{Completion, INFINITY};
 use cib_core::cib::screen::is_down;
@@ -96,30 +97,27 @@ impl Controller {
     /// change.
     pub fn handle_cib(&mut self, now: Duration, doc: &Document, changes: &[CibChange], patch: Option<&Document>) {
         let version = |name: &str| doc.attr(doc.root(), name).and_then(|v| v.parse().ok()).unwrap_or(-1);
-        self.generation = Generation {
+        let generation = Generation {
             admin_epoch: version("admin_epoch"),
             epoch: version("epoch"),
             num_updates: version("num_updates"),
         };
+        let is_first = self.generation.replace(generation).is_none();
         let touches = |part: &str| {
             changes.iter().filter_map(|c| c.path.strip_prefix("/cib/configuration")).any(|rest| rest.contains(part))
         };
         // Every patch modifies the root, because of its version.
         let root = |c: &CibChange| c.path == "/cib" && c.kind != ChangeKind::Modify;
         let whole = patch.is_none() || changes.iter().any(|c| root(c) || c.path == "/cib/configuration");
-        if whole || !self.have_cib || touches("crm_config") || touches("alerts") {
+        if whole || is_first || touches("crm_config") || touches("alerts") {
             self.read_options(now, doc);
         }
-        if whole || !self.have_cib || touches("constraints") {
-            let mut all =
-                doc.path(doc.root(), &["configuration", "constraints"]).into_iter().flat_map(|it| doc.children(it));
-            self.limits_discovery =
-                all.any(|it| doc.attr(it, "resource-discovery").is_some_and(|mode| mode != "always"));
+        if whole || is_first || touches("constraints") {
+            self.settings.read_constraints(doc);
         }
-        if whole || !self.have_cib || touches("/nodes") || touches("/resources") {
-            self.survivable_fencing.read(doc);
+        if whole || is_first || touches("/nodes") || touches("/resources") {
+            self.settings.read_nodes_and_resources(doc);
         }
-        self.have_cib = true;
         self.follow_migrations(now, doc, patch);
         if patch.is_none() || changes.iter().any(may_help) {
             self.repetitions.forget();
@@ -129,41 +127,41 @@ impl Controller {
             self.note_stale_nodes(doc);
         }
         if whole || changes.iter().any(is_of_node_state) {
-            self.note_expectations(doc);
+            self.expectations.read(doc);
             self.learn_missing(now, doc);
         }
         let is_of_remote = |change: &CibChange| {
             is_of_node_state(change) || history_of(change).is_some_and(|resource| self.remotes.contains_key(resource))
         };
-        if self.beside_pacemaker && (whole || changes.iter().any(is_of_remote)) {
+        if self.compatibility.is_beside_pacemaker() && (whole || changes.iter().any(is_of_remote)) {
             self.learn_remotes(doc);
         }
-        if self.is_dc && changes.iter().any(|change| self.is_foreign(change) || hides_lost_node(doc, change)) {
+        if self.is_dc() && changes.iter().any(|change| self.is_foreign(change) || hides_lost_node(doc, change)) {
             self.repair_status(now);
         }
         self.renew_history(changes, patch);
         if let Some(patch) = patch {
             self.note_counts(changes, patch);
         }
-        let relevant = !self.transitions.are_complete()
-            || matches!(self.state, State::Idle | State::TransitionEngine | State::PolicyEngine);
-        if let (true, true, Some(patch)) = (self.is_dc, relevant, patch) {
+        let relevant = !self.transitions.are_complete() || self.machine.is_established();
+        if let (true, true, Some(patch)) = (self.is_dc(), relevant, patch) {
             self.note_changes(now, changes, patch);
             self.handled_outside.clear();
         }
         self.run(now);
     }
 
-    /// Records for which nodes the CIB has an expected state. Members are remembered, because a copy without status may
-    /// replace this one.
-    fn note_expectations(&mut self, doc: &Document) {
-        let status = doc.child(doc.root(), "status");
-        let states = status.into_iter().flat_map(|s| doc.children_named(s, "node_state"));
-        self.expectations.clear();
-        for (id, expected) in states.filter_map(|n| Some((doc.id(n)?.parse().ok()?, doc.attr(n, "expected")?))) {
-            self.expectations.insert(id);
-            if expected == Expected::Member.as_str() {
-                self.arrived.insert(id);
+    fn read_options(&mut self, now: Duration, doc: &Document) {
+        self.settings.read_options(doc, moment(self.epoch_seconds(now), self.utc_offset));
+        let options = self.settings.options();
+        self.candidacy.set_timeout(options.election_timeout);
+        self.throttle.set_default_max(match options.node_action_limit {
+            0 => self.me.max_jobs,
+            limit => limit,
+        });
+        if self.is_dc() {
+            for id in self.peers.ids() {
+                self.update_pending_timer(now, id);
             }
         }
     }
@@ -184,12 +182,12 @@ impl Controller {
             let away = |name| doc.attr(state, name).is_none_or(|value| matches!(value, "0" | "false" | "offline"));
             if self.peers.named(name).is_none() && !(away("in_ccm") && away("crmd")) {
                 self.peers.learn(id, name).state = Some(Membership::Lost);
-                self.arrived.insert(id);
+                self.expectations.note_member(id);
                 learned = true;
             }
         }
         // At the end of a join, all nodes are written anyway.
-        if self.is_dc && learned && !matches!(self.state, State::Integration | State::FinalizeJoin) {
+        if self.is_dc() && learned && !self.machine.is_joining() {
             self.write_all_nodes(now, super::status::Fields::ALL);
         }
     }
@@ -219,9 +217,10 @@ impl Controller {
             peer.state == Some(Membership::Lost) && deleted(peer.id) && !recorded(peer.id) && recorded(self.me.id)
         };
         let gone: Vec<NodeId> = self.peers.iter().filter(is_gone).map(|peer| peer.id).collect();
-        for node in gone.into_iter().flat_map(|id| self.peers.forget(Some(id), None)) {
-            self.fencing.failures.remove(&node);
-            if self.is_dc {
+        let names: Vec<String> = gone.into_iter().flat_map(|id| self.peers.forget(Some(id), None)).collect();
+        for node in names {
+            self.fencing.forget_failures(&node);
+            if self.is_dc() {
                 self.outputs.push_back(Output::Attribute(Request::PeerRemove { node, reap: true }));
             }
         }
@@ -245,8 +244,8 @@ impl Controller {
     /// already are not asked for it again when others join, so the coordinator makes all of them join again ([CT-3.1],
     /// [CT-4.7]).
     pub fn handle_foreign_copy(&mut self, now: Duration) {
-        if self.is_dc {
-            self.append(super::fsa::Input::Election);
+        if self.is_dc() {
+            self.machine.append(super::fsa::Input::Election);
             self.run(now);
         }
     }
@@ -255,7 +254,7 @@ impl Controller {
     fn repair_status(&mut self, now: Duration) {
         self.write_all_nodes(now, super::status::Fields::ALL);
         self.outputs.push_back(Output::Attribute(Request::Refresh));
-        self.append(super::fsa::Input::Election);
+        self.machine.append(super::fsa::Input::Election);
     }
 
     /// Aborts the transition if a change requires it ([CT-5.12]).
@@ -300,7 +299,7 @@ impl Controller {
     /// new one must follow a clean-up, and the end of a remote node's attribute `shutdown`.
     fn note_deletion_of_downed(&mut self, now: Duration, node: &str, path: &str) {
         // The coordinator leaves only at the end of the transition. It has to probe what it would leave running first.
-        if self.shutting_down && node == self.own.place.uuid && path.contains("/lrm[") {
+        if self.shutdown.has_begun() && node == self.own.place.uuid && path.contains("/lrm[") {
             self.transitions.current.postpone_shutdown();
             return self.abort(now, Abort::restart("Resource state removal"));
         }

@@ -71,19 +71,19 @@ impl Controller {
     // --- scheduling --------------------------------------------------------------------------------------------------
 
     pub(super) fn ask_schedule(&mut self, now: Duration) {
-        if !self.is_dc || self.state != State::PolicyEngine {
+        if !self.is_dc() || self.state() != State::PolicyEngine {
             return;
         }
         // Until the join has distributed the newest CIB, this copy may not show all running resources.
         if !self.cib_consistent() {
-            self.prepend(Input::Election);
+            self.machine.prepend(Input::Election);
             return;
         }
         self.schedule.forget();
         self.reprobe_migration_targets();
         self.expect_absent_nodes();
         self.write_reprobes();
-        if !self.writing.is_empty() || self.counts.hold_plans() {
+        if self.calls.is_writing() || self.counts.hold_plans() {
             // Its own writes must be in the CIB before that is scheduled [CT-5.1].
             self.start_timer(Timer::ScheduleRetry, now, Duration::from_secs(1));
             return;
@@ -103,21 +103,21 @@ impl Controller {
             reference: self.schedule.last,
             transition: self.schedule.runs,
             dc_uuid: self.me.id.to_string(),
-            have_quorum: self.quorate,
+            have_quorum: self.quorum.is_held(),
             have_watchdog: self.me.watchdog,
-            no_quorum_panic: self.last_quorum.counts && !self.quorate,
+            no_quorum_panic: self.quorum.loss_counts(),
             leaving: self.leaving.iter().map(|(&id, &epoch)| (id, epoch)).collect(),
         }
     }
 
     /// A write has ended.
     pub fn handle_written(&mut self, now: Duration, call: CallId, ok: bool) {
-        let Some(end) = self.writing.remove(&call) else { return };
+        let Some(end) = self.calls.end_write(call) else { return };
         match (end, ok) {
             (WriteEnd::JoinCommitted, true) => {
                 self.join_check();
             }
-            (WriteEnd::JoinCommitted, false) => self.raise_error(Input::Error),
+            (WriteEnd::JoinCommitted, false) => self.machine.raise_error(Input::Error),
             // Without this write every plan would fence the node again. Let another coordinator take over.
             (WriteEnd::Fenced, false) => {
                 self.abort(now, Abort::new(INFINITY, Completion::Shutdown, "CIB update failed"));
@@ -130,15 +130,15 @@ impl Controller {
 
     /// When the last write is done, there is no need to wait for the rest of the second.
     pub(super) fn resume_scheduling(&mut self) {
-        if self.writing.is_empty() && self.timers.remove(&Timer::ScheduleRetry).is_some() {
-            self.append_acts(super::Acts::of(&[Act::Schedule]));
+        if !self.calls.is_writing() && self.timers.remove(&Timer::ScheduleRetry).is_some() {
+            self.machine.append_acts(super::Acts::of(&[Act::Schedule]));
         }
     }
 
     /// Aborts the transition and schedules again, because an input outside the CIB has changed. Has no effect unless
     /// this node is the coordinator.
     pub fn plan_again(&mut self, now: Duration, reason: &str) {
-        if self.is_dc {
+        if self.is_dc() {
             self.abort(now, Abort::restart(reason));
             self.run(now);
         }
@@ -154,7 +154,7 @@ impl Controller {
         if self.schedule.expects(reference) {
             self.timers.remove(&Timer::SchedulerReply);
             self.schedule.graph = Some((reference, graph, source.to_owned()));
-            self.append(Input::PeSuccess);
+            self.machine.append(Input::PeSuccess);
         }
         self.run(now);
     }
@@ -193,13 +193,13 @@ impl Controller {
     // --- execution ---------------------------------------------------------------------------------------------------
 
     pub(super) fn pass(&mut self, now: Duration) {
-        if matches!(self.state, State::Starting | State::Pending | State::NotDc | State::Stopping | State::Terminate) {
+        if matches!(self.state(), State::Starting | State::Pending | State::NotDc | State::Stopping | State::Terminate)
+        {
             return;
         }
-        self.limits.active = self.peers.active();
         self.advance_superseded(now);
         if self.transitions.current.is_active() {
-            self.transitions.current.send_ahead(self.sends_ahead);
+            self.transitions.current.send_ahead(self.compatibility.allows_probes_ahead());
             self.advance(now, self.transitions.current.number());
         }
         self.timers.remove(&Timer::SlowAction);
@@ -214,8 +214,9 @@ impl Controller {
     /// Starts the actions of a transition until it has to wait, or is complete.
     pub(super) fn advance(&mut self, now: Duration, number: i64) {
         let others = self.transitions.occupancy_beside(number);
+        let active = self.peers.active();
         while let Some(transition) = self.transitions.get_mut(number) {
-            let pass = transition.pass_beside(&self.limits, &others);
+            let pass = transition.pass_beside(self.throttle.limits(active), &others);
             match pass.progress {
                 Progress::Active => self.start_routed(now, number, &pass.fired),
                 Progress::Pending => return self.start_routed(now, number, &[]),
@@ -231,12 +232,12 @@ impl Controller {
     /// The graph is complete or superseded: does what its completion asks for ([CT-5.11]).
     pub(super) fn completed(&mut self, now: Duration, completion: Completion) {
         self.repetitions.ended(now);
-        match (completion, self.state) {
+        match (completion, self.state()) {
             (Completion::Done | Completion::Wait, State::TransitionEngine) => self.become_idle(now),
             (Completion::Restart, State::TransitionEngine) => self.schedule_later(now),
-            (Completion::Restart, State::PolicyEngine) => self.acts.insert(Act::Schedule),
+            (Completion::Restart, State::PolicyEngine) => self.machine.add_act(Act::Schedule),
             (Completion::Shutdown, _) => {
-                self.append(if self.shutting_down { Input::Stop } else { Input::Terminate });
+                self.machine.append(if self.shutdown.has_begun() { Input::Stop } else { Input::Terminate });
             }
             _ => {}
         }
@@ -249,24 +250,25 @@ impl Controller {
         }
         self.write_reprobes();
         match self.transitions.are_complete() {
-            true => self.append(Input::TeSuccess),
+            true => self.machine.append(Input::TeSuccess),
             false => self.start_recheck(now),
         }
     }
 
     fn schedule_later(&mut self, now: Duration) {
-        if self.options.transition_delay.is_zero() {
-            self.append(Input::PeCalc);
+        if self.options().transition_delay.is_zero() {
+            self.machine.append(Input::PeCalc);
         } else {
             self.timers.remove(&Timer::TransitionDelay);
-            self.start_timer(Timer::TransitionDelay, now, self.options.transition_delay);
+            self.start_timer(Timer::TransitionDelay, now, self.options().transition_delay);
         }
     }
 
     // --- aborts ------------------------------------------------------------------------------------------------------
 
     pub(super) fn abort(&mut self, now: Duration, abort: Abort) {
-        if matches!(self.state, State::Starting | State::Pending | State::NotDc | State::Stopping | State::Terminate) {
+        if matches!(self.state(), State::Starting | State::Pending | State::NotDc | State::Stopping | State::Terminate)
+        {
             return;
         }
         self.timers.remove(&Timer::DelayedAbort);
@@ -288,14 +290,14 @@ impl Controller {
     }
 
     pub(super) fn delayed_abort(&mut self, now: Duration) {
-        if let (Some(reason), true) = (self.schedule.delayed.take(), self.is_dc) {
+        if let (Some(reason), true) = (self.schedule.delayed.take(), self.is_dc()) {
             self.abort(now, Abort::restart(&reason));
         }
     }
 
     /// On becoming idle ([CT-5.15]).
     pub(super) fn start_recheck(&mut self, now: Duration) {
-        let interval = Some(self.options.recheck_interval).filter(|interval| !interval.is_zero());
+        let interval = Some(self.options().recheck_interval).filter(|interval| !interval.is_zero());
         let expiry = self.until_expiry(now);
         let repetition = self.repetitions.due().map(|due| due.saturating_sub(now).max(Duration::from_millis(1)));
         if let Some(period) = [interval, expiry, repetition].into_iter().flatten().min() {

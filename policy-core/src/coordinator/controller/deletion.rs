@@ -58,7 +58,7 @@ impl Controller {
     /// The writes that clear the history of a node that joins or is connected. `state` is the path of its `node_state`.
     pub(super) fn clear_history(&self, state: &str) -> Vec<CibWrite> {
         const ENTRIES: &str = "/lrm_resources/lrm_resource/lrm_rsc_op";
-        let parts: &[&str] = match (self.limits_discovery, self.options.shutdown_lock) {
+        let parts: &[&str] = match (self.settings.limits_discovery(), self.options().shutdown_lock) {
             // An empty history is probed whatever `resource-discovery` says.
             (true, _) => &[INACTIVE, ENTRIES],
             (false, true) => &["/lrm_resources/lrm_resource[not(@shutdown-lock)]", ENTRIES],
@@ -155,7 +155,7 @@ impl Controller {
         let (place, remote) = self.place_of_deletion(deletion);
         let mut places = vec![place.uuid.clone()];
         // An active resource keeps an empty history, or else it might not be probed again, or only after an unfencing.
-        let keeps_track = self.limits_discovery || self.survivable_fencing.by_storage || leaves_empty;
+        let keeps_track = self.settings.limits_discovery() || self.settings.fences_by_storage() || leaves_empty;
         let name = deletion.resource.as_ref().filter(|_| keeps_track && !deletion.cib_only);
         let history = name.and_then(|name| self.lrm(remote.as_deref())?.remembered.get(name));
         let kept = history.filter(|it| leaves_empty || !it.shows_stopped()).map(|it| it.agent.clone());

@@ -10,8 +10,6 @@ use crate::coordinator::transition::{Completion, INFINITY};
 use crate::scheduler::graph::Action;
 use std::time::Duration;
 
-use std::collections::BTreeMap;
-
 /// Ask the fencer to fence a node.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FencingRequest {
@@ -50,15 +48,6 @@ pub struct FencingOutcome {
     pub op_status: i32,
     /// Reason given for a failure.
     pub reason: Option<String>,
-}
-
-/// A controller's records about fencing.
-#[derive(Clone, Debug, Default)]
-pub(super) struct FencingRecords {
-    /// Failures by target.
-    pub(super) failures: BTreeMap<String, u32>,
-    /// Fenced coordinators, whose state the next coordinator has to write.
-    pub(super) cleanup: Vec<(NodeId, String)>,
 }
 
 impl Controller {
@@ -101,8 +90,8 @@ impl Controller {
     pub fn handle_fenced_before(&mut self, now: Duration, outcome: &FencingOutcome) {
         self.report_fenced(outcome);
         if outcome.action != "on" {
-            if !self.is_dc {
-                self.count_fencing(&outcome.target, outcome.ok);
+            if !self.is_dc() {
+                self.fencing.count(&outcome.target, outcome.ok);
             } else if outcome.ok && !outcome.own {
                 self.abort(now, Abort::restart("External Fencing Operation"));
             }
@@ -134,7 +123,7 @@ impl Controller {
         let Ok(key) = token.parse::<crate::coordinator::transition::TransitionKey>() else { return };
         // Action ids are reused by every graph. Without these checks, a late answer could confirm the fencing of
         // another node, and release the recovery of its resources.
-        if let Some(at) = self.own_action(&key).filter(|_| self.is_dc) {
+        if let Some(at) = self.own_action(&key).filter(|_| self.is_dc()) {
             self.finish_fencing(now, at, ok, no_device);
         }
         self.run(now);
@@ -143,14 +132,14 @@ impl Controller {
     fn note_fenced(&mut self, now: Duration, outcome: &FencingOutcome) {
         // The others consider this node down and recover its resources, so it must not continue.
         if outcome.ok && outcome.target == self.me.name {
-            match self.options.fencing_panics {
+            match self.options().fencing_panics {
                 true => self.outputs.push_back(Output::Panic),
                 false => self.outputs.push_back(Output::Exit { code: 100 }),
             }
             return;
         }
-        if !self.is_dc {
-            self.count_fencing(&outcome.target, outcome.ok);
+        if !self.is_dc() {
+            self.fencing.count(&outcome.target, outcome.ok);
         }
         // After a failure the target may still run resources. It must keep its history and stay unclean.
         if !outcome.ok {
@@ -160,7 +149,7 @@ impl Controller {
         let Some(target) = self.peers.named(&outcome.target).map(|p| p.id) else {
             return self.note_remote_fenced(now, outcome);
         };
-        if self.is_dc {
+        if self.is_dc() {
             self.mark_fenced(target, &outcome.target);
             if !outcome.own {
                 self.abort(now, Abort::restart("External Fencing Operation"));
@@ -171,7 +160,7 @@ impl Controller {
             if outcome.by == self.me.name {
                 self.mark_fenced(target, &outcome.target);
             }
-            self.fencing.cleanup.push((target, outcome.target.clone()));
+            self.fencing.note_unrecorded(target, &outcome.target);
         }
         let Some(peer) = self.peers.get_mut(target) else { return };
         if peer.state.is_none() {
@@ -188,7 +177,7 @@ impl Controller {
         if !self.remotes.contains_key(name) {
             return;
         }
-        if self.is_dc {
+        if self.is_dc() {
             self.mark_remote_fenced(now, name);
             if !outcome.own {
                 self.abort(now, Abort::restart("External Fencing Operation"));
@@ -197,20 +186,12 @@ impl Controller {
         self.connection_fenced(now, name);
     }
 
-    fn count_fencing(&mut self, target: &str, ok: bool) {
-        if ok {
-            self.fencing.failures.remove(target);
-        } else {
-            *self.fencing.failures.entry(target.to_owned()).or_default() += 1;
-        }
-    }
-
     fn finish_fencing(&mut self, now: Duration, at: ActionRef, ok: bool, no_device: bool) {
         let Some(action) = self.transitions.action(at) else { return };
         let on = action.meta("stonith_action") == Some("on");
         let Some(target) = action.element.node.as_ref().map(|p| p.name.clone()) else { return };
         let is_remote = action.element.node.as_ref().is_some_and(|place| place.uuid == target);
-        self.count_fencing(&target, ok);
+        self.fencing.count(&target, ok);
         if ok {
             if on {
                 self.mark_unfenced(now, at, &target);
@@ -225,8 +206,8 @@ impl Controller {
             }
             return self.confirm(at, false);
         }
-        let failures = self.fencing.failures.get(&target).copied().unwrap_or(0);
-        let wait = no_device || failures >= self.options.fencing_max_attempts;
+        let failures = self.fencing.failures(&target);
+        let wait = no_device || failures >= self.options().fencing_max_attempts;
         let completion = if wait { Completion::Wait } else { Completion::Restart };
         // The action fails even when no attempts are left: recovery must never go ahead without fencing.
         self.end_action(at, ActionEnd::Confirmed, true);
@@ -264,6 +245,6 @@ impl Controller {
         self.write(vec![state, history], WriteEnd::Fenced);
         self.outputs
             .push_back(Output::Attribute(attributes::Request::PeerRemove { node: name.to_owned(), reap: false }));
-        self.fencing.failures.remove(name);
+        self.fencing.forget_failures(name);
     }
 }

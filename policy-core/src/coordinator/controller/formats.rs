@@ -9,7 +9,7 @@
 //! - Ballots have a leading zero for each confirmed format after the first: `0.3.20.5` for format 2. The lowest feature
 //!   set wins ([CT-3.5]), so a node that does not know that format cannot win.
 
-use super::{Controller, FeatureSet};
+use super::FeatureSet;
 use std::fmt;
 
 /// The message formats that a node supports, and the one that its cluster was confirmed for.
@@ -92,22 +92,5 @@ impl fmt::Display for Misfit {
                  release in between first"
             ),
         }
-    }
-}
-
-impl Controller {
-    /// Sets the formats that this node supports and the confirmed one. The default is that of the first release.
-    pub fn handle_formats(&mut self, formats: Formats) {
-        self.formats = formats;
-    }
-
-    /// The feature set that this node sends in a join.
-    pub(super) fn features_to_join(&self) -> FeatureSet {
-        self.me.feature_set.with_format(self.formats.newest)
-    }
-
-    /// The feature set in this node's ballots.
-    pub(super) fn features_to_vote(&self) -> FeatureSet {
-        self.me.feature_set.ranked(self.formats.confirmed)
     }
 }

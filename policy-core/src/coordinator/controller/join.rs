@@ -3,9 +3,10 @@
 use super::coordinate::Abort;
 use super::fsa::{Act, Input};
 use super::join_history::REFRESH;
+use super::perform::Outcome;
 use super::{
-    CallId, CibWrite, Controller, Event, Expected, FeatureSet, Generation, JoinPhase, Message, NodeId, Output,
-    Receiver, State, WriteEnd, status,
+    CallId, CibWrite, Controller, Event, ExitReason, Expected, FeatureSet, Generation, JoinPhase, Message, NodeId,
+    Output, Receiver, State, WriteEnd, status,
 };
 use crate::coordinator::FEW_MEMBERS;
 use crate::coordinator::attributes;
@@ -27,16 +28,21 @@ pub(super) struct Round {
     pub(super) failed_sync: Vec<NodeId>,
     /// The nodes that have acted as coordinator since they came.
     pub(super) led: BTreeSet<NodeId>,
-    /// The coordinator and round of this node's last request to join, and of its last confirmation.
-    pub(super) asked: Option<(NodeId, u32)>,
-    pub(super) confirmed: Option<(NodeId, u32)>,
-    /// How often this node has asked again since its last confirmation.
-    pub(super) retries: u32,
 }
 
 impl Controller {
     pub(super) fn cib_consistent(&self) -> bool {
         self.join.consistent
+    }
+
+    /// The feature set that this node sends in a join.
+    fn features_to_join(&self) -> FeatureSet {
+        self.me.feature_set.with_format(self.compatibility.formats().newest)
+    }
+
+    /// The sequence number of the last view, or 0.
+    fn sequence(&self) -> u64 {
+        self.view.unwrap_or(0)
     }
 
     // --- coordinator -------------------------------------------------------------------------------------------------
@@ -57,11 +63,12 @@ impl Controller {
 
     /// Makes one offer ([CT-4.3]).
     fn offer(&mut self, to: NodeId, only_unconfirmed: bool) {
+        let sequence = self.sequence();
         let Some(peer) = self.peers.get_mut(to) else { return };
         if !peer.is_active() || peer.name.is_empty() {
             return;
         }
-        self.join.offered_at = self.sequence;
+        self.join.offered_at = sequence;
         if only_unconfirmed && peer.phase > JoinPhase::None {
             return;
         }
@@ -69,14 +76,14 @@ impl Controller {
         peer.set_phase(JoinPhase::Welcomed);
         let offer = Message::JoinOffer {
             join: self.join.id,
-            dc_leaving: self.shutting_down,
+            dc_leaving: self.shutdown.has_begun(),
             feature_set: self.features_to_join(),
         };
         self.send(Receiver::Node(to), offer);
     }
 
     pub(super) fn offer_one(&mut self, now: Duration) {
-        let Some(message) = self.message.clone() else {
+        let Some(message) = self.machine.message() else {
             for id in self.peers.ids() {
                 self.offer(id, true);
             }
@@ -101,7 +108,7 @@ impl Controller {
 
     /// Accepts or refuses a request ([CT-4.5]).
     pub(super) fn handle_join_request(&mut self) {
-        let Some(message) = self.message.clone() else { return };
+        let Some(message) = self.machine.message() else { return };
         let (from, Message::JoinRequest { join, feature_set, generation }) = &*message else { return };
         if *join != self.join.id {
             self.join_check();
@@ -111,11 +118,11 @@ impl Controller {
         if refusal.is_none() {
             let generation = generation.expect("a request without one is refused");
             // A coordinator that does not join again has sent no version since it last joined.
-            if self.beside_pacemaker
+            if self.compatibility.is_beside_pacemaker()
                 && self.my_peer().phase == JoinPhase::Confirmed
-                && self.join.best.is_none_or(|(best, _)| best <= self.generation)
+                && self.join.best.is_none_or(|(best, _)| best <= self.generation.unwrap_or_default())
             {
-                self.join.best = Some((self.generation, self.me.id));
+                self.join.best = Some((self.generation.unwrap_or_default(), self.me.id));
             }
             // Only an accepted node may supply the CIB. On a tie the coordinator keeps its own copy.
             let better =
@@ -134,7 +141,7 @@ impl Controller {
                 // A node with an incompatible release ends by itself. If it has just started, no resources run on it;
                 // fencing it would only make it start, be refused and be fenced again.
                 let was_away = matches!(peer.expected, None | Some(Expected::Down)) && !self.join.led.contains(from);
-                let harmless = was_away && self.formats.misfit(feature_set).is_some();
+                let harmless = was_away && self.compatibility.formats().misfit(feature_set).is_some();
                 peer.set_phase(JoinPhase::Nack);
                 peer.expected = Some(if harmless { Expected::Down } else { Expected::Banned });
                 let node = peer.name.clone();
@@ -154,38 +161,38 @@ impl Controller {
         } else if !self.me.feature_set.admits(features) {
             "its feature set is incompatible"
         } else {
-            return self.formats.misfit(features).map(|mismatch| mismatch.to_string());
+            return self.compatibility.formats().misfit(features).map(|mismatch| mismatch.to_string());
         };
         Some(why.to_owned())
     }
 
-    pub(super) fn finalize(&mut self) {
+    pub(super) fn finalize(&mut self) -> Outcome {
         // Actions that waited for the end of a transition mean nothing after the role is given up, and must not delay
         // that.
-        if !self.is_dc {
-            return;
+        if !self.is_dc() {
+            return Outcome::Done;
         }
         // A node that has not answered its offer may have the newest CIB.
         if self.peers.in_phase(JoinPhase::Welcomed) > 0 {
-            return;
+            return Outcome::Done;
         }
         if self.peers.in_phase(JoinPhase::Integrated) + self.peers.in_phase(JoinPhase::Nack) == 0 {
             // The node for which the CIB was to be distributed has left, and those that have joined have the same.
             self.join.consistent |= self.syncing.is_none() && self.my_peer().phase == JoinPhase::Confirmed;
             self.join_check();
-            return;
+            return Outcome::Done;
         }
         let holder = self.join.best.map_or(self.me.id, |(_, holder)| holder);
         self.join.consistent = holder == self.me.id;
         // Actions in flight report their results through the CIB. Replacing it now could discard them.
         // Slow actions are not awaited: if a copy lacks their results, all nodes join again with their histories.
         if self.transitions.current.is_active() {
-            self.stall(Act::Finalize);
-            return;
+            return Outcome::Stalled;
         }
-        self.calls += 1;
-        self.syncing = Some(self.calls);
-        self.outputs.push_back(Output::SyncCib { call: self.calls, holder });
+        let call = self.calls.begin();
+        self.syncing = Some(call);
+        self.outputs.push_back(Output::SyncCib { call, holder });
+        Outcome::Done
     }
 
     /// All nodes have the best copy, or distributing it has failed ([CT-4.6] step 5).
@@ -199,8 +206,8 @@ impl Controller {
                 // The next round refuses this node. Otherwise it would choose the same copy, and fail again.
                 self.join.failed_sync.push(holder);
             }
-            self.raise_error(Input::ElectionDc);
-        } else if self.is_dc && self.state == State::FinalizeJoin {
+            self.machine.raise_error(Input::ElectionDc);
+        } else if self.is_dc() && self.state() == State::FinalizeJoin {
             self.join.consistent = true;
             let decided = self.join_check();
             // Refused nodes must be told even if no other node joins.
@@ -233,7 +240,7 @@ impl Controller {
             let result = Message::JoinResult {
                 join: self.join.id,
                 accepted,
-                dc_leaving: self.shutting_down,
+                dc_leaving: self.shutdown.has_begun(),
                 feature_set: self.features_to_join(),
                 remotes: self.connected_remotes(),
             };
@@ -250,7 +257,7 @@ impl Controller {
 
     /// Handles the confirmation of a node ([CT-4.7]).
     pub(super) fn handle_join_confirm(&mut self, _now: Duration) {
-        let Some(message) = self.message.clone() else { return };
+        let Some(message) = self.machine.message() else { return };
         let (from, Message::JoinConfirm { join, node_state }) = &*message else { return };
         let current = *join == self.join.id;
         let Some(peer) = self.peers.get_mut(*from) else { return };
@@ -275,16 +282,16 @@ impl Controller {
     /// Decides whether the join can go on ([CT-4.8]); `false`: nothing was decided.
     pub(super) fn join_check(&mut self) -> bool {
         // The membership has changed since the last offer, so the counts below may miss a node.
-        if self.join.offered_at != self.sequence {
-            if self.sequence >= self.join.checked_at {
-                self.join.checked_at = self.sequence;
-                self.prepend(Input::NodeJoin);
+        if self.join.offered_at != self.sequence() {
+            if self.sequence() >= self.join.checked_at {
+                self.join.checked_at = self.sequence();
+                self.machine.prepend(Input::NodeJoin);
             }
             return false;
         }
-        match self.state {
+        match self.state() {
             State::Integration if self.peers.in_phase(JoinPhase::Welcomed) == 0 => {
-                self.prepend(Input::Integrated);
+                self.machine.prepend(Input::Integrated);
                 true
             }
             State::FinalizeJoin if !self.join.consistent => true,
@@ -292,7 +299,7 @@ impl Controller {
                 let open = [JoinPhase::Welcomed, JoinPhase::Integrated, JoinPhase::Finalized];
                 let done = open.iter().all(|&phase| self.peers.in_phase(phase) == 0);
                 if done {
-                    self.append(Input::Finalized);
+                    self.machine.append(Input::Finalized);
                 }
                 done
             }
@@ -307,9 +314,9 @@ impl Controller {
         }
         let (confirmed, active) = (self.peers.in_phase(JoinPhase::Confirmed), self.peers.active());
         if confirmed > active {
-            self.append(Input::Election);
-        } else if confirmed < active && self.join.offered_at != self.sequence {
-            self.prepend(Input::NodeJoin);
+            self.machine.append(Input::Election);
+        } else if confirmed < active && self.join.offered_at != self.sequence() {
+            self.machine.prepend(Input::NodeJoin);
         }
     }
 
@@ -318,10 +325,10 @@ impl Controller {
     /// Accepts a node as coordinator, unless another one is known ([CT-2.6]).
     pub(super) fn set_dc(&mut self, from: NodeId) -> bool {
         // A node follows one coordinator at a time. Two could each plan to start the same resource.
-        let refused = (self.is_dc && from != self.me.id) || self.dc.is_some_and(|dc| dc != from);
+        let refused = (self.is_dc() && from != self.me.id) || self.dc.is_some_and(|dc| dc != from);
         if refused {
-            self.acts.insert(Act::AskDc);
-            self.acts.insert(Act::DcTimerStart);
+            self.machine.add_act(Act::AskDc);
+            self.machine.add_act(Act::DcTimerStart);
             return false;
         }
         if self.dc != Some(from)
@@ -335,7 +342,7 @@ impl Controller {
 
     /// Answers an offer with the version of the own CIB ([CT-4.4]).
     pub(super) fn request_join(&mut self, now: Duration) {
-        let Some(message) = self.message.clone() else { return };
+        let Some(message) = self.machine.message() else { return };
         let (from, Message::JoinOffer { join, dc_leaving, .. }) = &*message else { return };
         if !self.set_dc(*from) {
             return;
@@ -343,12 +350,12 @@ impl Controller {
         self.note_leaving(*from, *dc_leaving);
         self.timers.remove(&super::Timer::Dc);
         self.timers.remove(&super::Timer::AskDc);
-        self.join.asked = Some((*from, *join));
+        self.own_join.ask((*from, *join));
         self.start_join_retry(now);
         let request = Message::JoinRequest {
             join: *join,
             feature_set: self.features_to_join(),
-            generation: Some(self.generation),
+            generation: Some(self.generation.unwrap_or_default()),
         };
         self.send(Receiver::Node(*from), request);
     }
@@ -361,18 +368,18 @@ impl Controller {
 
     /// Handles the coordinator's join result ([CT-4.4]).
     pub(super) fn handle_join_result(&mut self, _now: Duration) {
-        let Some(message) = self.message.clone() else { return };
+        let Some(message) = self.machine.message() else { return };
         let (from, Message::JoinResult { join, accepted, dc_leaving, remotes, .. }) = &*message else { return };
         if !accepted {
-            self.stay_down = true;
-            self.raise_error(Input::Error);
+            self.shutdown.note(ExitReason::StayDown);
+            self.machine.raise_error(Input::Error);
             return;
         }
-        if *from == self.me.id && !self.is_dc {
+        if *from == self.me.id && !self.is_dc() {
             return;
         }
         // A result of an earlier round must not confirm the current one.
-        if Some((*from, *join)) != self.join.asked || !self.set_dc(*from) {
+        if Some((*from, *join)) != self.own_join.asked() || !self.set_dc(*from) {
             return;
         }
         self.note_leaving(*from, *dc_leaving);
@@ -385,16 +392,15 @@ impl Controller {
         // Flush buffered probe results first, so that they are ordered before the history that replaces them.
         self.write_results();
         let node_state = self.my_node_state();
-        self.join.confirmed = self.join.asked;
-        self.join.retries = 0;
+        let is_first = self.own_join.confirm((*from, *join));
         self.timers.remove(&super::Timer::JoinRetry);
         self.send(Receiver::Node(*from), Message::JoinConfirm { join: *join, node_state });
-        self.since_confirmed.begin(!self.is_dc);
-        if !std::mem::replace(&mut self.joined_before, true) && !self.shutting_down {
+        self.since_confirmed.begin(!self.is_dc());
+        if is_first && !self.shutdown.has_begun() {
             self.apply_start_state();
         }
-        if !self.is_dc {
-            self.prepend(Input::NotDc);
+        if !self.is_dc() {
+            self.machine.prepend(Input::NotDc);
         }
     }
 

@@ -5,12 +5,10 @@ use super::fsa::{Act, Input};
 use super::probe_pipeline::is_probe_rejection;
 use super::record::is_notification;
 use super::{
-    ActionRef, Alert, CibWrite, Controller, Event, Expected, JoinPhase, Membership, Message, Misfit, NodeId, Output,
-    Peer, Receiver, Report, State, Timer, WriteEnd, status,
+    ActionRef, Alert, CibWrite, Controller, Event, ExitReason, Expected, JoinPhase, Membership, Message, Misfit,
+    NodeId, Output, Peer, Receiver, Report, State, Timer, WriteEnd, status,
 };
 use crate::coordinator::attributes;
-use crate::coordinator::transition::NodeLimit;
-use std::sync::Arc;
 use std::time::Duration;
 
 /// How long after the arrival of a controller the fencers exchange their histories ([CT-9.10]).
@@ -43,16 +41,11 @@ enum Change {
 impl Controller {
     /// A new membership view ([CT-1.6]).
     pub fn handle_view(&mut self, now: Duration, view: View) {
-        if view.members.is_empty() && !self.seen_view {
+        if view.members.is_empty() && self.view.is_none() {
             return;
         }
-        self.seen_view = true;
-        let quorum_changed = view.quorate != self.quorate;
-        self.quorate = view.quorate;
-        if quorum_changed {
-            self.last_quorum.note_change(now, self.quorate);
-        }
-        if quorum_changed && self.quorate {
+        let quorum_changed = self.quorum.update(now, view.quorate);
+        if quorum_changed && view.quorate {
             self.note_quorum_gained();
         }
         let epoch = self.epoch_seconds(now);
@@ -73,8 +66,8 @@ impl Controller {
                 changes.push((peer.id, Change::Lost));
             }
         }
-        if quorum_changed || !self.had_quorum {
-            self.handle_quorum(now, quorum_changed);
+        if quorum_changed {
+            self.handle_quorum(now);
         }
         for (id, change) in changes {
             self.peer_changed(now, id, change);
@@ -84,7 +77,7 @@ impl Controller {
     }
 
     fn after_view(&mut self, now: Duration, sequence: u64) {
-        self.sequence = sequence;
+        self.view = Some(sequence);
         for id in self.peers.ids() {
             let Some(peer) = self.peers.get_mut(id) else { continue };
             if peer.is_active() {
@@ -93,27 +86,27 @@ impl Controller {
             peer.set_phase(JoinPhase::None);
             let (name, lost) = (peer.name.clone(), peer.state == Some(Membership::Lost));
             if id == self.me.id && lost {
-                self.raise_error(Input::Error);
+                self.machine.raise_error(Input::Error);
             }
             if self.dc == Some(id) && id != self.me.id {
                 self.dc = None;
-                self.append(Input::Election);
+                self.machine.append(Input::Election);
             }
-            if matches!(self.state, State::Integration | State::FinalizeJoin) {
+            if self.machine.is_joining() {
                 self.join_check();
             }
             self.fail_actions_of(now, &name);
         }
-        if self.is_dc {
+        if self.is_dc() {
             self.write_all_nodes(now, status::Fields::MEMBERSHIP);
         }
-        self.acts.insert(Act::CheckElection);
-        self.send(Receiver::All, Message::Noop { from_dc: self.is_dc });
+        self.machine.add_act(Act::CheckElection);
+        self.send(Receiver::All, Message::Noop { from_dc: self.is_dc() });
     }
 
     /// Controllers have joined the group or left it.
     pub fn handle_group(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
-        self.update_age(now);
+        self.candidacy.update_age(now);
         let epoch = self.epoch_seconds(now);
         for (ids, online) in [(joined, true), (left, false)] {
             for &id in ids {
@@ -161,45 +154,40 @@ impl Controller {
         self.repetitions.forget();
         // Every member processes a `Hello`, whatever its receiver. So one is enough for all nodes that join together.
         let is_hello = |output: &Output| matches!(output, Output::Send { message: Message::Hello, .. });
-        if change == Change::Online && !self.is_dc && id != self.me.id && !self.outputs.iter().any(is_hello) {
+        if change == Change::Online && !self.is_dc() && id != self.me.id && !self.outputs.iter().any(is_hello) {
             self.send(Receiver::Node(id), Message::Hello);
         }
         if change == Change::Online {
             self.note_arrival(id);
         }
         if change == Change::Member {
-            // The node is back. Recording its earlier fencing now would erase the history of a live node.
-            self.fencing.cleanup.retain(|(target, _)| *target != id);
+            self.fencing.note_return(id);
         }
         if matches!(change, Change::Lost | Change::Offline) {
             self.leaving.remove(&id);
             self.join.failed_sync.retain(|holder| *holder != id);
             self.join.led.remove(&id);
-            // Answers are compared by number with the active nodes, so that of a departed node must not count.
-            self.elector.forget(id);
-            if self.dc == Some(id) {
-                self.elector.forget_loss();
-            }
+            self.candidacy.forget(id, self.dc == Some(id));
         }
         if matches!(change, Change::Member | Change::Lost) {
             let member = change == Change::Member;
             self.log(Event::NodeState { node: node.clone(), member });
             self.alert(&Alert::Node { node, id: Some(id), member });
         } else {
-            if !self.have_cib || self.state == State::Stopping {
+            if self.generation.is_none() || self.state() == State::Stopping {
                 return;
             }
-            if change == Change::Online && (self.is_dc || self.dc.is_none()) {
+            if change == Change::Online && (self.is_dc() || self.dc.is_none()) {
                 self.start_timer(Timer::FencingHistory, now, FENCING_HISTORY_AFTER);
             }
             if id == self.me.id && change == Change::Offline {
-                self.raise_error(Input::Error);
+                self.machine.raise_error(Input::Error);
             } else if self.dc == Some(id) && id != self.me.id && !active {
                 self.dc = None;
-                self.append(Input::Election);
+                self.machine.append(Input::Election);
             }
         }
-        if self.is_dc {
+        if self.is_dc() {
             self.coordinate_peer(now, id, change);
         }
     }
@@ -213,7 +201,7 @@ impl Controller {
         let mut fields = status::Fields::CRMD;
         // Ring and group may report a node in any order. It gets an offer to join after both have.
         if appeared && active {
-            self.prepend(Input::NodeJoin);
+            self.machine.prepend(Input::NodeJoin);
         }
         let current = &self.transitions.current;
         let taking_down = current.takes_down(&xml_id).map(|a| (ActionRef::of(current, a), a.element.operation.clone()));
@@ -227,7 +215,7 @@ impl Controller {
                     peer.set_phase(JoinPhase::None);
                 }
                 self.join_check();
-                if !self.transitions.current.is_active() && self.fencing.failures.contains_key(&name) {
+                if !self.transitions.current.is_active() && self.fencing.failures(&name) > 0 {
                     // Fencing was given up while the node was there, so this loss was not planned.
                     self.abort(now, Abort::restart(Event::NODE_FAILURE));
                 }
@@ -268,7 +256,7 @@ impl Controller {
     /// A member without its controller is pending, and fenced in the end if so configured ([CT-7.5]).
     pub(super) fn update_pending_timer(&mut self, now: Duration, id: NodeId) {
         let Some(peer) = self.peers.get(id) else { return };
-        let timeout = self.options.node_pending_timeout;
+        let timeout = self.options().node_pending_timeout;
         let pending = peer.state == Some(Membership::Member) && !peer.online && peer.when_member > 1;
         if !pending || timeout.is_zero() {
             self.timers.remove(&Timer::PendingNode(id));
@@ -281,29 +269,32 @@ impl Controller {
 
     /// Whether this node is about to end, and all its resources are stopped.
     fn has_left_nothing_running(&mut self) -> bool {
-        matches!(self.state, State::Stopping | State::Terminate)
+        self.machine.is_ending()
             && self.lrm(None).is_some_and(|lrm| lrm.remembered.values().all(|it| it.shows_stopped()))
     }
 
-    /// Quorum as of the last view ([CT-7.6]).
-    pub(super) fn handle_quorum(&mut self, now: Duration, forced: bool) {
-        if self.quorate {
-            self.had_quorum = true;
-        } else if self.had_quorum && self.panic_armed && !self.has_left_nothing_running() {
+    /// Quorum was gained or lost, or a join has ended ([CT-7.6]).
+    pub(super) fn handle_quorum(&mut self, now: Duration) {
+        let is_armed = self.me.watchdog && self.settings.panics_without_quorum();
+        if self.quorum.is_lost() && is_armed && !self.has_left_nothing_running() {
             self.outputs.push_back(Output::Panic);
         }
-        if !self.is_dc || !forced {
+        if !self.is_dc() {
             return;
         }
-        if self.beside_pacemaker && self.quorate && self.cib_consistent() && self.state == State::PolicyEngine {
+        if self.compatibility.is_beside_pacemaker()
+            && self.quorum.is_held()
+            && self.cib_consistent()
+            && self.state() == State::PolicyEngine
+        {
             self.write_dc_options();
         }
-        let quorate = u8::from(self.quorate).to_string();
+        let quorate = u8::from(self.quorum.is_held()).to_string();
         let write = CibWrite::root(&[("have-quorum", quorate), ("dc-uuid", self.me.id.to_string())]);
         self.write(vec![write], WriteEnd::Nothing);
         // More nodes usually follow the one that brings quorum, and planning at once would fence them. A loss cannot
         // wait: another partition may have quorum and recover the resources.
-        if self.quorate {
+        if self.quorum.is_held() {
             self.delay_abort(now, Duration::from_secs(5), "Quorum gained");
         } else {
             self.abort(now, Abort::restart("Quorum lost"));
@@ -326,13 +317,13 @@ impl Controller {
         let for_me = match to {
             Receiver::All => true,
             Receiver::Node(id) => id == self.me.id,
-            Receiver::Dc => self.is_dc,
+            Receiver::Dc => self.is_dc(),
         };
-        self.note_sender_role(from, &message);
+        self.discovery.note_message(from, &message);
         if matches!(message, Message::Vote(_) | Message::NoVote(_)) {
-            self.answers.cancel_for(from);
+            self.candidacy.cancel_answer_to(from);
         }
-        if for_me && !matches!(self.state, State::Terminate) {
+        if for_me && !matches!(self.state(), State::Terminate) {
             self.dispatch(now, from, message);
         }
         self.check_discovery(now);
@@ -340,40 +331,41 @@ impl Controller {
     }
 
     fn dispatch(&mut self, now: Duration, from: NodeId, message: Message) {
-        if let Some(task) = message.of_dc().filter(|_| self.is_dc && from != self.me.id) {
+        if let Some(task) = message.of_dc().filter(|_| self.is_dc() && from != self.me.id) {
             // There are two coordinators: they hold an election, and ignore each other's messages ([CT-1.5]).
             let node = self.peers.get(from).map_or_else(String::new, |p| p.name.clone());
             self.log(Event::AnotherDc { node, task });
-            if self.state != State::Election {
-                self.raise_error(Input::Election);
+            if self.state() != State::Election {
+                self.machine.raise_error(Input::Election);
             }
             return;
         }
         match message {
             Message::Hello | Message::Noop { .. } => {}
             Message::Vote(ballot) | Message::NoVote(ballot) => self.count_vote(now, from, &ballot),
-            Message::JoinAnnounce => self.append_with(Input::NodeJoin, Some(Arc::new((from, message)))),
+            Message::JoinAnnounce => self.machine.append_message(Input::NodeJoin, from, message),
             Message::JoinOffer { ref feature_set, .. } => {
-                match self.formats.misfit(feature_set) {
+                match self.compatibility.formats().misfit(feature_set) {
                     // It has become coordinator of nodes that did not know the confirmed format.
-                    Some(Misfit::TooOld { .. }) => self.append(Input::Election),
+                    Some(Misfit::TooOld { .. }) => self.machine.append(Input::Election),
                     None if feature_set.admits(&self.me.feature_set) => {
-                        self.append_with(Input::JoinOffer, Some(Arc::new((from, message))));
+                        self.machine.append_message(Input::JoinOffer, from, message);
                     }
                     _ => {
-                        self.stay_down = true;
-                        self.append(Input::Terminate);
+                        self.shutdown.note(ExitReason::StayDown);
+                        self.machine.append(Input::Terminate);
                     }
                 }
             }
-            Message::JoinRequest { .. } => self.append_with(Input::JoinRequest, Some(Arc::new((from, message)))),
+            Message::JoinRequest { .. } => self.machine.append_message(Input::JoinRequest, from, message),
             Message::JoinResult { .. } | Message::JoinConfirm { .. } => {
-                self.append_with(Input::JoinResult, Some(Arc::new((from, message))));
+                self.machine.append_message(Input::JoinResult, from, message);
             }
             Message::ShutdownRequest => self.shutdown_requested(now, from),
             Message::DoShutdown => self.do_shutdown(from),
             // A coordinator that was paused or cut off sends what it had planned before.
-            Message::Invoke { .. } if !self.beside_pacemaker && self.dc.is_some_and(|dc| dc != from) => {}
+            Message::Invoke { .. }
+                if !self.compatibility.is_beside_pacemaker() && self.dc.is_some_and(|dc| dc != from) => {}
             Message::Invoke { action, key, feature_set } => self.handle_invoke(now, action, key, feature_set),
             // The answer to a deletion goes to the node that asked, which may have given up its transition since.
             Message::Result { .. } if !self.is_dc => {}
@@ -386,10 +378,8 @@ impl Controller {
             }
             Message::ClearFailures(clearing) => self.clear_failures(from, &clearing),
             Message::Throttle { mode, max } => {
-                let limit = NodeLimit { mode, max: max as usize };
-                self.throttle.insert(from, limit);
                 if let Some(peer) = self.peers.get(from) {
-                    self.limits.nodes.insert(peer.name.clone(), limit);
+                    self.throttle.note_announcement(&peer.name, mode, max);
                 }
                 self.pass_wanted = true;
             }
@@ -401,7 +391,7 @@ impl Controller {
             Message::RemoteState(node) => self.note_remote(now, node),
             Message::ForgetNode { id, name } => {
                 for name in self.peers.forget(id, name.as_deref()).iter().chain(&name) {
-                    self.fencing.failures.remove(name);
+                    self.fencing.forget_failures(name);
                 }
             }
         }
@@ -412,10 +402,10 @@ impl Controller {
         let epoch = self.epoch_seconds(now);
         let Some(peer) = self.peers.get_mut(from) else { return };
         peer.expected = Some(Expected::Down);
-        if !self.is_dc {
+        let node = peer.name.clone();
+        if !self.is_dc() {
             return;
         }
-        let node = peer.name.clone();
         let request = attributes::Request::update("shutdown", Some(&epoch.to_string()), &node);
         self.log(Event::ShutdownAsked { node });
         self.outputs.push_back(Output::Attribute(request));
@@ -428,20 +418,19 @@ impl Controller {
     }
 
     fn do_shutdown(&mut self, from: NodeId) {
-        if self.is_dc {
-            if self.shutting_down {
-                self.append(Input::Stop);
+        if self.is_dc() {
+            if self.shutdown.has_begun() {
+                self.machine.append(Input::Stop);
             } else if from == self.me.id {
-                self.append(Input::Terminate);
-            } else if self.state != State::Stopping {
-                self.append(Input::Election);
+                self.machine.append(Input::Terminate);
+            } else if self.state() != State::Stopping {
+                self.machine.append(Input::Election);
             }
         } else if self.dc == Some(from) {
-            if !self.shutting_down {
-                self.stay_down = true;
-                self.in_recovery = true;
+            if !self.shutdown.has_begun() {
+                self.shutdown.note(ExitReason::StayDown);
             }
-            self.append(Input::Stop);
+            self.machine.append(Input::Stop);
         }
     }
 }

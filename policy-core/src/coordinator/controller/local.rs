@@ -104,8 +104,8 @@ impl Controller {
         if let Some(reason) = self.refusal_to_run(&operation.task) {
             let report =
                 Report { rc: 1, op_status: op_status::INVALID, exit_reason: reason.to_owned(), ..Report::default() };
-            if operation.task == "start" && self.shutting_down {
-                self.append(super::fsa::Input::Shutdown);
+            if operation.task == "start" && self.shutdown.has_begun() {
+                self.machine.append(super::fsa::Input::Shutdown);
             }
             return self.reply(&operation, report);
         }
@@ -138,7 +138,7 @@ impl Controller {
     /// Gives an operation its number, cancels the one that it replaces, records it as pending and has it executed.
     fn begin(&mut self, now: Duration, mut operation: Operation) {
         self.note_use_of_quorum();
-        self.last_quorum.is_new = false;
+        self.quorum.note_plan();
         let remote = operation.remote.clone();
         let Some(lrm) = self.lrm(remote.as_deref()) else { return };
         operation.call = lrm.next_call;
@@ -181,7 +181,7 @@ impl Controller {
             self.note_last_result(remote.as_deref(), operation.call, &expected);
             self.reply(&operation, expected);
         }
-        if operation.is_connection() && self.beside_pacemaker && !self.pacemaker_remote {
+        if operation.is_connection() && !self.compatibility.can_connect_to_remotes() {
             self.refuse_connection(now, &operation);
         } else if operation.is_connection() {
             self.run_connection(now, &operation);
@@ -196,28 +196,15 @@ impl Controller {
         let Some(key) = agent_of(&operation.agent, &operation.task) else {
             return self.outputs.push_back(Output::Execute(operation));
         };
-        let known = self.agents.contains_key(&key);
-        if !known || operation.task == "start" {
-            // Another host may be dead, and never answer.
-            let asked = self.waiting.get(&key).is_some_and(|all| all.iter().any(|it| it.remote == operation.remote));
-            if !asked {
-                self.outputs.push_back(Output::AskAgent { agent: key.clone(), remote: operation.remote.clone() });
-            }
+        if self.agents.must_ask(&key, &operation) {
+            self.outputs.push_back(Output::AskAgent { agent: key.clone(), remote: operation.remote.clone() });
         }
-        if known {
-            self.outputs.push_back(Output::Execute(operation));
-        } else {
-            self.waiting.entry(key).or_default().push(operation);
-        }
+        self.outputs.extend(self.agents.admit(key, operation).map(Output::Execute));
     }
 
     /// The meta-data of an agent has arrived, or it has none: executes the operations that waited for it.
     pub fn handle_agent(&mut self, now: Duration, agent: super::AgentKey, meta: Option<super::AgentMeta>) {
-        let waiting = self.waiting.remove(&agent).unwrap_or_default();
-        // A host that is lost, or lacks the agent, does not undo the answer of another.
-        let known = self.agents.entry(agent).or_default();
-        *known = meta.map(Arc::new).or(known.take());
-        for operation in waiting {
+        for operation in self.agents.learn(agent, meta) {
             let active =
                 self.lrm(operation.remote.as_deref()).is_some_and(|l| l.operations.contains_key(&operation.call));
             if active {
@@ -232,16 +219,15 @@ impl Controller {
         if !matches!(operation.task.as_str(), "reload" | "reload-agent") {
             return;
         }
-        let meta = agent_of(&operation.agent, &operation.task).and_then(|key| self.agents.get(&key)?.clone());
-        let legacy = meta.is_some_and(|m| m.reload == super::Reload::Legacy);
+        let legacy = self.agents.get(operation).is_some_and(|m| m.reload == super::Reload::Legacy);
         operation.task = if legacy { "reload" } else { "reload-agent" }.to_owned();
     }
 
     pub(super) fn refusal_to_run(&self, task: &str) -> Option<&'static str> {
-        if task == "start" && self.shutting_down {
+        if task == "start" && self.shutdown.has_begun() {
             return Some("Not attempting start due to shutdown in progress");
         }
-        let may = matches!(self.state, State::NotDc | State::PolicyEngine | State::TransitionEngine);
+        let may = matches!(self.state(), State::NotDc | State::PolicyEngine | State::TransitionEngine);
         // During an election or join, the request may come from a former coordinator. A stop is still allowed, because
         // it cannot make a resource run twice.
         (task != "stop" && !may).then_some("Controller cannot attempt actions at this time")
@@ -308,14 +294,10 @@ impl Controller {
             return;
         }
         let report = self.failed_now(now, 193, op_status::PENDING, "");
-        let agent = self.known_agent(operation);
+        let agent = self.agents.get(operation);
         let record = Record { operation: Arc::new(operation.clone()), call_id: -1, report, agent };
         let place = self.place_of(operation.remote.as_deref());
         self.write_record(&record, &place);
-    }
-
-    fn known_agent(&self, operation: &Operation) -> Option<Arc<super::AgentMeta>> {
-        agent_of(&operation.agent, &operation.task).and_then(|key| self.agents.get(&key)?.clone())
     }
 
     /// Merges one result into the history of a node ([CT-6.2]).
@@ -389,7 +371,7 @@ impl Controller {
         // the status.
         report.exit_reason = cib_core::xml::storable(&report.exit_reason).into_owned();
         let cancelled = report.op_status == op_status::CANCELLED;
-        let agent = self.known_agent(&operation);
+        let agent = self.agents.get(&operation);
         let record = Record { operation, call_id: i64::from(call), report, agent };
         if let Some(lrm) = self.lrm(remote).filter(|_| record.operation.interval_ms == 0 || cancelled) {
             lrm.operations.remove(&call);

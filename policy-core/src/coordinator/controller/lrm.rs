@@ -156,7 +156,7 @@ impl Controller {
             record.operation.clone()
         });
         if let Some(operation) = &running {
-            if self.has_not_begun(operation) {
+            if self.agents.withdraw(operation) {
                 // It has not been given to its executor yet, and will not be, so it ends here.
                 let record = self.lrm(remote.as_deref()).and_then(|lrm| lrm.operations.remove(&operation.call));
                 return record.iter().for_each(|record| self.cancelled(record));
@@ -178,16 +178,6 @@ impl Controller {
         self.delete_entry(remote.as_deref(), &operation_key(&resource, task, interval, &[]), call);
         asked.task = "cancel".to_owned();
         self.reply(&asked, Report::default());
-    }
-
-    /// Removes an operation from those that wait for the meta-data of their agent. Returns whether it was there.
-    fn has_not_begun(&mut self, operation: &Operation) -> bool {
-        let same = |o: &Operation| o.call == operation.call && o.remote == operation.remote;
-        let waiting = self.waiting.values_mut().find(|all| all.iter().any(same));
-        waiting.is_some_and(|all| {
-            all.retain(|o| !same(o));
-            true
-        })
     }
 
     /// A report of an operation that fails now.

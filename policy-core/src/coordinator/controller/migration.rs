@@ -86,11 +86,11 @@ impl Migration {
 impl Controller {
     /// The CIB has changed; without a patch, everything may be new.
     pub(super) fn follow_migrations(&mut self, now: Duration, cib: &Document, patch: Option<&Document>) {
-        let Migrations { open, orphaned, unconfirmed } = &mut self.migrations;
-        if !self.is_dc {
-            *open = None;
+        if !self.is_dc() {
+            self.migrations.open = None;
             return;
         }
+        let Migrations { open, orphaned, unconfirmed } = &mut self.migrations;
         if let Some(open) = open {
             for migration in open.extract_if(.., |migration| migration.last_on_source(cib).is_none()) {
                 unconfirmed.extend(Some(migration.clone()).filter(|it| !it.is_source_fenced));

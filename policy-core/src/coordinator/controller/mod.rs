@@ -29,21 +29,26 @@
 
 mod actions;
 mod agent;
+mod agent_cache;
 mod alert;
 mod alert_targets;
 mod backoff;
+mod calls;
+mod candidacy;
 mod changes;
+mod compatibility;
 mod connection;
 mod connections;
 mod coordinate;
 mod deletion;
 mod discovery;
-mod disk_failure;
 mod election;
 mod election_answers;
 mod event;
+mod expectations;
 mod feature;
 mod fencing;
+mod fencing_records;
 mod formats;
 mod fsa;
 mod identity;
@@ -52,17 +57,19 @@ mod join_history;
 mod lifecycle;
 mod local;
 mod lrm;
+mod machine;
 mod matching;
 mod message;
 mod migration;
 mod options;
 mod output;
+mod own_join;
 mod pacemaker;
 mod peers;
 mod perform;
 mod probe_batches;
 mod probe_pipeline;
-mod queue;
+mod quorum;
 mod record;
 mod rejoin;
 mod remote;
@@ -70,10 +77,14 @@ mod remote_failcounts;
 mod remote_history;
 mod reprobes;
 mod routing;
+mod run;
+mod settings;
+mod shutdown;
 mod status;
 mod throttle;
 mod timers;
 mod transitions;
+mod voting;
 
 pub use crate::scheduler::ScheduleRequest;
 pub use agent::{AgentKey, AgentMeta, AgentParameter, Reload};
@@ -100,12 +111,10 @@ pub use remote::RemoteNode;
 pub use status::{CibWrite, Status};
 pub use throttle::Load;
 
-use crate::coordinator::transition::Limits;
+use calls::WriteEnd;
 use fsa::{Act, Acts, Input};
-use peers::Peers as PeerTable;
-use queue::Entry;
+use shutdown::ExitReason;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::Arc;
 use std::time::Duration;
 use transitions::ActionRef;
 
@@ -133,198 +142,127 @@ enum Timer {
     Action(ActionRef),
 }
 
-/// The next step after a CIB write.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum WriteEnd {
-    Nothing,
-    JoinCommitted,
-    Fenced,
-}
-
 /// The controller of one node.
 #[derive(Clone, Debug)]
 pub struct Controller {
     me: Identity,
     /// Local time against UTC, in seconds, positive to the east.
     utc_offset: i32,
-    formats: Formats,
-    /// Whether its peers are Pacemaker's controllers.
-    beside_pacemaker: bool,
-    /// Whether its driver can connect to `pacemaker-remoted`.
-    pacemaker_remote: bool,
-    started: Duration,
-    state: State,
-    acts: Acts,
-    queue: VecDeque<Entry>,
-    message: Option<Arc<(NodeId, Message)>>,
-    stalled: bool,
-    /// Whether to make a pass over the graph after the current input.
-    pass_wanted: bool,
-    outputs: VecDeque<Output>,
+    compatibility: compatibility::Compatibility,
+    machine: machine::Machine,
+    shutdown: shutdown::Shutdown,
     timers: timers::Timers,
-    peers: PeerTable,
-    options: ControllerOptions,
-    elector: Elector,
-    answers: Answers,
+    outputs: VecDeque<Output>,
+
+    // The CIB.
+    /// The version of this node's copy; `None` before the first.
+    generation: Option<Generation>,
+    settings: settings::Settings,
+    expectations: expectations::Expectations,
+    /// Ids in `nodes` that an earlier node of a known name had.
+    stale_nodes: Vec<String>,
+    calls: calls::Calls,
+
+    // The cluster.
+    /// The sequence number of the last view; `None` before the first.
+    view: Option<u64>,
+    quorum: quorum::Quorum,
+    peers: Peers,
+    /// All remote nodes that were ever known, by name.
+    remotes: BTreeMap<String, RemoteNode>,
+    discovery: discovery::Discovery,
+    candidacy: candidacy::Candidacy,
+    /// The coordinator whose offer this node has accepted. It may be this node.
+    dc: Option<NodeId>,
+    own_join: own_join::OwnJoin,
+    since_confirmed: join_history::SinceConfirmed,
+
+    // The coordinator's role.
     is_dc: bool,
     /// When this node last won an election.
     elected: Duration,
-    dc: Option<NodeId>,
-    dc_loops: u32,
-    shutting_down: bool,
-    stay_down: bool,
-    in_recovery: bool,
-    have_cib: bool,
-    generation: Generation,
-    cluster_name_known: bool,
-    /// The text from which options and alerts were read.
-    options_from: Option<String>,
-    /// Ids in `nodes` that an earlier node of a known name had.
-    stale_nodes: Vec<String>,
-    /// Nodes for which the CIB has an expected state.
-    expectations: BTreeSet<NodeId>,
-    sequence: u64,
-    seen_view: bool,
-    migrations: migration::Migrations,
-    /// Nodes that have joined since this partition last had quorum.
-    joined_inquorate: BTreeSet<NodeId>,
-    /// Nodes whose controller has ever been in the group, or that any CIB has shown as members.
-    arrived: BTreeSet<NodeId>,
-    quorate: bool,
-    had_quorum: bool,
-    last_quorum: rejoin::LastQuorum,
-    panic_armed: bool,
+    /// Whether to make a pass over the graph after the current input.
+    pass_wanted: bool,
     join: join::Round,
-    joined_before: bool,
-    since_confirmed: join_history::SinceConfirmed,
-    calls: CallId,
-    writing: BTreeMap<CallId, WriteEnd>,
     syncing: Option<CallId>,
     transitions: transitions::Transitions,
-    /// Whether the driver and all members support concurrent transitions.
-    allows_concurrency: bool,
-    /// The option `concurrent-transitions`.
-    concurrent_transitions: bool,
-    /// Whether a constraint keeps some resource from being probed somewhere.
-    limits_discovery: bool,
-    /// As coordinator: the histories that may be outdated by maintenance.
+    /// The histories that may be outdated by maintenance.
     reprobes: crate::scheduler::Reprobes,
-    survivable_fencing: rejoin::SurvivableFencing,
     schedule: coordinate::Scheduling,
     repetitions: backoff::Repetitions,
-    limits: Limits,
-    throttle: BTreeMap<NodeId, crate::coordinator::transition::NodeLimit>,
-    /// The load that this node announced last.
-    load_mode: Option<crate::coordinator::transition::LoadMode>,
     handled_outside: BTreeSet<i64>,
-    fencing: fencing::FencingRecords,
+    counts: remote_failcounts::Counts,
+    /// The nodes that want to leave, with the epoch second of their request.
+    leaving: BTreeMap<NodeId, u64>,
+    fencing: fencing_records::FencingRecords,
+    migrations: migration::Migrations,
+    throttle: throttle::Throttle,
+
+    // Operations on this node, and on the remote nodes that are connected to it.
     /// This node's executor.
     own: lrm::Lrm,
+    /// The executors of the remote nodes, by name.
+    remote_lrms: BTreeMap<String, lrm::Lrm>,
+    connections: connections::Connections,
+    agents: agent_cache::AgentCache,
     probes: probe_batches::Probes,
     /// Probes that were sent ahead to this node, in order.
     ahead: VecDeque<probe_pipeline::Waiting>,
-    /// Whether it sends probes ahead as coordinator.
-    sends_ahead: bool,
-    counts: remote_failcounts::Counts,
-    /// Executors of remote nodes that are connected here, by name.
-    remote_lrms: BTreeMap<String, lrm::Lrm>,
-    connections: connections::Connections,
-    /// All remote nodes that were ever known, by name.
-    remotes: BTreeMap<String, RemoteNode>,
-    agents: agent::Known,
-    /// Operations that wait for the meta-data of their agent.
-    waiting: BTreeMap<AgentKey, Vec<Operation>>,
-    /// As coordinator: the nodes that want to leave, with the epoch second of their request.
-    leaving: BTreeMap<NodeId, u64>,
-    discovery: discovery::Discovery,
     /// Deletions of histories that wait for an operation, with the node that requested them.
     deleting: Vec<(Option<NodeId>, Deletion)>,
-    alerts: alert_targets::AlertTargets,
-    disk_failure: disk_failure::DiskFailure,
 }
 
 impl Controller {
     /// A controller that starts now. It does nothing before it has a CIB, options, and a membership view.
     pub fn new(me: Identity, now: Duration) -> Self {
-        let mut peers = PeerTable::default();
+        let mut peers = Peers::default();
         peers.learn(me.id, &me.name);
         let mut controller = Controller {
             utc_offset: 0,
-            formats: Formats::default(),
-            beside_pacemaker: false,
-            pacemaker_remote: false,
-            started: now,
-            state: State::Starting,
-            acts: Acts::NONE,
-            queue: VecDeque::new(),
-            message: None,
-            stalled: false,
-            pass_wanted: false,
+            compatibility: Default::default(),
+            machine: machine::Machine::new(),
+            shutdown: Default::default(),
+            timers: Default::default(),
             outputs: VecDeque::new(),
-            timers: timers::Timers::default(),
+            generation: None,
+            settings: Default::default(),
+            expectations: Default::default(),
+            stale_nodes: Vec::new(),
+            calls: Default::default(),
+            view: None,
+            quorum: Default::default(),
             peers,
-            options: ControllerOptions::default(),
-            elector: Elector::new(Duration::from_secs(120)),
-            answers: Answers::default(),
+            remotes: BTreeMap::new(),
+            discovery: Default::default(),
+            candidacy: candidacy::Candidacy::new(now, me.age),
+            dc: None,
+            own_join: Default::default(),
+            since_confirmed: Default::default(),
             is_dc: false,
             elected: Duration::ZERO,
-            dc: None,
-            dc_loops: 0,
-            shutting_down: false,
-            stay_down: false,
-            in_recovery: false,
-            have_cib: false,
-            generation: Generation::default(),
-            cluster_name_known: false,
-            options_from: None,
-            stale_nodes: Vec::new(),
-            expectations: BTreeSet::new(),
-            sequence: 0,
-            seen_view: false,
-            migrations: migration::Migrations::default(),
-            joined_inquorate: BTreeSet::new(),
-            arrived: BTreeSet::new(),
-            quorate: false,
-            had_quorum: false,
-            last_quorum: rejoin::LastQuorum::default(),
-            panic_armed: false,
-            join: join::Round::default(),
-            joined_before: false,
-            since_confirmed: join_history::SinceConfirmed::default(),
-            calls: 0,
-            writing: BTreeMap::new(),
+            pass_wanted: false,
+            join: Default::default(),
             syncing: None,
-            transitions: transitions::Transitions::default(),
-            allows_concurrency: false,
-            concurrent_transitions: true,
-            limits_discovery: false,
+            transitions: Default::default(),
             reprobes: Default::default(),
-            survivable_fencing: Default::default(),
-            schedule: coordinate::Scheduling::default(),
-            repetitions: backoff::Repetitions::default(),
-            limits: Limits { default_max: me.max_jobs, ..Limits::default() },
-            throttle: BTreeMap::new(),
-            load_mode: None,
+            schedule: Default::default(),
+            repetitions: Default::default(),
             handled_outside: BTreeSet::new(),
-            fencing: fencing::FencingRecords::default(),
-            own: lrm::Lrm::new(&me.name, &me.id.to_string()),
-            probes: probe_batches::Probes::default(),
-            ahead: VecDeque::new(),
-            sends_ahead: false,
-            counts: remote_failcounts::Counts::default(),
-            remote_lrms: BTreeMap::new(),
-            connections: connections::Connections::default(),
-            remotes: BTreeMap::new(),
-            agents: BTreeMap::new(),
-            waiting: BTreeMap::new(),
+            counts: Default::default(),
             leaving: BTreeMap::new(),
-            discovery: discovery::Discovery::default(),
+            fencing: Default::default(),
+            migrations: Default::default(),
+            throttle: throttle::Throttle::new(me.max_jobs),
+            own: lrm::Lrm::new(&me.name, &me.id.to_string()),
+            remote_lrms: BTreeMap::new(),
+            connections: Default::default(),
+            agents: Default::default(),
+            probes: Default::default(),
+            ahead: VecDeque::new(),
             deleting: Vec::new(),
-            disk_failure: disk_failure::DiskFailure::default(),
-            alerts: alert_targets::AlertTargets::default(),
             me,
         };
-        controller.append(Input::Startup);
+        controller.machine.append(Input::Startup);
         controller.run(now);
         controller
     }
@@ -337,7 +275,7 @@ impl Controller {
     /// When to call [`Controller::handle_timeout`] at the latest.
     pub fn poll_timeout(&self) -> Option<Duration> {
         let timer = self.timers.first().map(|(at, _)| at);
-        [timer, self.elector.deadline(), self.answers.due(), self.connections.wakes_at()].into_iter().flatten().min()
+        [timer, self.candidacy.wakes_at(), self.connections.wakes_at()].into_iter().flatten().min()
     }
 
     /// Whether this node coordinates.
@@ -348,12 +286,12 @@ impl Controller {
     /// When this node was last elected, if it coordinates.
     #[must_use]
     pub fn dc_since(&self) -> Option<Duration> {
-        self.is_dc.then_some(self.elected)
+        self.is_dc().then_some(self.elected)
     }
 
     /// State of the machine.
     pub fn state(&self) -> State {
-        self.state
+        self.machine.state()
     }
 
     /// A plan that the coordinator makes repeatedly, and carries out only after pauses from now on. Reported once for
@@ -364,17 +302,16 @@ impl Controller {
 
     /// The options as read last.
     pub fn options(&self) -> &ControllerOptions {
-        &self.options
+        self.settings.options()
     }
 
     /// Time has passed.
     pub fn handle_timeout(&mut self, now: Duration) {
-        for (to, answer) in self.answers.take_due(now) {
+        for (to, answer) in self.candidacy.take_due_answers(now) {
             self.send(Receiver::Node(to), Message::NoVote(answer));
         }
-        if self.elector.deadline().is_some_and(|at| at <= now) {
-            self.elector.win();
-            self.append(Input::ElectionDc);
+        if self.candidacy.wins_by_timeout(now) {
+            self.machine.append(Input::ElectionDc);
             self.run(now);
         }
         while let Some((_, timer)) = self.timers.first().filter(|(at, _)| *at <= now) {
@@ -392,19 +329,32 @@ impl Controller {
     pub fn set_calendar(&mut self, now: Duration, calendar: Duration, utc_offset: i32) {
         self.me.epoch = calendar.saturating_sub(now);
         self.utc_offset = utc_offset;
-        if self.state == State::Idle {
+        if self.state() == State::Idle {
             self.timers.insert(Timer::Recheck, now);
         }
     }
 
+    /// Sets the formats that this node supports and the confirmed one. The default is that of the first release.
+    pub fn handle_formats(&mut self, formats: Formats) {
+        self.compatibility.set_formats(formats);
+    }
+
+    /// The load of this node was measured. If its mode has changed, all nodes are told.
+    pub fn handle_load(&mut self, now: Duration, load: Load) {
+        if let Some(message) = self.throttle.announce(load, self.settings.options()) {
+            self.send(Receiver::All, message);
+        }
+        self.run(now);
+    }
+
     /// The termination signal: leave the cluster cleanly; a second one is an error ([CT-7.2]).
     pub fn shutdown(&mut self, now: Duration) {
-        if self.shutting_down {
-            self.raise_error(Input::Error);
+        if self.shutdown.has_begun() {
+            self.machine.raise_error(Input::Error);
         } else {
-            self.shutting_down = true;
-            self.start_timer(Timer::Escalation, now, self.options.shutdown_escalation);
-            self.append(Input::Shutdown);
+            self.shutdown.begin();
+            self.start_timer(Timer::Escalation, now, self.options().shutdown_escalation);
+            self.machine.append(Input::Shutdown);
         }
         self.run(now);
     }
@@ -417,37 +367,35 @@ impl Controller {
             }
             Timer::JoinRetry => self.retry_join(now),
             Timer::Dc => {
-                self.dc_loops += 1;
-                if self.dc_loops > 5 {
-                    self.dc_loops = 0;
+                if self.discovery.note_timeout() {
                     self.log(Event::ElectionLoop);
                 }
-                self.append(Input::DcTimeout);
+                self.machine.append(Input::DcTimeout);
             }
             Timer::Integration => {
                 if self.peers.in_phase(JoinPhase::Welcomed) == 0 {
-                    self.raise_error(Input::Election);
+                    self.machine.raise_error(Input::Election);
                 } else {
-                    self.prepend(Input::Integrated);
+                    self.machine.prepend(Input::Integrated);
                 }
             }
             Timer::Finalization => {
-                if self.state == State::FinalizeJoin {
-                    self.append(Input::Election);
+                if self.state() == State::FinalizeJoin {
+                    self.machine.append(Input::Election);
                 }
             }
-            Timer::TransitionDelay => self.append(Input::PeCalc),
+            Timer::TransitionDelay => self.machine.append(Input::PeCalc),
             Timer::Recheck => self.recheck(now),
             Timer::Withheld => self.plan_withheld(now),
             Timer::SlowAction => self.pass_wanted = true,
-            Timer::Escalation => self.append(Input::Stop),
+            Timer::Escalation => self.machine.append(Input::Stop),
             Timer::DelayedAbort => self.delayed_abort(now),
-            Timer::ScheduleRetry => self.append_acts(Acts::of(&[Act::Schedule])),
+            Timer::ScheduleRetry => self.machine.append_acts(Acts::of(&[Act::Schedule])),
             Timer::Counts => self.forget_counts(),
             Timer::SchedulerReply => {
-                if self.is_dc && self.state == State::PolicyEngine && self.schedule.is_awaited() {
-                    self.stay_down = true;
-                    self.append(Input::Terminate);
+                if self.is_dc() && self.state() == State::PolicyEngine && self.schedule.is_awaited() {
+                    self.shutdown.note(ExitReason::StayDown);
+                    self.machine.append(Input::Terminate);
                 }
             }
             Timer::FencingHistory => self.outputs.push_back(Output::SyncFencing),
@@ -492,8 +440,7 @@ impl Controller {
 
     fn write(&mut self, writes: Vec<CibWrite>, end: WriteEnd) {
         self.write_results();
-        self.calls += 1;
-        self.writing.insert(self.calls, end);
-        self.outputs.push_back(Output::Write { call: self.calls, writes });
+        let call = self.calls.begin_write(end);
+        self.outputs.push_back(Output::Write { call, writes });
     }
 }

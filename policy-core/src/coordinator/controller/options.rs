@@ -1,8 +1,6 @@
 //! The cluster options that controllers read ([CT-1.7]).
 
-use super::Controller;
 use crate::scheduler::config::cluster_option;
-use crate::scheduler::{prepare, sources};
 use cib_core::rules::{
     Context, DateTime, Evaluation, HealthScores, Rules, Score, is_true, parse_interval, parse_percentage,
 };
@@ -56,7 +54,7 @@ impl ControllerOptions {
         cluster_option(name, |name| values.get(name).copied()).to_owned()
     }
 
-    fn read_at(doc: &Document, now: DateTime) -> (Self, bool) {
+    pub(super) fn read_at(doc: &Document, now: DateTime) -> (Self, bool) {
         let values = properties(doc, now);
         (Self::of(|name| values.get(name).copied()), values.contains_key("cluster-name"))
     }
@@ -93,7 +91,7 @@ pub(super) fn moment(epoch: u64, utc_offset: i32) -> DateTime {
     DateTime::from_epoch(i64::try_from(epoch).unwrap_or(i64::MAX), utc_offset)
 }
 
-fn properties(doc: &Document, now: DateTime) -> BTreeMap<&str, &str> {
+pub(super) fn properties(doc: &Document, now: DateTime) -> BTreeMap<&str, &str> {
     let mut values = BTreeMap::new();
     let context = Context::at(now);
     if let Some(config) = doc.path(doc.root(), &["configuration", "crm_config"]) {
@@ -102,37 +100,4 @@ fn properties(doc: &Document, now: DateTime) -> BTreeMap<&str, &str> {
         Rules::new(doc).unpack(config, set, &context, &mut Evaluation::default(), &mut values, preferred);
     }
     values
-}
-
-impl Controller {
-    pub(super) fn read_options(&mut self, now: Duration, doc: &Document) {
-        let sources = sources::text(doc, |section| matches!(section, "crm_config" | "alerts"));
-        if sources.is_none() || sources != self.options_from {
-            // Older schemas have other names for some options. A document that cannot be upgraded cannot be scheduled
-            // either.
-            let prepared = prepare(doc.clone()).ok();
-            let at = moment(self.epoch_seconds(now), self.utc_offset);
-            let doc = prepared.as_ref().unwrap_or(doc);
-            (self.options, self.cluster_name_known) = ControllerOptions::read_at(doc, at);
-            let values = properties(doc, at);
-            self.concurrent_transitions =
-                is_true(Some(cluster_option("concurrent-transitions", |name| values.get(name).copied())));
-            let timeout = cluster_option("fencing-watchdog-timeout", |name| values.get(name).copied());
-            self.survivable_fencing.by_watchdog = !matches!(cib_core::rules::parse_milliseconds(timeout), Ok(0));
-            self.alerts = super::alert_targets::AlertTargets::read(doc, &Context::at(at));
-            self.options_from = sources.filter(|_| prepared.is_some());
-        }
-        let options = &self.options;
-        self.elector.timeout = options.election_timeout;
-        self.panic_armed |= options.fence_without_quorum && self.me.watchdog;
-        self.limits.default_max = match options.node_action_limit {
-            0 => self.me.max_jobs,
-            limit => limit,
-        };
-        if self.is_dc {
-            for id in self.peers.ids() {
-                self.update_pending_timer(now, id);
-            }
-        }
-    }
 }

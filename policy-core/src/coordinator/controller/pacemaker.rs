@@ -22,37 +22,37 @@ impl Controller {
     /// an age that compares with theirs. It writes the coordinator's options only into the cluster's own document, and
     /// holds connections to remote nodes only after [`Controller::enable_pacemaker_remote`].
     pub fn set_beside_pacemaker(&mut self, beside: bool, feature_set: FeatureSet) {
-        self.beside_pacemaker = beside;
+        self.compatibility.set_beside_pacemaker(beside);
         self.me.feature_set = feature_set;
-        self.elector.count_like_pacemaker(beside);
+        self.candidacy.count_like_pacemaker(beside);
     }
 
     /// Declares that the driver can connect to `pacemaker-remoted`, which the remote nodes of a mixed cluster run.
     pub fn enable_pacemaker_remote(&mut self) {
-        self.pacemaker_remote = true;
+        self.compatibility.enable_pacemaker_remote();
     }
 
     /// Makes this member join again, because its coordinator is about to drop its join ([PP-8.9]).
     pub fn restart_join(&mut self, now: Duration) {
-        if matches!(self.state, State::Pending | State::NotDc) {
-            (self.join.asked, self.join.retries) = (None, 0);
-            self.append(Input::Pending);
-            self.acts.insert(Act::AskDc);
+        if matches!(self.state(), State::Pending | State::NotDc) {
+            self.own_join.withdraw();
+            self.machine.append(Input::Pending);
+            self.machine.add_act(Act::AskDc);
             self.run(now);
         }
     }
 
     /// A Pacemaker coordinator may drop a request to join without an answer ([PP-8.9]).
     pub(super) fn start_join_retry(&mut self, now: Duration) {
-        if self.beside_pacemaker && !self.is_dc {
-            let wait = JOIN_RETRY.saturating_mul(2u32.saturating_pow(self.join.retries));
+        if self.compatibility.is_beside_pacemaker() && !self.is_dc() {
+            let wait = JOIN_RETRY.saturating_mul(2u32.saturating_pow(self.own_join.retries()));
             self.start_timer(Timer::JoinRetry, now, wait.min(MAX_JOIN_RETRY));
         }
     }
 
     pub(super) fn retry_join(&mut self, now: Duration) {
-        if self.state == State::Pending && self.dc.is_some() {
-            self.join.retries = self.join.retries.saturating_add(1);
+        if self.state() == State::Pending && self.dc.is_some() {
+            self.own_join.note_retry();
             self.send(Receiver::Dc, Message::JoinAnnounce);
             self.start_join_retry(now);
         }
@@ -61,7 +61,7 @@ impl Controller {
     /// The value of `in_ccm` or `crmd` for a node that is there since this second, or 0 if it is not. `words` are those
     /// of older releases for no and yes.
     pub(super) fn presence(&self, since: u64, words: [&str; 2]) -> String {
-        if self.beside_pacemaker && is_below(&self.me.feature_set.to_string(), TIMES_SINCE) {
+        if self.compatibility.is_beside_pacemaker() && is_below(&self.me.feature_set.to_string(), TIMES_SINCE) {
             words[usize::from(since > 0)].to_owned()
         } else {
             since.to_string()
@@ -81,7 +81,7 @@ impl Controller {
     /// Learns of remote nodes from the CIB, until this node coordinates: Pacemaker 2.1.5 tells only the coordinator
     /// when they come and go.
     pub(super) fn learn_remotes(&mut self, doc: &Document) {
-        if self.is_dc && !matches!(self.state, State::Integration | State::FinalizeJoin) {
+        if self.is_dc() && !self.machine.is_joining() {
             return;
         }
         let Some(status) = doc.child(doc.root(), "status") else { return };

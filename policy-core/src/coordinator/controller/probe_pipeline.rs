@@ -42,7 +42,7 @@ impl Controller {
     /// Enables pipelining of probes while this node is coordinator: many are sent at once, and queued on their node. It
     /// saves most messages of a first start, and all members must run a release that supports it. Off by default.
     pub fn send_probes_ahead(&mut self, may: bool) {
-        self.sends_ahead = may;
+        self.compatibility.allow_probes_ahead(may);
     }
 
     /// For a probe that is sent ahead: how many may run at once on its node.

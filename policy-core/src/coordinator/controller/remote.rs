@@ -180,7 +180,7 @@ impl Controller {
         }
         self.log(Event::NodeState { node: name.clone(), member });
         self.alert(&Alert::Node { node: name.clone(), id: None, member });
-        if !self.is_dc {
+        if !self.is_dc() {
             return;
         }
         let write = self.remote_state(&name, &[("in_ccm", since)], "peer_update_callback");
@@ -205,12 +205,12 @@ impl Controller {
         let epoch = self.epoch_seconds(now);
         // Beside Pacemaker an outdated status can win a merge, and no ownership record would notice that.
         let attributes = [("node_fenced", epoch), (DOWN_SINCE, epoch)];
-        let attributes = if self.beside_pacemaker { &attributes[..1] } else { &attributes };
+        let attributes = if self.compatibility.is_beside_pacemaker() { &attributes[..1] } else { &attributes };
         let state = self.remote_state(name, attributes, "send_stonith_update");
         let history = CibWrite::Delete { xpath: format!("/cib/status/node_state[@id='{name}']/lrm") };
         self.write(vec![state, history], WriteEnd::Fenced);
         self.purge_attributes(name);
-        self.fencing.failures.remove(name);
+        self.fencing.forget_failures(name);
     }
 
     /// Records which remote nodes are in maintenance, according to a graph, if this node has their connections.

@@ -117,7 +117,7 @@ impl Controller {
 
     /// The node to whose sequence the call ids of a history belong. Pacemaker's nodes always name themselves.
     fn numbered_by<'a>(&'a self, place: &'a Place) -> &'a str {
-        if self.beside_pacemaker { &self.me.name } else { &place.name }
+        if self.compatibility.is_beside_pacemaker() { &self.me.name } else { &place.name }
     }
 
     /// Corrects the histories of connected remote nodes in the CIB that this node has taken from another one. Call it
@@ -128,7 +128,7 @@ impl Controller {
             let Some(lrm) = cib.id(state).and_then(|id| self.remote_lrms.get(id)) else { continue };
             let name = &lrm.place.name;
             let is_up = self.missing_connection(Some(name)).is_none();
-            if is_up && is_fenced(cib, state) && !self.beside_pacemaker {
+            if is_up && is_fenced(cib, state) && !self.compatibility.is_beside_pacemaker() {
                 writes.push(self.remote_state(name, &[("node_fenced", 0)], "remote_node_up"));
             }
             let all = cib.path(state, &["lrm", "lrm_resources"]).into_iter().flat_map(|all| cib.children(all));

@@ -155,18 +155,18 @@ impl Controller {
     /// The current status.
     pub fn status(&self) -> Status {
         Status {
-            state: self.state,
-            is_dc: self.is_dc,
+            state: self.state(),
+            is_dc: self.is_dc(),
             dc: self.dc,
-            quorate: self.quorate,
+            quorate: self.quorum.is_held(),
             active: self.peers.iter().filter(|p| p.is_active()).map(|p| p.id).collect(),
             confirmed: self.peers.iter().filter(|p| p.phase == JoinPhase::Confirmed).map(|p| p.id).collect(),
             graph_complete: self.transitions.are_complete(),
             graph: self.transitions.current.number(),
             in_flight: self.transitions.in_flight().count(),
-            shutting_down: self.shutting_down,
-            join_asked: self.join.asked,
-            join_confirmed: self.join.confirmed,
+            shutting_down: self.shutdown.has_begun(),
+            join_asked: self.own_join.asked(),
+            join_confirmed: self.own_join.confirmed(),
         }
     }
 
@@ -199,12 +199,10 @@ impl Controller {
     }
 
     /// The expected state to write for a node. If it was lost before this node became coordinator, only the
-    /// synchronised CIB may know ([CT-7.7]). If that has nothing either, the node is down ([CT-4.3]), unless it is
-    /// known as a member: then it may run resources, and with `two_node` it has quorum, too.
+    /// synchronised CIB may know ([CT-7.7]).
     fn expectation(&self, peer: &Peer) -> Option<Expected> {
-        let unknown = peer.state == Some(Membership::Lost) && !self.expectations.contains(&peer.id);
-        let assumed = if self.arrived.contains(&peer.id) { Expected::Member } else { Expected::Down };
-        peer.expected.or((unknown && self.cib_consistent()).then_some(assumed))
+        let may_assume = peer.state == Some(Membership::Lost) && self.cib_consistent();
+        peer.expected.or(self.expectations.assumed(peer.id).filter(|_| may_assume))
     }
 
     pub(super) fn node_state_write(&self, nodes: &[NodeId], fields: Fields, origin: &str) -> CibWrite {

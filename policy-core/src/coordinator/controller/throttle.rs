@@ -1,8 +1,7 @@
 //! Measures the load of this node, and reports it to the coordinator ([CT-5.7]).
 
-use super::{Controller, Message, Receiver};
-use crate::coordinator::transition::LoadMode;
-use std::time::Duration;
+use super::{ControllerOptions, Message};
+use crate::coordinator::transition::{Limits, LoadMode, NodeLimit};
 
 /// The values that a driver measures every 30 seconds.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -45,18 +44,46 @@ impl Load {
     }
 }
 
-impl Controller {
-    /// The load of this node was measured. If its mode has changed, all nodes are told.
-    pub fn handle_load(&mut self, now: Duration, load: Load) {
-        let mode = load.mode(self.options.load_threshold);
-        if self.load_mode.replace(mode) != Some(mode) {
-            let max = match self.options.node_action_limit {
-                0 => 2 * load.cores.max(1),
-                limit => limit,
-            };
-            self.send(Receiver::All, Message::Throttle { mode, max: u32::try_from(max).unwrap_or(u32::MAX) });
+/// The job limits of all nodes, and the load that this one has announced.
+///
+/// A node announces its load only when that changes. So every node keeps the limits, and not just the coordinator.
+#[derive(Clone, Debug)]
+pub(super) struct Throttle {
+    limits: Limits,
+    announced: Option<LoadMode>,
+}
+
+impl Throttle {
+    /// `default_max` is the limit of nodes that have announced none.
+    pub(super) fn new(default_max: usize) -> Self {
+        Throttle { limits: Limits { default_max, ..Limits::default() }, announced: None }
+    }
+
+    pub(super) fn set_default_max(&mut self, default_max: usize) {
+        self.limits.default_max = default_max;
+    }
+
+    /// The announcement of this node's load, if its mode has changed.
+    pub(super) fn announce(&mut self, load: Load, options: &ControllerOptions) -> Option<Message> {
+        let mode = load.mode(options.load_threshold);
+        if self.announced.replace(mode) == Some(mode) {
+            return None;
         }
-        self.run(now);
+        let max = match options.node_action_limit {
+            0 => 2 * load.cores.max(1),
+            limit => limit,
+        };
+        Some(Message::Throttle { mode, max: u32::try_from(max).unwrap_or(u32::MAX) })
+    }
+
+    pub(super) fn note_announcement(&mut self, node: &str, mode: LoadMode, max: u32) {
+        self.limits.nodes.insert(node.to_owned(), NodeLimit { mode, max: max as usize });
+    }
+
+    /// The limits for a pass over a graph, with this many active nodes.
+    pub(super) fn limits(&mut self, active: usize) -> &Limits {
+        self.limits.active = active;
+        &self.limits
     }
 }
 

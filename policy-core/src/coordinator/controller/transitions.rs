@@ -119,7 +119,7 @@ impl Controller {
     pub fn allow_concurrent_transitions(&mut self, may: bool) {
         // The release of a joining node is known only after its join has aborted the transition.
         self.pass_wanted |= may && self.transitions.current.is_active();
-        self.allows_concurrency = may;
+        self.compatibility.allow_concurrency(may);
     }
 
     /// The actions of earlier transitions that are in flight, or can still start.
@@ -128,7 +128,7 @@ impl Controller {
     }
 
     pub(super) fn runs_concurrently(&self) -> bool {
-        self.allows_concurrency && self.concurrent_transitions && !self.beside_pacemaker
+        self.compatibility.allows_concurrency() && self.settings.allows_concurrency()
     }
 
     /// The action with this key, if it belongs to a running transition of this coordinator.
@@ -155,7 +155,7 @@ impl Controller {
 
     /// Stops waiting for an aborted transition that has a slow action.
     pub(super) fn supersede_if_slow(&mut self, now: Duration) {
-        let is_joining = matches!(self.state, State::Integration | State::FinalizeJoin);
+        let is_joining = self.machine.is_joining();
         let is_awaited = |end: &Completion| *end == Completion::Restart || (*end == Completion::Wait && is_joining);
         let completion = self.transitions.current.awaited_completion().filter(is_awaited);
         let Some(completion) = completion.filter(|_| self.runs_concurrently()) else { return };
@@ -167,13 +167,13 @@ impl Controller {
         self.completed(now, completion);
         // It may have nothing left to wait for.
         self.pass_wanted = true;
-        self.append_acts(Acts::NONE);
+        self.machine.append_acts(Acts::NONE);
     }
 
     /// A waiting time has ended ([CT-5.15]).
     pub(super) fn recheck(&mut self, now: Duration) {
-        match self.state {
-            State::Idle => self.append(Input::PeCalc),
+        match self.state() {
+            State::Idle => self.machine.append(Input::PeCalc),
             State::TransitionEngine if now < self.transitions.slow_from() => {
                 self.timers.insert(Timer::Recheck, self.transitions.slow_from());
             }
