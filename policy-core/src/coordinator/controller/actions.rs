@@ -1,9 +1,10 @@
 //! Sends the actions of transitions to their nodes, and records how they end ([CT-5.6], [CT-5.13]).
 
-use super::coordinate::Abort;
 use super::probe_pipeline::QUEUE_TIMEOUT;
-use super::{ActionEnd, ActionRef, Clearing, Controller, Deletion, Event, Message, Receiver, Timer};
-use crate::coordinator::transition::{Completion, Transition, TransitionKey};
+use super::{
+    Abort, ActionEnd, ActionRef, Clearing, Controller, Deletion, Event, Message, Receiver, Timer, Transitions,
+};
+use crate::coordinator::transition::{Transition, TransitionKey};
 use crate::scheduler::graph::{Action, ElementKind};
 use std::time::Duration;
 
@@ -31,10 +32,20 @@ impl Controller {
         }
     }
 
+    /// The action with this key, if it belongs to a running transition of this coordinator.
+    pub(super) fn own_action(&self, key: &TransitionKey) -> Option<ActionRef> {
+        self.transitions()?.get(key.transition).filter(|_| key.uuid == self.me.uuid.trim_end())?;
+        Some(ActionRef { transition: key.transition, id: u32::try_from(key.action).ok()? })
+    }
+
+    /// An action of a running transition.
+    pub(super) fn action(&self, at: ActionRef) -> Option<&Action> {
+        self.transitions()?.action(at)
+    }
+
     /// Starts one action ([CT-5.6]).
     pub(super) fn start_action(&mut self, now: Duration, at: ActionRef) {
-        let Some(action) = self.transitions.action(at).cloned() else { return };
-        self.transitions.sent.insert(at, now);
+        let Some(action) = self.transitions_mut().and_then(|it| it.note_sent(now, at)) else { return };
         match (action.element.kind, action.element.operation.as_str()) {
             // To every controller, this one included.
             (ElementKind::Pseudo, "maintenance_nodes") => {
@@ -83,7 +94,7 @@ impl Controller {
 
     /// How long to wait for the end of an action ([CT-5.8]).
     fn timeout_for(&self, at: ActionRef, action: &Action) -> Duration {
-        let network = self.transitions.current.network_delay_ms();
+        let network = self.current_transition().map_or(0, Transition::network_delay_ms);
         let own = match action.timeout_ms() {
             0 => network,
             timeout => timeout.saturating_mul(1 + action.timeout_retries()),
@@ -111,9 +122,10 @@ impl Controller {
             return self.end_undeliverable(now, at, action);
         };
         if peer == self.me.id {
-            self.transitions.current.complete_with(Completion::Shutdown);
-            self.confirm_unawaited(at);
-            return;
+            if let Some(transitions) = self.transitions_mut() {
+                transitions.end_with_shutdown();
+            }
+            return self.confirm_unawaited(at);
         }
         if let Some(peer) = self.peers.get_mut(peer) {
             peer.expected = Some(super::Expected::Down);
@@ -155,53 +167,36 @@ impl Controller {
     /// The end of an action is known.
     pub(super) fn confirm(&mut self, at: ActionRef, failed: bool) {
         self.end_action(at, ActionEnd::Confirmed, failed);
-        self.pass_wanted = true;
+        self.want_pass();
     }
 
     /// Records the end of an action. Only the first call for an action counts.
     pub(super) fn end_action(&mut self, at: ActionRef, end: ActionEnd, failed: bool) {
         self.timers.remove(&Timer::Action(at));
-        self.transitions.sent.remove(&at);
-        let Some(transition) = self.transitions.get_mut(at.transition) else { return };
-        let was_sent = transition.is_in_flight(at.id) && !transition.is_deferred(at.id);
-        match end {
-            ActionEnd::LostWithNode => transition.fail(at.id),
-            ActionEnd::Confirmed | ActionEnd::Lost => transition.confirm(at.id, failed),
-        }
-        let Some(action) = transition.action(at.id) else { return };
-        if failed {
-            self.repetitions.note_failure(action.name());
-        }
-        if transition.is_superseded() {
-            (self.transitions.needs_plan, self.pass_wanted) = (true, true);
-        }
-        if was_sent {
+        if self.coordinating.as_mut().is_some_and(|role| role.end_action(at, end, failed)) {
             self.log(Event::ActionEnded { number: at.transition, action: at.id, end });
         }
     }
 
     fn confirm_unawaited(&mut self, at: ActionRef) {
-        if let Some(transition) = self.transitions.get_mut(at.transition) {
-            transition.confirm(at.id, false);
+        if let Some(transitions) = self.transitions_mut() {
+            transitions.confirm_unawaited(at);
         }
-    }
-
-    pub(super) fn drop_action_timers(&mut self) {
-        self.timers.retain(|timer| !matches!(timer, Timer::Action(_)));
     }
 
     /// A node was lost, and will not answer for its actions any more: they fail.
     pub(super) fn fail_actions_of(&mut self, now: Duration, node: &str) {
-        self.fail_lost(now, self.transitions.running().flat_map(|it| needing(it, node)).collect());
+        let running = self.transitions().into_iter().flat_map(Transitions::running);
+        self.fail_lost(now, running.flat_map(|it| needing(it, node)).collect());
     }
 
     /// The current transition has taken a node down, but earlier ones did not plan for that.
     pub(super) fn fail_superseded_actions_of(&mut self, now: Duration, node: &str) {
-        self.fail_lost(now, self.transitions.superseded().flat_map(|it| needing(it, node)).collect());
+        self.fail_lost(now, self.superseded().flat_map(|it| needing(it, node)).collect());
     }
 
     fn fail_lost(&mut self, now: Duration, lost: Vec<ActionRef>) {
-        if self.is_dc() && !lost.is_empty() {
+        if !lost.is_empty() {
             lost.into_iter().for_each(|at| self.end_action(at, ActionEnd::LostWithNode, true));
             self.abort(now, Abort::restart(Event::NODE_FAILURE));
         }

@@ -1,8 +1,7 @@
 //! Reactions to changes of the CIB, above all for the current transition ([CT-5.12]).
 
-use super::coordinate::Abort;
 use super::options::moment;
-use super::{Controller, Event, Generation, Membership, NodeId, Output, Peer};
+use super::{Abort, Controller, Coordinating, Event, Generation, Membership, NodeId, Output, Peer};
 use crate::coordinator::attributes::Request;
 use crate::coordinator::transition::{Completion, INFINITY};
 use cib_core::cib::screen::is_down;
@@ -119,8 +118,10 @@ impl Controller {
             self.settings.read_nodes_and_resources(doc);
         }
         self.follow_migrations(now, doc, patch);
-        if patch.is_none() || changes.iter().any(may_help) {
-            self.repetitions.forget();
+        if let Some(role) = &mut self.coordinating
+            && (patch.is_none() || changes.iter().any(may_help))
+        {
+            role.repetitions_mut().forget();
         }
         if whole || touches("/nodes") || changes.iter().any(is_of_node_state) {
             self.forget_deleted_nodes(doc, changes);
@@ -141,14 +142,23 @@ impl Controller {
         }
         self.renew_history(changes, patch);
         if let Some(patch) = patch {
-            self.note_counts(changes, patch);
-        }
-        let relevant = !self.transitions.are_complete() || self.machine.is_established();
-        if let (true, true, Some(patch)) = (self.is_dc(), relevant, patch) {
-            self.note_changes(now, changes, patch);
-            self.handled_outside.clear();
+            self.coordinate_changes(now, changes, patch);
         }
         self.run(now);
+    }
+
+    /// The coordinator's reaction to a patch.
+    fn coordinate_changes(&mut self, now: Duration, changes: &[CibChange], patch: &Document) {
+        let Some(role) = &mut self.coordinating else { return };
+        // In an election or a join, a new plan follows anyway. Only results of running transitions matter then.
+        let is_relevant = !role.transitions().are_complete() || self.machine.is_established();
+        if role.counts_mut().note_changes(changes, patch) {
+            self.forget_counts();
+        }
+        if is_relevant {
+            self.note_changes(now, changes, patch);
+            self.coordinating.iter_mut().for_each(Coordinating::forget_outside);
+        }
     }
 
     fn read_options(&mut self, now: Duration, doc: &Document) {
@@ -259,9 +269,11 @@ impl Controller {
 
     /// Aborts the transition if a change requires it ([CT-5.12]).
     fn note_changes(&mut self, now: Duration, changes: &[CibChange], patch: &Document) {
-        if !self.transitions.are_complete() && changes.iter().any(|change| sets_standby(change, patch)) {
-            self.transitions.hold_back_deferred();
+        let Some(role) = &mut self.coordinating else { return };
+        if !role.transitions().are_complete() && changes.iter().any(|change| sets_standby(change, patch)) {
+            role.transitions_mut().hold_back_deferred();
         }
+        let never_ends = role.repetitions().never_ends();
         for change in changes {
             let path = change.path.as_str();
             let object = change.object.map_or("", |n| patch.name(n));
@@ -269,9 +281,7 @@ impl Controller {
                 continue;
             }
             let is_deleted = change.kind == ChangeKind::Delete && !path.contains("/lrm_rsc_op[");
-            if let Some(node) =
-                node_state_of(path).filter(|id| is_deleted && self.transitions.current.takes_down(id).is_some())
-            {
+            if let Some(node) = node_state_of(path).filter(|id| is_deleted && self.takes_down(id)) {
                 self.note_deletion_of_downed(now, node, path);
                 continue;
             }
@@ -283,7 +293,7 @@ impl Controller {
             }
             if path.contains("/transient_attributes[") || object == "transient_attributes" {
                 // An agent may write one each time it is notified. Then the plan is carried out to its end first.
-                let waits = self.repetitions.never_ends() && !changes.iter().any(|c| is_urgent(c, patch));
+                let waits = never_ends && !changes.iter().any(|c| is_urgent(c, patch));
                 let priority = if waits { 0 } else { INFINITY };
                 return self.abort(now, Abort::new(priority, Completion::Restart, Event::ATTRIBUTE_CHANGED));
             }
@@ -300,7 +310,9 @@ impl Controller {
     fn note_deletion_of_downed(&mut self, now: Duration, node: &str, path: &str) {
         // The coordinator leaves only at the end of the transition. It has to probe what it would leave running first.
         if self.shutdown.has_begun() && node == self.own.place.uuid && path.contains("/lrm[") {
-            self.transitions.current.postpone_shutdown();
+            if let Some(transitions) = self.transitions_mut() {
+                transitions.postpone_shutdown();
+            }
             return self.abort(now, Abort::restart("Resource state removal"));
         }
         let is_cleanup = path.contains("/lrm_resource[") || path.contains("/nvpair[");
@@ -311,7 +323,7 @@ impl Controller {
 
     fn note_deletion(&mut self, now: Duration, path: &str) {
         // The history of a remote node is deleted whenever it is connected.
-        let comes = node_state_of(path).is_some_and(|node| self.transitions.current.is_connecting(node));
+        let comes = node_state_of(path).zip(self.current_transition()).is_some_and(|(node, it)| it.is_connecting(node));
         let abort = if comes { Abort::for_remote } else { Abort::restart };
         if path.contains("/lrm_rsc_op[") {
             let node = node_state_of(path).map(str::to_owned);
@@ -348,7 +360,7 @@ impl Controller {
 
     fn note_history(&mut self, now: Duration, patch: &Document, top: XmlNode, path: &str) {
         let resources: Vec<XmlNode> = patch.descendants(top).filter(|&n| patch.name(n) == "lrm_resource").collect();
-        if resources.len() > 1 && self.transitions.in_flight().next().is_none() {
+        if resources.len() > 1 && self.transitions().is_none_or(|it| it.in_flight().next().is_none()) {
             return self.abort(now, Abort::restart("History refresh"));
         }
         for resource in resources {

@@ -1,12 +1,11 @@
 //! The controller's part in fencing ([CT-9.11], [CT-9.12]).
 
-use super::coordinate::Abort;
 use super::{
-    ActionEnd, ActionRef, Alert, CibWrite, Controller, Event, Expected, JoinPhase, Membership, NodeId, Output,
+    Abort, ActionEnd, ActionRef, Alert, CibWrite, Controller, Event, Expected, JoinPhase, Membership, NodeId, Output,
     WriteEnd, status,
 };
 use crate::coordinator::attributes;
-use crate::coordinator::transition::{Completion, INFINITY};
+use crate::coordinator::transition::{Completion, INFINITY, Transition};
 use crate::scheduler::graph::Action;
 use std::time::Duration;
 
@@ -57,7 +56,7 @@ impl Controller {
         };
         let what = action.meta("stonith_action").unwrap_or("reboot").to_owned();
         let delay = action.meta("priority_fencing_delay").and_then(|t| t.parse().ok()).unwrap_or(0);
-        let timeout = Duration::from_millis(self.transitions.current.fencing_timeout_ms());
+        let timeout = Duration::from_millis(self.current_transition().map_or(0, Transition::fencing_timeout_ms));
         self.log(Event::FencingAsked { action: what.clone(), target: place.name.clone() });
         self.log_initiating(at, action, true, None);
         self.outputs.push_back(Output::Fence(FencingRequest {
@@ -123,7 +122,7 @@ impl Controller {
         let Ok(key) = token.parse::<crate::coordinator::transition::TransitionKey>() else { return };
         // Action ids are reused by every graph. Without these checks, a late answer could confirm the fencing of
         // another node, and release the recovery of its resources.
-        if let Some(at) = self.own_action(&key).filter(|_| self.is_dc()) {
+        if let Some(at) = self.own_action(&key) {
             self.finish_fencing(now, at, ok, no_device);
         }
         self.run(now);
@@ -187,7 +186,7 @@ impl Controller {
     }
 
     fn finish_fencing(&mut self, now: Duration, at: ActionRef, ok: bool, no_device: bool) {
-        let Some(action) = self.transitions.action(at) else { return };
+        let Some(action) = self.action(at) else { return };
         let on = action.meta("stonith_action") == Some("on");
         let Some(target) = action.element.node.as_ref().map(|p| p.name.clone()) else { return };
         let is_remote = action.element.node.as_ref().is_some_and(|place| place.uuid == target);
@@ -199,7 +198,7 @@ impl Controller {
                 // A remote node that was never connected would otherwise be fenced in every plan.
                 self.mark_remote_fenced(now, &target);
             }
-            if self.transitions.superseded().next().is_some() || (is_remote && !on) {
+            if self.superseded().next().is_some() || (is_remote && !on) {
                 // Without the node's history, less may have to be withheld, and the failure of a connection can expire.
                 // This plan is carried out first.
                 self.abort(now, Abort::new(0, Completion::Restart, "Node fenced"));
@@ -216,7 +215,7 @@ impl Controller {
 
     fn mark_unfenced(&mut self, now: Duration, at: ActionRef, target: &str) {
         let epoch = self.epoch_seconds(now).to_string();
-        let Some(action) = self.transitions.action(at) else { return };
+        let Some(action) = self.action(at) else { return };
         let mut updates = vec![attributes::Update::new("#node-unfenced", Some(&epoch), target)];
         for (name, meta) in [("#digests-all", "digests_all"), ("#digests-secure", "digests_secure")] {
             if let Some(value) = action.meta(meta) {

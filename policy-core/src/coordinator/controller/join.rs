@@ -1,38 +1,21 @@
 //! The join, in which the coordinator gives all active nodes the same CIB ([CT-4]).
 
-use super::coordinate::Abort;
 use super::fsa::{Act, Input};
 use super::join_history::REFRESH;
 use super::perform::Outcome;
 use super::{
-    CallId, CibWrite, Controller, Event, ExitReason, Expected, FeatureSet, Generation, JoinPhase, Message, NodeId,
-    Output, Receiver, State, WriteEnd, status,
+    Abort, CallId, CibWrite, Controller, Coordinating, Event, ExitReason, Expected, FeatureSet, Generation, JoinPhase,
+    Message, NodeId, Output, Receiver, State, WriteEnd, status,
 };
 use crate::coordinator::FEW_MEMBERS;
 use crate::coordinator::attributes;
 use cib_core::xml::Document;
-use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// One round of offers.
-#[derive(Clone, Debug, Default)]
-pub(super) struct Round {
-    pub(super) id: u32,
-    /// Membership sequence when the last offer was made.
-    offered_at: u64,
-    /// Highest sequence the join check has seen.
-    checked_at: u64,
-    best: Option<(Generation, NodeId)>,
-    consistent: bool,
-    /// Nodes whose CIB could not be distributed.
-    pub(super) failed_sync: Vec<NodeId>,
-    /// The nodes that have acted as coordinator since they came.
-    pub(super) led: BTreeSet<NodeId>,
-}
-
 impl Controller {
+    /// Whether this node coordinates, and has the newest CIB of all that have joined.
     pub(super) fn cib_consistent(&self) -> bool {
-        self.join.consistent
+        self.coordinating.as_ref().is_some_and(|role| role.round().is_consistent())
     }
 
     /// The feature set that this node sends in a join.
@@ -48,10 +31,9 @@ impl Controller {
     // --- coordinator -------------------------------------------------------------------------------------------------
 
     pub(super) fn offer_all(&mut self) {
-        // The new round number invalidates the requests and confirmations that are still in flight.
-        self.join.id += 1;
-        self.join.best = None;
-        self.join.consistent = false;
+        let Some(role) = &mut self.coordinating else { return };
+        role.round_mut().restart();
+        self.rounds.begin();
         self.dc = None;
         for peer in self.peers.iter_mut() {
             peer.set_phase(JoinPhase::None);
@@ -64,18 +46,19 @@ impl Controller {
     /// Makes one offer ([CT-4.3]).
     fn offer(&mut self, to: NodeId, only_unconfirmed: bool) {
         let sequence = self.sequence();
+        let Some(role) = &mut self.coordinating else { return };
         let Some(peer) = self.peers.get_mut(to) else { return };
         if !peer.is_active() || peer.name.is_empty() {
             return;
         }
-        self.join.offered_at = sequence;
+        role.round_mut().note_offer(sequence);
         if only_unconfirmed && peer.phase > JoinPhase::None {
             return;
         }
         peer.set_phase(JoinPhase::None);
         peer.set_phase(JoinPhase::Welcomed);
         let offer = Message::JoinOffer {
-            join: self.join.id,
+            join: self.rounds.number(),
             dc_leaving: self.shutdown.has_begun(),
             feature_set: self.features_to_join(),
         };
@@ -110,26 +93,14 @@ impl Controller {
     pub(super) fn handle_join_request(&mut self) {
         let Some(message) = self.machine.message() else { return };
         let (from, Message::JoinRequest { join, feature_set, generation }) = &*message else { return };
-        if *join != self.join.id {
+        if *join != self.rounds.number() {
             self.join_check();
             return;
         }
         let refusal = self.refusal(*from, feature_set, *generation);
-        if refusal.is_none() {
-            let generation = generation.expect("a request without one is refused");
-            // A coordinator that does not join again has sent no version since it last joined.
-            if self.compatibility.is_beside_pacemaker()
-                && self.my_peer().phase == JoinPhase::Confirmed
-                && self.join.best.is_none_or(|(best, _)| best <= self.generation.unwrap_or_default())
-            {
-                self.join.best = Some((self.generation.unwrap_or_default(), self.me.id));
-            }
-            // Only an accepted node may supply the CIB. On a tie the coordinator keeps its own copy.
-            let better =
-                self.join.best.is_none_or(|(best, _)| best < generation || (best == generation && *from == self.me.id));
-            if better {
-                self.join.best = Some((generation, *from));
-            }
+        // Only an accepted node may supply the CIB.
+        if let (None, Some(generation)) = (&refusal, *generation) {
+            self.note_copy(*from, generation);
         }
         let Some(peer) = self.peers.get_mut(*from) else { return };
         match refusal {
@@ -140,7 +111,7 @@ impl Controller {
             Some(why) => {
                 // A node with an incompatible release ends by itself. If it has just started, no resources run on it;
                 // fencing it would only make it start, be refused and be fenced again.
-                let was_away = matches!(peer.expected, None | Some(Expected::Down)) && !self.join.led.contains(from);
+                let was_away = matches!(peer.expected, None | Some(Expected::Down)) && !self.rounds.has_led(*from);
                 let harmless = was_away && self.compatibility.formats().misfit(feature_set).is_some();
                 peer.set_phase(JoinPhase::Nack);
                 peer.expected = Some(if harmless { Expected::Down } else { Expected::Banned });
@@ -151,8 +122,18 @@ impl Controller {
         self.join_check();
     }
 
+    fn note_copy(&mut self, holder: NodeId, generation: Generation) {
+        // A coordinator that does not join again has sent no version since it last joined.
+        let adds_own = self.compatibility.is_beside_pacemaker() && self.my_peer().phase == JoinPhase::Confirmed;
+        let Some(role) = &mut self.coordinating else { return };
+        if adds_own {
+            role.round_mut().note_copy(self.generation.unwrap_or_default(), self.me.id, self.me.id);
+        }
+        role.round_mut().note_copy(generation, holder, self.me.id);
+    }
+
     fn refusal(&self, from: NodeId, features: &FeatureSet, generation: Option<Generation>) -> Option<String> {
-        let why = if self.join.failed_sync.contains(&from) {
+        let why = if self.rounds.has_failed_sync(from) {
             "its CIB could not be distributed"
         } else if !self.peers.get(from).is_some_and(super::Peer::is_active) {
             "it is not active"
@@ -169,46 +150,45 @@ impl Controller {
     pub(super) fn finalize(&mut self) -> Outcome {
         // Actions that waited for the end of a transition mean nothing after the role is given up, and must not delay
         // that.
-        if !self.is_dc() {
-            return Outcome::Done;
-        }
+        let Some(role) = &mut self.coordinating else { return Outcome::Done };
         // A node that has not answered its offer may have the newest CIB.
         if self.peers.in_phase(JoinPhase::Welcomed) > 0 {
             return Outcome::Done;
         }
         if self.peers.in_phase(JoinPhase::Integrated) + self.peers.in_phase(JoinPhase::Nack) == 0 {
             // The node for which the CIB was to be distributed has left, and those that have joined have the same.
-            self.join.consistent |= self.syncing.is_none() && self.my_peer().phase == JoinPhase::Confirmed;
+            if !role.round().is_syncing() && self.peers.learn(self.me.id, &self.me.name).phase == JoinPhase::Confirmed {
+                role.round_mut().note_consistent();
+            }
             self.join_check();
             return Outcome::Done;
         }
-        let holder = self.join.best.map_or(self.me.id, |(_, holder)| holder);
-        self.join.consistent = holder == self.me.id;
+        let holder = role.round_mut().choose_holder(self.me.id);
         // Actions in flight report their results through the CIB. Replacing it now could discard them.
         // Slow actions are not awaited: if a copy lacks their results, all nodes join again with their histories.
-        if self.transitions.current.is_active() {
+        if role.transitions().current().is_active() {
             return Outcome::Stalled;
         }
         let call = self.calls.begin();
-        self.syncing = Some(call);
+        role.round_mut().begin_sync(call);
         self.outputs.push_back(Output::SyncCib { call, holder });
         Outcome::Done
     }
 
     /// All nodes have the best copy, or distributing it has failed ([CT-4.6] step 5).
     pub fn handle_synced(&mut self, now: Duration, call: CallId, ok: bool) {
-        if self.syncing != Some(call) {
+        let Some(round) = self.coordinating.as_mut().map(Coordinating::round_mut) else { return };
+        if !round.end_sync(call) {
             return;
         }
-        self.syncing = None;
         if !ok {
-            if let Some((_, holder)) = self.join.best {
+            if let Some(holder) = round.holder() {
                 // The next round refuses this node. Otherwise it would choose the same copy, and fail again.
-                self.join.failed_sync.push(holder);
+                self.rounds.note_failed_sync(holder);
             }
             self.machine.raise_error(Input::ElectionDc);
-        } else if self.is_dc() && self.state() == State::FinalizeJoin {
-            self.join.consistent = true;
+        } else if self.machine.state() == State::FinalizeJoin {
+            round.note_consistent();
             let decided = self.join_check();
             // Refused nodes must be told even if no other node joins.
             if !decided || self.peers.in_phase(JoinPhase::Nack) > 0 {
@@ -238,7 +218,7 @@ impl Controller {
                 peer.expected = Some(Expected::Member);
             }
             let result = Message::JoinResult {
-                join: self.join.id,
+                join: self.rounds.number(),
                 accepted,
                 dc_leaving: self.shutdown.has_begun(),
                 feature_set: self.features_to_join(),
@@ -259,7 +239,7 @@ impl Controller {
     pub(super) fn handle_join_confirm(&mut self, _now: Duration) {
         let Some(message) = self.machine.message() else { return };
         let (from, Message::JoinConfirm { join, node_state }) = &*message else { return };
-        let current = *join == self.join.id;
+        let current = *join == self.rounds.number();
         let Some(peer) = self.peers.get_mut(*from) else { return };
         if peer.phase != JoinPhase::Finalized {
             return;
@@ -281,10 +261,11 @@ impl Controller {
 
     /// Decides whether the join can go on ([CT-4.8]); `false`: nothing was decided.
     pub(super) fn join_check(&mut self) -> bool {
+        let sequence = self.sequence();
+        let Some(round) = self.coordinating.as_mut().map(Coordinating::round_mut) else { return false };
         // The membership has changed since the last offer, so the counts below may miss a node.
-        if self.join.offered_at != self.sequence() {
-            if self.sequence() >= self.join.checked_at {
-                self.join.checked_at = self.sequence();
+        if !round.covers(sequence) {
+            if round.note_uncovered(sequence) {
                 self.machine.prepend(Input::NodeJoin);
             }
             return false;
@@ -294,7 +275,7 @@ impl Controller {
                 self.machine.prepend(Input::Integrated);
                 true
             }
-            State::FinalizeJoin if !self.join.consistent => true,
+            State::FinalizeJoin if !self.cib_consistent() => true,
             State::FinalizeJoin => {
                 let open = [JoinPhase::Welcomed, JoinPhase::Integrated, JoinPhase::Finalized];
                 let done = open.iter().all(|&phase| self.peers.in_phase(phase) == 0);
@@ -313,9 +294,10 @@ impl Controller {
             return;
         }
         let (confirmed, active) = (self.peers.in_phase(JoinPhase::Confirmed), self.peers.active());
+        let misses_view = self.coordinating.as_ref().is_some_and(|role| !role.round().covers(self.sequence()));
         if confirmed > active {
             self.machine.append(Input::Election);
-        } else if confirmed < active && self.join.offered_at != self.sequence() {
+        } else if confirmed < active && misses_view {
             self.machine.prepend(Input::NodeJoin);
         }
     }

@@ -1,11 +1,10 @@
 //! Membership, peers, quorum, messages and shutdown ([CT-1.5], [CT-1.6], [CT-7]).
 
-use super::coordinate::Abort;
 use super::fsa::{Act, Input};
 use super::probe_pipeline::is_probe_rejection;
 use super::record::is_notification;
 use super::{
-    ActionRef, Alert, CibWrite, Controller, Event, ExitReason, Expected, JoinPhase, Membership, Message, Misfit,
+    Abort, ActionRef, Alert, CibWrite, Controller, Event, ExitReason, Expected, JoinPhase, Membership, Message, Misfit,
     NodeId, Output, Peer, Receiver, Report, State, Timer, WriteEnd, status,
 };
 use crate::coordinator::attributes;
@@ -151,7 +150,13 @@ impl Controller {
     fn peer_changed(&mut self, now: Duration, id: NodeId, change: Change) {
         let Some(peer) = self.peers.get(id) else { return };
         let (active, node) = (peer.is_active(), peer.name.clone());
-        self.repetitions.forget();
+        let has_left = matches!(change, Change::Lost | Change::Offline);
+        if let Some(role) = &mut self.coordinating {
+            role.repetitions_mut().forget();
+            if has_left {
+                role.note_left(id);
+            }
+        }
         // Every member processes a `Hello`, whatever its receiver. So one is enough for all nodes that join together.
         let is_hello = |output: &Output| matches!(output, Output::Send { message: Message::Hello, .. });
         if change == Change::Online && !self.is_dc() && id != self.me.id && !self.outputs.iter().any(is_hello) {
@@ -163,10 +168,8 @@ impl Controller {
         if change == Change::Member {
             self.fencing.note_return(id);
         }
-        if matches!(change, Change::Lost | Change::Offline) {
-            self.leaving.remove(&id);
-            self.join.failed_sync.retain(|holder| *holder != id);
-            self.join.led.remove(&id);
+        if has_left {
+            self.rounds.forget(id);
             self.candidacy.forget(id, self.dc == Some(id));
         }
         if matches!(change, Change::Member | Change::Lost) {
@@ -203,7 +206,8 @@ impl Controller {
         if appeared && active {
             self.machine.prepend(Input::NodeJoin);
         }
-        let current = &self.transitions.current;
+        let Some(current) = self.current_transition() else { return };
+        let is_idle = !current.is_active();
         let taking_down = current.takes_down(&xml_id).map(|a| (ActionRef::of(current, a), a.element.operation.clone()));
         if taking_down.is_some() && !appeared {
             self.fail_superseded_actions_of(now, &name);
@@ -215,7 +219,7 @@ impl Controller {
                     peer.set_phase(JoinPhase::None);
                 }
                 self.join_check();
-                if !self.transitions.current.is_active() && self.fencing.failures(&name) > 0 {
+                if is_idle && self.fencing.failures(&name) > 0 {
                     // Fencing was given up while the node was there, so this loss was not planned.
                     self.abort(now, Abort::restart(Event::NODE_FAILURE));
                 }
@@ -312,7 +316,7 @@ impl Controller {
             self.peer_changed(now, from, Change::Online);
         }
         if from != self.me.id && message.of_dc().is_some() {
-            self.join.led.insert(from);
+            self.rounds.note_leader(from);
         }
         let for_me = match to {
             Receiver::All => true,
@@ -368,7 +372,7 @@ impl Controller {
                 if !self.compatibility.is_beside_pacemaker() && self.dc.is_some_and(|dc| dc != from) => {}
             Message::Invoke { action, key, feature_set } => self.handle_invoke(now, action, key, feature_set),
             // The answer to a deletion goes to the node that asked, which may have given up its transition since.
-            Message::Result { .. } if !self.is_dc => {}
+            Message::Result { .. } if !self.is_dc() => {}
             Message::Result { key, report, .. } if is_probe_rejection(&report) => self.requeue_probe(&key),
             Message::Result { place, resource, key, operation_key, report } => {
                 // Nodes of the first release pass on what the agent has answered.
@@ -381,7 +385,7 @@ impl Controller {
                 if let Some(peer) = self.peers.get(from) {
                     self.throttle.note_announcement(&peer.name, mode, max);
                 }
-                self.pass_wanted = true;
+                self.want_pass();
             }
             Message::MaintenanceNodes(nodes) => self.note_maintenance(&nodes),
             Message::FailResource { resource, remote, agent } => {
@@ -409,9 +413,7 @@ impl Controller {
         let request = attributes::Request::update("shutdown", Some(&epoch.to_string()), &node);
         self.log(Event::ShutdownAsked { node });
         self.outputs.push_back(Output::Attribute(request));
-        let news = self.leaving.insert(from, epoch).is_none();
-        if news && (!self.transitions.are_complete() || self.schedule.is_awaited()) {
-            self.transitions.hold_back_deferred();
+        if self.coordinating.as_mut().is_some_and(|role| role.note_leaving(from, epoch)) {
             // Until the attribute is in the CIB, the current graph might still start something there.
             self.abort(now, Abort::restart("Shutdown requested"));
         }

@@ -1,8 +1,7 @@
 //! Finds the actions of results, and counts failures ([CT-5.8], [CT-5.9], [CT-5.14]).
 
-use super::coordinate::Abort;
 use super::record::{Record, op_status};
-use super::{ActionEnd, ActionRef, Controller, Event, Operation, Report};
+use super::{Abort, ActionEnd, ActionRef, COUNT_TIMEOUT, Controller, Event, Operation, Report, Timer};
 use crate::coordinator::attributes::{self, Update};
 use crate::coordinator::transition::{Completion, INFINITY, TransitionKey};
 use crate::scheduler::graph::{Action, Place};
@@ -44,7 +43,9 @@ impl Controller {
         self.match_result(now, &place, key, &operation_key, &report, counted);
         let changed = patch.attr(entry, "last-rc-change").and_then(|time| time.parse().ok());
         if let Some(time) = changed.filter(|_| number("interval").is_some_and(|interval| interval > 0)) {
-            self.await_counts_if_old(now, time);
+            let epoch = self.epoch_seconds(now);
+            let Some(role) = &mut self.coordinating else { return };
+            role.counts_mut().note_timestamp(time, epoch);
         }
     }
 
@@ -74,20 +75,21 @@ impl Controller {
         }
         let failed = rc != key.target_rc;
         let countable = counted && failed && report.op_status != op_status::INVALID;
+        let Some(role) = &mut self.coordinating else { return };
         // A result confirms an action only if both coordinator and transition match, because action ids are reused. Any
         // other result is a change that the current graph did not plan for.
         let outside = if key.transition == -1 {
-            if !self.handled_outside.insert(key.action) {
+            if !role.note_outside(key.action) {
                 return;
             }
             Some("Unexpected event")
         } else if key.action < 0 || key.uuid != self.me.uuid.trim_end() {
             Some("Foreign event")
-        } else if self.transitions.get(key.transition).is_none() {
+        } else if role.transitions().get(key.transition).is_none() {
             if cancelled {
                 return;
             }
-            Some(match (interval != 0, key.transition == self.transitions.current.number()) {
+            Some(match (interval != 0, key.transition == role.transitions().current().number()) {
                 (true, _) => "Change in recurring result",
                 (false, true) => "Inactive graph",
                 (false, false) => "Old event",
@@ -116,7 +118,9 @@ impl Controller {
         countable: bool,
     ) {
         let id = u32::try_from(key.action).unwrap_or(u32::MAX);
-        let Some(transition) = self.transitions.get_mut(key.transition) else { return };
+        let at = ActionRef { transition: key.transition, id };
+        let Some(role) = &mut self.coordinating else { return };
+        let Some(transition) = role.transitions().get(key.transition) else { return };
         let Some(action) = transition.action(id) else {
             return self.abort(now, Abort::restart("Unknown event"));
         };
@@ -132,7 +136,7 @@ impl Controller {
         if transition.has_ended(id) {
             // A monitor may fail while the transition that has started it is still running.
             let is_watched = action.interval_ms() > 0 && action.meta("on_fail") != Some("ignore");
-            if countable && is_watched && transition.note_later_failure(id) {
+            if countable && is_watched && role.transitions_mut().note_later_failure(at) {
                 self.abort(now, Abort::restart("Change in recurring result"));
                 self.count_failure(now, place, operation_key, true, false);
             }
@@ -153,11 +157,11 @@ impl Controller {
             && action.params.iter().chain(&action.attributes).any(|(name, _)| name == "reconnect_interval");
         let priority = transition.priority(id);
         if is_refused {
-            self.repetitions.note_refusal();
+            role.repetitions_mut().note_refusal();
         } else if let Some(resource) = reprobed.filter(|_| !failure) {
-            self.note_reprobe(&place.uuid, &resource);
+            role.reprobes_mut().confirm(&place.uuid, &resource);
         }
-        self.end_action(ActionRef { transition: key.transition, id }, ActionEnd::Confirmed, failure);
+        self.end_action(at, ActionEnd::Confirmed, failure);
         if countable {
             self.count_failure(now, place, operation_key, false, ignored);
         }
@@ -170,7 +174,7 @@ impl Controller {
         } else if awaits_expiry {
             self.abort(now, Abort::new(0, Completion::Restart, "Remote node disconnected"));
         } else {
-            self.pass_wanted = true;
+            self.want_pass();
         }
     }
 
@@ -180,7 +184,7 @@ impl Controller {
         // The graph has no number for an instance whose clone is no longer unique.
         let anonymous = split_key(operation_key)
             .and_then(|(resource, task, interval)| Some(format!("{}_{task}_{interval}", resource.split_once(':')?.0)));
-        let found = self.transitions.superseded().chain([&self.transitions.current]).find_map(|transition| {
+        let found = self.superseded().chain(self.current_transition()).find_map(|transition| {
             let mut keys = [operation_key].into_iter().chain(anonymous.as_deref());
             let at = ActionRef::of(transition, keys.find_map(|key| transition.cancelling(key).find(here))?);
             (!transition.is_superseded() || transition.is_in_flight(at.id)).then_some(at)
@@ -194,33 +198,38 @@ impl Controller {
     /// Counts an unexpected result ([CT-5.14]).
     fn count_failure(&mut self, now: Duration, place: &Place, operation_key: &str, outside: bool, ignored: bool) {
         let Some((resource, task, interval)) = split_key(operation_key) else { return };
+        let (node, remote) = (place.name.as_str(), self.is_remote(&place.name));
+        let epoch = self.epoch_seconds(now).to_string();
+        let Some(role) = &mut self.coordinating else { return };
         let value = match task {
             _ if outside => "value++",
-            "start" | "stop" if self.transitions.current.failure_is_infinite(task) => "INFINITY",
+            "start" | "stop" if role.transitions().current().failure_is_infinite(task) => "INFINITY",
             "start" | "stop" | "promote" | "demote" => "value++",
             _ if interval > 0 => "value++",
             _ => return,
         };
-        let (node, remote) = (place.name.as_str(), self.is_remote(&place.name));
-        let epoch = self.epoch_seconds(now).to_string();
         let suffix = format!("{resource}#{task}_{interval}");
         let update = |name: &str, value| Update { remote, ..Update::new(name, Some(value), node) };
         let mut updates = vec![update(&format!("last-failure-{suffix}"), &epoch)];
         if !ignored {
-            self.repetitions.note_count();
+            role.repetitions_mut().note_count();
             updates.push(update(&format!("fail-count-{suffix}"), value));
         }
-        self.await_counts(now, resource, node, updates.iter().map(|update| update.name.clone()));
+        if self.remotes.contains_key(resource) {
+            role.counts_mut().note_lost(now, resource);
+        }
+        role.counts_mut().expect(now, resource, node, updates.iter().map(|update| update.name.clone()));
+        self.start_timer(Timer::Counts, now, COUNT_TIMEOUT);
         self.outputs.push_back(super::Output::Attribute(attributes::Request::Update(updates)));
     }
 
     /// An action was not answered in time ([CT-5.8]).
     pub(super) fn action_lost(&mut self, now: Duration, at: ActionRef) {
-        let Some(action) = self.transitions.action(at).cloned() else { return };
+        let Some(action) = self.action(at).cloned() else { return };
         if action.element.operation == "notify" {
             // A notification that times out is ignored like one that fails; retrying would not help.
             self.end_action(at, ActionEnd::Lost, false);
-            self.pass_wanted = true;
+            self.want_pass();
             return;
         }
         let me = self.me.name.clone();

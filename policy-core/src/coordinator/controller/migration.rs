@@ -4,9 +4,8 @@
 //! stop on the target does not settle it either: the migration may complete later, as long as the source has power. So
 //! the coordinator has the target probed again, and once more when the source has answered.
 
-use super::coordinate::Abort;
 use super::deletion::stopped_entries;
-use super::{CibWrite, Controller, Deletion, Message, Receiver, WriteEnd};
+use super::{Abort, CibWrite, Controller, Deletion, Message, Receiver, WriteEnd};
 use crate::scheduler::graph::Place;
 use cib_core::xml::{Document, XmlNode};
 use std::time::Duration;
@@ -20,6 +19,9 @@ struct Migration {
 }
 
 /// The migrations that a coordinator follows.
+///
+/// They outlast the role. Once a source has lost its history, the CIB no longer shows its migration, so a node that
+/// coordinates again could not find it there.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Migrations {
     /// Those that the source has begun, and not ended with a stop. `None` until the CIB has been searched.

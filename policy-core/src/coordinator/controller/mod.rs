@@ -32,14 +32,15 @@ mod agent;
 mod agent_cache;
 mod alert;
 mod alert_targets;
-mod backoff;
 mod calls;
 mod candidacy;
 mod changes;
 mod compatibility;
+mod concurrency;
 mod connection;
 mod connections;
 mod coordinate;
+mod coordinating;
 mod deletion;
 mod discovery;
 mod election;
@@ -54,6 +55,7 @@ mod fsa;
 mod identity;
 mod join;
 mod join_history;
+mod join_rounds;
 mod lifecycle;
 mod local;
 mod lrm;
@@ -73,9 +75,9 @@ mod quorum;
 mod record;
 mod rejoin;
 mod remote;
-mod remote_failcounts;
 mod remote_history;
 mod reprobes;
+mod role;
 mod routing;
 mod run;
 mod settings;
@@ -83,15 +85,14 @@ mod shutdown;
 mod status;
 mod throttle;
 mod timers;
-mod transitions;
 mod voting;
 
 pub use crate::scheduler::ScheduleRequest;
 pub use agent::{AgentKey, AgentMeta, AgentParameter, Reload};
 pub use alert::{Alert, AlertTarget};
-pub use backoff::Repetition;
 pub use changes::{ChangeKind, CibChange};
 pub use connection::{RemoteCommand, RemoteInput};
+pub use coordinating::Repetition;
 pub use election::{Ballot, Candidate, ElectionState, Elector};
 pub(crate) use election_answers::Answers;
 pub use event::{ActionEnd, Event};
@@ -112,11 +113,11 @@ pub use status::{CibWrite, Status};
 pub use throttle::Load;
 
 use calls::WriteEnd;
+use coordinating::{Abort, ActionRef, Advance, COUNT_TIMEOUT, Coordinating, Transitions};
 use fsa::{Act, Acts, Input};
 use shutdown::ExitReason;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
-use transitions::ActionRef;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Timer {
@@ -140,6 +141,20 @@ enum Timer {
     SlowAction,
     Withheld,
     Action(ActionRef),
+}
+
+impl Timer {
+    /// Whether it ends with the coordinator's role. That of a pending node does not: no event would start it again if
+    /// this node took the role back.
+    fn needs_role(self) -> bool {
+        use Timer::*;
+        match self {
+            TransitionDelay | Recheck | DelayedAbort | ScheduleRetry | Counts | SchedulerReply => true,
+            SlowAction | Withheld | Action(_) => true,
+            AskDc | JoinRetry | Dc | Integration | Finalization | Escalation | FencingHistory => false,
+            ProbeResults | LongProbes | ProbeQueue | PendingNode(_) => false,
+        }
+    }
 }
 
 /// The controller of one node.
@@ -177,23 +192,14 @@ pub struct Controller {
     own_join: own_join::OwnJoin,
     since_confirmed: join_history::SinceConfirmed,
 
-    // The coordinator's role.
-    is_dc: bool,
-    /// When this node last won an election.
-    elected: Duration,
-    /// Whether to make a pass over the graph after the current input.
-    pass_wanted: bool,
-    join: join::Round,
-    syncing: Option<CallId>,
-    transitions: transitions::Transitions,
-    /// The histories that may be outdated by maintenance.
-    reprobes: crate::scheduler::Reprobes,
-    schedule: coordinate::Scheduling,
-    repetitions: backoff::Repetitions,
-    handled_outside: BTreeSet<i64>,
-    counts: remote_failcounts::Counts,
-    /// The nodes that want to leave, with the epoch second of their request.
-    leaving: BTreeMap<NodeId, u64>,
+    /// What only a coordinator needs.
+    coordinating: Option<Coordinating>,
+
+    // What a coordinator needs, but must outlast the role. Each type says why.
+    /// How many plans this node has requested. It numbers requests and transitions, and a late graph or result must not
+    /// match a later one.
+    plans: u64,
+    rounds: join_rounds::JoinRounds,
     fencing: fencing_records::FencingRecords,
     migrations: migration::Migrations,
     throttle: throttle::Throttle,
@@ -238,18 +244,9 @@ impl Controller {
             dc: None,
             own_join: Default::default(),
             since_confirmed: Default::default(),
-            is_dc: false,
-            elected: Duration::ZERO,
-            pass_wanted: false,
-            join: Default::default(),
-            syncing: None,
-            transitions: Default::default(),
-            reprobes: Default::default(),
-            schedule: Default::default(),
-            repetitions: Default::default(),
-            handled_outside: BTreeSet::new(),
-            counts: Default::default(),
-            leaving: BTreeMap::new(),
+            coordinating: None,
+            plans: 0,
+            rounds: Default::default(),
             fencing: Default::default(),
             migrations: Default::default(),
             throttle: throttle::Throttle::new(me.max_jobs),
@@ -280,13 +277,13 @@ impl Controller {
 
     /// Whether this node coordinates.
     pub fn is_dc(&self) -> bool {
-        self.is_dc
+        self.coordinating.is_some()
     }
 
     /// When this node was last elected, if it coordinates.
     #[must_use]
     pub fn dc_since(&self) -> Option<Duration> {
-        self.is_dc().then_some(self.elected)
+        self.coordinating.as_ref().map(Coordinating::elected)
     }
 
     /// State of the machine.
@@ -297,7 +294,7 @@ impl Controller {
     /// A plan that the coordinator makes repeatedly, and carries out only after pauses from now on. Reported once for
     /// each such series: the driver should log it. Call it after [`Controller::handle_compact_graph`].
     pub fn poll_repetition(&mut self) -> Option<Repetition> {
-        self.repetitions.poll()
+        self.coordinating.as_mut()?.repetitions_mut().poll()
     }
 
     /// The options as read last.
@@ -387,13 +384,14 @@ impl Controller {
             Timer::TransitionDelay => self.machine.append(Input::PeCalc),
             Timer::Recheck => self.recheck(now),
             Timer::Withheld => self.plan_withheld(now),
-            Timer::SlowAction => self.pass_wanted = true,
+            Timer::SlowAction => self.want_pass(),
             Timer::Escalation => self.machine.append(Input::Stop),
             Timer::DelayedAbort => self.delayed_abort(now),
             Timer::ScheduleRetry => self.machine.append_acts(Acts::of(&[Act::Schedule])),
             Timer::Counts => self.forget_counts(),
             Timer::SchedulerReply => {
-                if self.is_dc() && self.state() == State::PolicyEngine && self.schedule.is_awaited() {
+                let is_awaited = self.coordinating.as_ref().is_some_and(|role| role.calculation().is_awaited());
+                if is_awaited && self.state() == State::PolicyEngine {
                     self.shutdown.note(ExitReason::StayDown);
                     self.machine.append(Input::Terminate);
                 }
@@ -402,7 +400,7 @@ impl Controller {
             Timer::ProbeResults => self.write_results(),
             Timer::LongProbes => self.record_long_probes(now),
             Timer::ProbeQueue => self.start_queued_probes(now),
-            Timer::PendingNode(_) => self.abort(now, coordinate::Abort::restart("Node pending timed out")),
+            Timer::PendingNode(_) => self.abort(now, Abort::restart("Node pending timed out")),
             Timer::Action(at) => self.action_lost(now, at),
         }
     }

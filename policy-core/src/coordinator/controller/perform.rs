@@ -1,11 +1,7 @@
 //! The actions of the state machine ([CT-2.4]).
 
-use super::coordinate::Abort;
 use super::fsa::{Act, Input};
-use super::transitions::Transitions;
-use super::{
-    CibWrite, Controller, Event, ExitReason, Expected, Message, Output, Receiver, State, Timer, WriteEnd, status,
-};
+use super::{Abort, Controller, Event, ExitReason, Message, Output, Receiver, State, Timer};
 use crate::coordinator::transition::Completion;
 use std::time::Duration;
 
@@ -22,6 +18,8 @@ impl Controller {
     pub(super) fn perform(&mut self, now: Duration, act: Act) -> Outcome {
         match act {
             Act::StartUp | Act::StartScheduler | Act::SchedulerStop => {}
+            // The transitions begin and end with the role.
+            Act::StartTransition | Act::TransitionStop => {}
             Act::Started => return self.start_if_ready(now),
             Act::DcTimerStart => self.start_dc_timer(now),
             Act::DcTimerStop => {
@@ -56,18 +54,8 @@ impl Controller {
                 }
             }
             Act::Takeover => self.take_over(now),
-            Act::StartTransition => {
-                self.drop_action_timers();
-                self.transitions = Transitions::default();
-            }
-            Act::ReleaseFirst => {
-                self.is_dc = false;
-                self.leaving.clear();
-                self.reprobes = Default::default();
-                self.schedule.forget();
-            }
+            Act::ReleaseFirst => self.drop_role(),
             Act::ReleaseSecond => self.release(now),
-            Act::TransitionStop => self.drop_action_timers(),
             Act::JoinDone => self.handle_quorum(now),
             Act::CheckElection => {
                 if self.state() == State::Election && self.candidacy.wins_by_answers(self.peers.active()) {
@@ -106,53 +94,12 @@ impl Controller {
         Outcome::Done
     }
 
-    fn take_over(&mut self, now: Duration) {
-        self.is_dc = true;
-        self.elected = now;
-        self.repetitions.forget();
-        self.candidacy.reset();
-        for (target, name) in self.fencing.take_unrecorded() {
-            self.mark_fenced(target, &name);
-        }
-        if !self.compatibility.is_beside_pacemaker() {
-            self.write_dc_options();
-        }
-    }
-
-    /// Writes which release coordinates. That raises the epoch if it was another one before. In a mixed cluster with
-    /// Pacemaker it therefore waits for quorum and the end of the join: otherwise an outdated copy could become the
-    /// newest one.
-    pub(super) fn write_dc_options(&mut self) {
-        let mut writes = vec![CibWrite::root(&[("crm_feature_set", self.me.feature_set.to_string())])];
-        let watchdog = self.me.watchdog.to_string();
-        // In the order in which Pacemaker's coordinator writes them.
-        let mut options = vec![
-            ("have-watchdog", watchdog),
-            ("dc-version", self.me.version.clone()),
-            ("cluster-infrastructure", "corosync".to_owned()),
-        ];
-        if let (false, Some(name)) = (self.settings.has_cluster_name(), &self.me.cluster_name) {
-            options.push(("cluster-name", name.clone()));
-        }
-        writes.extend(options.into_iter().map(|(name, value)| status::option_write(name, &value)));
-        self.write(writes, WriteEnd::Nothing);
-    }
-
-    fn release(&mut self, now: Duration) {
-        if self.shutdown.has_begun() {
-            self.my_peer().expected = Some(Expected::Down);
-            let id = self.me.id;
-            self.write_node(now, id, status::Fields::EXPECTED);
-        }
-        self.machine.append(Input::ReleaseSuccess);
-    }
-
     fn exit(&mut self, reason: ExitReason) {
         let code = self.shutdown.exit_code(reason);
         self.timers.clear();
         self.candidacy.stop_timer();
         self.machine.clear();
-        self.is_dc = false;
+        self.drop_role();
         self.outputs.push_back(Output::Exit { code });
     }
 }

@@ -47,7 +47,7 @@ impl Controller {
 
     /// For a probe that is sent ahead: how many may run at once on its node.
     pub(super) fn probes_at_once(&self, at: ActionRef) -> Option<usize> {
-        self.transitions.get(at.transition)?.probes_at_once(at.id)
+        self.transitions()?.get(at.transition)?.probes_at_once(at.id)
     }
 
     /// An action as it is sent to its node.
@@ -101,13 +101,11 @@ impl Controller {
     /// Requeues the rejected probe with this transition key, unless its transition is over.
     pub(super) fn requeue_probe(&mut self, key: &str) {
         let Some(at) = key.parse().ok().and_then(|key| self.own_action(&key)) else { return };
-        let Some(transition) = self.transitions.get_mut(at.transition) else { return };
-        if transition.requeue_probe(at.id) {
-            self.transitions.needs_plan |= transition.is_superseded();
+        if self.transitions_mut().is_some_and(|it| it.requeue_probe(at)) {
             self.timers.remove(&Timer::Action(at));
             // The rejection ends this request. The probe is sent again in a new one.
             self.log(Event::ActionEnded { number: at.transition, action: at.id, end: ActionEnd::Confirmed });
-            self.pass_wanted = true;
+            self.want_pass();
         }
     }
 }

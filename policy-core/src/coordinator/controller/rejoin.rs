@@ -14,12 +14,12 @@ impl Controller {
         }
         // A quorum that returns while one of its members is being reset ends with that reset.
         let is_member = |name: &str| self.peers.named(name).is_some_and(|peer| peer.online);
-        let mut fencing = self
-            .transitions
+        let resets_member = self
             .superseded()
             .flat_map(Transition::unfinished)
-            .filter(|action| action.element.operation == "stonith" && action.meta("stonith_action") != Some("on"));
-        if !fencing.any(|action| action.element.node.as_ref().is_some_and(|it| is_member(&it.name))) {
+            .filter(|action| action.element.operation == "stonith" && action.meta("stonith_action") != Some("on"))
+            .any(|action| action.element.node.as_ref().is_some_and(|it| is_member(&it.name)));
+        if !resets_member {
             self.quorum.note_use();
         }
     }

@@ -1,8 +1,9 @@
 //! Pacemaker Remote and guest nodes as members of the cluster, and what happens when they come and go ([CT-7.8]).
 
-use super::coordinate::Abort;
 use super::record::{Record, op_status};
-use super::{Alert, CibWrite, Controller, Event, Message, NodeId, Operation, Output, Receiver, Report, WriteEnd};
+use super::{
+    Abort, Alert, CibWrite, Controller, Event, Message, NodeId, Operation, Output, Receiver, Report, WriteEnd,
+};
 use crate::coordinator::attributes;
 use crate::scheduler::graph::Place;
 use crate::scheduler::status::DOWN_SINCE;
@@ -187,7 +188,7 @@ impl Controller {
         self.write(vec![write], WriteEnd::Nothing);
         if member {
             self.abort(now, Abort::for_remote("Pacemaker Remote node integrated"));
-        } else if self.transitions.current.takes_down(&name).is_none() {
+        } else if !self.takes_down(&name) {
             self.abort(now, Abort::restart(Event::NODE_FAILURE));
             self.fail_actions_of(now, &name);
         } else {

@@ -3,10 +3,9 @@
 //! Their results are not recorded. They would replace the entry of the start, by which the scheduler knows that a
 //! parameter has changed since.
 
-use super::{CibWrite, Controller, Operation, Report, WriteEnd, op_status};
+use super::{Controller, Operation, Report, WriteEnd, op_status};
 use crate::scheduler::Reprobes;
 use crate::scheduler::planner::reprobes::{IN_MAINTENANCE, LEAVING, REPROBE};
-use std::collections::BTreeSet;
 
 impl Operation {
     /// Whether it is a probe that checks a history.
@@ -19,43 +18,17 @@ impl Controller {
     /// Records which histories may be outdated. Call it before the graph of that plan is passed on.
     #[doc(hidden)]
     pub fn handle_reprobes(&mut self, reference: u64, reprobes: Reprobes) {
-        if self.schedule.expects(reference) {
-            self.reprobes = reprobes;
+        if let Some(role) = self.coordinating.as_mut().filter(|role| role.calculation().expects(reference)) {
+            role.reprobes_mut().replace(reprobes);
             self.write_reprobes();
-        }
-    }
-
-    /// As coordinator: a node has confirmed its history of a resource.
-    pub(super) fn note_reprobe(&mut self, node: &str, resource: &str) {
-        self.reprobes.planned.get_mut(node).map(|names| names.remove(resource));
-    }
-
-    /// No plan is under way, so an administrator may have changed what its probes have confirmed.
-    pub(super) fn relist_reprobes(&mut self) {
-        for (node, names) in std::mem::take(&mut self.reprobes.when_idle) {
-            self.reprobes.later.entry(node).or_default().extend(names);
         }
     }
 
     /// Brings the lists in the CIB up to date.
     pub(super) fn write_reprobes(&mut self) {
-        let mut lists = self.reprobes.later.clone();
-        for (node, names) in self.reprobes.planned.iter().filter(|(_, names)| !names.is_empty()) {
-            lists.entry(node.clone()).or_default().extend(names.iter().cloned());
+        if let Some(write) = self.coordinating.as_mut().and_then(|role| role.reprobes_mut().take_write()) {
+            self.write(vec![write], WriteEnd::Nothing);
         }
-        let recorded = &self.reprobes.recorded;
-        if lists == *recorded {
-            return;
-        }
-        let changed = lists.keys().chain(recorded.keys()).filter(|&node| lists.get(node) != recorded.get(node));
-        let write = CibWrite::merge("status", |doc, root| {
-            for node in changed.collect::<BTreeSet<_>>() {
-                let names: Vec<&str> = lists.get(node).into_iter().flatten().map(String::as_str).collect();
-                doc.append_with(root, "node_state", &[("id", node), (REPROBE, &names.join(" "))]);
-            }
-        });
-        self.reprobes.recorded = lists;
-        self.write(vec![write], WriteEnd::Nothing);
     }
 
     /// Answers such a probe. A history that it contradicts is deleted, so that an ordinary probe follows.

@@ -16,11 +16,13 @@ impl Controller {
             let host = remotes.get(remote).filter(|remote| remote.member)?.host?;
             peers.get(host).filter(|peer| peer.is_active()).map(|peer| peer.name.as_str())
         };
-        let Some(transition) = self.transitions.get_mut(number) else { return };
-        for id in transition.route(fired, holder) {
+        let Some(role) = &mut self.coordinating else { return };
+        for id in role.transitions_mut().route(number, fired, holder) {
             self.start_action(now, ActionRef { transition: number, id });
             // A deferred action that is not awaited may have been the last one.
-            self.pass_wanted |= fired.is_empty();
+            if fired.is_empty() {
+                self.want_pass();
+            }
         }
     }
 

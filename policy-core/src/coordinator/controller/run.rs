@@ -2,7 +2,7 @@
 
 use super::fsa::Act;
 use super::perform::Outcome;
-use super::{Controller, Event, State, Timer, status};
+use super::{Controller, Coordinating, Event, State, Timer, status};
 use std::time::Duration;
 
 impl Controller {
@@ -15,7 +15,7 @@ impl Controller {
         self.connections.note_times();
         loop {
             self.run_queue(now);
-            if !std::mem::take(&mut self.pass_wanted) {
+            if !self.coordinating.as_mut().is_some_and(Coordinating::take_pass_wanted) {
                 break;
             }
             self.pass(now);
@@ -32,6 +32,7 @@ impl Controller {
         let follows = matches!(state, State::Starting | State::Pending | State::NotDc);
         debug_assert!(!(follows && self.is_dc()), "a coordinator is in {state}");
         debug_assert!(!self.machine.is_ending() || self.shutdown.has_begun(), "{state} without a shutdown");
+        debug_assert!(self.is_dc() || !self.timers.running().any(Timer::needs_role), "a timer outlasts the role");
     }
 
     fn run_queue(&mut self, now: Duration) {
@@ -61,7 +62,8 @@ impl Controller {
             self.write_all_nodes(now, status::Fields::ALL);
             // Its request may have gone to a coordinator that was lost. Without one, this node would count as pending:
             // its resources would be neither stopped nor probed.
-            if self.shutdown.has_begun() && !self.leaving.contains_key(&self.me.id) {
+            let is_known = self.coordinating.as_ref().is_some_and(|role| role.leaving().contains_key(&self.me.id));
+            if self.shutdown.has_begun() && !is_known {
                 self.shutdown_requested(now, self.me.id);
             }
         }

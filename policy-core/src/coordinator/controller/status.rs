@@ -1,6 +1,7 @@
 //! The nodes' states that a controller writes to the CIB ([CT-4.7]), and its own status.
 
-use super::{Controller, Expected, JoinPhase, Membership, NodeId, Peer, State, WriteEnd};
+use super::{Controller, Expected, JoinPhase, Membership, NodeId, Peer, State, Transitions, WriteEnd};
+use crate::coordinator::transition::Transition;
 use cib_core::cib::pairs;
 use cib_core::cib::{CallOptions, Operation, Request};
 use cib_core::xml::{Document, Style, XmlNode};
@@ -139,7 +140,7 @@ pub struct Status {
     pub confirmed: Vec<NodeId>,
     /// The current graph is complete.
     pub graph_complete: bool,
-    /// Number of the current graph.
+    /// Number of the current graph; -1 if there is none, as on all nodes but the coordinator.
     pub graph: i64,
     /// Actions started whose end has not been seen.
     pub in_flight: usize,
@@ -161,9 +162,9 @@ impl Controller {
             quorate: self.quorum.is_held(),
             active: self.peers.iter().filter(|p| p.is_active()).map(|p| p.id).collect(),
             confirmed: self.peers.iter().filter(|p| p.phase == JoinPhase::Confirmed).map(|p| p.id).collect(),
-            graph_complete: self.transitions.are_complete(),
-            graph: self.transitions.current.number(),
-            in_flight: self.transitions.in_flight().count(),
+            graph_complete: self.transitions().is_none_or(Transitions::are_complete),
+            graph: self.current_transition().map_or(-1, Transition::number),
+            in_flight: self.transitions().map_or(0, |it| it.in_flight().count()),
             shutting_down: self.shutdown.has_begun(),
             join_asked: self.own_join.asked(),
             join_confirmed: self.own_join.confirmed(),
@@ -236,7 +237,7 @@ impl Controller {
         self.write(writes, WriteEnd::Nothing);
     }
 
-    /// Writes the entries of these nodes in `nodes`. A peer that was in the group, but in no view, has no name to write.
+    /// Writes the entries of these nodes in `nodes`. A peer that was in the group, but in no view, has no name.
     pub(super) fn nodes_write(&self, ids: &[NodeId]) -> CibWrite {
         CibWrite::merge("nodes", |doc, root| {
             for peer in ids.iter().filter_map(|&id| self.peers.get(id)).filter(|peer| !peer.name.is_empty()) {

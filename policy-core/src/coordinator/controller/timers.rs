@@ -36,6 +36,10 @@ impl Timers {
         self.by_time.first().copied()
     }
 
+    pub(super) fn running(&self) -> impl Iterator<Item = Timer> {
+        self.by_name.keys().copied()
+    }
+
     pub(super) fn retain(&mut self, keep: impl Fn(&Timer) -> bool) {
         self.by_name.retain(|timer, _| keep(timer));
         self.by_time.retain(|(_, timer)| keep(timer));

@@ -8,5 +8,6 @@ mod local_execution;
 mod notifications;
 mod passes;
 mod remote;
+mod role;
 mod routing;
 mod transitions;

@@ -57,7 +57,7 @@ impl fmt::Display for Repetition {
 
 /// The plans since the coordinator last had nothing to do.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Repetitions {
+pub(crate) struct Repetitions {
     /// How often each was made.
     plans: BTreeMap<u64, u32>,
     /// How often the current one was made.
@@ -79,42 +79,44 @@ pub(super) struct Repetitions {
 
 impl Repetitions {
     /// Something has changed that may let any plan succeed.
-    pub(super) fn forget(&mut self) {
+    pub(crate) fn forget(&mut self) {
         *self = Repetitions { idle_since: self.idle_since, ..Repetitions::default() };
     }
 
-    pub(super) fn ended(&mut self, now: Duration) {
+    pub(crate) fn ended(&mut self, now: Duration) {
         self.idle_since = now;
     }
 
-    pub(super) fn note_failure(&mut self, action: String) {
+    pub(crate) fn note_failure(&mut self, action: String) {
         self.failed = Some(action);
     }
 
     /// Whether the current plan has been made before so often that something must interrupt it each time.
-    pub(super) fn never_ends(&self) -> bool {
+    pub(crate) fn never_ends(&self) -> bool {
         self.times > MAX_INTERRUPTIONS
     }
 
-    pub(super) fn note_count(&mut self) {
+    pub(crate) fn note_count(&mut self) {
         self.counted = true;
     }
 
-    pub(super) fn note_refusal(&mut self) {
+    pub(crate) fn note_refusal(&mut self) {
         self.refused = true;
     }
 
-    pub(super) fn poll(&mut self) -> Option<Repetition> {
+    pub(crate) fn poll(&mut self) -> Option<Repetition> {
         self.news.take()
     }
 
     /// When to look at the waiting plan again.
-    pub(super) fn due(&self) -> Option<Duration> {
+    pub(crate) fn due(&self) -> Option<Duration> {
         self.waiting.map(|(_, until)| until)
     }
 
     /// Whether this plan must wait.
-    pub(super) fn must_wait(&mut self, now: Duration, graph: &CompactGraph) -> bool {
+    pub(crate) fn must_wait(&mut self, now: Duration, graph: &CompactGraph) -> bool {
+        debug_assert!(self.plans.len() <= MAX_PLANS);
+        debug_assert!(self.waiting.is_none() || self.wait_logged, "a plan waits without a report");
         self.times = 0;
         let Some(plan) = fingerprint(graph) else { return false };
         match self.waiting.take() {
