@@ -17,7 +17,7 @@ const CONF: &str = "totem {\n version: 2\n transport: udpu\n\
     birch\n nodeid: 2\n }\n}\n";
 
 static SAMPLES: LazyLock<(Vec<Group>, Vec<&str>)> = LazyLock::new(|| {
-    let lines = include_str!("../../harness/node/src/peers/codec/samples.txt").lines();
+    let lines = include_str!("../../harness/node/src/pacemaker/codec/samples.txt").lines();
     let group = |name| Group::named(&GroupName::new(format!("{name}\0")).ok()?);
     lines.filter_map(|line| line.split_once(' ')).map(|(name, text)| (group(name).expect("a group"), text)).unzip()
 });

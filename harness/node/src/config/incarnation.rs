@@ -1,6 +1,6 @@
 //! Keeps a restarted node from repeating ids, also if its driver passes the same configuration each time.
 
-use crate::{NodeConfig, Stored};
+use crate::NodeConfig;
 use std::time::Duration;
 use twox_hash::XxHash3_128;
 
@@ -10,8 +10,7 @@ impl NodeConfig {
     ///
     /// The stored ring sequence grows before an incarnation sends a message in a ring ([TM-8.3]). The time tells
     /// incarnations apart that have lost their storage.
-    pub(crate) fn begin_incarnation(&mut self, stored: &Stored, now: Duration) {
-        let sequence = stored.ring_sequence();
+    pub(crate) fn begin_incarnation(&mut self, sequence: u64, now: Duration) {
         if self.life == 1 {
             self.life = (sequence as u32).max(1);
         }
@@ -29,7 +28,7 @@ impl NodeConfig {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::Node;
+    use crate::{Node, Stored};
 
     fn started(life: u32, sequence: &str, seconds: u64) -> NodeConfig {
         let config = NodeConfig::builder("a", Duration::ZERO).members([(1, "a", ([10, 0, 0, 1], 5405))]).build();

@@ -5,8 +5,7 @@ mod incarnation;
 pub(crate) mod node_names;
 
 use crate::Services;
-use crate::storage::Stored;
-use crate::{upgrade, wire};
+use crate::wire::{self, PACEMAKERS};
 use policy_core::coordinator::controller::{self, FEATURE_SET, FeatureSet};
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -55,10 +54,10 @@ pub struct NodeConfig {
     pub watchdog: Option<Duration>,
     /// The process id that the node shows in process groups.
     pub process_id: u32,
-    /// The release of its program, as [`upgrade`] shows it.
+    /// The release of its program, as [`upgrade`](crate::upgrade) shows it.
     pub release: String,
-    /// Features of the program that embeds the engine: [`upgrade::Status::lacks`] tells which nodes do not have one
-    /// yet.
+    /// Features of the program that embeds the engine: [`Status::lacks`](crate::upgrade::Status::lacks) tells which
+    /// nodes do not have one yet.
     pub features: Vec<String>,
     /// Supported message formats. Only tests change this, to emulate another release: `1..=1` is Metronome 0.1.0, and
     /// `0..=0` is Pacemaker, which uses only its own protocol and process groups.
@@ -66,6 +65,10 @@ pub struct NodeConfig {
     /// Reports every message and change of the ring as [`crate::Event::Order`].
     pub observed: bool,
 }
+
+/// What to do on a node that has another cluster's state directory.
+pub(crate) const REMEDY: &str =
+    "move the state directory away and start the node again: it then takes the configuration from the other members";
 
 /// Why a node cannot start.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -92,7 +95,7 @@ pub enum NodeError {
     #[error(
         "the state directory belongs to cluster '{stored}', but corosync.conf is of cluster '{configured}'. \
          If the cluster was renamed, delete the last line of cib.xml in that directory. Otherwise {}",
-        crate::storage::cluster_identity::REMEDY
+        REMEDY
     )]
     #[non_exhaustive]
     OtherCluster {
@@ -154,13 +157,13 @@ impl NodeConfig {
         self.names().into_iter().try_for_each(check).map_err(|error| NodeError::Corosync(error.to_string()))
     }
 
-    /// The ring member of this node.
-    pub(crate) fn member(&self, stored: &Stored, now: Duration) -> Result<Member, NodeError> {
+    /// The ring member of this node, which continues from the two numbers that it has stored.
+    pub(crate) fn member(&self, ring_sequence: u64, tracked_votes: u32, now: Duration) -> Result<Member, NodeError> {
         let invalid = |e: &dyn std::fmt::Display| NodeError::Corosync(e.to_string());
-        let quorum = self.quorum(stored.tracked_votes())?;
+        let quorum = self.quorum(tracked_votes)?;
         let identity = Identity {
-            ring_sequence: stored.ring_sequence(),
-            tracked_votes: stored.tracked_votes(),
+            ring_sequence,
+            tracked_votes,
             process_id: self.process_id,
             ..Identity::new(NodeId(self.id), self.seed)
         };
@@ -187,20 +190,8 @@ impl NodeConfig {
         *self.formats.end() <= 1
     }
 
-    /// The message formats this node speaks, and the one that its cluster was confirmed for.
-    pub(crate) fn releases(&self, stored: &Stored) -> Result<upgrade::Members, NodeError> {
-        if self.emulates_pacemaker() {
-            return Ok(upgrade::Members::new(self.id, &self.release, &[], &(1..=1), 1));
-        }
-        let (confirmed, newest) = (stored.format(), *self.formats.end());
-        if confirmed > newest {
-            return Err(NodeError::TooOld { confirmed, newest });
-        }
-        Ok(upgrade::Members::new(self.id, &self.release, &self.features, &self.formats, confirmed))
-    }
-
     pub(crate) fn emulates_pacemaker(&self) -> bool {
-        *self.formats.end() == upgrade::PACEMAKERS
+        *self.formats.end() == PACEMAKERS
     }
 
     /// The options of votequorum, if that is the quorum provider.

@@ -3,7 +3,7 @@
 //! Files that must change together share a value, so each write of a node replaces exactly one value. In format 1, a
 //! value is the byte 1, the XXH3-128 of the rest (little endian), and a map from file names to texts in `postcard`.
 
-use crate::supervisor::Resource;
+use crate::inventory::Resource;
 use crate::{NodeError, Persist, Stored, storage};
 use bytes::Bytes;
 use std::collections::BTreeMap;

@@ -1,6 +1,6 @@
 //! Events of a node, for logs and timelines.
 
-pub(crate) mod cib_changes;
+pub(crate) mod released;
 pub mod timeline;
 pub(crate) mod typed;
 

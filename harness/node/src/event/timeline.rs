@@ -1,6 +1,6 @@
 //! Human-readable descriptions of events.
 
-pub use crate::compat::headline;
+pub use super::released::headline;
 use crate::{Event, NodeEvent};
 use agents::transcript::{Level, Program, Transcript};
 use policy_core::coordinator::controller::{Event as ControllerEvent, State, op_status};

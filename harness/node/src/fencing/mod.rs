@@ -9,10 +9,8 @@ pub(crate) mod target;
 pub(crate) mod watchdog;
 
 use crate::Services;
-use agents::fencer::{Level, LevelTarget};
-use cib_core::xml::{Document, XmlNode};
+use crate::cib::{levels, node_attributes, without_histories};
 use policy_core::scheduler::fencing;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// The fence devices that this node may use, as read last.
@@ -65,61 +63,10 @@ impl Services {
     }
 }
 
-/// Operation histories are most of a large CIB, and do not decide which devices a node may use.
-pub(crate) fn without_histories(cib: &Document) -> Document {
-    let mut copy = cib.clone();
-    let states = cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status));
-    states.flat_map(|state| cib.children_named(state, "lrm")).for_each(|history| copy.remove(history));
-    copy
-}
-
-fn pairs<'d>(doc: &'d Document, owner: XmlNode, set: &'d str) -> impl Iterator<Item = (&'d str, &'d str)> {
-    doc.children_named(owner, set)
-        .flat_map(move |s| doc.children_named(s, "nvpair"))
-        .filter_map(|p| Some((doc.attr(p, "name")?, doc.attr(p, "value")?)))
-}
-
-pub(crate) fn value<'d>(doc: &'d Document, owner: XmlNode, set: &'d str, name: &str) -> Option<&'d str> {
-    pairs(doc, owner, set).find(|(n, _)| *n == name).map(|(_, v)| v)
-}
-
-pub(crate) fn option<'d>(doc: &'d Document, names: &[&str]) -> Option<&'d str> {
-    let config = doc.path(doc.root(), &["configuration", "crm_config"])?;
-    names.iter().find_map(|name| value(doc, config, "cluster_property_set", name))
-}
-
-/// Fencing levels in document order; those that cannot be read are left out.
-pub(crate) fn levels(doc: &Document) -> Vec<Level> {
-    let Some(top) = doc.path(doc.root(), &["configuration", "fencing-topology"]) else { return Vec::new() };
-    doc.children_named(top, "fencing-level")
-        .filter_map(|n| {
-            let target = match (doc.attr(n, "target"), doc.attr(n, "target-pattern"), doc.attr(n, "target-attribute")) {
-                (Some(name), ..) => LevelTarget::Name(name.to_owned()),
-                (_, Some(pattern), _) => LevelTarget::Pattern(pattern.to_owned()),
-                (_, _, Some(name)) => {
-                    LevelTarget::Attribute { name: name.to_owned(), value: doc.attr(n, "target-value")?.to_owned() }
-                }
-                _ => return None,
-            };
-            let devices = doc.attr(n, "devices")?.split(',').map(|d| d.trim().to_owned()).collect();
-            Some(Level { index: doc.attr(n, "index")?.parse().ok()?, target, devices })
-        })
-        .collect()
-}
-
-pub(crate) fn node_attributes(doc: &Document) -> BTreeMap<String, BTreeMap<String, String>> {
-    let Some(top) = doc.path(doc.root(), &["configuration", "nodes"]) else { return BTreeMap::new() };
-    doc.children_named(top, "node")
-        .filter_map(|n| {
-            let attributes = pairs(doc, n, "instance_attributes").map(|(n, v)| (n.to_owned(), v.to_owned())).collect();
-            Some((doc.attr(n, "uname")?.to_owned(), attributes))
-        })
-        .collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use cib_core::xml::Document;
 
     #[test]
     fn a_recorded_failure_takes_no_device_from_a_node() {

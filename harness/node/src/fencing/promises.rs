@@ -1,30 +1,17 @@
 //! Gives and withdraws this node's promise that its watchdog resets it, and exchanges all promises ([OW-10]).
 
 use crate::storage::PROMISES_FILE;
+use crate::wire::watchdogs::{Content, Message};
 use crate::{Services, wire};
-use harness_ownership::watchdogs::{self, Output, Promise, Votes};
+use harness_ownership::watchdogs::{Output, Promise, Votes};
 use policy_core::coordinator::controller::NodeId;
 use policy_core::scheduler::model::{NodeFlags, ResourceFlags, base_name};
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use totem_core::quorum::TieBreaker;
 
 /// How long a departure waits at most for a withdrawal.
 const WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(20);
-
-/// A message about watchdogs.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Message(Content);
-
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-enum Content {
-    Promises(watchdogs::Message),
-    /// The sender is about to leave, and to take its votes along.
-    Leaving,
-    /// The sender is not reset if this node leaves, or cannot prevent that.
-    Ready(NodeId),
-}
 
 /// The members that are about to leave.
 #[derive(Clone, Debug, Default)]
@@ -333,15 +320,6 @@ impl Services {
         self.watchdogs.departures.awaited.insert(self.config.id);
         self.watchdogs.departures.unanswered.insert(self.config.id);
     }
-}
-
-/// A message of each kind, for the test that pins their bytes.
-#[cfg(test)]
-pub(crate) fn samples() -> [Message; 4] {
-    let file = r#"{"1":[[8,1],{"Given":10}],"2":[[8,2],{"Withdrawn":10}],"3":[[4,3],"Ended"],"4":[[4,2],"InCib"]}"#;
-    let known = watchdogs::Message::Known(serde_json::from_str(file).unwrap());
-    let [known, stored] = [known, watchdogs::Message::Stored(2, (8, 2))].map(Content::Promises);
-    [known, stored, Content::Leaving, Content::Ready(3)].map(Message)
 }
 
 #[cfg(test)]

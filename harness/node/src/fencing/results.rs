@@ -2,10 +2,9 @@
 //!
 //! Success means that the target was off at some time during the operation. It may be back before the result.
 
-use crate::Services;
+use crate::cib::configured_members;
 use crate::fencing::target::Target;
-use crate::ownership::configured_members;
-use crate::services::translate;
+use crate::{Services, translate};
 use agents::fencer::{A_HUMAN, Record, Verdict};
 use policy_core::coordinator::controller::{FencingOutcome, Message, Receiver, op_status};
 use std::collections::BTreeMap;

@@ -5,10 +5,10 @@
 //! node [promises](super::promises) it, and only nodes that have promised are assumed to be reset.
 
 use super::promises::Departures;
-use crate::ownership::configured_members;
+use crate::cib::{WATCHDOG_OPTION, configured_members, node_attribute, node_attributes};
 use crate::remote::{Later, ToRemote};
 use crate::services::Writer;
-use crate::upgrade::STAY_DOWN;
+use crate::supervisor::STAY_DOWN;
 use crate::{Output, Services};
 use cib_core::rules::parse_milliseconds;
 use harness_ownership::watchdogs::Promise;
@@ -23,9 +23,6 @@ const PROMISE: &str = "watchdog";
 
 /// Its value while the promise is withdrawn.
 const STOPPED: &str = "stopped";
-
-/// The option's newer and older name.
-pub(crate) const OPTION: [&str; 2] = ["fencing-watchdog-timeout", "stonith-watchdog-timeout"];
 
 /// What was reported last, so as not to repeat it, and how the ring was seen last.
 #[derive(Clone, Debug, Default)]
@@ -93,7 +90,7 @@ enum Setting {
 impl Services {
     fn watchdog_setting(&self) -> (Setting, &str) {
         let doc = self.cib();
-        let found = OPTION.iter().find_map(|name| Some((*name, crate::fencing::option(doc, &[name])?)));
+        let found = WATCHDOG_OPTION.iter().find_map(|name| Some((*name, crate::cib::option(doc, &[name])?)));
         let Some((_, text)) = found else { return (Setting::Off, "") };
         let setting = match parse_milliseconds(text) {
             Ok(0) => Setting::Off,
@@ -314,7 +311,7 @@ impl Services {
 
     /// The nodes that have promised to be reset, with the time each needs.
     fn promised(&self) -> Vec<(String, Duration)> {
-        let attributes = crate::fencing::node_attributes(self.cib());
+        let attributes = node_attributes(self.cib());
         let listed =
             self.names.iter().filter(|(_, name)| !attributes.contains_key(*name)).map(|(&id, name)| (id, &**name));
         let promise = |(id, name): (u32, &str)| {
@@ -360,7 +357,7 @@ impl Services {
             self.older_members().into_iter().for_each(|id| self.promises.note_holder(id));
         } else if self.watchdogs.promise != Some((epoch, promise.clone())) {
             let (id, name) = (self.config.id.to_string(), self.config.name.clone());
-            let write = crate::request::node_attribute(&id, &name, false, PROMISE, promise.as_deref());
+            let write = node_attribute(&id, &name, false, PROMISE, promise.as_deref());
             self.watchdogs.promise = Some((epoch, promise));
             // Older releases know only this copy, so for them it has to be as durable as a change of a client.
             let writer = if self.older_members().is_empty() { Writer::Nobody } else { Writer::Client(0) };
@@ -392,7 +389,7 @@ impl Services {
                 self.watchdogs.confirmed.insert(id, Some(epoch));
                 if written != Some(epoch) {
                     let seconds = seconds.to_string();
-                    let write = crate::request::node_attribute(&id.to_string(), &name, false, PROMISE, Some(&seconds));
+                    let write = node_attribute(&id.to_string(), &name, false, PROMISE, Some(&seconds));
                     self.write_cib(now, Writer::Nobody, &[write]);
                 }
             }
@@ -414,7 +411,7 @@ impl Services {
     }
 
     fn promise_in_cib(&self, node: &str) -> Option<String> {
-        crate::fencing::node_attributes(self.cib()).remove(node)?.remove(PROMISE)
+        node_attributes(self.cib()).remove(node)?.remove(PROMISE)
     }
 
     /// Whether to feed this machine's watchdog. False if the others may count it as reset.

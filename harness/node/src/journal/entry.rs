@@ -1,6 +1,6 @@
 //! An entry of the journal.
 
-use crate::compat::texts;
+use super::old_entries;
 use crate::{Event, NodeEvent};
 use agents::transcript::{Level, Transcript};
 use policy_core::coordinator::controller;
@@ -240,7 +240,11 @@ impl Change {
     /// The typed form of [`Change::objects`].
     #[doc(hidden)]
     pub fn edits(&self) -> Vec<Edit> {
-        if self.edits.is_empty() { self.objects.iter().map(|it| texts::edit(it)).collect() } else { self.edits.clone() }
+        if self.edits.is_empty() {
+            self.objects.iter().map(|it| old_entries::edit(it)).collect()
+        } else {
+            self.edits.clone()
+        }
     }
 }
 
@@ -282,7 +286,7 @@ impl Entry {
     /// The event that this entry records, where its other fields do not tell.
     #[doc(hidden)]
     pub fn topic(&self) -> Option<Topic> {
-        self.topic.clone().or_else(|| texts::topic(self))
+        self.topic.clone().or_else(|| old_entries::topic(self))
     }
 
     /// An entry with this text, for the current time.

@@ -42,10 +42,12 @@
 //! or severity by a general one. Releases up to 0.4.0 write neither `topic` nor `edits`, and look at texts instead.
 
 mod alerts;
+pub(crate) mod cib_changes;
 mod entry;
 mod filter;
 #[doc(hidden)]
 pub mod incident;
+mod old_entries;
 mod reader;
 mod recorder;
 mod recovery;

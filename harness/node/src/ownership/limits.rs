@@ -2,6 +2,7 @@
 
 use super::member;
 use crate::Services;
+use crate::cib::configuration_of;
 use cib_core::xml::Document;
 use harness_ownership::{Limit, Name, Role};
 use policy_core::scheduler::model::{Model, QuorumPolicy, Resource, ResourceFlags};
@@ -121,7 +122,7 @@ impl Services {
         let options = self.scheduling(now);
         self.ownership.limits.take_if(|limits| limits.expires.is_some_and(|at| at <= options.clock));
         self.ownership.limits.get_or_insert_with(|| {
-            let mut cib: Document = crate::storage::configuration_of(self.replica.cib().document());
+            let mut cib: Document = configuration_of(self.replica.cib().document());
             cib.append(cib.root(), "status");
             let model = policy_core::prepare(cib).ok().and_then(|cib| Model::read(&cib, &options).ok());
             let unreadable = || Limits { is_enforced: true, fences_unseen: true, ..Limits::default() };

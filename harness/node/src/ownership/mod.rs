@@ -5,28 +5,17 @@ mod migrations;
 mod operations;
 mod refusals;
 
-#[doc(hidden)]
 use self::limits::Limits;
-use self::refusals::{Dispute, Refusals};
+use self::refusals::Refusals;
+use crate::cib::configured_members;
+use crate::wire::ownership::{Content, Message};
 use crate::{Services, wire};
+#[doc(hidden)]
 use agents::fencer::{self, A_HUMAN, OperationState};
 use harness_ownership::{Name, Output, Record, Role, View};
 use policy_core::coordinator::controller::{self, NodeId, State};
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-
-/// A message about ownership.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Message(Content);
-
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-enum Content {
-    Record(harness_ownership::Message),
-    Refused(Box<Dispute>),
-    /// These members run Metronome 0.1.0. It sends no introduction, so a newcomer would wait for one forever.
-    WithoutIntroduction(BTreeSet<NodeId>),
-}
 
 /// Whether the members of the group have a record.
 #[derive(Clone, Debug)]
@@ -174,13 +163,6 @@ fn member(id: NodeId) -> Name {
 
 fn member_id(machine: &str) -> Option<NodeId> {
     machine.strip_prefix('#')?.parse().ok()
-}
-
-/// The ids and names of the members in the configuration that may run resources.
-pub(crate) fn configured_members(cib: &cib_core::xml::Document) -> impl Iterator<Item = (NodeId, &str)> {
-    let nodes = cib.path(cib.root(), &["configuration", "nodes"]).into_iter().flat_map(|all| cib.children(all));
-    let members = nodes.filter(|&node| cib.attr(node, "type").is_none_or(|kind| kind == "member"));
-    members.filter_map(|node| Some((cib.id(node)?.parse().ok()?, cib.attr(node, "uname")?)))
 }
 
 impl Services {
@@ -427,38 +409,4 @@ impl Services {
             }
         }
     }
-}
-
-/// A message of each kind, for the test that pins their bytes.
-#[cfg(test)]
-pub(crate) fn samples() -> Vec<Message> {
-    use harness_ownership::{Limit, Operation, Outcome, Task};
-    let mut record = Record::new(member(1), 7);
-    let mut contents = vec![Content::WithoutIntroduction([2].into()), Content::Refused(Box::new(Dispute::sample()))];
-    let (task, guests) = (Task::MigrateTo("guest".into()), vec![("vm".into(), "guest".into())]);
-    let migration = Operation { call: 1, machine: member(1), resource: "db".into(), task, guests };
-    let view = |id| View { id, sequence: 4, members: [member(1)].into(), stayed: [member(1)].into() };
-    let steps: [&dyn Fn(&mut Record); 10] = [
-        &|record| record.handle_view(view(1)),
-        &Record::enter,
-        &|record| record.request(migration.clone(), Some(Limit::ONE)),
-        &|record| record.handle_result(&migration, Outcome::Migrated),
-        &|record| record.handle_fencing_began("f".into(), member(2)),
-        &|record| record.handle_view(view(2)),
-        &|record| record.handle_result(&migration, Outcome::Stopped),
-        &|record| record.handle_connected("far".into()),
-        &Record::leave,
-        &|record| record.declare_down(member(2)),
-    ];
-    record.handle_quorum(true);
-    for step in steps {
-        step(&mut record);
-        while let Some(output) = record.poll_output() {
-            if let Output::Broadcast(message) = output {
-                record.handle_message(&member(1), message.clone());
-                contents.push(Content::Record(message));
-            }
-        }
-    }
-    contents.into_iter().map(Message).collect()
 }

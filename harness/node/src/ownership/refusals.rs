@@ -1,15 +1,15 @@
 //! Reports refused operations, and makes the coordinator learn the truth ([OW-8]).
 
-use super::{Content, configured_members, member, member_id};
+use super::{member, member_id};
 use crate::RefusalReason::{Claims, Membership};
+use crate::cib::configured_members;
+use crate::wire::ownership::{Content, Dispute, Obstacle};
 use crate::{NodeEvent, RefusedOperation, Services};
 use cib_core::xml::Document;
 use harness_ownership::{Name, Refusal, Role};
 use policy_core::coordinator::attributes::Request;
 use policy_core::coordinator::controller::Operation;
 use policy_core::display::report::REFUSED;
-use policy_core::scheduler::graph::Primitive;
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -19,24 +19,6 @@ const LIFETIME: Duration = Duration::from_secs(120);
 const CONNECT_TIME: Duration = Duration::from_secs(10);
 /// How often obstacles are reviewed. A change of the node list starts no plan by itself.
 const REVIEW_INTERVAL: Duration = Duration::from_secs(5);
-
-/// A machine, with the resource that it has a claim on; without one if it is not accounted for.
-type Obstacle = (Name, Option<Name>);
-
-/// Tells all members what is in the way of an operation.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct Dispute {
-    agent: Primitive,
-    obstacles: Vec<Obstacle>,
-}
-
-#[cfg(test)]
-impl Dispute {
-    pub(super) fn sample() -> Self {
-        let agent = Primitive { id: "db".into(), agent: Some("Dummy".into()), ..Primitive::default() };
-        Dispute { agent, obstacles: vec![(member(2), Some("db".into())), (member(3), None)] }
-    }
-}
 
 #[derive(Clone, Debug, Default)]
 pub(super) struct Refusals {

@@ -4,23 +4,22 @@
 //! and the CIB follows Pacemaker's replication protocol (`replication`). The node also stays in its own group, where
 //! Metronome nodes exchange introductions and journals. `negotiation` selects the protocol.
 
-pub mod codec;
 mod negotiation;
 mod rebooted;
 mod replication;
 #[cfg(test)]
 mod tests;
-pub(crate) mod unsupported;
+mod unsupported;
 
+pub use crate::pacemaker::codec;
 pub(crate) use negotiation::Neighbours;
 
-use crate::ring::Parcel;
+use crate::pacemaker::codec::{Asked, Codec, Group, Heard, Scene, Tool};
 use crate::services::Writer;
 use crate::wire::{Envelope, Unread};
-use crate::{Asker, Event, Services, Wish};
+use crate::{Asker, Event, Parcel, Services, Wish};
 use bytes::Bytes;
 use cib_core::cib::peer::Release;
-use codec::{Asked, Codec, Group, Heard, Scene, Tool};
 use policy_core::coordinator::attributes;
 use policy_core::coordinator::controller::{self, CibWrite, FeatureSet, NodeId, Receiver};
 use std::time::Duration;

@@ -11,9 +11,9 @@
 //! | that the upgrade was confirmed | switches to its own protocol permanently, at the same message as all others |
 
 use super::Peers;
-use super::codec::Codec;
+use crate::pacemaker::codec::Codec;
 use crate::services::Writer;
-use crate::upgrade::STAY_DOWN;
+use crate::supervisor::STAY_DOWN;
 use crate::wire::Envelope;
 use crate::{Services, Wish};
 use cib_core::cib::peer::Release;

@@ -3,8 +3,8 @@
 //! A Pacemaker coordinator applies the result to the running node: it drops its join and deletes its history
 //! ([PP-8.9]). So nothing may run here before that result, and the node must ask to join again after it.
 
-use super::codec::{DEFAULT_FENCING_TIMEOUT_MS, Group};
 use crate::Services;
+use crate::pacemaker::codec::{DEFAULT_FENCING_TIMEOUT_MS, Group};
 use crate::wire::Envelope;
 use agents::fencer::Record;
 use bytes::Bytes;

@@ -1,8 +1,8 @@
 //! This node's side of Pacemaker's CIB replication ([PP-6]): requests, full synchronisation during a join, and digest
 //! comparison.
 
-use super::codec::{Client, Group, Manager};
 use crate::Services;
+use crate::pacemaker::codec::{Client, Group, Manager};
 use cib_core::cib::{Code, Operation, Request, Version};
 use cib_core::replica::MemberId;
 use cib_core::xml::Document;
@@ -76,7 +76,7 @@ impl Services {
     pub(super) fn receive_from_manager(&mut self, now: Duration, from: NodeId, message: Manager) {
         match message {
             Manager::Request(client, request) => self.carry_out(now, from, client, &request),
-            _ if !self.is_beside_pacemaker() || self.ending == Some(crate::upgrade::STAY_DOWN) => {}
+            _ if !self.is_beside_pacemaker() || self.ending == Some(crate::supervisor::STAY_DOWN) => {}
             Manager::Copy { client, repairs, document } => {
                 self.take_copy(now, from, &client, repairs.is_some(), *document)
             }

@@ -1,15 +1,11 @@
 //! Configuration that either Metronome or Pacemaker does not support in a mixed cluster.
 
 use crate::Services;
+use crate::pacemaker::{BUNDLES, GUESTS, remote_resources};
 use cib_core::options::cluster_option;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::Report;
 
-/// The resources that need a connection to Pacemaker Remote: remote nodes, guests, and bundles with a service inside.
-const REMOTES: &str = "//resources//primitive[(@provider='pacemaker' and @type='remote') or \
-    @template = //resources/template[@provider='pacemaker' and @type='remote']/@id]";
-const GUESTS: &str = "//resources//primitive[meta_attributes/nvpair[@name='remote-node']]";
-const BUNDLES: &str = "//resources/bundle[primitive]";
 /// Resources of the classes that Pacemaker 3 has removed.
 const OF_OLD_CLASSES: &str = "//resources//primitive[@class='nagios' or @class='upstart']";
 
@@ -48,12 +44,6 @@ impl Services {
             self.call_attention(text);
         }
     }
-}
-
-/// The ids of the remote nodes, guests and bundles that need a connection to `pacemaker-remoted`.
-pub fn remote_resources(doc: &Document) -> Vec<&str> {
-    let found = [REMOTES, GUESTS, BUNDLES].into_iter().flat_map(|xpath| doc.select(xpath));
-    found.filter_map(|found| doc.id(found.element()?)).collect()
 }
 
 fn complaints(doc: &Document, pacemaker_remote: bool) -> Vec<String> {

@@ -1,12 +1,9 @@
 //! The cluster node's side of connections to remote hosts: turns requests of the controller into messages, and answers
 //! back.
 
-use crate::inventory::Observation;
-use crate::remote::{
-    FromRemote, Introduction, Later, RemoteEvent, RemoteOutput, ToRemote, Unread, decode, encode, pacemaker,
-};
-use crate::supervisor::Resource;
-use crate::{Output, Services};
+use crate::inventory::{Observation, Resource};
+use crate::remote::{FromRemote, Introduction, Later, ToRemote, Unread, decode, encode, pacemaker};
+use crate::{Output, RemoteEvent, RemoteOutput, Services};
 use policy_core::coordinator::controller::{AgentKey, RemoteCommand, RemoteInput};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -22,7 +22,7 @@
 //! **To change a kind**, append a new field to its struct, and read it with [`field`], which gives `None` if an older
 //! sender leaves it out. **To retire a kind**, stop sending it; its name is never used again.
 
-use crate::supervisor::Resource;
+use crate::inventory::Resource;
 use crate::wire::{MAX_NAME_LEN, encoded};
 use agents::executor::ToleratedTimeout;
 use agents::transcript::Transcript;

@@ -12,9 +12,9 @@ pub use message::{FORMAT, Introduction};
 pub(super) use message::{FromRemote, Later, ToRemote, Unread, decode, encode};
 
 use crate::inventory::{self, Inventory, Observation};
-use crate::services::metadata_runs::MetadataRuns;
-use crate::services::translate;
+use crate::metadata_runs::MetadataRuns;
 use crate::supervisor::{self, NodeState};
+use crate::translate;
 use agents::executor::{self, Executor, KillScope, Orphan};
 use agents::standard::{Call, Exit, RunId};
 use agents::transcript::Transcript;
@@ -204,7 +204,7 @@ impl RemoteExecutor {
     /// The next change of the inventory. Record all of them before the next output is carried out.
     #[doc(hidden)]
     pub fn poll_inventory(&mut self) -> Option<supervisor::Message> {
-        inventory::poll_change(&mut self.inventory)
+        supervisor::poll_change(&mut self.inventory)
     }
 
     /// [Adopts](Executor::adopt) an agent that an earlier process has left on this host. Call this at the start.

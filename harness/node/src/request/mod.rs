@@ -9,7 +9,7 @@ pub(crate) mod records;
 mod status_protection;
 
 use crate::agent_writes::PROMOTED_AGENT;
-use crate::ownership::configured_members;
+use crate::cib::{configured_members, node_attribute};
 use crate::services::work::Task;
 use crate::services::{OWN_CLIENT, Writer};
 use crate::{Asker, Cleanup, Services};
@@ -581,22 +581,6 @@ impl Services {
         }
         self.submit_for_client(now, Writer::Tool { number, durable }, request);
     }
-}
-
-/// Sets or removes a permanent attribute of a node.
-pub(crate) fn node_attribute(id: &str, node: &str, remote: bool, name: &str, value: Option<&str>) -> CibWrite {
-    let set = sanitize_id(&format!("nodes-{id}"));
-    let pair = sanitize_id(&format!("{set}-{name}"));
-    let Some(value) = value else {
-        return CibWrite::Delete { xpath: format!("//nodes/node[@id='{id}']//nvpair[@id='{pair}']") };
-    };
-    CibWrite::merge("nodes", |doc, root| {
-        let element = doc.append_with(root, "node", &[("id", id), ("uname", node)]);
-        if remote {
-            doc.set_attr(element, "type", "remote");
-        }
-        pairs::put(doc, element, "instance_attributes", &set, name, value);
-    })
 }
 
 /// Does what `crm site ticket VERB` does, in this second of the calendar.

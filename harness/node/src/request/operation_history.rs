@@ -1,13 +1,13 @@
 //! Changes that administrators make to the histories of resources: simulated failures and clean-ups ([CT-6.7],
 //! [CT-6.8]).
 
+use crate::cib::agent_in;
 use crate::services::Writer;
 use crate::{RequestError, Services};
 use cib_core::cib::screen::is_down;
-use cib_core::xml::Document;
 use policy_core::coordinator::attributes;
 use policy_core::coordinator::controller::{self, CibWrite};
-use policy_core::scheduler::graph::{Place, Primitive};
+use policy_core::scheduler::graph::Place;
 use std::time::Duration;
 
 impl Services {
@@ -103,16 +103,4 @@ impl Services {
         names.dedup();
         names
     }
-}
-
-/// The agent of a resource, from its configuration or else its history.
-pub(crate) fn agent_in(doc: &Document, resource: &str) -> Option<Primitive> {
-    let find = |elements: &[&str], id: &str| {
-        doc.descendants(doc.root()).find(|&n| doc.id(n) == Some(id) && elements.contains(&doc.name(n)))
-    };
-    let known = find(&["primitive", "lrm_resource"], resource)?;
-    let template = doc.attr(known, "template").and_then(|id| find(&["template"], id));
-    let text = |name| doc.attr(template.unwrap_or(known), name).map(str::to_owned);
-    let (class, provider, agent) = (text("class"), text("provider"), text("type"));
-    Some(Primitive { element: "primitive".to_owned(), id: resource.to_owned(), long_id: None, class, provider, agent })
 }

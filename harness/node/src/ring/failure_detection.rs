@@ -1,7 +1,6 @@
 //! Selects the failure detection signals on which the ring acts before its timers expire.
 
-use crate::ring::Wish;
-use crate::{Services, fencing};
+use crate::{Services, Wish};
 use cib_core::rules::is_true;
 use harness_ownership::Role;
 use totem_core::member::Signs;
@@ -12,7 +11,7 @@ const SUPERVISED: u32 = 2;
 
 impl Services {
     pub(crate) fn is_fencing_enabled(&self) -> bool {
-        fencing::option(self.cib(), &["fencing-enabled", "stonith-enabled"]).is_none_or(|text| is_true(Some(text)))
+        crate::cib::option(self.cib(), &["fencing-enabled", "stonith-enabled"]).is_none_or(|text| is_true(Some(text)))
     }
 
     /// Tells the ring which signals to act on, after a change of the group or the configuration.
@@ -58,6 +57,6 @@ impl Services {
         let (cib, id) = (self.cib(), self.config.id);
         let mut nodes = cib.path(cib.root(), &["configuration", "nodes"]).into_iter().flat_map(|all| cib.children(all));
         let own = nodes.find(|&node| cib.id(node).and_then(|it| it.parse().ok()) == Some(id));
-        own.is_some_and(|node| is_true(fencing::value(cib, node, "instance_attributes", "standby")))
+        own.is_some_and(|node| is_true(crate::cib::value(cib, node, "instance_attributes", "standby")))
     }
 }

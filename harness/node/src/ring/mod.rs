@@ -5,7 +5,7 @@ pub(crate) mod mismatches;
 pub(crate) mod waiting;
 
 use crate::event::Order;
-use crate::peers::codec::Group;
+use crate::pacemaker::codec::Group;
 use crate::wire::Stamp;
 use crate::{Event, EventOr, NodeEvent};
 use bytes::Bytes;

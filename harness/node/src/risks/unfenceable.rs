@@ -4,7 +4,7 @@
 //! own warnings.
 
 use super::Unfenceable;
-use crate::fencing::{levels, node_attributes, option, watchdog, without_histories};
+use crate::cib::{WATCHDOG_OPTION, levels, node_attributes, option, without_histories};
 use agents::fencer::{Targets, WATCHDOG_AGENT, WATCHDOG_DEVICE, levels_of};
 use cib_core::quoting::crm_command;
 use cib_core::xml::Document;
@@ -189,7 +189,7 @@ impl Search<'_> {
     fn has_watchdog(&self, target: &str) -> bool {
         let is_pacemaker = || option(self.cib, &["dc-version"]).is_some_and(|it| !it.ends_with("-metronome"));
         let limit = self.state.devices.get(WATCHDOG_DEVICE).filter(|device| !device.is_disabled);
-        option(self.cib, &watchdog::OPTION).is_some_and(|it| cib_core::rules::parse_milliseconds(it) != Ok(0))
+        option(self.cib, &WATCHDOG_OPTION).is_some_and(|it| cib_core::rules::parse_milliseconds(it) != Ok(0))
             && (self.state.members.contains_key(target) || is_pacemaker())
             && limit.is_none_or(|device| device.targets.may_include(target))
     }

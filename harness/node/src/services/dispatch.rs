@@ -1,11 +1,11 @@
 //! Passes the controller's requests to the executor, to executors of remote hosts and to the fencer, and their results
 //! back.
 
+use super::Services;
 use crate::inventory::{self, Observation};
 use crate::remote::ToRemote;
-use crate::services::translate;
 use crate::wire::Envelope;
-use crate::{Output, Reply, Services, request};
+use crate::{Output, Reply, request, translate};
 use agents::{executor, fencer};
 use harness_ownership::Outcome;
 use policy_core::coordinator::controller;

@@ -1,30 +1,31 @@
 //! The components of a node above its ring, and their state.
 
+mod deprecated;
 mod dispatch;
 mod forced_stop;
-pub(crate) mod metadata_runs;
+
 mod native_agents;
 pub(crate) mod outputs;
 pub(crate) mod routing;
 mod shutdown;
-pub(crate) mod translate;
+
 pub(crate) mod work;
 
 use crate::fencing::results::JoinTimes;
-use crate::fencing::watchdog;
-use crate::inventory::Machines;
+use crate::fencing::{self, watchdog};
+use crate::machines::Machines;
+use crate::metadata_runs::MetadataRuns;
 use crate::ownership::Ownership;
 use crate::peers::{Neighbours, Peers};
 use crate::remote::connections;
 use crate::request::records::Records;
 use crate::ring::mismatches::Mismatches;
 use crate::schedule::Planning;
-use crate::schedule::saved_inputs::{Inputs, SavedInput};
-use crate::services::metadata_runs::MetadataRuns;
+use crate::schedule::saved_inputs::Inputs;
 use crate::storage::durable::Durable;
 use crate::supervisor::{Link, Notices};
 use crate::{
-    Asker, CibNews, Event, EventOr, FencingReply, NodeConfig, NodeEvent, Output, Status, Wish, Work, fencing, storage,
+    Asker, CibNews, Event, EventOr, FencingReply, NodeConfig, NodeEvent, Output, SavedInput, Wish, Work, storage,
     upgrade,
 };
 use agents::executor::{self, Executor, KillScope};
@@ -62,6 +63,17 @@ pub(crate) enum Writer {
         /// Whether the answer waits until the change is on disk.
         durable: bool,
     },
+}
+
+/// The state of a node.
+#[derive(Clone, Debug)]
+pub struct Status {
+    /// The node's controller.
+    pub controller: controller::Status,
+    /// The ring: representative and sequence.
+    pub ring: String,
+    /// Whether its partition has quorum.
+    pub quorate: bool,
 }
 
 /// Everything of a node above its ring: its copy of the CIB, controller, attribute manager, executor and fencer.

@@ -1,8 +1,65 @@
 //! All outputs of the services as one stream.
 
+use super::Services;
 use crate::{
-    CibNews, EventOr, FencingReply, Output, Persist, RecordPart, SavedInput, Services, Wanted, Wish, Work, supervisor,
+    CibNews, Event, EventOr, FencingReply, Persist, RecordPart, RemoteOutput, Reply, SavedInput, Wanted, Wish, Work,
+    supervisor,
 };
+use agents::executor::KillScope;
+use agents::standard::{Call, RunId};
+use bytes::Bytes;
+use std::net::SocketAddr;
+use totem_core::member;
+
+/// Something the driver has to do, in order.
+#[derive(Clone, Debug)]
+pub enum Output {
+    /// Send a datagram.
+    Transmit {
+        /// Over this link.
+        link: usize,
+        /// To this address.
+        to: SocketAddr,
+        /// The datagram's content.
+        datagram: Bytes,
+    },
+    /// One step of writing a file, to be finished before the outputs that follow.
+    Persist(Persist),
+    /// Run an agent; its result goes to [`Node::handle_exit`](crate::Node::handle_exit).
+    Run(Call),
+    /// Kill an agent; its result is still expected.
+    Kill {
+        /// The run to kill.
+        run: RunId,
+        /// The whole process group, or the process alone.
+        scope: KillScope,
+    },
+    /// Open, use or close a connection to a remote host.
+    Remote {
+        /// Name of the remote node.
+        remote: String,
+        /// What to do.
+        output: RemoteOutput,
+    },
+    /// An event to log.
+    Event(Event),
+    /// Updates for the tools and logs of the ring: keys, votes, requests of the configuration service.
+    Member(member::Output),
+    /// A request that had a number has ended.
+    Reply {
+        /// The caller's number.
+        number: u64,
+        /// The request's result.
+        reply: Reply,
+    },
+    /// The cluster software has ended.
+    Exit {
+        /// Exit code of the controller: 0 normal, 1 error, 100 stay down.
+        code: u8,
+    },
+    /// Reset the machine at once.
+    Reset,
+}
 
 /// What the driver has to do for [`Services`] that are driven apart from their ring member, in order.
 #[derive(Debug)]

@@ -1,13 +1,13 @@
 //! Routes outputs between the components of a node until all are drained.
 
+use super::Services;
 use crate::event::Order;
-use crate::peers::codec::Group;
+use crate::pacemaker::codec::Group;
 use crate::remote::ToRemote;
-use crate::ring::{Parcel, waiting};
+use crate::ring::waiting;
 use crate::services::Writer;
-use crate::services::translate;
 use crate::wire::{Envelope, Message, Stamp, Unread};
-use crate::{Event, Output, RemoteEvent, Reply, Services, Wish, storage};
+use crate::{Event, Output, Parcel, RemoteEvent, Reply, Wish, storage, translate};
 use agents::fencer;
 use agents::standard::{Exit, RunId};
 use bytes::Bytes;

@@ -1,13 +1,10 @@
 //! Keeps a node whose state directory comes from another cluster out of this one ([CB-14.9]).
 
-use crate::upgrade::STAY_DOWN;
+use crate::config::REMEDY;
+use crate::supervisor::STAY_DOWN;
 use crate::{NodeConfig, NodeError, Services, Stored};
 use cib_core::replica::store;
 use cib_core::replica::{ClusterId, Conflict, Label, MemberId};
-
-/// What to do on a node that has another cluster's state directory.
-pub(crate) const REMEDY: &str =
-    "move the state directory away and start the node again: it then takes the configuration from the other members";
 
 /// The name in a label whose document an administrator has left without `cluster-name`, as `pcs cluster rename` does.
 pub(super) const ANY_NAME: &str = "(unnamed)";

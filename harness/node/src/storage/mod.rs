@@ -7,7 +7,6 @@ pub mod starting_cib;
 
 use crate::{Event, NodeError, NodeEvent};
 use cib_core::replica::store::{Finding, Stored as CibFile, initial_files};
-use cib_core::xml::Document;
 
 pub use cib_core::replica::store::Step as Persist;
 
@@ -104,17 +103,6 @@ impl Stored {
             _ => Ok(self.files.clone()),
         }
     }
-}
-
-/// A copy of a CIB without its status.
-pub(crate) fn configuration_of(from: &Document) -> Document {
-    let mut cib = Document::new("cib");
-    let root = cib.root();
-    from.attrs(from.root()).for_each(|(name, value)| cib.set_attr(root, name, value));
-    if let Some(configuration) = from.child(from.root(), "configuration") {
-        cib.copy(root, from, configuration);
-    }
-    cib
 }
 
 /// What to tell the administrator about a file when the node starts.

@@ -1,8 +1,8 @@
 //! The node's side: tells the supervisor of the inventory, the configuration and the running agents.
 
 use super::{Configuration, ExitReason, Message, NodeState, Notice};
-use crate::ring::Wish;
-use crate::{Services, inventory};
+use crate::cib::configuration_of;
+use crate::{Services, Wish, inventory};
 use agents::executor::Orphan;
 use agents::standard::{Call, RunId};
 use std::collections::{BTreeSet, VecDeque};
@@ -102,8 +102,7 @@ impl Services {
         if std::mem::replace(&mut self.supervisor.sent_last, is_last) != is_last {
             return Some(Message::LastOfTwo(is_last));
         }
-        inventory::poll_change(&mut self.machines.own.inventory)
-            .or_else(|| self.supervisor.messages.as_mut()?.pop_front())
+        super::poll_change(&mut self.machines.own.inventory).or_else(|| self.supervisor.messages.as_mut()?.pop_front())
     }
 
     /// What a node sends itself when it [stays down](ExitReason::StaysDown), before it leaves the ring. The coordinator
@@ -133,7 +132,7 @@ impl Services {
         Configuration {
             id: self.config.id,
             name: self.config.name.clone(),
-            cib: crate::storage::configuration_of(self.cib()).write(),
+            cib: configuration_of(self.cib()).write(),
             utc_offset: self.planning.utc_offset,
             beside_pacemaker: self.is_beside_pacemaker(),
         }

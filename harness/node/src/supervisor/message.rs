@@ -1,22 +1,10 @@
 //! What a node tells its supervisor. Both run the same release, but [recorded](Message::is_recorded) messages are a
 //! stored format.
 
-use agents::standard::{AgentName, Parameters, RunId};
+use crate::inventory::{Inventory, Resource};
+use agents::standard::RunId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-
-/// A resource that may be active on this machine.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Resource {
-    pub(crate) agent: AgentName,
-    /// Those with which it was started or found.
-    pub(crate) parameters: Parameters,
-    /// Whether it may be promoted.
-    pub(crate) promoted: bool,
-    /// Whether a live migration may still bring it here. Then the parameters are those of `migrate_to`.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub(crate) incoming: bool,
-}
 
 /// What the scheduler needs to plan a shutdown of this node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -133,4 +121,15 @@ impl NodeState {
     pub fn resources(&self) -> impl Iterator<Item = (String, Resource)> {
         self.resources.iter().map(|(name, resource)| (name.clone(), resource.clone()))
     }
+}
+
+/// The exit code of a node that must not be restarted automatically.
+pub(crate) const STAY_DOWN: u8 = 100;
+
+/// The next change to record.
+pub(crate) fn poll_change(inventory: &mut Inventory) -> Option<Message> {
+    Some(match inventory.poll_change()? {
+        (name, Some(entry)) => Message::Active(name.to_string(), Resource::of(entry)),
+        (name, None) => Message::Inactive(name.to_string()),
+    })
 }

@@ -15,10 +15,12 @@ mod stop;
 #[cfg(test)]
 mod tests;
 
+pub use crate::inventory::Resource;
 pub(crate) use link::Link;
 pub use link::changes_resource;
 pub use machine::{Output, Supervisor};
-pub use message::{Configuration, ExitReason, Message, NodeState, Resource};
+pub use message::{Configuration, ExitReason, Message, NodeState};
+pub(crate) use message::{STAY_DOWN, poll_change};
 pub use notice::Notice;
 pub(crate) use notice::Notices;
 pub(crate) use stop::StopPlan;

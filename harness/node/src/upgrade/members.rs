@@ -1,55 +1,14 @@
 //! What a node knows of the other nodes' releases.
 
-use super::super::wire::Unread;
 use super::status::{Release, Status};
+use crate::wire::{Introduction, Unread};
+use crate::{NodeConfig, NodeError};
 use policy_core::coordinator::controller::Formats;
-use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 /// The maximum number of kinds of unreadable messages that are logged for one sender.
 const MAX_KINDS: usize = 16;
-
-/// The sender's release. Every member sends it to the group whenever a node joins.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Introduction {
-    /// The incarnation of the sender.
-    pub(crate) incarnation: u32,
-    /// The sender's release.
-    pub(crate) release: String,
-    /// The oldest format that it speaks.
-    pub(crate) oldest: u32,
-    /// The newest format that it speaks.
-    pub(crate) newest: u32,
-    /// The format that the cluster was confirmed for, as far as the sender knows.
-    pub(crate) confirmed: u32,
-    /// Features of the program that embeds the engine on the sender.
-    pub(crate) features: Vec<String>,
-    /// Whether it supports what large clusters send: batched requests, probes that are sent ahead, and compressed
-    /// messages. This is the second field of the body.
-    #[serde(skip)]
-    pub(crate) reads_bulk: bool,
-    /// Whether it knows concurrent transitions. This is the third field.
-    #[serde(skip)]
-    pub(crate) concurrent_transitions: bool,
-    /// Whether it keeps an ownership record. This is the fourth field.
-    #[serde(skip)]
-    pub(crate) ownership: bool,
-    /// Whether it announces migrations, stores promises, and probes at the end of maintenance. This is the fifth field.
-    #[serde(skip)]
-    pub(crate) inventory: bool,
-}
-
-/// An administrator has confirmed the upgrade: the cluster gives up older formats.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Confirmation {
-    /// The format that is confirmed.
-    pub(crate) format: u32,
-    /// Nodes that are gone permanently and need not be upgraded.
-    pub(crate) without: Vec<String>,
-}
 
 /// A member that has introduced itself.
 #[derive(Clone, Debug)]
@@ -74,6 +33,18 @@ pub(crate) struct Members {
 }
 
 impl Members {
+    /// The message formats this node speaks, and the one that its cluster was confirmed for.
+    pub(crate) fn of(config: &NodeConfig, confirmed: u32) -> Result<Self, NodeError> {
+        if config.emulates_pacemaker() {
+            return Ok(Members::new(config.id, &config.release, &[], &(1..=1), 1));
+        }
+        let newest = *config.formats.end();
+        if confirmed > newest {
+            return Err(NodeError::TooOld { confirmed, newest });
+        }
+        Ok(Members::new(config.id, &config.release, &config.features, &config.formats, confirmed))
+    }
+
     pub(crate) fn new(
         me: u32,
         release: &str,

@@ -32,16 +32,13 @@ mod status;
 
 pub use status::{Refusal, Release, Status, Waits};
 
-pub(super) use members::{Confirmation, Introduction, Members};
-pub(super) use status::PACEMAKERS;
+pub(crate) use members::Members;
 
 use crate::Services;
-use crate::wire::{Envelope, Message, Stamp, Unread};
+use crate::supervisor::STAY_DOWN;
+use crate::wire::{Confirmation, Envelope, Message, PACEMAKERS, Stamp, Unread};
 use policy_core::coordinator::controller;
 use std::time::Duration;
-
-/// The exit code of a node that must not be restarted automatically.
-pub(super) const STAY_DOWN: u8 = 100;
 
 impl Services {
     /// The releases and message formats of all nodes, and what keeps the upgrade from being confirmed.

@@ -1,11 +1,9 @@
 //! The state of an upgrade, as administrators see it.
 
+use crate::wire::PACEMAKERS;
 use serde::{Deserialize, Serialize};
 use std::fmt;
 use std::ops::RangeInclusive;
-
-/// The number of Pacemaker's protocol among the message formats.
-pub(crate) const PACEMAKERS: u32 = 0;
 
 /// One node and what it runs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,3 +1,4 @@
+use crate::wire::Introduction;
 use std::collections::BTreeMap;
 
 use super::*;

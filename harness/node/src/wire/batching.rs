@@ -4,20 +4,10 @@
 //! each resource on each node.
 
 use crate::Services;
-use crate::wire::{Envelope, Message, Stamp};
+use crate::wire::{Envelope, Message, Orders, Stamp};
 use policy_core::coordinator::FEW_MEMBERS;
 use policy_core::coordinator::controller::{self, NodeId, Receiver};
-use serde::{Deserialize, Serialize};
 use std::time::Duration;
-
-/// A batch of operation requests for one node, which handles them as separate messages. Batches are sent only if all
-/// members have announced support for them.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Orders {
-    pub(crate) to: NodeId,
-    pub(crate) all: Vec<controller::Message>,
-}
 
 impl Services {
     /// Sends a message of the controller. Operation requests may be batched until [`Services::send_orders`].

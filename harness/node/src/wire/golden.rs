@@ -303,11 +303,11 @@ fn written(format: u32) -> Vec<String> {
         ("orders".to_owned(), Message::Orders(orders())),
         ("introduction-ownership".to_owned(), Message::Introduction(newest.clone())),
     ];
-    let ownership = crate::ownership::samples().into_iter().map(|it| ("ownership".to_owned(), Message::Ownership(it)));
+    let ownership = super::ownership::samples().into_iter().map(|it| ("ownership".to_owned(), Message::Ownership(it)));
     let inventory =
         [("introduction-inventory".to_owned(), Message::Introduction(Introduction { inventory: true, ..newest }))];
-    let migration = crate::inventory::migrations::samples().map(|it| ("migration".to_owned(), Message::Migration(it)));
-    let watchdogs = crate::fencing::promises::samples().map(|it| ("watchdogs".to_owned(), Message::Watchdogs(it)));
+    let migration = super::migration::samples().map(|it| ("migration".to_owned(), Message::Migration(it)));
+    let watchdogs = super::watchdogs::samples().map(|it| ("watchdogs".to_owned(), Message::Watchdogs(it)));
     let newer = newer.into_iter().chain(ownership).chain(inventory).chain(migration).chain(watchdogs);
     let all = first.chain(newer.filter(|_| format > 1));
     let hex = |bytes: Vec<u8>| bytes.iter().map(|b| format!("{b:02x}")).collect::<String>();

@@ -34,13 +34,20 @@
 
 pub(crate) mod batching;
 pub(crate) mod decode_cache;
+pub(crate) mod migration;
+mod orders;
+pub(crate) mod ownership;
 mod packed;
+pub(crate) mod records;
+mod releases;
+pub(crate) mod watchdogs;
+
+pub(crate) use orders::Orders;
+pub(crate) use records::{Finding, Inquiry};
+pub(crate) use releases::{Confirmation, Introduction, PACEMAKERS};
 
 use self::packed::Packed;
-use crate::ownership;
-use crate::request::records::{Finding, Inquiry};
-use crate::upgrade::{Confirmation, Introduction};
-use crate::wire::batching::Orders;
+
 use policy_core::coordinator::{attributes, controller};
 use serde::{Deserialize, Serialize};
 
@@ -74,9 +81,9 @@ pub enum Message {
     /// Between ownership records.
     Ownership(ownership::Message),
     /// Between the two ends of a live migration.
-    Migration(crate::inventory::migrations::Message),
+    Migration(migration::Message),
     /// About the promises of watchdogs.
-    Watchdogs(crate::fencing::promises::Message),
+    Watchdogs(watchdogs::Message),
 }
 
 /// The kinds of format 1. This enum is closed: its numbers are on the wire.

@@ -2,7 +2,7 @@
 
 mod rebooted;
 
-use super::codec::{Group, framed, unframed};
+use crate::pacemaker::codec::{Group, framed, unframed};
 use crate::ring::Parcel;
 use crate::{Event, Node, NodeConfig, Output, Persist, Services, Stored, Wish};
 use bytes::Bytes;
@@ -45,7 +45,7 @@ fn processes(nodes: &[u32]) -> Vec<Address> {
 
 /// The sample that contains this.
 fn sample(part: &str) -> (Group, &'static str) {
-    let line = include_str!("../codec/samples.txt").lines().find(|line| line.contains(part)).unwrap();
+    let line = include_str!("../../pacemaker/codec/samples.txt").lines().find(|line| line.contains(part)).unwrap();
     let (group, text) = line.split_once(' ').unwrap();
     (Group::named(&GroupName::new(format!("{group}\0")).unwrap()).unwrap(), text)
 }

@@ -1,8 +1,8 @@
 //! The XML of commands, and of their results [PP-18.3], [PP-18.4].
 
-use crate::peers::codec::Unreadable;
-use crate::peers::codec::element::{Draft, Element};
-use crate::services::translate;
+use crate::pacemaker::codec::Unreadable;
+use crate::pacemaker::codec::element::{Draft, Element};
+use crate::translate;
 use policy_core::coordinator::controller::{Operation, Report};
 use policy_core::coordinator::transition::TransitionKey;
 use policy_core::scheduler::graph::Primitive;
@@ -97,7 +97,7 @@ pub(super) fn cancel(operation: &Recurring) -> Draft {
 
 pub(super) fn describe(id: &str) -> Draft {
     let data = resource(id).with("lrmd_rsc_action", "meta-data").with("lrmd_rsc_interval", 0);
-    let data = data.with("lrmd_timeout", crate::services::metadata_runs::TIMEOUT.as_millis());
+    let data = data.with("lrmd_timeout", crate::metadata_runs::TIMEOUT.as_millis());
     command("lrmd_rsc_exec", 0, &data.child(Draft::new("attributes")))
 }
 

@@ -1,7 +1,7 @@
 //! Splits the byte stream into messages [PP-18.2].
 
 use super::text;
-use crate::peers::codec::Unreadable;
+use crate::pacemaker::codec::Unreadable;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use cib_core::xml::Document;
 

@@ -1,7 +1,7 @@
 //! The messages that forward the local sockets of a remote host [PP-18.6].
 
-use crate::peers::codec::Unreadable;
-use crate::peers::codec::element::{Draft, Element};
+use crate::pacemaker::codec::Unreadable;
+use crate::pacemaker::codec::element::{Draft, Element};
 use cib_core::xml::{Document, Style};
 
 /// What a program on the host has done.

@@ -11,13 +11,13 @@ mod receive;
 mod tests;
 mod text;
 
-pub use crate::peers::unsupported::remote_resources;
+pub use crate::pacemaker::remote_resources;
 pub use frame::{HEADER, frame};
 pub use ipc::{FromProgram, IpcRequest, ToProgram};
 
 use super::{FromRemote, Later, ToRemote, decode, encode};
-use crate::peers::codec::Unreadable;
-use crate::peers::codec::element::Draft;
+use crate::pacemaker::codec::Unreadable;
+use crate::pacemaker::codec::element::Draft;
 use bytes::Bytes;
 use cib_core::xml::Style;
 use commands::Recurring;

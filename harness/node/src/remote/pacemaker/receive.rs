@@ -2,9 +2,9 @@
 
 use super::commands::{self, Recurring};
 use super::{Client, Error, FromProgram, Job, Output, Request, ToProgram, ipc};
-use crate::peers::codec::element::Element;
+use crate::pacemaker::codec::element::Element;
 use crate::remote::{FromRemote, Introduction, Later};
-use crate::services::translate;
+use crate::translate;
 use agents::standard::Metadata;
 use policy_core::coordinator::controller::{Operation, Report, op_status};
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! A client and a scripted daemon.
 
 use super::*;
-use crate::peers::codec::element::Element;
+use crate::pacemaker::codec::element::Element;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::op_status;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! Reads the daemon's XML, which is not well-formed for every text that an agent can print [PP-18.8].
 
-use crate::peers::codec::Unreadable;
+use crate::pacemaker::codec::Unreadable;
 use cib_core::xml::{Document, Limits, escape_attribute, storable};
 
 /// The attributes with an agent's text. They come after all that identifies an operation and its result.

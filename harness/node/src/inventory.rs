@@ -1,7 +1,6 @@
-//! Translates between an inventory, the operations of agents, and the messages in which its entries are recorded.
+//! The entries of an inventory: what the operations of agents prove about them, and the form in which they are recorded.
 
-use crate::services::translate;
-use crate::supervisor::{Message, Resource};
+use crate::translate;
 use agents::executor;
 use agents::standard::{AgentName, Call, Parameters, Standard};
 use harness_ownership::inventory::{Entry, State};
@@ -9,6 +8,7 @@ use harness_ownership::{Outcome, Role};
 use policy_core::coordinator::controller::{Operation, Report, op_status};
 use policy_core::scheduler::graph::Primitive;
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 const META: &str = "CRM_meta_";
@@ -22,7 +22,7 @@ pub(crate) type Inventory = harness_ownership::inventory::Inventory<Definition>;
 /// An agent, with the parameters and meta-attributes of one of its operations.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Definition {
-    pub(super) agent: AgentName,
+    pub(crate) agent: AgentName,
     parameters: Arc<Parameters>,
 }
 
@@ -36,7 +36,7 @@ impl Definition {
     }
 
     /// That of a connection to a remote host, or to the guest in this VM or container.
-    pub(super) fn of_connection(launcher: Option<&str>) -> Self {
+    pub(crate) fn of_connection(launcher: Option<&str>) -> Self {
         let parameters = launcher.map(|it| (format!("{META}container"), it.to_owned())).into_iter().collect();
         let agent =
             AgentName { standard: Standard::Ocf, provider: Some("pacemaker".into()), type_name: "remote".into() };
@@ -47,11 +47,11 @@ impl Definition {
         self.parameters.iter().filter(|(name, _)| is_parameter(name))
     }
 
-    pub(super) fn is_same_service(&self, other: &Definition) -> bool {
+    pub(crate) fn is_same_service(&self, other: &Definition) -> bool {
         self.agent.same(&other.agent) && self.parameters().eq(other.parameters())
     }
 
-    pub(super) fn has_parameter(&self, name: &str, value: &str) -> bool {
+    pub(crate) fn has_parameter(&self, name: &str, value: &str) -> bool {
         self.parameters.get(name).is_some_and(|it| it == value)
     }
 
@@ -66,14 +66,14 @@ impl Definition {
     }
 
     /// Gives an operation this agent and these parameters. It keeps its meta-attributes.
-    pub(super) fn apply_to(&self, operation: &mut Operation) {
+    pub(crate) fn apply_to(&self, operation: &mut Operation) {
         operation.agent = self.primitive(&operation.agent.id);
         operation.parameters.retain(|(name, _)| !is_parameter(name));
         operation.parameters.extend(self.parameters().map(|(name, value)| (name.clone(), value.clone())));
     }
 
     /// A probe that no plan has asked for.
-    pub(super) fn probe(&self, remote: Option<&str>, resource: &str) -> Operation {
+    pub(crate) fn probe(&self, remote: Option<&str>, resource: &str) -> Operation {
         let mut parameters = (*self.parameters).clone();
         parameters.retain(|it, _| !matches!(it.strip_prefix(META), Some("name" | "interval" | "on_fail" | "reprobe")));
         parameters.extend(resource.split_once(':').map(|(_, number)| (format!("{META}clone"), number.to_owned())));
@@ -103,12 +103,12 @@ pub(crate) fn timeout_ms(parameters: &Parameters) -> u64 {
 
 /// The result of an operation on a service.
 pub(crate) struct Observation<'a> {
-    pub(super) resource: &'a str,
-    pub(super) task: &'a str,
+    pub(crate) resource: &'a str,
+    pub(crate) task: &'a str,
     interval_ms: u64,
     rc: i32,
     status: i32,
-    pub(super) definition: Definition,
+    pub(crate) definition: Definition,
 }
 
 impl<'a> Observation<'a> {
@@ -136,7 +136,7 @@ impl<'a> Observation<'a> {
         }
     }
 
-    pub(super) fn is_probe(&self) -> bool {
+    pub(crate) fn is_probe(&self) -> bool {
         self.task == "monitor" && self.interval_ms == 0
     }
 
@@ -216,8 +216,21 @@ pub(crate) fn record_call(inventory: &mut Inventory, call: &Call) {
     }
 }
 
+/// A resource that may be active on this machine.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Resource {
+    pub(crate) agent: AgentName,
+    /// Those with which it was started or found.
+    pub(crate) parameters: Parameters,
+    /// Whether it may be promoted.
+    pub(crate) promoted: bool,
+    /// Whether a live migration may still bring it here. Then the parameters are those of `migrate_to`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) incoming: bool,
+}
+
 impl Resource {
-    pub(super) fn of(entry: &Entry<Definition>) -> Self {
+    pub(crate) fn of(entry: &Entry<Definition>) -> Self {
         Resource {
             agent: entry.definition.agent.clone(),
             parameters: (*entry.definition.parameters).clone(),
@@ -235,14 +248,6 @@ impl Resource {
 }
 
 /// All entries, as they are recorded.
-pub(crate) fn resources(inventory: &Inventory) -> std::collections::BTreeMap<String, Resource> {
+pub(crate) fn resources(inventory: &Inventory) -> BTreeMap<String, Resource> {
     inventory.entries().iter().map(|(name, entry)| (name.to_string(), Resource::of(entry))).collect()
-}
-
-/// The next change to record.
-pub(crate) fn poll_change(inventory: &mut Inventory) -> Option<Message> {
-    Some(match inventory.poll_change()? {
-        (name, Some(entry)) => Message::Active(name.to_string(), Resource::of(entry)),
-        (name, None) => Message::Inactive(name.to_string()),
-    })
 }

@@ -1,37 +1,13 @@
 //! The target of a live migration gets its entry before `migrate_to` runs on the source ([OW-9.1]).
 
-use super::Definition;
+use crate::inventory::Definition;
+use crate::wire::migration::{Content, Message};
 use crate::{Services, wire};
 use harness_ownership::Refusal;
 use harness_ownership::inventory::Entry;
 use policy_core::coordinator::controller::{NodeId, Operation};
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
-
-/// The incarnation of the node that announces a migration, and its number for it.
-type Id = (u32, u64);
-
-/// A message between the two ends of a migration.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Message(Content);
-
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-enum Content {
-    /// To the target, or to the member that is connected to it.
-    Announcement {
-        to: NodeId,
-        id: Id,
-        remote: Option<String>,
-        resource: String,
-        definition: Definition,
-    },
-    Answer {
-        to: NodeId,
-        id: Id,
-        is_recorded: bool,
-    },
-}
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Migrations {
@@ -135,17 +111,4 @@ impl Services {
         }
         later.into_iter().for_each(|operation| self.execute(now, operation));
     }
-}
-
-/// A message of each kind, for the test that pins their bytes.
-#[cfg(test)]
-pub(crate) fn samples() -> [Message; 2] {
-    let agent = agents::standard::AgentName::ocf("heartbeat", "Xen");
-    let definition = serde_json::from_value(serde_json::json!({"agent": agent, "parameters": {"a": "b"}})).unwrap();
-    let (id, remote, resource) = ((300, 7), Some("far".to_owned()), "vm".to_owned());
-    [
-        Content::Announcement { to: 2, id, remote, resource, definition },
-        Content::Answer { to: 1, id, is_recorded: true },
-    ]
-    .map(Message)
 }

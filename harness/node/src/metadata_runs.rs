@@ -1,6 +1,6 @@
 //! Agent runs that fetch meta-data. They are not resource operations.
 
-use crate::services::translate;
+use crate::translate;
 use agents::executor::OUTPUT_LIMIT;
 use agents::standard::{AgentName, Call, Exit, Metadata, RunId, Standard};
 use policy_core::coordinator::controller::{AgentKey, AgentMeta};

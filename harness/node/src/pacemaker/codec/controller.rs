@@ -2,7 +2,7 @@
 
 use super::element::{Draft, Element};
 use super::{Codec, Dialect, Group, Heard, Outgoing, Scene, Unreadable, action};
-use crate::request::operation_history::agent_in;
+use crate::cib::agent_in;
 use crate::wire::Envelope;
 use bytes::Bytes;
 use cib_core::xml::{Document, Style};

@@ -14,7 +14,7 @@ mod manager;
 mod tests;
 
 pub use controller::{Asked, Tool};
-pub(super) use fencer::DEFAULT_TIMEOUT_MS as DEFAULT_FENCING_TIMEOUT_MS;
+pub(crate) use fencer::DEFAULT_TIMEOUT_MS as DEFAULT_FENCING_TIMEOUT_MS;
 pub use fencer::with_result;
 pub use manager::{Client, Manager};
 
@@ -209,7 +209,7 @@ pub struct Codec {
     /// The feature set in the last message between controllers or voters.
     received_feature_set: Option<FeatureSet>,
     /// The sender's version of the CIB, if the last message between managers was a [`Manager::Pong`].
-    pub(super) received_version: Option<Version>,
+    pub(crate) received_version: Option<Version>,
     /// Number of messages sent, by group.
     sent: [u32; 4],
     references: u32,
@@ -310,6 +310,6 @@ pub fn framed(group: Group, from: &str, to: Option<&str>, text: &[u8]) -> Bytes 
 }
 
 #[cfg(test)]
-pub(super) fn unframed(bytes: &[u8]) -> Vec<u8> {
+pub(crate) fn unframed(bytes: &[u8]) -> Vec<u8> {
     Frame::decode(bytes).expect("a frame").text.into()
 }

@@ -2,17 +2,12 @@
 //!
 //! Every operation and result passes the inventory of its machine, before the claims and the controller learn of it.
 
-mod entries;
 pub(crate) mod migrations;
 mod orphans;
 
-pub(crate) use entries::{
-    Definition, Inventory, Observation, poll_change, record_call, resources, role_given_by, timeout_ms,
-};
-
 use crate::Services;
+use crate::inventory::{Definition, Inventory, Observation, Resource, role_given_by};
 use crate::remote::{Later, ToRemote};
-use crate::supervisor::Resource;
 use harness_ownership::Outcome;
 use harness_ownership::inventory::{Entry, State};
 use policy_core::coordinator::controller::{Operation, Report, op_status};

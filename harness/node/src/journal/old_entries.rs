@@ -1,49 +1,7 @@
-//! Recovers typed values from texts, for journals up to release 0.4.0 and for released types that have only a text.
+//! Recovers typed values from the texts of journals up to release 0.4.0.
 
+use crate::event::released::warning;
 use crate::journal::{Edit, Entry, Kind, Severity, Topic};
-use crate::timeline::ATTENTION;
-use crate::{Event, NodeEvent, RefusalReason, RefusedOperation};
-use agents::executor::ToleratedTimeout;
-
-/// The inverse of [`NodeEvent::released`].
-pub(super) fn typed(event: &Event) -> NodeEvent {
-    let typed = if let Event::Warning(text) = event { warning(text) } else { None };
-    typed.unwrap_or_else(|| event.clone().into())
-}
-
-fn warning(text: &str) -> Option<NodeEvent> {
-    let attention = || Some(NodeEvent::Attention(text.strip_prefix(ATTENTION)?.to_owned()));
-    tolerated_timeout(text).or_else(|| refusal(text)).or_else(attention).or_else(|| fencing_cause(text))
-}
-
-fn fencing_cause(text: &str) -> Option<NodeEvent> {
-    let (target, cause) = text.strip_prefix("Node ")?.split_once(" will be fenced: ")?;
-    Some(NodeEvent::FencingCause { target: target.to_owned(), cause: cause.to_owned() })
-}
-
-fn tolerated_timeout(text: &str) -> Option<NodeEvent> {
-    let (subject, rest) = text.strip_prefix("Tolerated a timeout: monitor of ")?.rsplit_once(" took over ")?;
-    let (resource, host) = subject.split_once(" on ")?;
-    let (seconds, rest) = rest.split_once(" s; retry ")?;
-    let (retry, retries) = rest.split_once(" of ")?;
-    let mut timeout = ToleratedTimeout::default();
-    timeout.timeout_ms = (seconds.parse::<f64>().ok()? * 1e3).round() as u64;
-    (timeout.resource, timeout.retry, timeout.retries) = (resource.into(), retry.parse().ok()?, retries.parse().ok()?);
-    Some(NodeEvent::ToleratedTimeout(host.to_owned(), timeout))
-}
-
-fn refusal(text: &str) -> Option<NodeEvent> {
-    let (task, rest) = text.trim_start_matches(ATTENTION).strip_prefix("Refused the ")?.split_once(" of ")?;
-    let (resource, rest) = rest.split_once(" on ")?;
-    let (node, reason) = rest.split_once(": ")?;
-    let reason = match reason.strip_prefix("it may still run on ") {
-        Some(owners) => RefusalReason::Claims(owners.split(", ").map(str::to_owned).collect()),
-        None if reason == "its limit is 0" => RefusalReason::Claims(Vec::new()),
-        None => RefusalReason::Membership(reason.to_owned()),
-    };
-    let [resource, task, node] = [resource, task, node].map(str::to_owned);
-    Some(NodeEvent::Refused(RefusedOperation { resource, task, node, reason }))
-}
 
 /// The topic of an entry that was written without one.
 pub(crate) fn topic(entry: &Entry) -> Option<Topic> {
@@ -69,9 +27,12 @@ pub(crate) fn edit(object: &str) -> Edit {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::event::released::typed;
     use crate::journal::incident::find_incidents;
     use crate::journal::sentence::utc;
     use crate::journal::{Moment, Recorder};
+    use crate::{Event, NodeEvent};
+    use agents::executor::ToleratedTimeout;
 
     #[test]
     fn entries_without_topics_give_the_same_topics_and_incidents() {

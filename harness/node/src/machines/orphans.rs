@@ -1,7 +1,8 @@
 //! Entries that no plan would probe, above all those whose ids have left the configuration ([OW-9.3], [OW-9.4]).
 
-use super::{Definition, Machine, Observation};
+use super::Machine;
 use crate::Services;
+use crate::inventory::{Definition, Observation};
 use cib_core::xml::XmlNode;
 use harness_ownership::inventory::{Entry, State};
 use harness_ownership::{Name, Role};

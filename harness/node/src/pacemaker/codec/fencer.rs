@@ -20,7 +20,7 @@ const BROADCAST: u32 = 1 << 20;
 /// In the flags of an offered device: it can turn a node on.
 const SUPPORTS_ON: u32 = 1 << 5;
 /// The timeout of an operation whose beginning was not heard here: the default of `stonith-timeout`.
-pub(in crate::peers) const DEFAULT_TIMEOUT_MS: u64 = 60_000;
+pub(crate) const DEFAULT_TIMEOUT_MS: u64 = 60_000;
 /// How many operations are remembered.
 const MAX_OPERATIONS: usize = 500;
 
@@ -178,7 +178,7 @@ impl Codec {
     }
 
     /// The protocol has no ping, but a query of the history changes nothing and always gets a reply ([PP-8.7]).
-    pub(in crate::peers) fn encode_fencer_ping(&mut self, to: &str, scene: Scene<'_>) -> Bytes {
+    pub(crate) fn encode_fencer_ping(&mut self, to: &str, scene: Scene<'_>) -> Bytes {
         let caller = Fencing { client: self.name.clone(), ..self.fencing(&OperationId(self.client.clone())) };
         let query = Draft::new("query").with("st_target", &self.name);
         let text = caller.command("st_fence_history").payload("st_calldata", &query.0);

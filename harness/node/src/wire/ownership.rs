@@ -1,0 +1,66 @@
+//! The messages between ownership records.
+
+use harness_ownership::Name;
+use policy_core::coordinator::controller::NodeId;
+use policy_core::scheduler::graph::Primitive;
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
+
+/// A message about ownership.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Message(pub(crate) Content);
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) enum Content {
+    Record(harness_ownership::Message),
+    Refused(Box<Dispute>),
+    /// These members run Metronome 0.1.0. It sends no introduction, so a newcomer would wait for one forever.
+    WithoutIntroduction(BTreeSet<NodeId>),
+}
+
+/// A machine, with the resource that it has a claim on; without one if it is not accounted for.
+pub(crate) type Obstacle = (Name, Option<Name>);
+
+/// Tells all members what is in the way of an operation.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub(crate) struct Dispute {
+    pub(crate) agent: Primitive,
+    pub(crate) obstacles: Vec<Obstacle>,
+}
+
+/// A message of each kind, for the test that pins their bytes.
+#[cfg(test)]
+pub(crate) fn samples() -> Vec<Message> {
+    use harness_ownership::{Limit, Operation, Outcome, Output, Record, Task, View};
+    let named = |id: NodeId| Name::from(format!("#{id}"));
+    let agent = Primitive { id: "db".into(), agent: Some("Dummy".into()), ..Primitive::default() };
+    let dispute = Dispute { agent, obstacles: vec![(named(2), Some("db".into())), (named(3), None)] };
+    let mut record = Record::new(named(1), 7);
+    let mut contents = vec![Content::WithoutIntroduction([2].into()), Content::Refused(Box::new(dispute))];
+    let (task, guests) = (Task::MigrateTo("guest".into()), vec![("vm".into(), "guest".into())]);
+    let migration = Operation { call: 1, machine: named(1), resource: "db".into(), task, guests };
+    let view = |id| View { id, sequence: 4, members: [named(1)].into(), stayed: [named(1)].into() };
+    let steps: [&dyn Fn(&mut Record); 10] = [
+        &|record| record.handle_view(view(1)),
+        &Record::enter,
+        &|record| record.request(migration.clone(), Some(Limit::ONE)),
+        &|record| record.handle_result(&migration, Outcome::Migrated),
+        &|record| record.handle_fencing_began("f".into(), named(2)),
+        &|record| record.handle_view(view(2)),
+        &|record| record.handle_result(&migration, Outcome::Stopped),
+        &|record| record.handle_connected("far".into()),
+        &Record::leave,
+        &|record| record.declare_down(named(2)),
+    ];
+    record.handle_quorum(true);
+    for step in steps {
+        step(&mut record);
+        while let Some(output) = record.poll_output() {
+            if let Output::Broadcast(message) = output {
+                record.handle_message(&named(1), message.clone());
+                contents.push(Content::Record(message));
+            }
+        }
+    }
+    contents.into_iter().map(Message).collect()
+}

@@ -1,0 +1,47 @@
+//! The messages with which members agree on a format.
+
+use serde::{Deserialize, Serialize};
+
+/// The number of Pacemaker's protocol among the message formats.
+pub(crate) const PACEMAKERS: u32 = 0;
+
+/// The sender's release. Every member sends it to the group whenever a node joins.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Introduction {
+    /// The incarnation of the sender.
+    pub(crate) incarnation: u32,
+    /// The sender's release.
+    pub(crate) release: String,
+    /// The oldest format that it speaks.
+    pub(crate) oldest: u32,
+    /// The newest format that it speaks.
+    pub(crate) newest: u32,
+    /// The format that the cluster was confirmed for, as far as the sender knows.
+    pub(crate) confirmed: u32,
+    /// Features of the program that embeds the engine on the sender.
+    pub(crate) features: Vec<String>,
+    /// Whether it supports what large clusters send: batched requests, probes that are sent ahead, and compressed
+    /// messages. This is the second field of the body.
+    #[serde(skip)]
+    pub(crate) reads_bulk: bool,
+    /// Whether it knows concurrent transitions. This is the third field.
+    #[serde(skip)]
+    pub(crate) concurrent_transitions: bool,
+    /// Whether it keeps an ownership record. This is the fourth field.
+    #[serde(skip)]
+    pub(crate) ownership: bool,
+    /// Whether it announces migrations, stores promises, and probes at the end of maintenance. This is the fifth field.
+    #[serde(skip)]
+    pub(crate) inventory: bool,
+}
+
+/// An administrator has confirmed the upgrade: the cluster gives up older formats.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Confirmation {
+    /// The format that is confirmed.
+    pub(crate) format: u32,
+    /// Nodes that are gone permanently and need not be upgraded.
+    pub(crate) without: Vec<String>,
+}
