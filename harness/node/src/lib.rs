@@ -56,6 +56,7 @@ pub mod hex;
 mod inventory;
 pub mod journal;
 mod machines;
+mod membership;
 mod metadata_runs;
 mod node;
 mod ownership;

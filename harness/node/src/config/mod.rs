@@ -4,7 +4,6 @@ pub(crate) mod builder;
 mod incarnation;
 pub(crate) mod node_names;
 
-use crate::Services;
 use crate::wire::{self, PACEMAKERS};
 use policy_core::coordinator::controller::{self, FEATURE_SET, FeatureSet};
 use std::collections::BTreeMap;
@@ -255,20 +254,5 @@ impl NodeConfig {
             (s >> 28) & 0xfff,
             s >> 16 & 0xffff_ffff_ffff
         )
-    }
-}
-
-impl Services {
-    /// Takes the names of nodes from a configuration that was read again. The ring has to be told separately, by
-    /// [`Member::reconfigure`](totem_core::member::Member::reconfigure).
-    pub fn reconfigure(&mut self, totem: &Config) {
-        self.config.totem = totem.clone();
-        let before = std::mem::replace(&mut self.names, self.config.names());
-        self.remember_names(&before);
-        self.fencer.set_node_ids(self.names.clone());
-        self.update_watchdog_nodes();
-        self.controller.set_nodes(self.config.whole_cluster());
-        self.replica.set_nodes(self.config.whole_cluster().len());
-        self.replica.set_voters(self.config.voters());
     }
 }

@@ -175,10 +175,10 @@ fn failure(error: PushError) -> Outcome {
 fn new_list(now: Duration, node: &Node, change: MemberChange) -> Result<List, RequestError> {
     let (services, refused) = (&node.services, RequestError::Refused);
     let mut members = services.config.members().ok_or_else(|| refused(NOT_BUILT.to_owned()))?;
-    if !services.quorate {
+    if !services.is_quorate() {
         return Err(RequestError::NoQuorum);
     }
-    let is_present = |id: u16| services.members.contains(&id.into());
+    let is_present = |id: u16| services.members().contains(&id.into());
     let changed = match change {
         MemberChange::Add(new) => {
             members.retain(|member| *member != new);
@@ -224,7 +224,7 @@ impl Services {
         let Some(id) = self.config.whole_cluster().into_iter().find(|&id| self.name_of(id) == name) else {
             return Ok(());
         };
-        if self.members.contains(&id) {
+        if self.membership.members().contains(&id) {
             return Err(format!("{name} is running: shut it down first"));
         }
         let options = Options::at((self.config.epoch + now).as_secs().cast_signed());

@@ -317,7 +317,7 @@ fn write(
 
 fn reconfigure(now: Duration, node: &mut Node, change: impl FnOnce(Cluster) -> Cluster) -> Result<(), RequestError> {
     // Until then, the local copy can lack what the change refers to.
-    let has_joined = node.services.quorate && super::members::is_configured(node, &node.services.config.name);
+    let has_joined = node.services.is_quorate() && super::members::is_configured(node, &node.services.config.name);
     let changed = Cluster::reconfigured(node.cib(), node.services.config.epoch + now, change).map_err(|error| {
         if has_joined { RequestError::Configuration(error.to_string()) } else { RequestError::NoQuorum }
     })?;

@@ -76,7 +76,7 @@ impl Services {
 
     /// The absent nodes, if they can have quorum without the present ones.
     fn rivals(&self) -> Vec<NodeId> {
-        let absent = self.config.whole_cluster().into_iter().filter(|id| !self.in_group.contains(id));
+        let absent = self.config.whole_cluster().into_iter().filter(|id| !self.membership.group().contains(id));
         if self.can_withdraw() || self.is_beside_pacemaker() { Vec::new() } else { absent.collect() }
     }
 
@@ -103,30 +103,34 @@ impl Services {
     }
 
     pub(crate) fn present_quorum(&self) -> Option<Quorum> {
-        self.quorate.then(|| Quorum {
+        self.membership.is_quorate().then(|| Quorum {
             votes: self.promises.votes().clone(),
-            members: &BTreeSet::from_iter(self.members.iter().copied()) - &self.watchdogs.departures.waiting,
+            members: &BTreeSet::from_iter(self.membership.members().iter().copied())
+                - &self.watchdogs.departures.waiting,
             needed: self.watchdogs.departures.needed_votes,
             tie_breaker: self.tie_breaker(),
         })
     }
 
     fn tie_breaker(&self) -> Option<NodeId> {
-        let (options, members) = (&self.config.totem.quorum, self.members.iter().copied());
+        let (options, members) = (&self.config.totem.quorum, self.membership.members().iter().copied());
         let is_on =
             options.auto_tie_breaker && self.config.totem.nodes.iter().filter(|it| it.votes % 2 == 1).count() % 2 == 0;
         match TieBreaker::parse(options.auto_tie_breaker_node.as_deref().unwrap_or("lowest")).filter(|_| is_on)? {
             TieBreaker::Off => None,
             TieBreaker::Lowest => members.min(),
             TieBreaker::Highest => members.max(),
-            TieBreaker::List(nodes) => nodes.iter().map(|node| node.0).find(|id| self.members.contains(id)),
+            TieBreaker::List(nodes) => {
+                nodes.iter().map(|node| node.0).find(|id| self.membership.members().contains(id))
+            }
         }
     }
 
     /// Whether this node has quorum, also after the announced departures.
     fn keeps_quorum(&self) -> bool {
         let leaving = &self.watchdogs.departures.announced;
-        self.quorate && (leaving.is_empty() || !self.quorum_for_watchdogs().is_some_and(|it| it.ends_without(leaving)))
+        self.membership.is_quorate()
+            && (leaving.is_empty() || !self.quorum_for_watchdogs().is_some_and(|it| it.ends_without(leaving)))
     }
 
     /// Whether this machine may get another entry. It must not if it would be reset for that, or only count as reset.
@@ -147,7 +151,7 @@ impl Services {
 
     /// Whether enough nodes are present for a withdrawal.
     pub(crate) fn can_withdraw(&self) -> bool {
-        self.promises.votes().are_in_every_quorum(&self.in_group.iter().copied().collect())
+        self.promises.votes().are_in_every_quorum(&self.membership.group().iter().copied().collect())
     }
 
     /// Which resources the cluster would leave running on this machine when its node shuts down.
@@ -179,7 +183,7 @@ impl Services {
         if is_steady || self.machines.is_idle() || (is_bound && !self.can_withdraw()) {
             return false;
         }
-        let staying = self.in_group.iter().filter(|id| !leaving.contains(id)).copied().collect();
+        let staying = self.membership.group().iter().filter(|id| !leaving.contains(id)).copied().collect();
         // In maintenance this node may be the next to stop, when too few are left to store its withdrawal.
         let is_last_chance = !self.promises.votes().are_in_every_quorum(&staying);
         self.shutdown.is_leaving()
@@ -192,7 +196,9 @@ impl Services {
     fn due_promise(&mut self, now: Duration) -> Option<Promise> {
         let current = self.promises.promise_of(self.config.id);
         let (offer, is_bound) = (self.watchdogs.offer, self.promises.is_bound());
-        if self.in_group.is_empty() || (offer.is_none() && !is_bound && current.is_none_or(|it| it == Promise::Ended)) {
+        if self.membership.group().is_empty()
+            || (offer.is_none() && !is_bound && current.is_none_or(|it| it == Promise::Ended))
+        {
             return None;
         }
         if self.needs_withdrawal(now) {
@@ -206,7 +212,7 @@ impl Services {
             return Some(Promise::Withdrawn(offer));
         }
         // Only the cluster's configuration counts, not a stored copy.
-        (self.quorate && self.cib_is_synchronized()).then_some(match offer {
+        (self.membership.is_quorate() && self.cib_is_synchronized()).then_some(match offer {
             Some(seconds) => Promise::Given(seconds),
             None if is_bound => Promise::Withdrawn(None),
             None => Promise::Ended,
@@ -293,28 +299,28 @@ impl Services {
         announced.retain(|node| !joined.contains(node));
         [unanswered, awaited].into_iter().for_each(|nodes| nodes.retain(|node| !left.contains(node)));
         if !joined.is_empty() {
-            self.promises.handle_join(self.ring.map_or(0, |ring| ring.seq));
+            self.promises.handle_join(self.membership.sequence().unwrap_or(0));
             self.drain_promises(now);
         }
     }
 
     /// The quorum of a ring is decided.
     pub(crate) fn forget_departed(&mut self) {
-        self.watchdogs.departures.announced.retain(|node| self.members.contains(node));
+        self.watchdogs.departures.announced.retain(|node| self.membership.members().contains(node));
     }
 
     /// Tells the members that this node is about to leave.
     pub(crate) fn announce_departure(&mut self) {
-        if self.promises.has_withdrawn(self.config.id) && self.machines.is_idle() && !self.quorate {
+        if self.promises.has_withdrawn(self.config.id) && self.machines.is_idle() && !self.membership.is_quorate() {
             self.call_attention(format!(
                 "this node has stopped its resources, but cannot tell the absent nodes. They may wait for it: start it \
                 with them, or run `stonith_admin --confirm {}` there",
                 cib_core::quoting::shell(&self.config.name)
             ));
         }
-        if self.promises.are_in_use() && !self.in_group.is_empty() {
+        if self.promises.are_in_use() && !self.membership.group().is_empty() {
             let answers = |&id: &NodeId| id != self.config.id && self.has_inventory(id) == Some(true);
-            self.watchdogs.departures.awaited = self.in_group.iter().copied().filter(answers).collect();
+            self.watchdogs.departures.awaited = self.membership.group().iter().copied().filter(answers).collect();
             self.send_promises(Content::Leaving);
         }
         self.watchdogs.departures.awaited.insert(self.config.id);
@@ -334,12 +340,12 @@ mod tests {
             (1..=4).map(|id| (id, format!("n{id}"), std::net::SocketAddr::from(([10, 0, 0, id as u8], 7000))));
         let config = NodeConfig::builder("n1", Duration::ZERO).members(members).build().unwrap();
         let mut services = Node::new(config, Stored::default(), Duration::ZERO).unwrap().services;
-        services.in_group = vec![1, 2];
+        services.membership.set_group(vec![1, 2]);
         assert!(services.may_activate());
         services.promises = Watchdogs::new(1, serde_json::from_str(r#"{"1":[[4,1],{"Given":10}]}"#).unwrap());
         services.configure_votes();
         assert!(!services.may_activate());
-        services.in_group.push(3);
+        services.membership.set_group(vec![1, 2, 3]);
         assert!(services.may_activate());
     }
 }

@@ -227,7 +227,7 @@ impl Services {
 
     fn member_named(&self, target: &str) -> Option<u32> {
         // A loaded configuration may have a member that the node list has lost.
-        let listed = self.names.iter().map(|(&id, name)| (id, name.as_str()));
+        let listed = self.membership.names().iter().map(|(&id, name)| (id, name.as_str()));
         listed.chain(configured_members(self.cib())).find(|(_, name)| *name == target).map(|(id, _)| id)
     }
 

@@ -228,7 +228,7 @@ impl Services {
             Setting::Off => None,
             // Only a node without quorum stops feeding. If this side lacks quorum, or both sides can have it, the lost
             // node may still be running.
-            _ if overlap.is_none() || !self.quorate => None,
+            _ if overlap.is_none() || !self.membership.is_quorate() => None,
             Setting::Wait(wait) => Some(wait),
             Setting::Automatic => promised.iter().map(|(_, promise)| *promise).max(),
         };
@@ -273,7 +273,7 @@ impl Services {
     /// leaves the cluster, and so does this one.
     fn rely_like_pacemaker(&mut self, now: Duration, setting: Setting, refusal: Option<String>) {
         // A stored copy may have a setting that the cluster has given up, or lack one.
-        if setting != Setting::Off || (self.quorate && self.cib_is_synchronized()) {
+        if setting != Setting::Off || (self.membership.is_quorate() && self.cib_is_synchronized()) {
             self.promises.set_bound(setting != Setting::Off);
         }
         if let Some(why) = refusal.as_ref().filter(|_| self.cib_is_synchronized() && self.watchdogs.refusal.is_none()) {
@@ -291,8 +291,8 @@ impl Services {
             Setting::Automatic => self.own_promise(),
             Setting::Off => None,
         };
-        self.fencer.set_watchdog_nodes(self.names.values().cloned().collect());
-        self.fencer.set_watchdog(now, wait.filter(|_| self.quorate && refusal.is_none()));
+        self.fencer.set_watchdog_nodes(self.membership.names().values().cloned().collect());
+        self.fencer.set_watchdog(now, wait.filter(|_| self.membership.is_quorate() && refusal.is_none()));
     }
 
     /// Pacemaker assumes the same of a lost remote node, though not of a guest. Its `pacemaker-remoted` is therefore
@@ -312,8 +312,12 @@ impl Services {
     /// The nodes that have promised to be reset, with the time each needs.
     fn promised(&self) -> Vec<(String, Duration)> {
         let attributes = node_attributes(self.cib());
-        let listed =
-            self.names.iter().filter(|(_, name)| !attributes.contains_key(*name)).map(|(&id, name)| (id, &**name));
+        let listed = self
+            .membership
+            .names()
+            .iter()
+            .filter(|(_, name)| !attributes.contains_key(*name))
+            .map(|(&id, name)| (id, &**name));
         let promise = |(id, name): (u32, &str)| {
             let copy = attributes.get(name).and_then(|all| all.get(PROMISE));
             let seconds = match self.promises.promise_of(id) {
@@ -347,7 +351,7 @@ impl Services {
         let is_withdrawn = self.promises.has_withdrawn(self.config.id);
         let promise =
             self.watchdogs.offer.map(|seconds| if is_withdrawn { STOPPED.to_owned() } else { seconds.to_string() });
-        if !self.quorate || !self.cib_is_synchronized() {
+        if !self.membership.is_quorate() || !self.cib_is_synchronized() {
             self.watchdogs.promise = None;
             return;
         }
@@ -377,13 +381,13 @@ impl Services {
 
     /// Replaces [`STOPPED`] for such members, because it would be heeded.
     fn copy_confirmed_promises(&mut self, now: Duration) {
-        if !self.quorate || !self.cib_is_synchronized() {
+        if !self.membership.is_quorate() || !self.cib_is_synchronized() {
             return;
         }
         for (id, written) in std::mem::take(&mut self.watchdogs.confirmed) {
             let (name, (_, epoch, _)) = (self.name_of(id), self.cib_version());
             if let Some(Promise::Given(seconds)) = self.promises.promise_of(id)
-                && !self.in_group.contains(&id)
+                && !self.membership.group().contains(&id)
                 && self.promise_in_cib(&name).is_some_and(|it| it == STOPPED)
             {
                 self.watchdogs.confirmed.insert(id, Some(epoch));
@@ -421,8 +425,8 @@ impl Services {
     #[doc(alias = "may_feed_watchdog")]
     pub fn may_go_on(&self) -> bool {
         let State { quorum_expired, is_lost, .. } = self.watchdogs;
-        (self.quorate && !quorum_expired)
-            || self.promises.may_leave(!self.quorate && !is_lost && self.machines.is_idle())
+        (self.membership.is_quorate() && !quorum_expired)
+            || self.promises.may_leave(!self.membership.is_quorate() && !is_lost && self.machines.is_idle())
     }
 
     /// Whether a node that ends with this exit code may stop its watchdog.

@@ -64,7 +64,7 @@ impl Services {
         let target = (operation.task == "migrate_to").then(|| operation.meta("migrate_target"))??;
         let remote = self.controller.remotes().find(|it| it.name == target);
         let member = remote.map_or_else(|| self.node_id(&self.canonical_name(target)).ok(), |it| it.host)?;
-        let understands = self.in_group.contains(&member) && self.has_inventory(member) == Some(true);
+        let understands = self.membership.group().contains(&member) && self.has_inventory(member) == Some(true);
         (understands && self.ownership.is_shared()).then(|| (member, remote.map(|it| it.name.clone())))
     }
 

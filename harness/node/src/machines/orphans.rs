@@ -94,7 +94,7 @@ impl Services {
         let cib = self.cib();
         let mut empty = Vec::new();
         for state in cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status)) {
-            let id = cib.id(state).and_then(|id| id.parse().ok()).filter(|id| !self.in_group.contains(id));
+            let id = cib.id(state).and_then(|id| id.parse().ok()).filter(|id| !self.membership.group().contains(id));
             let Some((id, node)) = id.zip(cib.attr(state, "uname")) else { continue };
             let histories = cib.path(state, &["lrm", "lrm_resources"]).into_iter().flat_map(|all| cib.children(all));
             let is_empty = |&it: &XmlNode| cib.children(it).next().is_none() && cib.attr(it, "shutdown-lock").is_none();

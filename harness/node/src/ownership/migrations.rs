@@ -63,7 +63,8 @@ impl Services {
     pub(crate) fn targets_since_fencing(&self, now: Duration) -> Vec<String> {
         let (cib, record) = (self.cib(), &self.ownership.record);
         let targets = record.targets().filter(|_| self.ownership.is_shared() && record.is_settled());
-        let absent = targets.filter(|(_, target)| member_id(target).is_some_and(|id| !self.in_group.contains(&id)));
+        let absent =
+            targets.filter(|(_, target)| member_id(target).is_some_and(|id| !self.membership.group().contains(&id)));
         let lacks_history = |(resource, node): &(&Name, String)| {
             let state = states(cib).find(|&state| cib.attr(state, "uname") == Some(node));
             state.is_some_and(|state| history_in(cib, state, resource).is_none())

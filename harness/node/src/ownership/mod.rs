@@ -174,7 +174,7 @@ impl Services {
 
     /// The machine that a node name stands for.
     fn machine_named(&self, name: &str) -> Name {
-        let listed = self.names.iter().map(|(&id, name)| (id, name.as_str()));
+        let listed = self.membership.names().iter().map(|(&id, name)| (id, name.as_str()));
         let mut members = listed.chain(configured_members(self.cib()));
         members.find(|(_, known)| known.eq_ignore_ascii_case(name)).map_or_else(|| name.into(), |(id, _)| member(id))
     }
@@ -183,7 +183,7 @@ impl Services {
         let Some(id) = member_id(machine) else { return machine.to_owned() };
         let configured =
             || configured_members(self.cib()).find(|member| member.0 == id).map(|(_, name)| name.to_owned());
-        self.names.get(&id).cloned().or_else(configured).unwrap_or_else(|| self.name_of(id))
+        self.membership.names().get(&id).cloned().or_else(configured).unwrap_or_else(|| self.name_of(id))
     }
 
     /// The configuration has changed.
@@ -216,7 +216,7 @@ impl Services {
     }
 
     pub(super) fn update_ownership_quorum(&mut self, now: Duration) {
-        let has_quorum = self.quorate || self.controller.options().ignores_quorum;
+        let has_quorum = self.membership.is_quorate() || self.controller.options().ignores_quorum;
         if !has_quorum && self.ownership.record.is_in_sync() && self.fencing_is_survivable(now) {
             self.ownership.may_be_fenced = true;
             self.ownership.record.leave();
@@ -236,18 +236,18 @@ impl Services {
 
     /// The group has changed.
     pub(super) fn begin_ownership_view(&mut self) {
-        if self.ownership.is_ring_changing || self.in_group.is_empty() {
+        if self.ownership.is_ring_changing || self.membership.group().is_empty() {
             return;
         }
-        let stayed = std::mem::replace(&mut self.ownership.stayed, self.in_group.iter().copied().collect());
+        let stayed = std::mem::replace(&mut self.ownership.stayed, self.membership.group().iter().copied().collect());
         self.ownership.without_introduction.retain(|id| stayed.contains(id));
         if !self.ownership.without_introduction.is_empty() && self.releases.supports_negotiation() {
             self.send_ownership(Content::WithoutIntroduction(self.ownership.without_introduction.clone()));
         }
         let view = View {
-            id: self.view_number().into(),
-            sequence: self.ring.map_or(1, |ring| ring.seq),
-            members: self.in_group.iter().copied().map(member).collect(),
+            id: self.membership.view_number().into(),
+            sequence: self.membership.sequence().unwrap_or(1),
+            members: self.membership.group().iter().copied().map(member).collect(),
             stayed: stayed.into_iter().map(member).collect(),
         };
         match self.ownership.support {
@@ -269,11 +269,11 @@ impl Services {
             let is_first_release = self.ownership.without_introduction.contains(id).then_some(false);
             self.releases.has_ownership_record(*id).or(is_first_release)
         };
-        let answers: Vec<Option<bool>> = self.in_group.iter().map(has_record).collect();
+        let answers: Vec<Option<bool>> = self.membership.group().iter().map(has_record).collect();
         if self.is_beside_pacemaker() || !self.releases.supports_negotiation() || answers.contains(&Some(false)) {
             (self.ownership.support, self.ownership.is_taking_over) = (Support::NotAll, true);
             self.ownership.record.reset();
-        } else if !answers.contains(&None) && !self.in_group.is_empty() {
+        } else if !answers.contains(&None) && !self.membership.group().is_empty() {
             match std::mem::replace(&mut self.ownership.support, Support::All) {
                 Support::Unknown(held) => held.into_iter().for_each(|it| self.send_ownership(Content::Record(it))),
                 Support::All => {}
@@ -285,7 +285,8 @@ impl Services {
 
     /// The other members that know promises only from the CIB.
     pub(crate) fn older_members(&self) -> Vec<NodeId> {
-        self.in_group
+        self.membership
+            .group()
             .iter()
             .copied()
             .filter(|&id| id != self.config.id && self.has_inventory(id) == Some(false))
@@ -379,7 +380,7 @@ impl Services {
         let Ownership { record, is_shutting_down, is_ping, .. } = &self.ownership;
         let has_joined =
             matches!(self.state(), State::NotDc | State::PolicyEngine | State::TransitionEngine | State::Idle);
-        let has_quorum = self.quorate || self.controller.options().ignores_quorum;
+        let has_quorum = self.membership.is_quorate() || self.controller.options().ignores_quorum;
         if record.is_in_sync() {
             (self.ownership.is_taking_over, self.ownership.may_be_fenced) = (false, false);
         } else if has_joined && has_quorum && record.is_settled() && !is_shutting_down && !is_ping {

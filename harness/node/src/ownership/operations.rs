@@ -48,7 +48,7 @@ impl Services {
 
     fn limit(&mut self, now: Duration, resource: &str, role: Role) -> Option<Limit> {
         let is_off = matches!(self.ownership.support, Support::NotAll) || self.is_beside_pacemaker();
-        let has_quorum = self.quorate;
+        let has_quorum = self.membership.is_quorate();
         (!is_off && !self.ownership.is_disabled).then(|| self.limits(now).of_role(resource, role, has_quorum))?
     }
 
@@ -71,7 +71,7 @@ impl Services {
         let role = role.filter(|&role| self.limit(now, &operation.resource, role).is_some());
         let Some((role, limits)) = role.zip(self.ownership.limits.as_ref()) else { return Vec::new() };
         let is_reachable = |machine: &str| match member_id(machine) {
-            Some(id) => self.in_group.contains(&id),
+            Some(id) => self.membership.group().contains(&id),
             None => self.controller.remotes().any(|it| it.member && it.name == machine),
         };
         let may_be_it = |(machine, former): &(Name, Name)| {

@@ -1,7 +1,8 @@
 //! Reports refused operations, and makes the coordinator learn the truth ([OW-8]).
 
 use super::{member, member_id};
-use crate::RefusalReason::{Claims, Membership};
+use crate::RefusalReason::Claims;
+use crate::RefusalReason::Membership;
 use crate::cib::configured_members;
 use crate::wire::ownership::{Content, Dispute, Obstacle};
 use crate::{NodeEvent, RefusedOperation, Services};
@@ -90,7 +91,7 @@ impl Services {
     fn is_gone(&mut self, now: Duration, machine: &Name) -> bool {
         if let Some(id) = member_id(machine) {
             let is_configured = configured_members(self.cib()).any(|member| member.0 == id);
-            return !is_configured && self.config.totem.node(id).is_none() && !self.members.contains(&id);
+            return !is_configured && self.config.totem.node(id).is_none() && !self.membership.members().contains(&id);
         }
         if !self.is_deleted_host(now, machine) {
             let configured = self.limits(now).remotes.get(machine).cloned().flatten();
@@ -119,7 +120,7 @@ impl Services {
             {
                 self.probe_disputed(now, remote, resource, &dispute.agent);
             }
-            if member_id(machine).is_none_or(|id| !self.in_group.contains(&id)) {
+            if member_id(machine).is_none_or(|id| !self.membership.group().contains(&id)) {
                 self.ownership.refusals.obstacles.entry(obstacle.clone()).or_insert((now, now)).1 = now;
                 self.ownership.refusals.next_review.get_or_insert(now + REVIEW_INTERVAL);
             }
@@ -134,7 +135,7 @@ impl Services {
             Some(resource) => record.owners(resource).any(|owner| owner == machine),
             None => record.unaccounted().any(|node| node == machine),
         };
-        is_in_the_way && member_id(machine).map_or(now < last + LIFETIME, |id| !self.in_group.contains(&id))
+        is_in_the_way && member_id(machine).map_or(now < last + LIFETIME, |id| !self.membership.group().contains(&id))
     }
 
     /// The unreachable machines that have caused refusals, and still would. Members that `cib` lacks are added to it.

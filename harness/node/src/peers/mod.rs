@@ -77,7 +77,7 @@ impl Services {
     /// Calls the codec; `None` if this node is not in Pacemaker's groups.
     fn with_codec<T>(&mut self, now: Duration, call: impl FnOnce(&mut Codec, Scene<'_>) -> T) -> Option<T> {
         let scene = Scene {
-            names: &self.names,
+            names: self.membership.names(),
             cib: self.replica.cib().document(),
             clock: (self.config.epoch + now).as_secs(),
             is_writer: self.attributes.is_writer(),
@@ -229,7 +229,7 @@ impl Services {
             Group::Controllers => {
                 self.emit(Event::Group { members: members.clone(), left: left.clone(), joined: joined.clone() });
                 self.holders_left(now, &left);
-                self.in_group = members;
+                self.membership.set_group(members);
                 self.note_join_times(now, &joined, &left);
                 self.update_failure_detection();
                 self.update_disk_health(now);
@@ -242,6 +242,6 @@ impl Services {
     /// The nodes whose fencers take part.
     pub(crate) fn fencers(&self) -> Vec<NodeId> {
         let peers = self.peers.as_ref().filter(|_| self.is_beside_pacemaker());
-        peers.map_or_else(|| self.in_group.clone(), |peers| peers.nodes(Group::Fencers))
+        peers.map_or_else(|| self.membership.group().to_vec(), |peers| peers.nodes(Group::Fencers))
     }
 }

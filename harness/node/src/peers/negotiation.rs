@@ -78,7 +78,8 @@ impl Services {
             self.ending = Some(1);
             return;
         }
-        self.neighbours.own = std::mem::take(&mut self.in_group);
+        self.neighbours.own = self.group().to_vec();
+        self.membership.set_group(Vec::new());
         self.replica.join_pacemaker();
         self.writing.retain(|_, writer| matches!(writer, Writer::Client(_) | Writer::Tool { .. }));
         let leaving = self.controller.status().shutting_down;
@@ -93,8 +94,8 @@ impl Services {
         self.join_pacemaker_groups();
         self.controller.handle_cib(now, self.replica.cib().document(), &[], None);
         self.configure_fencer(now);
-        self.shown = None;
-        if self.pending_ring.is_none() {
+        self.membership.repeat_view();
+        if !self.membership.is_changing() {
             self.show_view(now);
         }
         if leaving {
@@ -105,28 +106,29 @@ impl Services {
     /// Notes whether the cluster of Metronome's nodes is in service. Members of the ring that run Corosync alone may
     /// yet start Pacemaker, so most must be in it.
     pub(crate) fn note_service(&mut self) {
-        self.neighbours.had_quorum |= self.quorate;
-        if self.neighbours.in_service || !self.quorate || self.is_beside_pacemaker() {
+        self.neighbours.had_quorum |= self.membership.is_quorate();
+        if self.neighbours.in_service || !self.membership.is_quorate() || self.is_beside_pacemaker() {
             return;
         }
         let doc = self.cib();
         let resources = doc.path(doc.root(), &["configuration", "resources"]).is_some_and(|n| doc.has_nodes(n));
-        self.neighbours.in_service =
-            resources && self.pending_ring.is_none() && self.in_group.len() * 2 > self.members.len();
+        self.neighbours.in_service = resources
+            && !self.membership.is_changing()
+            && self.membership.group().len() * 2 > self.membership.members().len();
     }
 
     /// Warns of Pacemaker nodes that this node will not join. If they form the actual cluster, this node exits.
     pub(crate) fn warn_of_pacemaker(&mut self) {
-        if self.pending_ring.is_some() || self.peers.is_some() {
+        if self.membership.is_changing() || self.peers.is_some() {
             return;
         }
         let real: Vec<NodeId> =
-            self.neighbours.theirs.iter().copied().filter(|id| !self.in_group.contains(id)).collect();
+            self.neighbours.theirs.iter().copied().filter(|id| !self.membership.group().contains(id)).collect();
         if std::mem::replace(&mut self.neighbours.warned, real.clone()) == real || real.is_empty() {
             return;
         }
         let names = real.iter().map(|&id| self.name_of(id)).collect::<Vec<_>>().join(", ");
-        let text = if self.neighbours.in_service || real.len() < self.in_group.len() {
+        let text = if self.neighbours.in_service || real.len() < self.membership.group().len() {
             format!(
                 "Pacemaker runs on {names}, but this cluster does not speak its protocol: stop it there, or both will \
                  start the services"
@@ -143,7 +145,7 @@ impl Services {
 
     /// Whether this node has yet to find the cluster of Pacemaker that it belongs to.
     pub(crate) fn awaits_pacemaker(&self) -> bool {
-        self.is_beside_pacemaker() && !self.quorate && !self.neighbours.had_quorum
+        self.is_beside_pacemaker() && !self.membership.is_quorate() && !self.neighbours.had_quorum
     }
 
     /// Lets this node join a Pacemaker whose release is [untried](Release::is_untried).
@@ -177,7 +179,7 @@ impl Services {
 
     /// Whether a node that takes part runs Pacemaker.
     pub(crate) fn runs_pacemaker(&self, id: NodeId) -> bool {
-        self.is_beside_pacemaker() && self.in_group.contains(&id) && !self.neighbours.own.contains(&id)
+        self.is_beside_pacemaker() && self.membership.group().contains(&id) && !self.neighbours.own.contains(&id)
     }
 
     /// Handles a message in Metronome's own protocol while this node speaks Pacemaker's. Nodes send some before they
@@ -206,9 +208,10 @@ impl Services {
         self.controller.set_beside_pacemaker(false, self.config.feature_set.clone());
         self.attributes.set_beside_pacemaker(false, self.config.feature_set.clone());
         self.begin_formats();
-        let before = std::mem::replace(&mut self.in_group, self.neighbours.own.clone());
-        let left: Vec<NodeId> = before.iter().copied().filter(|id| !self.in_group.contains(id)).collect();
-        let joined: Vec<NodeId> = self.in_group.iter().copied().filter(|id| !before.contains(id)).collect();
+        let before = self.group().to_vec();
+        self.membership.set_group(self.neighbours.own.clone());
+        let left: Vec<NodeId> = before.iter().copied().filter(|id| !self.membership.group().contains(id)).collect();
+        let joined: Vec<NodeId> = self.membership.group().iter().copied().filter(|id| !before.contains(id)).collect();
         self.notify_group_change(now, &joined, &left);
         self.begin_ownership_view();
         // As in a join ([PP-4.5]). Otherwise the next node that starts would make the cluster one of mixed versions.

@@ -431,11 +431,7 @@ impl Services {
     }
 
     pub(crate) fn node_id(&self, name: &str) -> Result<u32, RequestError> {
-        self.names
-            .iter()
-            .find(|(_, n)| n.as_str() == name)
-            .map(|(id, _)| *id)
-            .ok_or_else(|| RequestError::Node(name.to_owned()))
+        self.membership.id_of(name).ok_or_else(|| RequestError::Node(name.to_owned()))
     }
 
     fn permanent_attribute(
@@ -472,7 +468,7 @@ impl Services {
 
     /// Whether a node was added, and has never joined. With an entry in the CIB, it would be fenced as unseen.
     fn is_about_to_join(&self, id: u32) -> bool {
-        !self.in_group.contains(&id)
+        !self.membership.group().contains(&id)
             && !self.planning.unseen.contains(&id)
             && configured_members(self.cib()).all(|member| member.0 != id)
     }
@@ -494,7 +490,7 @@ impl Services {
     fn end_transient(&mut self, node: &str, name: &str) -> Result<(), RequestError> {
         match self.attributes().get(name).and_then(|attribute| attribute.values.get(&node.to_lowercase())) {
             // Without quorum the permanent one is refused, and a program is told that nothing has changed.
-            Some(_) if self.quorate || self.write_results.is_none() => {
+            Some(_) if self.membership.is_quorate() || self.write_results.is_none() => {
                 self.change_attributes(attributes::Request::update(name, None, node))
             }
             _ => Ok(()),
@@ -507,8 +503,8 @@ impl Services {
         let node = &*self.canonical_name(node);
         let target = node.to_owned();
         match self.node_id(node) {
-            Ok(id) if self.in_group.contains(&id) => self.clean_up(now, None, Some(target)),
-            Ok(id) if self.members.contains(&id) => Err(RequestError::StillMember(target)),
+            Ok(id) if self.membership.group().contains(&id) => self.clean_up(now, None, Some(target)),
+            Ok(id) if self.membership.members().contains(&id) => Err(RequestError::StillMember(target)),
             Err(error) if !self.remote_node(node) => Err(error),
             Err(_) if self.controller.remotes().any(|r| r.member && r.name == node) => {
                 self.clean_up(now, None, Some(target))

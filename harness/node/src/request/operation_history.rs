@@ -40,7 +40,7 @@ impl Services {
                 places.push((self.node_id(name)?, None))
             }
             Some(_) => {}
-            None => places.extend(self.members.iter().map(|&id| (id, None))),
+            None => places.extend(self.membership.members().iter().map(|&id| (id, None))),
         }
         Ok(places)
     }

@@ -23,7 +23,7 @@ impl Services {
     pub(crate) fn update_failure_detection(&mut self) {
         let fencing = self.is_fencing_enabled();
         let watchdogs = self.relies_on_watchdogs();
-        let supervised = self.releases.newest_common(&self.in_group) >= SUPERVISED;
+        let supervised = self.releases.newest_common(self.membership.group()) >= SUPERVISED;
         let mut signs = Signs::default();
         // Without a supervisor, ports close when the node crashes, although its resources keep running.
         signs.closed_ports = (supervised || fencing) && !watchdogs;
@@ -45,7 +45,7 @@ impl Services {
         let count = |role| entries.values().filter(|entry| entry.role >= role).take(1023).count() as u32;
         let mut priority = count(Role::Promoted) << 21 | count(Role::Started) << 7 | u32::from(!self.is_in_standby());
         // Older releases know no priorities, and all members have to prefer the same set.
-        if self.in_group.iter().any(|&id| self.has_inventory(id) == Some(false)) {
+        if self.membership.group().iter().any(|&id| self.has_inventory(id) == Some(false)) {
             priority = 0;
         }
         let is_new = std::mem::replace(&mut self.signs.priority, priority) != priority;

@@ -49,7 +49,7 @@ impl Services {
     /// Updates this node's attributes if they are out of date.
     pub(crate) fn announce_differences(&mut self, now: Duration) {
         let recently = self.mismatches.announced_at.is_some_and(|at| now < at + ANNOUNCE_INTERVAL);
-        if recently || !self.in_group.contains(&self.config.id) {
+        if recently || !self.membership.group().contains(&self.config.id) {
             return;
         }
         let (name, attributes) = (&self.config.name, self.attributes.status());

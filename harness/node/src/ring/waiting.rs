@@ -140,10 +140,10 @@ mod tests {
                             node.handle_datagram(self.now, 0, address(at), datagram);
                         }
                     }
-                    has_had |= self.first().services.quorate;
+                    has_had |= self.first().services.is_quorate();
                 }
             }
-            (has_had, self.first().services.quorate)
+            (has_had, self.first().services.is_quorate())
         }
 
         fn stop_services(&mut self, at: usize) {

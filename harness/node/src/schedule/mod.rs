@@ -7,10 +7,10 @@ pub(crate) mod saved_inputs;
 use crate::fencing::promises::Quorum;
 use crate::risks::unfenceable;
 use crate::schedule::departures::{Departure, plan_before_departures};
-use crate::schedule::saved_inputs::{Series, record_context};
+use crate::schedule::saved_inputs::record_context;
 use crate::services::Writer;
 use crate::services::work::Task;
-use crate::{NodeEvent, Services, Snapshot};
+use crate::{NodeEvent, Series, Services, Snapshot};
 use cib_core::rules::DateTime;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::{CibWrite, ScheduleRequest};
@@ -176,7 +176,7 @@ impl Services {
         let leaving: BTreeSet<u32> = request.leaving.iter().map(|(id, _)| *id).collect();
         !leaving.is_empty()
             && !self.controller.options().ignores_quorum
-            && self.in_group.iter().any(|id| !leaving.contains(id))
+            && self.membership.group().iter().any(|id| !leaving.contains(id))
             && self.present_quorum().is_some_and(|quorum| quorum.ends_without(&leaving))
     }
 
@@ -195,7 +195,7 @@ impl Services {
         self.planning.unseen.retain(|id| !known.contains(id) && self.config.totem.node(*id).is_some());
         // A machine that was replaced keeps its name, and the controller writes the entries of members.
         let has_name = |name: &str| cib.children(nodes).any(|node| cib.attr(node, "uname") == Some(name));
-        let is_missing = |id: &u32| !has_name(&self.name_of(*id)) && !self.in_group.contains(id);
+        let is_missing = |id: &u32| !has_name(&self.name_of(*id)) && !self.membership.group().contains(id);
         let missing: Vec<u32> = self.planning.unseen.iter().copied().filter(is_missing).collect();
         missing.iter().for_each(|&id| self.add_node(cib, id));
         if !missing.is_empty() {
@@ -213,7 +213,7 @@ impl Services {
     pub(crate) fn trust_running_cluster(&mut self) {
         let cib = self.cib();
         let coordinator = cib.attr(cib.root(), "dc-uuid").and_then(|id| id.parse().ok());
-        if coordinator.is_some_and(|id| id != self.config.id && self.in_group.contains(&id))
+        if coordinator.is_some_and(|id| id != self.config.id && self.membership.group().contains(&id))
             && cib_core::rules::is_true(cib.attr(cib.root(), "have-quorum"))
             && !self.config.totem.quorum.two_node
             && !self.controller.options().ignores_quorum
@@ -249,7 +249,7 @@ impl Services {
                 }
                 // An older release would record such a probe, and so hide a change of parameters.
                 let mut reprobes = std::mem::take(&mut plan.reprobes);
-                if self.in_group.iter().any(|&id| self.has_inventory(id) == Some(false)) {
+                if self.membership.group().iter().any(|&id| self.has_inventory(id) == Some(false)) {
                     reprobes.forget_later();
                 }
                 self.controller.handle_reprobes(request.reference, reprobes);

@@ -3,6 +3,7 @@
 mod deprecated;
 mod dispatch;
 mod forced_stop;
+mod membership;
 
 mod native_agents;
 pub(crate) mod outputs;
@@ -14,6 +15,7 @@ pub(crate) mod work;
 use crate::fencing::results::JoinTimes;
 use crate::fencing::{self, watchdog};
 use crate::machines::Machines;
+use crate::membership::Membership;
 use crate::metadata_runs::MetadataRuns;
 use crate::ownership::Ownership;
 use crate::peers::{Neighbours, Peers};
@@ -42,7 +44,6 @@ use policy_core::coordinator::controller::{self, AgentKey, Controller, State};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::time::Duration;
-use totem_core::wire::RingId;
 
 /// The name under which the node's own components write to the CIB.
 pub(crate) const OWN_CLIENT: &str = "crmd";
@@ -92,21 +93,10 @@ pub struct Services {
     pub(crate) executor: Executor,
     pub(crate) fencer: Fencer,
     pub(crate) devices: fencing::Devices,
-    pub(crate) names: BTreeMap<u32, String>,
-    pub(crate) ring: Option<RingId>,
-    pub(crate) ring_text: String,
-    pub(crate) shown: Option<RingId>,
-    /// The ring in which the copies of the CIB were last compared.
-    pub(crate) compared: Option<RingId>,
-    pub(crate) members: Vec<u32>,
-    pub(crate) quorate: bool,
-    /// The ring that is being installed: set from the transitional configuration until quorum is decided.
-    pub(crate) pending_ring: Option<RingId>,
-    pub(crate) in_group: Vec<u32>,
+    pub(crate) membership: Membership,
     /// The failure detection signals that the ring uses.
     pub(crate) signs: totem_core::member::Signs,
-    /// Nodes that have left the ring since the services last synchronised, but not the group.
-    pub(crate) departed: BTreeSet<u32>,
+
     pub(crate) next_request: u64,
     pub(crate) writing: BTreeMap<u64, Writer>,
     /// The results of clients' writes by their keys in `writing`, if the driver takes them.
@@ -181,8 +171,8 @@ impl fmt::Debug for Services {
             .field("name", &self.name())
             .field("incarnation", &self.config.life)
             .field("state", &self.state())
-            .field("members", &self.members)
-            .field("quorate", &self.quorate)
+            .field("members", &self.members())
+            .field("quorate", &self.is_quorate())
             .field("cib_version", &self.cib_version())
             .finish_non_exhaustive()
     }
@@ -197,7 +187,6 @@ impl Services {
         releases: upgrade::Members,
         now: Duration,
     ) -> Services {
-        let names = config.names();
         let replica_config = replica::Config::new(MemberId(config.id), &config.name)
             .with_incarnation(config.life)
             .with_own_clients(&[OWN_CLIENT])
@@ -220,19 +209,11 @@ impl Services {
             executor: Executor::new(options),
             fencer: Fencer::new(fencing),
             devices: fencing::Devices::default(),
+            membership: Membership::new(&config, replica.cib().document()),
             replica,
             readings: None,
-            names,
-            ring: None,
-            ring_text: String::new(),
-            shown: None,
-            compared: None,
-            members: Vec::new(),
-            quorate: false,
-            pending_ring: None,
-            in_group: Vec::new(),
             signs: totem_core::member::Signs::default(),
-            departed: BTreeSet::new(),
+
             next_request: 1,
             writing: BTreeMap::new(),
             write_results: None,
@@ -285,8 +266,8 @@ impl Services {
             (true, 1) => services.join_pacemaker_groups(),
             (true, _) => services.replica.leave_pacemaker(),
         }
-        services.remember_names(&BTreeMap::new());
-        services.fencer.set_node_ids(services.names.clone());
+
+        services.fencer.set_node_ids(services.names().clone());
         services.controller.set_nodes(services.config.whole_cluster());
         services.planning.unseen = services.config.whole_cluster();
         services.replica.set_voters(services.config.voters());
@@ -422,12 +403,20 @@ impl Services {
 
     /// Ids and names of all nodes of the configuration.
     pub fn names(&self) -> &BTreeMap<u32, String> {
-        &self.names
+        self.membership.names()
     }
 
     /// The node's current state.
     pub fn status(&self) -> Status {
-        Status { controller: self.controller.status(), ring: self.ring_text.clone(), quorate: self.quorate }
+        Status {
+            controller: self.controller.status(),
+            ring: self.ring().to_owned(),
+            quorate: self.membership.is_quorate(),
+        }
+    }
+
+    pub(crate) fn is_quorate(&self) -> bool {
+        self.membership.is_quorate()
     }
 
     /// Whether this node is the coordinator.
@@ -442,17 +431,17 @@ impl Services {
 
     /// The current ring: representative and sequence.
     pub fn ring(&self) -> &str {
-        &self.ring_text
+        self.membership.ring_text()
     }
 
     /// Ids of the nodes in its ring.
     pub fn members(&self) -> &[u32] {
-        &self.members
+        self.membership.members()
     }
 
     /// Ids of the nodes in its process group, ascending.
     pub fn group(&self) -> &[u32] {
-        &self.in_group
+        self.membership.group()
     }
 
     /// The node's copy of the CIB.
@@ -486,7 +475,7 @@ impl Services {
     /// Whether the local CIB is known to equal that of all members.
     pub fn cib_is_synchronized(&self) -> bool {
         // Between a change of the ring and the group's new view, the copy still uses the old view.
-        self.pending_ring.is_none() && self.replica.phase() == replica::Phase::Synchronized
+        !self.membership.is_changing() && self.replica.phase() == replica::Phase::Synchronized
     }
 
     /// Whether this node has joined a coordinator, and has the cluster's configuration.

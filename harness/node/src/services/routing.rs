@@ -16,12 +16,11 @@ use cib_core::patch;
 use cib_core::replica::{self, MemberId, MessageError, Phase};
 use policy_core::coordinator::attributes;
 use policy_core::coordinator::controller::{
-    self, ChangeKind, CibChange, CibWrite, NodeId, Receiver, RemoteNode, Report, View, op_status,
+    self, ChangeKind, CibChange, CibWrite, NodeId, Receiver, RemoteNode, Report, op_status,
 };
 use std::time::Duration;
 use totem_core::config::Value;
 use totem_core::member;
-use totem_core::ring::{ConfigurationChange, ConfigurationKind};
 use totem_core::wire::RingId;
 
 impl Services {
@@ -146,10 +145,6 @@ impl Services {
         self.wake = self.next_timeout();
     }
 
-    pub(crate) fn name_of(&self, id: NodeId) -> String {
-        self.names.get(&id).cloned().unwrap_or_else(|| format!("node{id}"))
-    }
-
     /// Sends to the group. Changes of the CIB are delivered only when every member has them, so that no member
     /// acknowledges one that could be lost with it.
     pub(crate) fn broadcast(&mut self, envelope: Envelope) {
@@ -166,7 +161,7 @@ impl Services {
         // confirmation that the others have not received.
         let safe =
             matches!(message, Message::First(Envelope::Cib(_)) | Message::Ownership(_) | Message::Confirmation(_));
-        let format = self.releases.in_use(&self.in_group);
+        let format = self.releases.in_use(self.membership.group());
         let stamp = Stamp { incarnation: self.config.life, count: self.sent, safe };
         self.sent += 1;
         let encode = if self.sends_bulk() { Message::encode_packed } else { Message::encode };
@@ -196,22 +191,10 @@ impl Services {
                 self.outputs.extend(storage::ring_steps(sequence).map(Output::Persist).map(crate::EventOr::Output));
             }
             Ring::Configuration(change) => self.configuration(now, &change),
-            Ring::Synchronized(_) => {
-                self.pending_ring = None;
-                self.forget_departed();
-                self.returned(now);
-                self.resume_ownership();
-                self.quorum_of_cib(now);
-                self.show_view(now);
-                self.warn_of_pacemaker();
-            }
+            Ring::Synchronized(_) => self.ring_synchronized(now),
             Ring::PersistTracking(votes) => self.store_votes(votes),
             Ring::Stop => self.ending = Some(1),
-            Ring::Quorum(change) => {
-                // A quorum result for an earlier ring says nothing about the one being installed.
-                self.pending_ring = self.pending_ring.filter(|ring| *ring != change.ring);
-                self.quorum(now, change.quorate);
-            }
+            Ring::Quorum(change) => self.quorum(now, &change),
             Ring::Message { group, from, ring, seq, payload, .. } => match Group::named(&group) {
                 Some(group) => self.receive_from_peer(now, group, from.0, &payload),
                 None => self.ordered(now, from.0, ring, seq, &payload),
@@ -292,150 +275,6 @@ impl Services {
         }
     }
 
-    fn configuration(&mut self, now: Duration, change: &ConfigurationChange) {
-        if self.config.observed {
-            self.emit(Event::Order(Order::Changed(change.clone())));
-        }
-        if change.kind != ConfigurationKind::Regular {
-            self.departed.extend(change.left.iter().map(|node| node.0));
-            self.ownership.suspend(change.left.iter().map(|node| node.0));
-            // What the old ring still delivers reaches only the members that join the new one.
-            self.pending_ring = Some(change.ring);
-            return self.quorum_of_cib(now);
-        }
-        self.ring = Some(change.ring);
-        self.ring_text = change.ring.to_string();
-        self.members = change.members.iter().map(|n| n.0).collect();
-        let members = self.members.iter().map(|&id| self.name_of(id)).collect();
-        self.emit(Event::Ring { id: self.ring_text.clone(), members });
-    }
-
-    /// Tells the controller who is in this ring, once.
-    pub(crate) fn show_view(&mut self, now: Duration) {
-        let Some(ring) = self.ring.filter(|_| self.shown != self.ring) else { return };
-        self.shown = Some(ring);
-        let members = self.members.iter().map(|&id| (id, self.name_of(id))).collect();
-        self.controller.handle_view(now, View { sequence: ring.seq, members, quorate: self.quorate });
-    }
-
-    fn quorum(&mut self, now: Duration, quorate: bool) {
-        if quorate != self.quorate {
-            self.emit(Event::Quorum(quorate));
-        }
-        let changed = self.quorate != quorate;
-        self.quorate = quorate;
-        self.forget_departed();
-        // A node that fences without quorum would otherwise void each result when its target boots.
-        if changed && quorate && !self.controller.options().ignores_quorum {
-            self.join_times.note_quorum(now);
-        }
-        self.quorum_of_cib(now);
-        self.update_ownership_quorum(now);
-        if changed {
-            self.watchdogs.note_quorum_change(quorate);
-            self.rely_on_watchdogs(now);
-        }
-        if self.shown == self.ring {
-            // The same ring has gained or lost quorum: votes have changed, or a quorum device.
-            self.shown = None;
-        }
-        self.show_view(now);
-    }
-
-    /// Tells the CIB whether there is quorum. With `no-quorum-policy=ignore`, changes of the configuration do not wait
-    /// for it.
-    pub(crate) fn quorum_of_cib(&mut self, now: Duration) {
-        let ignored = self.controller.options().ignores_quorum;
-        match self.pending_ring {
-            Some(_) => self.replica.handle_parting(now, ignored),
-            None => self.replica.handle_quorum(now, self.quorate || ignored),
-        }
-    }
-
-    /// A number for the current membership of the group: the same on all its members, and another one for each other
-    /// membership.
-    pub(crate) fn view_number(&self) -> u32 {
-        let ring = self.ring.map_or([0, 0], |r| [u64::from(r.rep.0), r.seq]);
-        let numbers = ring.into_iter().chain(self.in_group.iter().map(|&id| u64::from(id)));
-        // FNV-1a over the numbers.
-        let hash = numbers
-            .flat_map(u64::to_be_bytes)
-            .fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3));
-        (hash ^ (hash >> 32)) as u32
-    }
-
-    /// Handles a change of the group. A node that left and came back within one change has missed messages in between,
-    /// so it is treated as leaving first.
-    fn group_changed(&mut self, now: Duration, change: &member::GroupChange) {
-        let ids = |of: &[totem_core::groups::Address]| of.iter().map(|m| m.node.0).collect::<Vec<NodeId>>();
-        let (members, away, back) = (ids(&change.members), ids(&change.left), ids(&change.joined));
-        if self.is_beside_pacemaker() {
-            return self.neighbours_changed(members, &back);
-        }
-        let left: Vec<NodeId> = self
-            .in_group
-            .iter()
-            .copied()
-            .filter(|m| away.contains(m) || back.contains(m) || !members.contains(m))
-            .collect();
-        self.emit(Event::Group { members: members.clone(), left: away, joined: back });
-        self.departed.retain(|m| !left.contains(m));
-        if !left.is_empty() {
-            let rest = self.in_group.iter().copied().filter(|m| !left.contains(m)).collect();
-            self.regroup(now, rest, &[], &left);
-        }
-        let joined: Vec<NodeId> = members.iter().copied().filter(|m| !self.in_group.contains(m)).collect();
-        if !joined.is_empty() {
-            self.regroup(now, members, &joined, &[]);
-        }
-        if !left.is_empty() || !joined.is_empty() {
-            self.begin_ownership_view();
-        }
-    }
-
-    /// Deals with nodes that left the ring and came back before the services had synchronised without them. The group
-    /// has not noticed, but the two sides have received different messages in between, and the other side may have seen
-    /// this node leave. So such a node leaves and joins again.
-    fn returned(&mut self, now: Duration) {
-        let departed = std::mem::take(&mut self.departed);
-        if self.is_beside_pacemaker() {
-            // Its nodes notice nothing, and their coordinator repairs the copies.
-            return;
-        }
-        let all = self.in_group.clone();
-        let (back, rest): (Vec<NodeId>, Vec<NodeId>) = all.iter().partition(|m| departed.contains(m));
-        if !back.is_empty() {
-            self.regroup(now, rest, &[], &back);
-            self.regroup(now, all, &back, &[]);
-        } else if self.compared != self.ring && !self.in_group.is_empty() {
-            // Other nodes may have lost each other while this node lost nobody, so in each new ring all compare their
-            // copies.
-            self.compare_copies(now);
-        }
-    }
-
-    fn compare_copies(&mut self, now: Duration) {
-        self.compared = self.ring;
-        let peers: Vec<MemberId> = self.in_group.iter().map(|&m| MemberId(m)).collect();
-        let view = replica::View { number: self.view_number(), sequence: self.ring.map_or(1, |r| r.seq) };
-        self.replica.follow_histories(self.controller.is_dc());
-        self.replica.handle_view(now, view, &peers);
-    }
-
-    fn regroup(&mut self, now: Duration, members: Vec<NodeId>, joined: &[NodeId], left: &[NodeId]) {
-        if !joined.is_empty() {
-            // Before `in_group` changes: the disks of the joining nodes do not hold these changes, and must not count
-            // as copies.
-            self.fail_unstored(now);
-        }
-        self.in_group = members;
-        self.in_group.sort();
-        if !joined.is_empty() {
-            self.introduce(joined);
-        }
-        self.notify_group_change(now, joined, left);
-    }
-
     pub(crate) fn note_join_times(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
         for &node in left {
             if let Some(outcome) = self.join_times.reset_of(now, node) {
@@ -443,28 +282,6 @@ impl Services {
             }
         }
         self.join_times.note(now, joined, left);
-    }
-
-    /// Call this when the members or their known releases change.
-    pub(crate) fn update_controller_features(&mut self) {
-        self.controller.send_probes_ahead(self.sends_bulk());
-        self.controller.allow_concurrent_transitions(self.releases.support_concurrent_transitions(&self.in_group));
-    }
-
-    /// Tells all components of a change of the group.
-    pub(crate) fn notify_group_change(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
-        self.exchange_promises(now, joined, left);
-        self.cancel_announcements(now, left);
-        self.note_join_times(now, joined, left);
-        self.ownership.note_departures(left.iter().copied());
-        self.update_rivals();
-        self.compare_copies(now);
-        let named: Vec<(NodeId, String)> = joined.iter().map(|&id| (id, self.name_of(id))).collect();
-        self.attributes.handle_group(now, &named, left);
-        self.update_disk_health(now);
-        self.update_fencer_peers(now);
-        self.update_controller_features();
-        self.controller.handle_group(now, joined, left);
     }
 
     pub(crate) fn update_fencer_peers(&mut self, now: Duration) {
@@ -515,7 +332,7 @@ impl Services {
             replica::Output::Overwritten(changed) => self.cib_changed(now, changed, false),
             replica::Output::Recorded => self.history_recorded(now),
             replica::Output::Reply { id, result, output } => {
-                if result == Err(Code::NoQuorum) && self.quorate {
+                if result == Err(Code::NoQuorum) && self.membership.is_quorate() {
                     self.explain_rivals();
                 }
                 if let Some(results) = &mut self.write_results
@@ -693,7 +510,7 @@ impl Services {
             }
             controller::Output::Exit { code: 0 } => self.exit_cleanly(now),
             controller::Output::Exit { code } => self.ending = Some(code),
-            controller::Output::Panic if !self.quorate && self.config.watchdog.is_some() => {
+            controller::Output::Panic if !self.membership.is_quorate() && self.config.watchdog.is_some() => {
                 self.reset_machine("it has lost quorum, and the others rely on its watchdog");
             }
             controller::Output::Panic => self.reset_machine("it was reported as fenced, and fence-reaction is panic"),

@@ -1,7 +1,8 @@
 //! The steps of a clean shutdown, before and after the controller's part in it ([OW-10.3]).
 
+use super::Services;
+use crate::Wish;
 use crate::fencing::promises::Unmanaged;
-use crate::{Services, Wish};
 use policy_core::coordinator::controller::State;
 use std::time::Duration;
 
@@ -130,7 +131,7 @@ impl Services {
 
     fn may_begin_shutdown(&mut self, now: Duration) -> bool {
         // A controller that is starting would end at once. The others may see it arrive, and would count it as lost.
-        if self.state() == State::Starting && self.members.len() > 1 && !self.held {
+        if self.state() == State::Starting && self.membership.members().len() > 1 && !self.held {
             return false;
         }
         // Nor would it stop anything, and a coordinator does not know of unprobed orphans.
@@ -139,7 +140,7 @@ impl Services {
             return false;
         }
         let ends_quorum = self.quorum_for_watchdogs().is_some_and(|it| it.ends_without(&[self.config.id].into()));
-        let strands_others = ends_quorum && self.in_group.len() > 1 && !self.can_withdraw();
+        let strands_others = ends_quorum && self.membership.group().len() > 1 && !self.can_withdraw();
         if (self.may_leave() && !strands_others) || self.unmanaged(now) == Unmanaged::None {
             return true;
         }
@@ -147,7 +148,12 @@ impl Services {
             (self.can_withdraw(), &mut self.shutdown)
         {
             *is_logged = true;
-            let absent = self.names.iter().filter(|(id, _)| !self.in_group.contains(id)).map(|(_, name)| &**name);
+            let absent = self
+                .membership
+                .names()
+                .iter()
+                .filter(|(id, _)| !self.membership.group().contains(id))
+                .map(|(_, name)| &**name);
             let (absent, seconds) = (absent.collect::<Vec<_>>().join(", "), WAIT_TIMEOUT.as_secs());
             self.call_attention(format!(
                 "this node cannot shut down and leave unmanaged resources running: {absent} would count their \

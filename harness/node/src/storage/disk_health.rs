@@ -68,7 +68,7 @@ impl Services {
         let announced = self.attributes.status().get(DISK_FAILURE);
         let is_any =
             announced.is_some_and(|announced| announced.values.values().any(|of_node| of_node.value.is_some()));
-        let unable = self.in_group.iter().filter(|&&id| is_any && self.disk_failure_of(id).is_some());
+        let unable = self.membership.group().iter().filter(|&&id| is_any && self.disk_failure_of(id).is_some());
         let unable: Vec<MemberId> = unable.map(|&id| MemberId(id)).collect();
         self.replica.handle_unable(now, &unable);
         self.announce_disk_health(now);
@@ -77,7 +77,7 @@ impl Services {
 
     /// Whether another member can store.
     pub(crate) fn others_store(&self) -> bool {
-        self.in_group.iter().any(|&id| id != self.config.id && self.disk_failure_of(id).is_none())
+        self.membership.group().iter().any(|&id| id != self.config.id && self.disk_failure_of(id).is_none())
     }
 
     /// The disk failure that a member has announced.
@@ -91,7 +91,7 @@ impl Services {
         let id = self.config.id;
         let why = self.durable.disk_health.why.clone();
         let recently = self.durable.disk_health.announced_at.is_some_and(|at| now < at + ANNOUNCE_INTERVAL);
-        if recently || !self.in_group.contains(&id) || self.disk_failure_of(id) == why.as_deref() {
+        if recently || !self.membership.group().contains(&id) || self.disk_failure_of(id) == why.as_deref() {
             return;
         }
         self.durable.disk_health.announced_at = Some(now);

@@ -97,8 +97,10 @@ impl Services {
         if std::mem::replace(&mut self.supervisor.sent_bound, is_bound) != is_bound {
             return Some(Message::WatchdogFencing(is_bound));
         }
-        let is_last =
-            self.config.totem.quorum.two_node && self.quorate && self.members.len() == 1 && !self.supervisor.has_ended;
+        let is_last = self.config.totem.quorum.two_node
+            && self.membership.is_quorate()
+            && self.membership.members().len() == 1
+            && !self.supervisor.has_ended;
         if std::mem::replace(&mut self.supervisor.sent_last, is_last) != is_last {
             return Some(Message::LastOfTwo(is_last));
         }
@@ -125,7 +127,7 @@ impl Services {
     }
 
     fn has_joined(&self) -> bool {
-        (self.quorate || self.controller.options().ignores_quorum) && self.has_coordinator()
+        (self.membership.is_quorate() || self.controller.options().ignores_quorum) && self.has_coordinator()
     }
 
     pub(crate) fn configuration_for_supervisor(&self) -> Configuration {

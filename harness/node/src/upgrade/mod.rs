@@ -43,7 +43,8 @@ use std::time::Duration;
 impl Services {
     /// The releases and message formats of all nodes, and what keeps the upgrade from being confirmed.
     pub fn upgrade(&self) -> Status {
-        let mut status = self.releases.status(&self.names, &self.in_group, self.quorate);
+        let mut status =
+            self.releases.status(self.membership.names(), self.membership.group(), self.membership.is_quorate());
         if self.is_beside_pacemaker() {
             status.in_use = PACEMAKERS;
             status.nodes.iter_mut().filter(|node| self.runs_pacemaker(node.id)).for_each(Release::make_pacemaker);
@@ -85,7 +86,9 @@ impl Services {
         // First, because a joining node may have been downgraded: it counts as format 1 until it introduces itself.
         self.releases.joined(joined);
         self.update_failure_detection();
-        self.announce_name();
+        if let Some(message) = crate::membership::name_announcement(&self.config, &self.attributes) {
+            self.broadcast(Envelope::Attributes(message));
+        }
         if let Some(introduction) = self.releases.introduction(self.config.life) {
             self.send_message(&Message::Introduction(introduction));
         }
@@ -196,7 +199,7 @@ impl Services {
             return;
         }
         // Switching now would leave two clusters on one ring, both with quorum.
-        if self.in_group.iter().any(|&id| self.runs_pacemaker(id)) {
+        if self.membership.group().iter().any(|&id| self.runs_pacemaker(id)) {
             let text =
                 "has confirmed the upgrade, but Pacemaker runs in this cluster: it goes on in Pacemaker's protocol";
             return self.warn(format!("{by} {text}"));

@@ -26,7 +26,9 @@ impl Services {
 
     /// Whether the group is large and all its members support batched and compressed messages.
     pub(crate) fn sends_bulk(&self) -> bool {
-        self.in_group.len() > FEW_MEMBERS && !self.is_beside_pacemaker() && self.releases.read_bulk(&self.in_group)
+        self.membership.group().len() > FEW_MEMBERS
+            && !self.is_beside_pacemaker()
+            && self.releases.read_bulk(self.membership.group())
     }
 
     /// Flushes the batches: before any other message, to preserve the order, and when the controller's outputs are

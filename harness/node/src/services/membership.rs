@@ -1,0 +1,164 @@
+//! Tells the components of changes of the ring, its quorum, the group and the node list.
+
+use super::Services;
+use crate::membership::Regrouping;
+use crate::{Event, Order};
+use policy_core::coordinator::attributes;
+use policy_core::coordinator::controller::NodeId;
+use std::time::Duration;
+use totem_core::config::Config;
+use totem_core::groups::Address;
+use totem_core::member;
+use totem_core::ring::ConfigurationChange;
+
+impl Services {
+    /// Takes the names of nodes from a configuration that was read again. The ring has to be told separately, by
+    /// [`Member::reconfigure`](totem_core::member::Member::reconfigure).
+    pub fn reconfigure(&mut self, totem: &Config) {
+        self.config.totem = totem.clone();
+        self.membership.configure(&self.config, self.replica.cib().document());
+        self.fencer.set_node_ids(self.names().clone());
+        self.update_watchdog_nodes();
+        self.controller.set_nodes(self.config.whole_cluster());
+        self.replica.set_nodes(self.config.whole_cluster().len());
+        self.replica.set_voters(self.config.voters());
+    }
+
+    pub(crate) fn name_of(&self, id: NodeId) -> String {
+        self.membership.name_of(id)
+    }
+
+    pub(crate) fn canonical_name(&self, typed: &str) -> String {
+        self.membership.canonical_name(self.cib(), typed)
+    }
+
+    pub(super) fn learn_name(&mut self, now: Duration, from: NodeId, message: &attributes::Message) {
+        let Some(name) = self.membership.learn_name(&self.config, from, message) else { return };
+        self.fencer.set_node_ids(self.names().clone());
+        if self.group().contains(&from) && from != self.config.id {
+            self.attributes.handle_group(now, &[(from, name)], &[]);
+            self.update_fencer_peers(now);
+        }
+        self.membership.repeat_view();
+        self.show_view(now);
+    }
+
+    pub(super) fn configuration(&mut self, now: Duration, change: &ConfigurationChange) {
+        if self.config.observed {
+            self.emit(Event::Order(Order::Changed(change.clone())));
+        }
+        if let Some(event) = self.membership.handle_configuration(change) {
+            return self.emit(event);
+        }
+        self.ownership.suspend(change.left.iter().map(|node| node.0));
+        self.quorum_of_cib(now);
+    }
+
+    pub(super) fn ring_synchronized(&mut self, now: Duration) {
+        let steps = self.membership.handle_synchronized();
+        self.forget_departed();
+        // Pacemaker's nodes notice nothing, and their coordinator repairs the copies.
+        if !self.is_beside_pacemaker() {
+            steps.into_iter().for_each(|step| self.regroup(now, step));
+            if self.membership.needs_comparison() {
+                self.compare_copies(now);
+            }
+        }
+        self.resume_ownership();
+        self.quorum_of_cib(now);
+        self.show_view(now);
+        self.warn_of_pacemaker();
+    }
+
+    pub(crate) fn show_view(&mut self, now: Duration) {
+        if let Some(view) = self.membership.poll_view() {
+            self.controller.handle_view(now, view);
+        }
+    }
+
+    pub(super) fn quorum(&mut self, now: Duration, change: &member::QuorumChange) {
+        let (changed, quorate) = (self.membership.handle_quorum(change), change.quorate);
+        if changed {
+            self.emit(Event::Quorum(quorate));
+        }
+        self.forget_departed();
+        // A node that fences without quorum would otherwise void each result when its target boots.
+        if changed && quorate && !self.controller.options().ignores_quorum {
+            self.join_times.note_quorum(now);
+        }
+        self.quorum_of_cib(now);
+        self.update_ownership_quorum(now);
+        if changed {
+            self.watchdogs.note_quorum_change(quorate);
+            self.rely_on_watchdogs(now);
+        }
+        // The same ring can gain or lose quorum: votes have changed, or a quorum device.
+        self.membership.repeat_view();
+        self.show_view(now);
+    }
+
+    pub(super) fn group_changed(&mut self, now: Duration, change: &member::GroupChange) {
+        let ids = |of: &[Address]| of.iter().map(|process| process.node.0).collect::<Vec<NodeId>>();
+        let (members, left, joined) = (ids(&change.members), ids(&change.left), ids(&change.joined));
+        if self.is_beside_pacemaker() {
+            return self.neighbours_changed(members, &joined);
+        }
+        let steps = self.membership.handle_group(&members, &left, &joined);
+        self.emit(Event::Group { members, left, joined });
+        if !steps.is_empty() {
+            steps.into_iter().for_each(|step| self.regroup(now, step));
+            self.begin_ownership_view();
+        }
+    }
+
+    fn regroup(&mut self, now: Duration, Regrouping { group, joined, left }: Regrouping) {
+        if !joined.is_empty() {
+            // Before the group changes: the disks of the joining nodes do not hold these changes, and must not count
+            // as copies.
+            self.fail_unstored(now);
+        }
+        self.membership.set_group(group);
+        if !joined.is_empty() {
+            self.introduce(&joined);
+        }
+        self.notify_group_change(now, &joined, &left);
+    }
+
+    fn compare_copies(&mut self, now: Duration) {
+        let (view, peers) = self.membership.begin_comparison();
+        self.replica.follow_histories(self.controller.is_dc());
+        self.replica.handle_view(now, view, &peers);
+    }
+
+    /// Tells all components of a change of the group.
+    pub(crate) fn notify_group_change(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
+        self.exchange_promises(now, joined, left);
+        self.cancel_announcements(now, left);
+        self.note_join_times(now, joined, left);
+        self.ownership.note_departures(left.iter().copied());
+        self.update_rivals();
+        self.compare_copies(now);
+        self.attributes.handle_group(now, &self.membership.with_names(joined), left);
+        self.update_disk_health(now);
+        self.update_fencer_peers(now);
+        self.update_controller_features();
+        self.controller.handle_group(now, joined, left);
+    }
+
+    /// Tells the CIB whether there is quorum. With `no-quorum-policy=ignore`, changes of the configuration do not wait
+    /// for it.
+    pub(crate) fn quorum_of_cib(&mut self, now: Duration) {
+        let ignored = self.controller.options().ignores_quorum;
+        match self.membership.is_changing() {
+            true => self.replica.handle_parting(now, ignored),
+            false => self.replica.handle_quorum(now, self.membership.is_quorate() || ignored),
+        }
+    }
+
+    /// Call this when the members or their known releases change.
+    pub(crate) fn update_controller_features(&mut self) {
+        self.controller.send_probes_ahead(self.sends_bulk());
+        self.controller
+            .allow_concurrent_transitions(self.releases.support_concurrent_transitions(self.membership.group()));
+    }
+}
