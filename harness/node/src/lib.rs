@@ -48,6 +48,7 @@ pub mod admin;
 mod cib;
 mod compat;
 mod config;
+mod context;
 mod embedded;
 mod event;
 mod fencing;
@@ -59,6 +60,8 @@ mod machines;
 mod membership;
 mod metadata_runs;
 mod node;
+mod outbox;
+mod outgoing;
 mod ownership;
 mod pacemaker;
 #[doc(hidden)]

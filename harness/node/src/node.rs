@@ -47,7 +47,9 @@ impl Node {
 
     fn start(config: NodeConfig, stored: Stored, now: Duration, held: bool) -> Result<Node, NodeError> {
         let mut node = Node::assemble(config, &stored, now)?;
-        node.services.held = held;
+        if held {
+            node.services.outgoing.hold();
+        }
         if held && !node.services.config.emulates_pacemaker() {
             node.ring.wait();
         }

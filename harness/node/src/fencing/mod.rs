@@ -43,7 +43,7 @@ impl Services {
         if sources.is_none() || sources != self.devices.sources {
             // If the configuration cannot be read, the known devices stay: they may still be able to fence.
             let Ok(cib) = policy_core::prepare(without_histories(self.cib())) else { return };
-            let Ok(found) = fencing::devices(&cib, &self.config.name, &self.scheduling(now)) else { return };
+            let Ok(found) = fencing::devices(&cib, &self.config.name, &self.context(now).scheduling()) else { return };
             self.devices = Devices { sources, found };
         }
         let found = &self.devices.found;

@@ -158,7 +158,7 @@ impl Services {
     pub(crate) fn unmanaged(&mut self, now: Duration) -> Unmanaged {
         let known = self.watchdogs.departures.unmanaged.filter(|it| it.0 == self.cib_changes);
         let read = || {
-            let model = self.read_model(now)?;
+            let model = self.context(now).read_model()?;
             let node = model.node(&self.config.name)?;
             let unmanaged = model.resources.iter().filter(|it| !it.is(ResourceFlags::MANAGED));
             let here = unmanaged.filter(|it| it.active.is_empty() || it.active.contains(&node));
@@ -319,7 +319,7 @@ impl Services {
             ));
         }
         if self.promises.are_in_use() && !self.membership.group().is_empty() {
-            let answers = |&id: &NodeId| id != self.config.id && self.has_inventory(id) == Some(true);
+            let answers = |&id: &NodeId| id != self.config.id && self.last_context().has_inventory(id) == Some(true);
             self.watchdogs.departures.awaited = self.membership.group().iter().copied().filter(answers).collect();
             self.send_promises(Content::Leaving);
         }

@@ -358,13 +358,14 @@ impl Services {
         let (_, epoch, _) = self.cib_version();
         if self.promise_in_cib(&self.config.name) == promise {
             self.watchdogs.promise = None;
-            self.older_members().into_iter().for_each(|id| self.promises.note_holder(id));
+            self.last_context().older_members().into_iter().for_each(|id| self.promises.note_holder(id));
         } else if self.watchdogs.promise != Some((epoch, promise.clone())) {
             let (id, name) = (self.config.id.to_string(), self.config.name.clone());
             let write = node_attribute(&id, &name, false, PROMISE, promise.as_deref());
             self.watchdogs.promise = Some((epoch, promise));
             // Older releases know only this copy, so for them it has to be as durable as a change of a client.
-            let writer = if self.older_members().is_empty() { Writer::Nobody } else { Writer::Client(0) };
+            let writer =
+                if self.last_context().older_members().is_empty() { Writer::Nobody } else { Writer::Client(0) };
             self.write_cib(now, writer, &[write]);
         }
     }

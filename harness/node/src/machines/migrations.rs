@@ -48,7 +48,7 @@ impl Services {
         let definition = Definition::of(migrate_from);
         let entry = self.machines.get(remote)?.inventory.entries().get(name);
         let entry = entry.filter(|it| !it.definition.is_same_service(&definition))?.clone();
-        let mut m = self.read_model(now)?;
+        let mut m = self.context(now).read_model()?;
         let resource = m.resource(name).or_else(|| m.resource(&*format!("{name}:0")))?;
         let source = m.node(migrate_from.meta("migrate_source")?);
         #[allow(deprecated, reason = "this reads the scheduler's model before any decision")]
@@ -64,7 +64,8 @@ impl Services {
         let target = (operation.task == "migrate_to").then(|| operation.meta("migrate_target"))??;
         let remote = self.controller.remotes().find(|it| it.name == target);
         let member = remote.map_or_else(|| self.node_id(&self.canonical_name(target)).ok(), |it| it.host)?;
-        let understands = self.membership.group().contains(&member) && self.has_inventory(member) == Some(true);
+        let understands =
+            self.membership.group().contains(&member) && self.last_context().has_inventory(member) == Some(true);
         (understands && self.ownership.is_shared()).then(|| (member, remote.map(|it| it.name.clone())))
     }
 

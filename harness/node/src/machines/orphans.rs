@@ -15,7 +15,7 @@ impl Services {
     /// Starts the probes that are due. Returns whether there were any.
     pub(crate) fn review_entries(&mut self, now: Duration) -> bool {
         // A stored configuration may be outdated.
-        if !(self.machines.needs_review && self.has_coordinator()) {
+        if !(self.machines.needs_review && self.last_context().has_coordinator()) {
             return false;
         }
         let remotes = self.machines.remote.iter().map(|(name, machine)| (Some(name), machine));
@@ -51,7 +51,7 @@ impl Services {
     /// on their hosts, or close them. Returns whether there were any.
     pub(crate) fn review_connections(&mut self, now: Duration) -> bool {
         let mut names: Vec<String> = self.controller.unprobed_connections().map(str::to_owned).collect();
-        names.retain(|name| self.has_coordinator() && !self.is_configured(now, name));
+        names.retain(|name| self.last_context().has_coordinator() && !self.is_configured(now, name));
         for name in &names {
             let probe = Definition::of_connection(self.ownership.launcher_of(name)).probe(None, name);
             self.controller.probe_orphan(now, probe);
@@ -101,7 +101,7 @@ impl Services {
             empty.extend(histories.filter(is_empty).filter_map(|it| Some((id, node, cib.id(it)?))));
         }
         empty.retain(|&(id, ..)| !self.ownership.is_accounted_for(id));
-        let Some(m) = (!empty.is_empty()).then(|| self.read_model(now)).flatten() else { return Vec::new() };
+        let Some(m) = (!empty.is_empty()).then(|| self.context(now).read_model()).flatten() else { return Vec::new() };
         empty.retain(|&(id, node, name)| {
             let is_managed = |it: &Resource| {
                 base_name(m.text(it.id)) == base_name(name)
@@ -147,7 +147,7 @@ impl Services {
         if self.is_configured(now, name) {
             return false;
         }
-        let Some(m) = self.read_model(now) else { return false };
+        let Some(m) = self.context(now).read_model() else { return false };
         let configured = || m.resources.iter().filter(|it| !it.is(ResourceFlags::REMOVED));
         let is_replica_of = |bundle| name.strip_prefix(bundle).is_some_and(|rest| rest.starts_with('-'));
         let is_surplus = configured().any(|it| match it.kind() {
@@ -247,7 +247,7 @@ impl Services {
             let others = ids.filter(|id| base_name(id) != base_name(&operation.resource));
             found.extend(others.filter(|id| self.ownership.is_claimed(id)).map(|id| (node.to_owned(), id.to_owned())));
         }
-        let Some(mut m) = (!found.is_empty()).then(|| self.read_model(now)).flatten() else { return found };
+        let Some(mut m) = (!found.is_empty()).then(|| self.context(now).read_model()).flatten() else { return found };
         found.retain(|(node, id)| {
             let Some(r) = m.resource(&**id).or_else(|| m.resource(&*format!("{id}:0"))) else { return true };
             m[r].agent.map(|it| m.text(it)) != operation.agent.agent.as_deref()

@@ -119,7 +119,7 @@ impl Services {
 
     /// The limits of the current configuration. The coordinator starts nothing by one that cannot be read.
     pub(super) fn limits(&mut self, now: Duration) -> &Limits {
-        let options = self.scheduling(now);
+        let options = self.context(now).scheduling();
         self.ownership.limits.take_if(|limits| limits.expires.is_some_and(|at| at <= options.clock));
         self.ownership.limits.get_or_insert_with(|| {
             let mut cib: Document = configuration_of(self.replica.cib().document());

@@ -71,7 +71,7 @@ impl Services {
         };
         let named = absent.map(|(resource, target)| (resource, self.name_of_machine(target)));
         let found: Vec<_> = named.filter(lacks_history).collect();
-        let Some(m) = (!found.is_empty()).then(|| self.read_model(now)).flatten() else { return Vec::new() };
+        let Some(m) = (!found.is_empty()).then(|| self.context(now).read_model()).flatten() else { return Vec::new() };
         // The claim of a target lasts as long as the resource runs there, and a refresh deletes histories, too.
         let is_due = |(resource, node): &(&Name, String)| {
             let mut managed = m.resources.iter().filter(|it| it.is(ResourceFlags::MANAGED));

@@ -34,7 +34,7 @@ pub(crate) struct Ownership {
     stayed: BTreeSet<NodeId>,
     /// Set from a transitional configuration until the new ring is synchronised.
     is_ring_changing: bool,
-    without_introduction: BTreeSet<NodeId>,
+
     /// The record was off, and this node has not been an in-sync replica since.
     is_taking_over: bool,
     /// This node has left the in-sync replicas because it may have survived a fencing.
@@ -58,7 +58,7 @@ impl Ownership {
             support: Support::Unknown(Vec::new()),
             stayed: BTreeSet::new(),
             is_ring_changing: false,
-            without_introduction: BTreeSet::new(),
+
             is_taking_over: false,
             may_be_fenced: false,
             is_shutting_down: false,
@@ -208,13 +208,6 @@ impl Services {
         self.ownership.record.set_nodes(nodes);
     }
 
-    /// Whether a member announces migrations and stores promises; `None` until its release is known.
-    pub(crate) fn has_inventory(&self, id: NodeId) -> Option<bool> {
-        let is_first_release =
-            !self.releases.supports_negotiation() || self.ownership.without_introduction.contains(&id);
-        if is_first_release || self.is_beside_pacemaker() { Some(false) } else { self.releases.has_inventory(id) }
-    }
-
     pub(super) fn update_ownership_quorum(&mut self, now: Duration) {
         let has_quorum = self.membership.is_quorate() || self.controller.options().ignores_quorum;
         if !has_quorum && self.ownership.record.is_in_sync() && self.fencing_is_survivable(now) {
@@ -240,9 +233,9 @@ impl Services {
             return;
         }
         let stayed = std::mem::replace(&mut self.ownership.stayed, self.membership.group().iter().copied().collect());
-        self.ownership.without_introduction.retain(|id| stayed.contains(id));
-        if !self.ownership.without_introduction.is_empty() && self.releases.supports_negotiation() {
-            self.send_ownership(Content::WithoutIntroduction(self.ownership.without_introduction.clone()));
+        self.releases.forget_first_release(&stayed);
+        if !self.releases.first_release().is_empty() && self.releases.supports_negotiation() {
+            self.send_ownership(Content::WithoutIntroduction(self.releases.first_release().clone()));
         }
         let view = View {
             id: self.membership.view_number().into(),
@@ -264,12 +257,9 @@ impl Services {
 
     /// Call this when a member's release has become known.
     pub(super) fn update_ownership_support(&mut self) {
-        self.older_members().into_iter().for_each(|id| self.promises.note_older_release(id));
-        let has_record = |id: &NodeId| {
-            let is_first_release = self.ownership.without_introduction.contains(id).then_some(false);
-            self.releases.has_ownership_record(*id).or(is_first_release)
-        };
-        let answers: Vec<Option<bool>> = self.membership.group().iter().map(has_record).collect();
+        self.last_context().older_members().into_iter().for_each(|id| self.promises.note_older_release(id));
+        let answers: Vec<Option<bool>> =
+            self.membership.group().iter().map(|&id| self.releases.has_ownership_record(id)).collect();
         if self.is_beside_pacemaker() || !self.releases.supports_negotiation() || answers.contains(&Some(false)) {
             (self.ownership.support, self.ownership.is_taking_over) = (Support::NotAll, true);
             self.ownership.record.reset();
@@ -283,24 +273,9 @@ impl Services {
         }
     }
 
-    /// The other members that know promises only from the CIB.
-    pub(crate) fn older_members(&self) -> Vec<NodeId> {
-        self.membership
-            .group()
-            .iter()
-            .copied()
-            .filter(|&id| id != self.config.id && self.has_inventory(id) == Some(false))
-            .collect()
-    }
-
     /// Recognises a member of the first release by its part in a join.
     pub(super) fn note_release_of(&mut self, from: NodeId, message: &controller::Message) {
-        use controller::Message::{JoinOffer, JoinRequest};
-        if let JoinOffer { feature_set, .. } | JoinRequest { feature_set, .. } = message
-            && feature_set.format() == 1
-            && !self.is_beside_pacemaker()
-            && self.ownership.without_introduction.insert(from)
-        {
+        if !self.is_beside_pacemaker() && self.releases.note_join(from, message) {
             if self.is_dc() && self.releases.supports_negotiation() {
                 self.send_ownership(Content::WithoutIntroduction([from].into()));
             }
@@ -318,7 +293,7 @@ impl Services {
             Content::Record(message) => self.ownership.record.handle_message(&member(from), message),
             Content::Refused(dispute) => self.take_dispute(now, &dispute),
             Content::WithoutIntroduction(ids) => {
-                self.ownership.without_introduction.extend(ids);
+                self.releases.note_first_release(ids);
                 self.update_ownership_support();
             }
         }

@@ -139,7 +139,7 @@ impl Services {
     /// it.
     pub(super) fn claim_remote_resources(&mut self, now: Duration) {
         let remotes: Vec<String> = self.remote_hosts().map(|(name, _)| name.to_owned()).collect();
-        let Some(model) = (!remotes.is_empty()).then(|| self.read_model(now)).flatten() else { return };
+        let Some(model) = (!remotes.is_empty()).then(|| self.context(now).read_model()).flatten() else { return };
         for (remote, node) in remotes.iter().filter_map(|name| Some((name, model.node(name)?))) {
             for &resource in &model[node].active {
                 let is_unique = model[resource].is(model::ResourceFlags::UNIQUE);

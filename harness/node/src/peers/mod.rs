@@ -86,7 +86,7 @@ impl Services {
     }
 
     fn send_to(&mut self, group: Group, payload: Bytes) {
-        self.ring_commands.push_back(Wish::Send(Parcel::for_peers(group, payload)));
+        self.outgoing.push(Wish::Send(Parcel::for_peers(group, payload)));
     }
 
     /// Sends a message of one of the components.

@@ -60,7 +60,7 @@ impl Services {
         }));
         self.controller.handle_formats(controller::Formats::default());
         self.claim_feature_set();
-        self.ring_commands.push_back(Wish::JoinPacemaker);
+        self.outgoing.push(Wish::JoinPacemaker);
         self.warn("This cluster speaks Pacemaker's protocol, and so does this node".to_owned());
     }
 
@@ -90,7 +90,7 @@ impl Services {
         }
         self.attributes = Attributes::new(self.config.id, &self.config.name, Duration::ZERO, now);
         self.controller.set_nodes(self.config.whole_cluster());
-        self.controller.set_calendar(now, self.config.epoch + now, self.planning.utc_offset);
+        self.controller.set_calendar(now, self.config.epoch + now, self.utc_offset);
         self.join_pacemaker_groups();
         self.controller.handle_cib(now, self.replica.cib().document(), &[], None);
         self.configure_fencer(now);
@@ -224,7 +224,7 @@ impl Services {
     /// The copies are equal. If Pacemaker's protocol was given up before that, its groups are left.
     pub(crate) fn forget_pacemaker(&mut self) {
         if !self.is_beside_pacemaker() && self.peers.take().is_some() {
-            self.ring_commands.push_back(Wish::LeavePacemaker);
+            self.outgoing.push(Wish::LeavePacemaker);
         }
     }
 }

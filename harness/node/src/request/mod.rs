@@ -543,7 +543,7 @@ impl Services {
         let mut doc = self.cib().clone();
         let seconds = i64::try_from((self.config.epoch + now).as_secs()).unwrap_or(i64::MAX);
         let mut circumstances = Circumstances::default();
-        circumstances.now = Some(DateTime::from_epoch(seconds, self.planning.utc_offset));
+        circumstances.now = Some(DateTime::from_epoch(seconds, self.utc_offset));
         circumstances.here = Some(self.config.name.clone());
         let outcome =
             command(&mut doc, words, &mut circumstances).ok_or_else(|| RequestError::Command(line.to_owned()))?;

@@ -68,7 +68,8 @@ impl Services {
         let histories: BTreeSet<(&str, &str)> = histories.iter().map(|(n, r)| (n.as_str(), r.as_str())).collect();
         let request = self.controller.schedule_request();
         let cib = without(self.replica.trusted(), &histories);
-        let planned = schedule::prepare_and_plan(cib, &request, &PlanContext::default(), &self.scheduling(now));
+        let planned =
+            schedule::prepare_and_plan(cib, &request, &PlanContext::default(), &self.context(now).scheduling());
         let Ok((_, plan)) = planned else { return false };
         let (m, mut any) = (&plan.model, false);
         // Unlike the graph, the model also has the probes that wait for a pending action.

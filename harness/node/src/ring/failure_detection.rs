@@ -10,10 +10,6 @@ use totem_core::member::Signs;
 const SUPERVISED: u32 = 2;
 
 impl Services {
-    pub(crate) fn is_fencing_enabled(&self) -> bool {
-        crate::cib::option(self.cib(), &["fencing-enabled", "stonith-enabled"]).is_none_or(|text| is_true(Some(text)))
-    }
-
     /// Tells the ring which signals to act on, after a change of the group or the configuration.
     ///
     /// With fencing, nothing starts elsewhere until the lost machine is off, so a false suspicion is safe. Silence then
@@ -21,7 +17,7 @@ impl Services {
     /// explicit `token` or ping setting, and watchdog fencing, whose waiting time relies on the ring's timers. Without
     /// fencing, only closed ports count: a supervisor keeps them open while resources are active.
     pub(crate) fn update_failure_detection(&mut self) {
-        let fencing = self.is_fencing_enabled();
+        let fencing = self.last_context().is_fencing_enabled();
         let watchdogs = self.relies_on_watchdogs();
         let supervised = self.releases.newest_common(self.membership.group()) >= SUPERVISED;
         let mut signs = Signs::default();
@@ -34,7 +30,7 @@ impl Services {
         signs.priority = self.signs.priority;
         if self.signs != signs {
             self.signs = signs;
-            self.ring_commands.push_back(Wish::Heed(signs));
+            self.outgoing.push(Wish::Heed(signs));
         }
     }
 
@@ -45,11 +41,13 @@ impl Services {
         let count = |role| entries.values().filter(|entry| entry.role >= role).take(1023).count() as u32;
         let mut priority = count(Role::Promoted) << 21 | count(Role::Started) << 7 | u32::from(!self.is_in_standby());
         // Older releases know no priorities, and all members have to prefer the same set.
-        if self.membership.group().iter().any(|&id| self.has_inventory(id) == Some(false)) {
+        if self.membership.group().iter().any(|&id| self.last_context().has_inventory(id) == Some(false)) {
             priority = 0;
         }
         let is_new = std::mem::replace(&mut self.signs.priority, priority) != priority;
-        self.ring_commands.extend(is_new.then_some(Wish::Prioritise(priority)));
+        if is_new {
+            self.outgoing.push(Wish::Prioritise(priority));
+        }
         is_new
     }
 

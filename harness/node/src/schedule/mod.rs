@@ -11,7 +11,6 @@ use crate::schedule::saved_inputs::record_context;
 use crate::services::Writer;
 use crate::services::work::Task;
 use crate::{NodeEvent, Series, Services, Snapshot};
-use cib_core::rules::DateTime;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::{CibWrite, ScheduleRequest};
 use policy_core::display::report::{Display, Report};
@@ -59,8 +58,6 @@ pub struct Plan {
 /// What a node keeps from one plan to the next.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Planning {
-    /// Local time against UTC, in seconds, positive to the east.
-    pub(crate) utc_offset: i32,
     /// The errors that the last plan reported.
     complaints: BTreeSet<String>,
     unfenceable: unfenceable::Check,
@@ -159,7 +156,7 @@ impl Services {
             self.planning.delayed = Some(Box::new(request));
             return;
         }
-        let (mut stored, options) = (self.replica.trusted().document().clone(), self.scheduling(now));
+        let (mut stored, options) = (self.replica.trusted().document().clone(), self.context(now).scheduling());
         self.add_unseen_nodes(now, &mut stored);
         self.doubt_migration_targets(&mut stored);
         let mut context = PlanContext::default();
@@ -236,7 +233,7 @@ impl Services {
         let graph = match plan {
             Ok(mut plan) => {
                 source = self.save_input(&plan);
-                let (devices, options) = (std::mem::take(&mut plan.devices), self.scheduling(now));
+                let (devices, options) = (std::mem::take(&mut plan.devices), self.context(now).scheduling());
                 let unfenceable = self.planning.unfenceable.run(devices, &plan.input, &options);
                 plan.complaints.extend(unfenceable.iter().map(ToString::to_string));
                 plan.complaints.extend(self.explain_withdrawals(&plan.fencings));
@@ -249,7 +246,7 @@ impl Services {
                 }
                 // An older release would record such a probe, and so hide a change of parameters.
                 let mut reprobes = std::mem::take(&mut plan.reprobes);
-                if self.membership.group().iter().any(|&id| self.has_inventory(id) == Some(false)) {
+                if self.membership.group().iter().any(|&id| self.last_context().has_inventory(id) == Some(false)) {
                     reprobes.forget_later();
                 }
                 self.controller.handle_reprobes(request.reference, reprobes);
@@ -281,21 +278,9 @@ impl Services {
         }
     }
 
-    /// The present state, as the scheduler reads it.
-    pub(crate) fn read_model(&self, now: Duration) -> Option<Model> {
-        Model::read(&prepare(self.cib().clone()).ok()?, &self.scheduling(now)).ok()
-    }
-
-    /// The scheduler's options, with the current time.
-    pub(crate) fn scheduling(&self, now: Duration) -> Options {
-        let clock = i64::try_from((self.config.epoch + now).as_secs()).unwrap_or(i64::MAX);
-        let utc_offset = self.planning.utc_offset;
-        Options { now: Some(DateTime::from_epoch(clock, utc_offset)), utc_offset, clock, ..Options::default() }
-    }
-
     pub(crate) fn take_calendar(&mut self, now: Duration, calendar: Duration, utc_offset: i32) {
         self.config.epoch = calendar.saturating_sub(now);
-        self.planning.utc_offset = utc_offset;
+        self.utc_offset = utc_offset;
         self.executor.set_calendar(now, calendar.as_secs());
         self.fencer.set_exact_calendar(now, calendar);
         self.controller.set_calendar(now, calendar, utc_offset);
@@ -317,7 +302,7 @@ impl Services {
             Ok(cib) => cib,
             Err(error) => return format!("{error}\n"),
         };
-        let Ok(mut model) = Model::read(&cib, &self.scheduling(now)) else {
+        let Ok(mut model) = Model::read(&cib, &self.context(now).scheduling()) else {
             return String::new();
         };
         let mut report = Report::new();
@@ -336,7 +321,7 @@ impl Services {
     pub fn snapshot(&self, now: Duration) -> Snapshot {
         let request = self.controller.schedule_request();
         let newcomers = self.controller.joined_without_quorum().collect();
-        Snapshot { stored: self.replica.snapshot(), request, newcomers, options: self.scheduling(now) }
+        Snapshot { stored: self.replica.snapshot(), request, newcomers, options: self.context(now).scheduling() }
     }
 
     /// How many actions the scheduler would order now; 0 if the cluster is as configured.

@@ -157,7 +157,7 @@ impl Services {
 
     /// Call this when the members or their known releases change.
     pub(crate) fn update_controller_features(&mut self) {
-        self.controller.send_probes_ahead(self.sends_bulk());
+        self.controller.send_probes_ahead(self.last_context().sends_bulk());
         self.controller
             .allow_concurrent_transitions(self.releases.support_concurrent_transitions(self.membership.group()));
     }

@@ -1,9 +1,32 @@
-//! The components of a node above its ring, and their state.
+//! Holds the components and cores of a node above its ring, and routes between them.
+//!
+//! A component gets its inputs with a read-only [`Context`], and returns its outputs or leaves them in its [`Outbox`].
+//! Each `with_*` method here gives one component an input, and carries out its outputs at once. The cores queue theirs
+//! until [`Services::pass`] drains them.
+
+/// The [`Context`] of the services at a time. Unlike a method, this leaves the components free to be borrowed.
+macro_rules! context {
+    ($services:ident, $now:expr) => {
+        crate::context::Context {
+            now: $now,
+            config: &$services.config,
+            membership: &$services.membership,
+            releases: &$services.releases,
+            replica: &$services.replica,
+            controller: &$services.controller,
+            attributes: &$services.attributes,
+            cib_changes: $services.cib_changes,
+            utc_offset: $services.utc_offset,
+        }
+    };
+}
 
 mod deprecated;
 mod dispatch;
 mod forced_stop;
 mod membership;
+mod messages;
+mod upgrade;
 
 mod native_agents;
 pub(crate) mod outputs;
@@ -12,11 +35,14 @@ mod shutdown;
 
 pub(crate) mod work;
 
+use crate::context::Context;
 use crate::fencing::results::JoinTimes;
 use crate::fencing::{self, watchdog};
 use crate::machines::Machines;
 use crate::membership::Membership;
 use crate::metadata_runs::MetadataRuns;
+use crate::outbox::Outbox;
+use crate::outgoing::Outgoing;
 use crate::ownership::Ownership;
 use crate::peers::{Neighbours, Peers};
 use crate::remote::connections;
@@ -28,7 +54,6 @@ use crate::storage::durable::Durable;
 use crate::supervisor::{Link, Notices};
 use crate::{
     Asker, CibNews, Event, EventOr, FencingReply, NodeConfig, NodeEvent, Output, SavedInput, Wish, Work, storage,
-    upgrade,
 };
 use agents::executor::{self, Executor, KillScope};
 use agents::fencer::{self, Fencer};
@@ -102,9 +127,11 @@ pub struct Services {
     /// The results of clients' writes by their keys in `writing`, if the driver takes them.
     pub(crate) write_results: Option<Vec<(u64, Result<(), Code>)>>,
     pub(crate) syncing: Option<u64>,
-    pub(crate) sent: u32,
-    /// Batched operation requests, by target node.
-    pub(crate) orders: BTreeMap<u32, Vec<controller::Message>>,
+    pub(crate) outgoing: Outgoing,
+    /// The time of the last pass, for inputs that bring none.
+    pub(crate) last_pass: Duration,
+    /// Local time against UTC, in seconds, positive to the east.
+    pub(crate) utc_offset: i32,
     /// Number of changes of the CIB so far.
     pub(crate) cib_changes: u64,
     /// The last of them, if it came from a request and the node is [observed](NodeConfig::observed).
@@ -143,7 +170,7 @@ pub struct Services {
     /// What supervisors say may be active on their machines.
     pub(crate) notices: Notices,
     /// The releases of the members, and the message formats they understand.
-    pub(crate) releases: upgrade::Members,
+    pub(crate) releases: crate::upgrade::Members,
     /// Set while it is in Pacemaker's groups.
     pub(crate) peers: Option<Box<Peers>>,
     pub(crate) neighbours: Neighbours,
@@ -152,9 +179,7 @@ pub struct Services {
     /// Remote reads of records.
     pub(crate) records: Records,
     pub(crate) outputs: VecDeque<EventOr<Output>>,
-    pub(crate) ring_commands: VecDeque<Wish>,
-    /// Whether they are [held](crate::Node::held) back, because only the ring runs.
-    pub(crate) held: bool,
+
     /// Whether other programs [need the ring](Services::keep_ring) after the resources have stopped.
     pub(crate) keeps_ring: bool,
     pub(crate) durable: Durable,
@@ -184,7 +209,7 @@ impl Services {
         config: NodeConfig,
         files: &[CibFile],
         stored: &storage::Stored,
-        releases: upgrade::Members,
+        releases: crate::upgrade::Members,
         now: Duration,
     ) -> Services {
         let replica_config = replica::Config::new(MemberId(config.id), &config.name)
@@ -223,8 +248,9 @@ impl Services {
             remote_hosts: connections::RemoteHosts::default(),
             pacemaker_remote: false,
             described_by: Vec::new(),
-            sent: 0,
-            orders: BTreeMap::new(),
+            outgoing: Outgoing::new(&config),
+            last_pass: Duration::ZERO,
+            utc_offset: 0,
             cib_changes: 0,
             last_patch: None,
             ending: None,
@@ -251,8 +277,7 @@ impl Services {
             fenced: VecDeque::new(),
             records: Records::default(),
             outputs: VecDeque::new(),
-            ring_commands: VecDeque::from_iter((!config.emulates_pacemaker()).then_some(Wish::Join)),
-            held: false,
+
             keeps_ring: false,
             durable: Durable::default(),
             mismatches: Mismatches::default(),
@@ -344,22 +369,19 @@ impl Services {
     }
 
     pub(crate) fn next_ring_command(&mut self) -> Option<Wish> {
-        if self.held {
-            return None;
-        }
-        let command = self.ring_commands.pop_front();
-        self.held = matches!(command, Some(Wish::LeaveGroups));
-        command
+        self.outgoing.poll()
     }
 
     /// Whether the node was started [held](crate::Node::held), and has not been released.
     pub fn is_held(&self) -> bool {
-        self.held && !self.shutdown.is_leaving()
+        self.outgoing.is_held() && !self.shutdown.is_leaving()
     }
 
     /// Lets a node that was [held](crate::Node::held) join.
     pub fn release(&mut self, now: Duration) {
-        self.held &= self.is_drained();
+        if !self.is_drained() {
+            self.outgoing.release();
+        }
         self.pump(now);
     }
 
@@ -451,8 +473,7 @@ impl Services {
 
     /// The version of the local CIB: `admin_epoch`, `epoch`, `num_updates`.
     pub fn cib_version(&self) -> (i64, i64, i64) {
-        let [admin, epoch, updates] = self.replica.cib().version().fields();
-        (admin.into(), epoch.into(), updates.into())
+        self.last_context().cib_version()
     }
 
     /// How often the local CIB has changed since the node started.
@@ -474,13 +495,7 @@ impl Services {
 
     /// Whether the local CIB is known to equal that of all members.
     pub fn cib_is_synchronized(&self) -> bool {
-        // Between a change of the ring and the group's new view, the copy still uses the old view.
-        !self.membership.is_changing() && self.replica.phase() == replica::Phase::Synchronized
-    }
-
-    /// Whether this node has joined a coordinator, and has the cluster's configuration.
-    pub(crate) fn has_coordinator(&self) -> bool {
-        self.cib_is_synchronized() && matches!(self.state(), State::NotDc | State::TransitionEngine | State::Idle)
+        self.last_context().cib_is_synchronized()
     }
 
     /// The digest of the local CIB.
@@ -496,6 +511,25 @@ impl Services {
     /// The state of the fencer.
     pub fn fencing(&self) -> fencer::Status {
         self.fencer.status()
+    }
+
+    pub(crate) fn context(&self, now: Duration) -> Context<'_> {
+        context!(self, now)
+    }
+
+    /// The context for an input that brings no time.
+    pub(crate) fn last_context(&self) -> Context<'_> {
+        context!(self, self.last_pass)
+    }
+
+    /// Carries out the outputs that the last input of a component has left.
+    fn route<T>(&mut self, outbox: fn(&mut Self) -> &mut Outbox<T>, mut carry_out: impl FnMut(&mut Self, T)) {
+        for _ in 0..outbox(self).begin_batch() {
+            match outbox(self).pop().expect("a nested batch takes only its own outputs") {
+                EventOr::Event(event) => self.emit(event),
+                EventOr::Output(output) => carry_out(self, output),
+            }
+        }
     }
 
     pub(crate) fn output(&mut self, output: Output) {

@@ -1,27 +1,21 @@
 //! Routes outputs between the components of a node until all are drained.
 
 use super::Services;
-use crate::event::Order;
 use crate::pacemaker::codec::Group;
 use crate::remote::ToRemote;
 use crate::ring::waiting;
 use crate::services::Writer;
-use crate::wire::{Envelope, Message, Stamp, Unread};
-use crate::{Event, Output, Parcel, RemoteEvent, Reply, Wish, storage, translate};
-use agents::fencer;
+use crate::wire::Envelope;
+use crate::{Event, Output, RemoteEvent, Reply, storage, translate};
 use agents::standard::{Exit, RunId};
-use bytes::Bytes;
 use cib_core::cib::Code;
 use cib_core::patch;
-use cib_core::replica::{self, MemberId, MessageError, Phase};
+use cib_core::replica::{self, Phase};
 use policy_core::coordinator::attributes;
-use policy_core::coordinator::controller::{
-    self, ChangeKind, CibChange, CibWrite, NodeId, Receiver, RemoteNode, Report, op_status,
-};
+use policy_core::coordinator::controller::{self, ChangeKind, CibChange, CibWrite, NodeId, Report, op_status};
 use std::time::Duration;
 use totem_core::config::Value;
 use totem_core::member;
-use totem_core::wire::RingId;
 
 impl Services {
     /// Handles the next output of the ring member, other than datagrams.
@@ -30,19 +24,6 @@ impl Services {
             self.take_ring(now, output);
             self.pump(now);
         }
-    }
-
-    /// Whether an output is an operation request for another node, and can be skipped. Most messages of a large cluster
-    /// are.
-    fn is_for_another_node(&mut self, output: &member::Output) -> bool {
-        let member::Output::Message { group, from, ring, seq, payload, .. } = output else { return false };
-        let header = Message::order_header(payload).filter(|_| Group::named(group).is_none());
-        let Some((stamp, to)) = header.filter(|&(_, to)| to != self.config.id) else { return false };
-        self.note_delivery(from.0, *ring, *seq, Some(stamp));
-        // Even a skipped message shows that its sender has survived a fencing operation.
-        self.join_times.mark_alive(from.0);
-        self.join_times.mark_used(to);
-        true
     }
 
     /// An agent's run has ended.
@@ -91,7 +72,7 @@ impl Services {
 
     /// Drains each component once. Returns whether there were any outputs.
     pub(crate) fn pass(&mut self, now: Duration) -> bool {
-        self.durable.now = now;
+        (self.durable.now, self.last_pass) = (now, now);
         let mut busy = false;
         while let Some(output) = self.replica.poll_output() {
             busy = true;
@@ -102,7 +83,7 @@ impl Services {
             self.on_controller(now, output);
         }
         busy |= self.drain_ownership(now);
-        self.send_orders();
+        self.outgoing.flush(&context!(self, now));
         while let Some(output) = self.attributes.poll_output() {
             busy = true;
             self.on_attributes(now, output);
@@ -136,40 +117,10 @@ impl Services {
         self.iterations += 1;
         if let Some(code) = self.ending.take() {
             self.report_exit(code);
-            if std::mem::take(&mut self.held) {
-                self.ring_commands.clear();
-            }
-            self.ring_commands.push_back(Wish::Leave);
+            self.outgoing.leave();
             self.output(Output::Exit { code });
         }
         self.wake = self.next_timeout();
-    }
-
-    /// Sends to the group. Changes of the CIB are delivered only when every member has them, so that no member
-    /// acknowledges one that could be lost with it.
-    pub(crate) fn broadcast(&mut self, envelope: Envelope) {
-        if self.is_beside_pacemaker() {
-            return self.send_to_peers(self.durable.now, &envelope);
-        }
-        self.send_message(&Message::First(envelope));
-    }
-
-    /// Like [`Services::broadcast`], for every kind of message.
-    pub(crate) fn send_message(&mut self, message: &Message) {
-        self.send_orders();
-        // Safe delivery for whatever cannot be undone: no member may act on a CIB change, a claim or an upgrade
-        // confirmation that the others have not received.
-        let safe =
-            matches!(message, Message::First(Envelope::Cib(_)) | Message::Ownership(_) | Message::Confirmation(_));
-        let format = self.releases.in_use(self.membership.group());
-        let stamp = Stamp { incarnation: self.config.life, count: self.sent, safe };
-        self.sent += 1;
-        let encode = if self.sends_bulk() { Message::encode_packed } else { Message::encode };
-        self.ring_commands.push_back(Wish::Send(Parcel::new(stamp, Bytes::from(encode(message, stamp, format)))));
-    }
-
-    pub(crate) fn send_to_controller(&mut self, to: NodeId, message: controller::Message) {
-        self.broadcast(Envelope::Controller(Receiver::Node(to), message));
     }
 
     // --- the ring ----------------------------------------------------------------------------------------------------
@@ -217,61 +168,6 @@ impl Services {
                 self.output(Output::Member(member::Output::Notice(notice)));
             }
             other => self.output(Output::Member(other)),
-        }
-    }
-
-    fn ordered(&mut self, now: Duration, from: NodeId, ring: RingId, seq: u32, payload: &[u8]) {
-        let (stamp, message) = Message::decode(payload, *self.config.formats.end());
-        self.note_delivery(from, ring, seq, stamp);
-        if let Some(envelope) = self.read(now, from, stamp, message) {
-            self.receive(now, from, envelope);
-        }
-    }
-
-    fn note_delivery(&mut self, from: NodeId, ring: RingId, seq: u32, stamp: Option<Stamp>) {
-        if let Some(Stamp { incarnation, count, safe }) = stamp.filter(|_| self.config.observed) {
-            self.emit(Event::Order(Order::Delivered { from, life: incarnation, count, ring, seq, safe }));
-        }
-    }
-
-    pub(crate) fn receive(&mut self, now: Duration, from: NodeId, envelope: Envelope) {
-        self.join_times.mark_alive(from);
-        match envelope {
-            Envelope::Controller(to, message) => {
-                self.join_times.note_message(from, to, &message);
-                self.note_release_of(from, &message);
-                if let controller::Message::RemoteState(RemoteNode { name, member: true, .. }) = &message {
-                    self.note_connection(now, name, from);
-                }
-                if let controller::Message::DeleteHistory(deletion) = &message
-                    && [Receiver::Node(self.config.id), Receiver::All].contains(&to)
-                {
-                    self.note_refresh(now, deletion);
-                }
-                self.controller.handle_message(now, from, to, message);
-            }
-            Envelope::Attributes(message) => {
-                self.learn_name(now, from, &message);
-                self.attributes.handle_message(now, from, message);
-                self.update_disk_health(now);
-            }
-            Envelope::Fencer(to, message) => {
-                if to.is_none_or(|to| to == self.config.name) {
-                    let name = self.name_of(from);
-                    self.note_fencing_request(&message);
-                    if matches!(message, fencer::Message::Query { .. }) {
-                        self.configure_devices(now);
-                    }
-                    self.fencer.handle_message(now, &name, message);
-                }
-            }
-            Envelope::Cib(bytes) => match self.receive_cib_message(now, MemberId(from), bytes) {
-                Ok(()) => {}
-                Err(MessageError::Unknown(element)) => {
-                    self.log_unreadable(from, Unread::Kind(format!("cib/{element}")))
-                }
-                Err(_) => self.log_unreadable(from, Unread::Cut("cib".to_owned())),
-            },
         }
     }
 
@@ -445,7 +341,9 @@ impl Services {
         match output {
             controller::Output::Send { to, message } => {
                 self.join_times.note_request(now, to, &message);
-                self.send_for_controller(to, message);
+                if let Some(envelope) = self.outgoing.batch(&context!(self, now), to, message) {
+                    self.broadcast(envelope);
+                }
             }
             controller::Output::Write { call, writes } => self.write_cib(now, Writer::Controller(call), &writes),
             controller::Output::SyncCib { call, holder } if self.is_beside_pacemaker() => {
@@ -495,7 +393,7 @@ impl Services {
                 self.fencer.request(now, request);
             }
             controller::Output::Alert { to, alert } => {
-                let moment = translate::moment(self.config.epoch + now, self.planning.utc_offset);
+                let moment = translate::moment(self.config.epoch + now, self.utc_offset);
                 let mut target = translate::alert_target(&to);
                 if let Some(sentence) = self.alert_sentences.of(&alert) {
                     target.attributes.entry("METRONOME_alert_sentence".to_owned()).or_insert(Some(sentence));

@@ -65,7 +65,7 @@ impl Shutdown {
 
 impl Services {
     pub(crate) fn take_shutdown(&mut self, now: Duration) {
-        let is_outside = self.held || self.replica.conflict().is_some();
+        let is_outside = self.outgoing.is_held() || self.replica.conflict().is_some();
         if self.is_drained() || (is_outside && !self.executor.may_hold_something()) {
             // No coordinator can give its permission, and this process has nothing to stop.
             self.ending.get_or_insert(0);
@@ -116,7 +116,7 @@ impl Services {
                 // A watchdog that has to reset this machine must not be fed any longer.
                 if self.keeps_ring && self.may_leave() {
                     self.shutdown = Shutdown::RingOnly { until: now + DEPARTURE_TIMEOUT };
-                    self.ring_commands.push_back(Wish::LeaveGroups);
+                    self.outgoing.push(Wish::LeaveGroups);
                 } else {
                     (self.shutdown, self.ending) = (Shutdown::Ended, Some(0));
                 }
@@ -131,7 +131,7 @@ impl Services {
 
     fn may_begin_shutdown(&mut self, now: Duration) -> bool {
         // A controller that is starting would end at once. The others may see it arrive, and would count it as lost.
-        if self.state() == State::Starting && self.membership.members().len() > 1 && !self.held {
+        if self.state() == State::Starting && self.membership.members().len() > 1 && !self.outgoing.is_held() {
             return false;
         }
         // Nor would it stop anything, and a coordinator does not know of unprobed orphans.
@@ -169,7 +169,7 @@ impl Services {
         let must_be_told = self.ownership.resign();
         self.shutdown = if self.config.totem.quorum.allow_downscale {
             self.drain_ownership(now);
-            self.ring_commands.push_back(Wish::WithdrawVotes);
+            self.outgoing.push(Wish::WithdrawVotes);
             Shutdown::Resigning { until: now + LEAVE_DELAY, early: false }
         } else {
             Shutdown::Resigning { until: if must_be_told { now + RESIGNATION_TIMEOUT } else { now }, early: true }

@@ -1,9 +1,9 @@
 //! Durability before acknowledgement: holds back outputs that depend on a write until the driver reports it as durable.
 //! Other outputs are not delayed.
 
-use crate::services::{Services, Writer};
+use crate::services::Writer;
 use crate::storage::disk_health::DiskHealth;
-use crate::{Persist, storage};
+use crate::{Persist, Services, storage};
 use cib_core::cib::Code;
 use cib_core::replica;
 use std::collections::{BTreeMap, VecDeque};
@@ -287,7 +287,7 @@ impl Services {
     }
 
     pub(crate) fn take_unstored(&mut self, now: Duration, why: &str) {
-        self.durable.now = now;
+        (self.durable.now, self.last_pass) = (now, now);
         self.durable.requeue();
         self.replica.handle_unstored();
         self.cannot_store(now, why);

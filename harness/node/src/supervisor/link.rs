@@ -63,7 +63,7 @@ impl Services {
         // `wait_for_all` keeps a fenced machine from fencing back after its boot. This one has not booted.
         self.supervisor.sent_last = inherited.is_last_of_two;
         if inherited.is_last_of_two && self.config.totem.quorum.two_node {
-            self.ring_commands.push_back(Wish::CancelWaitForAll);
+            self.outgoing.push(Wish::CancelWaitForAll);
         }
         self.inherit(inherited.resources(), true);
     }
@@ -127,7 +127,8 @@ impl Services {
     }
 
     fn has_joined(&self) -> bool {
-        (self.membership.is_quorate() || self.controller.options().ignores_quorum) && self.has_coordinator()
+        (self.membership.is_quorate() || self.controller.options().ignores_quorum)
+            && self.last_context().has_coordinator()
     }
 
     pub(crate) fn configuration_for_supervisor(&self) -> Configuration {
@@ -135,7 +136,7 @@ impl Services {
             id: self.config.id,
             name: self.config.name.clone(),
             cib: configuration_of(self.cib()).write(),
-            utc_offset: self.planning.utc_offset,
+            utc_offset: self.utc_offset,
             beside_pacemaker: self.is_beside_pacemaker(),
         }
     }

@@ -137,7 +137,7 @@ impl Services {
         if self.notices.valid.is_empty() {
             return;
         }
-        let (fencing, mut delayed) = (self.is_fencing_enabled(), Vec::new());
+        let (fencing, mut delayed) = (self.last_context().is_fencing_enabled(), Vec::new());
         for (notice, _) in self.notices.valid.values() {
             for step in graph.steps.iter().filter(|step| notice.delays(&step.action, fencing)) {
                 delayed.push(step.action.element.id);

@@ -97,8 +97,14 @@ impl Status {
         self.nodes.iter().filter_map(lacks).collect()
     }
 
+    /// The members speak Pacemaker's protocol, and some of them run it.
+    pub(crate) fn set_beside_pacemaker(&mut self, runs_pacemaker: impl Fn(u32) -> bool) {
+        self.in_use = PACEMAKERS;
+        self.nodes.iter_mut().filter(|node| runs_pacemaker(node.id)).for_each(Release::make_pacemaker);
+    }
+
     /// The format to confirm.
-    pub(super) fn may_confirm(&self, without: &[String]) -> Result<u32, Refusal> {
+    pub(crate) fn may_confirm(&self, without: &[String]) -> Result<u32, Refusal> {
         for name in without {
             match self.nodes.iter().find(|node| node.name == *name) {
                 None => return Err(Refusal::Unknown(name.clone())),
@@ -126,7 +132,7 @@ impl Release {
         *self.formats.end() == PACEMAKERS
     }
 
-    pub(super) fn make_pacemaker(&mut self) {
+    fn make_pacemaker(&mut self) {
         (self.release, self.formats, self.features) = (None, PACEMAKERS..=PACEMAKERS, Vec::new());
     }
 

@@ -1,5 +1,7 @@
-use crate::wire::Introduction;
+use crate::wire::{Envelope, Introduction, Message, Stamp, Unread};
+use policy_core::coordinator::controller;
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use super::*;
 use crate::{Event, Node, NodeConfig, NodeError, Output, Persist, Stored};
@@ -89,7 +91,7 @@ fn unreadable_messages_are_logged_once_per_sender_and_kind() {
     for (from, unread) in
         [(2, kind("lease")), (2, kind("lease")), (3, kind("lease")), (2, Err(Unread::Cut("cib".into())))]
     {
-        assert_eq!(node.services.read(Duration::ZERO, from, stamp(1), unread), None);
+        node.services.read(Duration::ZERO, from, stamp(1), unread);
     }
     let told = warnings(&mut node);
     assert_eq!(told.len(), 3, "{told:?}");
@@ -141,12 +143,13 @@ fn a_node_that_is_too_old_says_so_and_ends() {
 #[test]
 fn orders_count_from_those_who_know_the_confirmed_format() {
     use controller::{Message::DoShutdown, Receiver};
-    let order = || Ok(Message::First(Envelope::Controller(Receiver::Node(1), DoShutdown)));
-    let mut node = node(config());
-    assert!(node.services.read(Duration::ZERO, 2, stamp(1), order()).is_some(), "not confirmed");
-    node.services.read(Duration::ZERO, 3, stamp(1), Ok(Message::Introduction(introduction(2, 2))));
-    assert!(node.services.read(Duration::ZERO, 2, stamp(1), order()).is_none());
-    node.services.read(Duration::ZERO, 2, stamp(1), Ok(Message::Introduction(introduction(2, 1))));
-    assert!(node.services.read(Duration::ZERO, 2, stamp(1), order()).is_some());
-    assert!(node.services.read(Duration::ZERO, 2, stamp(2), order()).is_none(), "it has started again");
+    let order = Envelope::Controller(Receiver::Node(1), DoShutdown);
+    let accepts = |members: &Members, incarnation| members.accepts(2, stamp(incarnation).unwrap(), &order);
+    let mut members = Members::new(1, "9.9", &[], &(1..=2), 1);
+    assert!(accepts(&members, 1), "not confirmed");
+    assert!(matches!(members.learn_format(2, "n3", false), Some(NewFormat::Adopted(_))));
+    assert!(!accepts(&members, 1));
+    members.introduced(2, introduction(2, 1));
+    assert!(accepts(&members, 1));
+    assert!(!accepts(&members, 2), "it has started again");
 }

@@ -1,11 +1,9 @@
 //! A cache of decoded CIB messages, shared by the nodes of one process. Decoding depends only on the bytes, so the
 //! cache does not change behaviour. In a simulation with many members, decoding is a fifth of the work.
 
-use crate::Services;
-use cib_core::replica::{Decoded, MemberId, MessageError};
+use cib_core::replica::{Decoded, MessageError};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::Duration;
 
 /// The capacity in bytes for each node that shares the cache, which is cleared when full. A ring member receives a
 /// whole token rotation's messages at once.
@@ -25,7 +23,7 @@ struct Cache {
 
 impl Readings {
     /// Looks these bytes up, and calls `decode` on a miss.
-    fn of(
+    pub(crate) fn of(
         &self,
         bytes: Vec<u8>,
         decode: impl FnOnce(&[u8]) -> Result<Decoded, MessageError>,
@@ -45,31 +43,11 @@ impl Readings {
     }
 }
 
-impl Services {
-    /// Shares a decode cache with other nodes of the same process.
-    pub fn share_readings(&mut self, readings: Readings) {
-        self.readings = Some(readings);
-    }
-
-    /// Passes a replication message, possibly this node's own, to the CIB replica.
-    pub(crate) fn receive_cib_message(
-        &mut self,
-        now: Duration,
-        from: MemberId,
-        bytes: Vec<u8>,
-    ) -> Result<(), MessageError> {
-        self.replica.follow_histories(self.controller.is_dc());
-        let Some(readings) = &self.readings else { return self.replica.handle_message(now, from, &bytes) };
-        let message = readings.of(bytes, |bytes| self.replica.decode(bytes))?;
-        self.replica.handle_decoded(now, from, &message);
-        Ok(())
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cib_core::replica::{Config, Message, Replica};
+    use cib_core::replica::{Config, MemberId, Message, Replica};
+    use std::time::Duration;
 
     #[test]
     fn equal_bytes_are_read_once_and_not_kept_for_ever() {

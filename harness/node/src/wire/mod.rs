@@ -32,7 +32,6 @@
 //! **A new format** is needed only if known kinds are to be written differently. [`NEWEST`] grows by one, the table
 //! gets a row, and [`Message::encode`] writes the format that it is given. `wire/format-N.txt` pins the format before.
 
-pub(crate) mod batching;
 pub(crate) mod decode_cache;
 pub(crate) mod migration;
 mod orders;

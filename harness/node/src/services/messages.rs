@@ -1,0 +1,158 @@
+//! Sends the messages of the components, and hands each delivered one to its component.
+
+use super::Services;
+use crate::pacemaker::codec::Group;
+use crate::wire::{Confirmation, Envelope, Message, Orders, Stamp, Unread};
+use crate::{Event, Order, Readings};
+use agents::fencer;
+use cib_core::replica::{MemberId, MessageError};
+use policy_core::coordinator::controller::{self, NodeId, Receiver, RemoteNode};
+use std::time::Duration;
+use totem_core::member;
+use totem_core::wire::RingId;
+
+impl Services {
+    /// Sends a message of one of the cores, in the protocol of the cluster.
+    pub(crate) fn broadcast(&mut self, envelope: Envelope) {
+        if self.is_beside_pacemaker() {
+            return self.send_to_peers(self.last_pass, &envelope);
+        }
+        self.send_message(&Message::First(envelope));
+    }
+
+    /// Sends to Metronome's own group.
+    pub(crate) fn send_message(&mut self, message: &Message) {
+        self.outgoing.send(&context!(self, self.last_pass), message);
+    }
+
+    pub(crate) fn send_to_controller(&mut self, to: NodeId, message: controller::Message) {
+        self.broadcast(Envelope::Controller(Receiver::Node(to), message));
+    }
+
+    /// Whether an output is an operation request for another node, and can be skipped. Most messages of a large cluster
+    /// are.
+    pub(super) fn is_for_another_node(&mut self, output: &member::Output) -> bool {
+        let member::Output::Message { group, from, ring, seq, payload, .. } = output else { return false };
+        let header = Message::order_header(payload).filter(|_| Group::named(group).is_none());
+        let Some((stamp, to)) = header.filter(|&(_, to)| to != self.config.id) else { return false };
+        self.note_delivery(from.0, *ring, *seq, Some(stamp));
+        // Even a skipped message shows that its sender has survived a fencing operation.
+        self.join_times.mark_alive(from.0);
+        self.join_times.mark_used(to);
+        true
+    }
+
+    pub(super) fn ordered(&mut self, now: Duration, from: NodeId, ring: RingId, seq: u32, payload: &[u8]) {
+        let (stamp, message) = Message::decode(payload, *self.config.formats.end());
+        self.note_delivery(from, ring, seq, stamp);
+        self.read(now, from, stamp, message);
+    }
+
+    fn note_delivery(&mut self, from: NodeId, ring: RingId, seq: u32, stamp: Option<Stamp>) {
+        if let Some(Stamp { incarnation, count, safe }) = stamp.filter(|_| self.config.observed) {
+            self.emit(Event::Order(Order::Delivered { from, life: incarnation, count, ring, seq, safe }));
+        }
+    }
+
+    /// Handles a message of Metronome's own group.
+    pub(crate) fn read(&mut self, now: Duration, from: NodeId, stamp: Option<Stamp>, message: Result<Message, Unread>) {
+        match message {
+            Ok(Message::First(envelope)) => self.read_envelope(now, from, stamp, envelope),
+            Ok(Message::Orders(Orders { to, all })) => {
+                for order in all {
+                    self.read_envelope(now, from, stamp, Envelope::Controller(Receiver::Node(to), order));
+                }
+            }
+            Ok(Message::Introduction(introduction)) => {
+                let confirmed = introduction.confirmed;
+                self.releases.introduced(from, introduction);
+                self.update_failure_detection();
+                self.update_controller_features();
+                self.update_ownership_support();
+                self.learn_format(now, confirmed, from);
+            }
+            Ok(Message::Confirmation(Confirmation { format, .. })) => self.learn_format(now, format, from),
+            Ok(Message::Inquiry(inquiry)) => self.receive_record_request(from, inquiry),
+            Ok(Message::Finding(finding)) => self.receive_record_response(finding),
+            Ok(Message::Ownership(message)) => self.receive_ownership(now, from, message),
+            Ok(Message::Migration(message)) => self.receive_migration(now, from, message),
+            Ok(Message::Watchdogs(message)) => self.receive_promises(now, from, message),
+            Err(unread) => self.log_unreadable(from, unread),
+        }
+    }
+
+    fn read_envelope(&mut self, now: Duration, from: NodeId, stamp: Option<Stamp>, envelope: Envelope) {
+        if self.is_beside_pacemaker() {
+            return self.receive_native(from, &envelope);
+        }
+        let Some(stamp) = stamp else { return };
+        if let Some(mismatch) = self.releases.report_mismatch(from, stamp, &envelope) {
+            self.warn(format!("{} cannot be a member: {mismatch}", self.name_of(from)));
+        }
+        if self.releases.accepts(from, stamp, &envelope) {
+            self.receive(now, from, envelope);
+        }
+    }
+
+    pub(crate) fn log_unreadable(&mut self, from: NodeId, unread: Unread) {
+        if let Some(text) = self.releases.report_unreadable(from, &self.membership.name_of(from), &unread) {
+            self.warn(text);
+        }
+    }
+
+    /// Hands a message to its core, after the components that follow the messages of that core.
+    pub(crate) fn receive(&mut self, now: Duration, from: NodeId, envelope: Envelope) {
+        self.join_times.mark_alive(from);
+        match envelope {
+            Envelope::Controller(to, message) => {
+                self.join_times.note_message(from, to, &message);
+                self.note_release_of(from, &message);
+                if let controller::Message::RemoteState(RemoteNode { name, member: true, .. }) = &message {
+                    self.note_connection(now, name, from);
+                }
+                if let controller::Message::DeleteHistory(deletion) = &message
+                    && [Receiver::Node(self.config.id), Receiver::All].contains(&to)
+                {
+                    self.note_refresh(now, deletion);
+                }
+                self.controller.handle_message(now, from, to, message);
+            }
+            Envelope::Attributes(message) => {
+                self.learn_name(now, from, &message);
+                self.attributes.handle_message(now, from, message);
+                self.update_disk_health(now);
+            }
+            Envelope::Fencer(to, message) => {
+                if to.is_none_or(|to| to == self.config.name) {
+                    let name = self.name_of(from);
+                    self.note_fencing_request(&message);
+                    if matches!(message, fencer::Message::Query { .. }) {
+                        self.configure_devices(now);
+                    }
+                    self.fencer.handle_message(now, &name, message);
+                }
+            }
+            Envelope::Cib(bytes) => match self.receive_cib_message(now, MemberId(from), bytes) {
+                Ok(()) => {}
+                Err(MessageError::Unknown(element)) => {
+                    self.log_unreadable(from, Unread::Kind(format!("cib/{element}")))
+                }
+                Err(_) => self.log_unreadable(from, Unread::Cut("cib".to_owned())),
+            },
+        }
+    }
+
+    /// Shares a decode cache with other nodes of the same process.
+    pub fn share_readings(&mut self, readings: Readings) {
+        self.readings = Some(readings);
+    }
+
+    /// Passes a replication message, possibly this node's own, to the CIB replica.
+    fn receive_cib_message(&mut self, now: Duration, from: MemberId, bytes: Vec<u8>) -> Result<(), MessageError> {
+        self.replica.follow_histories(self.controller.is_dc());
+        let Some(readings) = &self.readings else { return self.replica.handle_message(now, from, &bytes) };
+        let message = readings.of(bytes, |bytes| self.replica.decode(bytes))?;
+        self.replica.handle_decoded(now, from, &message);
+        Ok(())
+    }
+}

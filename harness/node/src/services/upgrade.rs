@@ -1,0 +1,82 @@
+//! Exchanges introductions, and switches the components to a confirmed format.
+
+use super::Services;
+use crate::supervisor::STAY_DOWN;
+use crate::upgrade::{NewFormat, Refusal, Status};
+use crate::wire::{Confirmation, Envelope, Message};
+use policy_core::coordinator::controller::NodeId;
+use std::time::Duration;
+
+impl Services {
+    /// The releases and message formats of all nodes, and what keeps the upgrade from being confirmed.
+    pub fn upgrade(&self) -> Status {
+        let mut status = self.releases.status(self.names(), self.group(), self.is_quorate());
+        if self.is_beside_pacemaker() {
+            status.set_beside_pacemaker(|id| self.runs_pacemaker(id));
+        }
+        status
+    }
+
+    /// Asks the cluster to give up its old message format, and with it the releases that speak no other. `without`
+    /// names nodes that are gone permanently. Returns the new format. It is in force when [`Status::confirmed`]
+    /// shows it; from then on the old release cannot come back.
+    ///
+    /// # Errors
+    /// Something has to be done first; nothing has changed.
+    pub fn confirm_upgrade(&mut self, now: Duration, without: &[String]) -> Result<u32, Refusal> {
+        let format = self.take_confirmation(without)?;
+        self.pump(now);
+        Ok(format)
+    }
+
+    pub(crate) fn take_confirmation(&mut self, without: &[String]) -> Result<u32, Refusal> {
+        let without: Vec<String> = without.iter().map(|name| self.canonical_name(name)).collect();
+        let format = self.upgrade().may_confirm(&without)?;
+        if format > self.releases.confirmed() {
+            // The format changes on delivery, not here, so all members switch at the same point in the total order.
+            self.send_message(&Message::Confirmation(Confirmation { format, without }));
+        }
+        Ok(format)
+    }
+
+    /// Passes the supported and confirmed formats to the components.
+    pub(crate) fn begin_formats(&mut self) {
+        let format = self.releases.confirmed();
+        self.controller.handle_formats(self.releases.formats());
+        self.attributes.handle_confirmed_format(format);
+    }
+
+    /// Nodes have joined the group, perhaps this one: every member introduces itself.
+    pub(crate) fn introduce(&mut self, joined: &[u32]) {
+        // First, because a joining node may have been downgraded: it counts as format 1 until it introduces itself.
+        self.releases.joined(joined);
+        self.update_failure_detection();
+        if let Some(message) = crate::membership::name_announcement(&self.config, &self.attributes) {
+            self.broadcast(Envelope::Attributes(message));
+        }
+        if let Some(introduction) = self.releases.introduction(self.config.life) {
+            self.send_message(&Message::Introduction(introduction));
+        }
+    }
+
+    pub(super) fn learn_format(&mut self, now: Duration, format: u32, from: NodeId) {
+        let pacemaker_runs = self.group().iter().any(|&id| self.runs_pacemaker(id));
+        match self.releases.learn_format(format, &self.membership.name_of(from), pacemaker_runs) {
+            None => {}
+            Some(NewFormat::Ignored(text)) => self.warn(text),
+            Some(NewFormat::Unknown(text)) => {
+                self.warn(text);
+                self.ending = Some(STAY_DOWN);
+            }
+            Some(NewFormat::Adopted(text)) => {
+                self.store_format(format);
+                if self.is_beside_pacemaker() {
+                    self.leave_pacemaker(now);
+                } else {
+                    self.begin_formats();
+                }
+                self.warn(text);
+            }
+        }
+    }
+}
