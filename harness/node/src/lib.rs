@@ -49,6 +49,7 @@ mod cib;
 mod compat;
 mod config;
 mod context;
+mod detection;
 mod embedded;
 mod event;
 mod fencing;
@@ -66,6 +67,8 @@ mod ownership;
 mod pacemaker;
 #[doc(hidden)]
 pub mod peers;
+mod problems;
+mod records;
 mod remote;
 mod request;
 mod ring;
@@ -92,6 +95,7 @@ pub use fencing::requests::{FencingOrder, FencingQuestion, FencingReply};
 pub use fencing::{feeder, sbd};
 pub use journal::cib_changes::{CibNews, ConfigurationChange};
 pub use node::Node;
+pub use records::{LARGEST_PART, RECORDS, Wanted};
 pub use remote::FORMAT as REMOTE_FORMAT;
 pub use remote::{
     ConnectionId, Introduction, RemoteEvent, RemoteExecutor, RemoteHostNotice, RemoteHostOutput, RemoteOutput,
@@ -99,7 +103,6 @@ pub use remote::{
 pub use request::acl_view::Sight;
 pub use request::cleanup::Cleanup;
 pub use request::permissions::Asker;
-pub use request::records::{LARGEST_PART, RECORDS, Wanted};
 pub use request::{Reply, Request, RequestError, agent_writes};
 pub use ring::{Parcel, RingMember, RingOutput, Wish};
 pub use schedule::Plan;

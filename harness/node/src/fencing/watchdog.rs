@@ -152,7 +152,8 @@ impl Services {
             )),
             _ => None,
         };
-        if self.publish_problem(now, WATCHDOG_INEFFECTIVE, text.as_deref()) {
+        if self.problems.set(WATCHDOG_INEFFECTIVE, text.as_deref()) {
+            self.announce_problems(now);
             text.into_iter().for_each(|text| self.call_attention(text));
         }
     }

@@ -1,13 +1,14 @@
 //! Who changed the configuration, on which node; and how operations on other nodes ended. Both go into the journal,
 //! which outlives those nodes.
 
+use crate::Event;
+use crate::context::Context;
 use crate::journal::Edit;
-use crate::{Event, Services};
 use cib_core::patch::{Operation, Patch};
 use cib_core::replica::Changed;
 use cib_core::xml::{Document, XmlNode};
 use policy_core::coordinator::controller::{Event as ControllerEvent, Report};
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 
 /// The maximum number of objects listed for one change.
 const MAX_OBJECTS: usize = 20;
@@ -40,22 +41,28 @@ pub struct ConfigurationChange {
     pub(crate) edits: Vec<Edit>,
 }
 
-impl Services {
-    /// Turns on [`ServicesOutput::News`](crate::ServicesOutput::News).
-    pub fn tell_news(&mut self) {
-        self.changes.get_or_insert_default();
+/// The events that wait for the driver.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct News(VecDeque<CibNews>);
+
+impl News {
+    pub(crate) fn poll(&mut self) -> Option<CibNews> {
+        self.0.pop_front()
     }
 
-    pub(crate) fn note_change(&mut self, changed: &Changed, trusted: bool) {
-        if self.changes.is_none() {
-            return;
-        }
-        let mut events = Vec::new();
+    /// The results on this node, and on the remote hosts that are connected to it, are logged already.
+    pub(crate) fn note_change(
+        &mut self,
+        cx: &Context<'_>,
+        changed: &Changed,
+        trusted: bool,
+        is_connected: impl Fn(&str) -> bool,
+    ) {
         if changed.configuration {
-            let doc = self.replica.cib().document();
+            let doc = cx.replica.cib().document();
             let root = |name: &str| doc.attr(doc.root(), name).filter(|text| !text.is_empty()).map(str::to_owned);
             let edits = changed.patch.as_ref().map(|patch| edits(patch, doc)).unwrap_or_default();
-            events.push(CibNews::Configuration(ConfigurationChange {
+            self.0.push_back(CibNews::Configuration(ConfigurationChange {
                 version: changed.version.to_string(),
                 client: root("update-client"),
                 user: root("update-user"),
@@ -64,11 +71,10 @@ impl Services {
                 edits,
             }));
         }
-        if let Some(patch) = changed.patch.as_ref().filter(|_| trusted && self.is_dc()) {
-            let logged_locally = |node: &str| node == self.name() || self.remote_hosts().any(|(name, _)| name == node);
-            events.extend(operations(patch, logged_locally).into_iter().map(CibNews::Operation));
+        if let Some(patch) = changed.patch.as_ref().filter(|_| trusted && cx.is_dc()) {
+            let logged_locally = |node: &str| node == cx.config.name || is_connected(node);
+            self.0.extend(operations(patch, logged_locally).into_iter().map(CibNews::Operation));
         }
-        self.changes.get_or_insert_default().extend(events);
     }
 }
 

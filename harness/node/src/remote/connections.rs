@@ -24,6 +24,10 @@ struct RemoteHost {
 }
 
 impl RemoteHosts {
+    pub(crate) fn contains(&self, name: &str) -> bool {
+        self.0.contains_key(name)
+    }
+
     fn introduced(&mut self, name: &str, introduction: Introduction) {
         self.0.entry(name.to_owned()).or_default().introduction = Some(introduction);
     }

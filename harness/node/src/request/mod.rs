@@ -5,7 +5,7 @@ pub mod agent_writes;
 pub(crate) mod cleanup;
 pub(crate) mod operation_history;
 pub(crate) mod permissions;
-pub(crate) mod records;
+
 mod status_protection;
 
 use crate::agent_writes::PROMOTED_AGENT;

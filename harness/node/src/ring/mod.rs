@@ -1,7 +1,5 @@
 //! The ring member of a node, and the requests of its services to it.
 
-mod failure_detection;
-pub(crate) mod mismatches;
 pub(crate) mod waiting;
 
 use crate::event::Order;

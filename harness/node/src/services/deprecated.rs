@@ -7,7 +7,7 @@ impl Services {
     /// The next event derived from a CIB change.
     #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::News`")]
     pub fn poll_news(&mut self) -> Option<CibNews> {
-        self.changes.as_mut()?.pop_front()
+        self.news.as_mut()?.poll()
     }
 
     /// The next answer to a question that took time, with its number.
@@ -19,13 +19,13 @@ impl Services {
     /// The next answer of another node, with the number of the question.
     #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::Record`")]
     pub fn poll_record(&mut self) -> Option<(u64, Result<RecordPart, String>)> {
-        self.records.found.pop_front()
+        self.records.poll_found()
     }
 
     /// The next question of another node.
     #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::ReadRecord`")]
     pub fn poll_wanted(&mut self) -> Option<Wanted> {
-        self.records.wanted.pop_front()
+        self.records.poll_wanted()
     }
 
     /// The next input to be kept.

@@ -161,4 +161,17 @@ impl Services {
         self.controller
             .allow_concurrent_transitions(self.releases.support_concurrent_transitions(self.membership.group()));
     }
+
+    pub(crate) fn update_failure_detection(&mut self) {
+        let watchdogs = self.relies_on_watchdogs();
+        if let Some(command) = self.detection.update_signs(&context!(self, self.last_pass), watchdogs) {
+            self.outgoing.push(command);
+        }
+    }
+
+    /// Returns whether the priority has changed.
+    pub(super) fn update_priority(&mut self, now: Duration) -> bool {
+        let command = self.detection.update_priority(&context!(self, now), &self.machines.own.inventory);
+        command.map(|command| self.outgoing.push(command)).is_some()
+    }
 }

@@ -72,8 +72,12 @@ impl Services {
                 self.learn_format(now, confirmed, from);
             }
             Ok(Message::Confirmation(Confirmation { format, .. })) => self.learn_format(now, format, from),
-            Ok(Message::Inquiry(inquiry)) => self.receive_record_request(from, inquiry),
-            Ok(Message::Finding(finding)) => self.receive_record_response(finding),
+            Ok(Message::Inquiry(inquiry)) => {
+                if let Some(refusal) = self.records.handle_inquiry(self.config.id, from, inquiry) {
+                    self.send_message(&Message::Finding(refusal));
+                }
+            }
+            Ok(Message::Finding(finding)) => self.records.handle_finding(self.config.id, self.config.life, finding),
             Ok(Message::Ownership(message)) => self.receive_ownership(now, from, message),
             Ok(Message::Migration(message)) => self.receive_migration(now, from, message),
             Ok(Message::Watchdogs(message)) => self.receive_promises(now, from, message),

@@ -26,6 +26,7 @@ mod dispatch;
 mod forced_stop;
 mod membership;
 mod messages;
+mod records;
 mod upgrade;
 
 mod native_agents;
@@ -36,8 +37,10 @@ mod shutdown;
 pub(crate) mod work;
 
 use crate::context::Context;
+use crate::detection::Detection;
 use crate::fencing::results::JoinTimes;
 use crate::fencing::{self, watchdog};
+use crate::journal::cib_changes::News;
 use crate::machines::Machines;
 use crate::membership::Membership;
 use crate::metadata_runs::MetadataRuns;
@@ -45,16 +48,14 @@ use crate::outbox::Outbox;
 use crate::outgoing::Outgoing;
 use crate::ownership::Ownership;
 use crate::peers::{Neighbours, Peers};
+use crate::problems::Problems;
+use crate::records::Records;
 use crate::remote::connections;
-use crate::request::records::Records;
-use crate::ring::mismatches::Mismatches;
 use crate::schedule::Planning;
 use crate::schedule::saved_inputs::Inputs;
 use crate::storage::durable::Durable;
 use crate::supervisor::{Link, Notices};
-use crate::{
-    Asker, CibNews, Event, EventOr, FencingReply, NodeConfig, NodeEvent, Output, SavedInput, Wish, Work, storage,
-};
+use crate::{Asker, Event, EventOr, FencingReply, NodeConfig, NodeEvent, Output, SavedInput, Wish, Work, storage};
 use agents::executor::{self, Executor, KillScope};
 use agents::fencer::{self, Fencer};
 use agents::standard::{Exit, RunId};
@@ -119,8 +120,7 @@ pub struct Services {
     pub(crate) fencer: Fencer,
     pub(crate) devices: fencing::Devices,
     pub(crate) membership: Membership,
-    /// The failure detection signals that the ring uses.
-    pub(crate) signs: totem_core::member::Signs,
+    pub(crate) detection: Detection,
 
     pub(crate) next_request: u64,
     pub(crate) writing: BTreeMap<u64, Writer>,
@@ -159,7 +159,7 @@ pub struct Services {
     pub(crate) inputs: Option<Inputs>,
     pub(crate) saved: VecDeque<SavedInput>,
     /// Events derived from CIB changes, if the driver has enabled them.
-    pub(crate) changes: Option<VecDeque<CibNews>>,
+    pub(crate) news: Option<News>,
     pub(crate) alert_sentences: crate::journal::AlertSentences,
     pub(crate) join_times: JoinTimes,
     pub(crate) watchdogs: watchdog::State,
@@ -183,7 +183,7 @@ pub struct Services {
     /// Whether other programs [need the ring](Services::keep_ring) after the resources have stopped.
     pub(crate) keeps_ring: bool,
     pub(crate) durable: Durable,
-    pub(crate) mismatches: Mismatches,
+    pub(crate) problems: Problems,
     /// Whether the driver does long computations.
     pub(crate) offloads_work: bool,
     pub(crate) work: VecDeque<Work>,
@@ -237,7 +237,7 @@ impl Services {
             membership: Membership::new(&config, replica.cib().document()),
             replica,
             readings: None,
-            signs: totem_core::member::Signs::default(),
+            detection: Detection::default(),
 
             next_request: 1,
             writing: BTreeMap::new(),
@@ -262,7 +262,7 @@ impl Services {
             planning: Planning::default(),
             inputs: None,
             saved: VecDeque::new(),
-            changes: None,
+            news: None,
             alert_sentences: Default::default(),
             join_times: JoinTimes::of(now),
             watchdogs: watchdog::State::default(),
@@ -280,7 +280,7 @@ impl Services {
 
             keeps_ring: false,
             durable: Durable::default(),
-            mismatches: Mismatches::default(),
+            problems: Problems::default(),
             offloads_work: false,
             work: VecDeque::new(),
             config,

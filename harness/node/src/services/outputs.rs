@@ -111,7 +111,7 @@ impl Services {
             .or_else(|| self.next_ring_command().map(ServicesOutput::Ring))
             .or_else(|| self.saved.pop_front().map(ServicesOutput::SaveInput))
             .or_else(|| self.next_fencing().map(|(number, reply)| ServicesOutput::Fencing(number, reply)))
-            .or_else(|| self.records.found.pop_front().map(record));
+            .or_else(|| self.records.poll_found().map(record));
         if next.is_none()
             && let Some(output) = self.outputs.pop_front()
         {
@@ -121,9 +121,14 @@ impl Services {
             }
         }
         next.or_else(|| self.work.pop_front().map(ServicesOutput::Work))
-            .or_else(|| self.changes.as_mut()?.pop_front().map(ServicesOutput::News))
-            .or_else(|| self.records.wanted.pop_front().map(ServicesOutput::ReadRecord))
+            .or_else(|| self.news.as_mut()?.poll().map(ServicesOutput::News))
+            .or_else(|| self.records.poll_wanted().map(ServicesOutput::ReadRecord))
             .or_else(|| self.poll_write().map(ServicesOutput::Write))
             .map(EventOr::Output)
+    }
+
+    /// Turns on [`ServicesOutput::News`](crate::ServicesOutput::News).
+    pub fn tell_news(&mut self) {
+        self.news.get_or_insert_default();
     }
 }

@@ -107,7 +107,7 @@ impl Services {
         busy |= self.review_connections(now);
         busy |= self.update_promises(now);
         busy |= self.plan_delayed_shutdowns(now);
-        busy |= self.update_priority();
+        busy |= self.update_priority(now);
         busy | self.advance_shutdown(now)
     }
 
@@ -155,7 +155,9 @@ impl Services {
                 None => self.group_changed(now, &change),
             },
             Ring::Key(key, Value::Str(text)) => {
-                self.note_ring_key(now, &key, &text);
+                if self.problems.handle_ring_key(&key, &text) {
+                    self.announce_problems(now);
+                }
                 self.output(Output::Member(member::Output::Key(key, Value::Str(text))));
             }
             Ring::Key(key, Value::U8(on)) if key == totem_core::quorum::ARBITER_HAS_LEASES => {
@@ -302,7 +304,9 @@ impl Services {
         if is_foreign && !self.is_beside_pacemaker() {
             self.attributes.handle_foreign_copy(doc);
         }
-        self.note_change(&changed, trusted);
+        if let Some(news) = &mut self.news {
+            news.note_change(&context!(self, now), &changed, trusted, |node| self.remote_hosts.contains(node));
+        }
         if changed.configuration {
             self.supervisor.has_configuration = false;
             self.machines.needs_review = true;
@@ -428,6 +432,21 @@ impl Services {
             attributes::Output::Changed { name, node, old, new } => {
                 self.emit(Event::Attribute { name, node, old, new })
             }
+        }
+    }
+
+    pub(crate) fn announce_problems(&mut self, now: Duration) {
+        for request in self.problems.announce(&context!(self, now)) {
+            self.announce_attribute(now, request);
+        }
+    }
+
+    /// Sends a change of an attribute at once, ahead of the messages that follow.
+    pub(crate) fn announce_attribute(&mut self, now: Duration, request: attributes::Request) {
+        // An error would mean that the text is not valid in the CIB.
+        let _ = self.attributes.request(request);
+        while let Some(output) = self.attributes.poll_output() {
+            self.on_attributes(now, output);
         }
     }
 }

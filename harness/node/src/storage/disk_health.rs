@@ -72,7 +72,7 @@ impl Services {
         let unable: Vec<MemberId> = unable.map(|&id| MemberId(id)).collect();
         self.replica.handle_unable(now, &unable);
         self.announce_disk_health(now);
-        self.announce_differences(now);
+        self.announce_problems(now);
     }
 
     /// Whether another member can store.
