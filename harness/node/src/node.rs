@@ -66,7 +66,7 @@ impl Node {
         let member = config.member(stored.ring_sequence(), stored.tracked_votes(), now)?;
         let ring = RingMember::new(member, stored.usable_sequence(), config.observed);
         let mut node = Node { ring, services: Services::new(config, &files, stored, releases, now) };
-        node.services.check_cluster_name()?;
+        storage::cluster_identity::check_cluster_name(&node.services.context(now))?;
         if node.services.config.lacks_member_of(node.services.cib()) {
             node.ring.member().with_votes(totem_core::quorum::VoteQuorum::doubt_node_list);
         }

@@ -3,9 +3,9 @@
 //! A [`List`] stands for that file. Only a committed list is stored, so a restart rolls back as an undo record would.
 
 use super::Outcome;
+use crate::admin::Storage;
 use crate::admin::{
-    self, Content, File, Host, LastReload, Push, PushError, PushOutput, RingStatus, Server, ServerOutput, Storage,
-    Validated,
+    self, Content, File, Host, LastReload, Push, PushError, PushOutput, RingStatus, Server, ServerOutput, Validated,
 };
 use crate::config::builder::Listed;
 use crate::storage::MEMBERS_FILE;
@@ -142,7 +142,7 @@ impl Members {
             }
         }
         // The response to a commit says that the list is durable.
-        while let Some(message) = self.unsent.front().filter(|_| node.services.durable.has_stored(MEMBERS_FILE))
+        while let Some(message) = self.unsent.front().filter(|_| node.services.has_stored(MEMBERS_FILE))
             && node.ring.member.send(&admin::group(), message.clone(), Guarantee::Agreed).is_ok()
         {
             self.unsent.pop_front();

@@ -412,7 +412,7 @@ impl EmbeddedNode {
         if std::iter::from_fn(|| self.node.services.machines.own.inventory.poll_change().map(drop)).count() > 0 {
             self.store_inventory();
         }
-        if self.node.services.durable.has_stored(INVENTORY_FILE) && !self.ended {
+        if self.node.services.has_stored(INVENTORY_FILE) && !self.ended {
             std::mem::take(&mut self.unrecorded).into_values().for_each(|call| self.run(now, call));
         }
         had_outputs

@@ -2,6 +2,7 @@
 
 use super::Services;
 use crate::membership::Regrouping;
+use crate::storage::durable::Storage;
 use crate::{Event, Order};
 use policy_core::coordinator::attributes;
 use policy_core::coordinator::controller::NodeId;
@@ -115,7 +116,7 @@ impl Services {
         if !joined.is_empty() {
             // Before the group changes: the disks of the joining nodes do not hold these changes, and must not count
             // as copies.
-            self.fail_unstored(now);
+            self.with_storage(now, Storage::fail_unstored);
         }
         self.membership.set_group(group);
         if !joined.is_empty() {

@@ -27,6 +27,7 @@ mod forced_stop;
 mod membership;
 mod messages;
 mod records;
+mod storage;
 mod upgrade;
 
 mod native_agents;
@@ -53,9 +54,9 @@ use crate::records::Records;
 use crate::remote::connections;
 use crate::schedule::Planning;
 use crate::schedule::saved_inputs::Inputs;
-use crate::storage::durable::Durable;
+use crate::storage::durable::Storage;
 use crate::supervisor::{Link, Notices};
-use crate::{Asker, Event, EventOr, FencingReply, NodeConfig, NodeEvent, Output, SavedInput, Wish, Work, storage};
+use crate::{Asker, Event, EventOr, FencingReply, NodeConfig, NodeEvent, Output, SavedInput, Wish, Work};
 use agents::executor::{self, Executor, KillScope};
 use agents::fencer::{self, Fencer};
 use agents::standard::{Exit, RunId};
@@ -101,6 +102,17 @@ pub struct Status {
     pub ring: String,
     /// Whether its partition has quorum.
     pub quorate: bool,
+}
+
+impl Writer {
+    pub(crate) fn is_tool(self) -> bool {
+        matches!(self, Writer::Tool { .. })
+    }
+
+    /// Whether its answer waits until the change is on disk.
+    pub(crate) fn needs_disk(self) -> bool {
+        matches!(self, Writer::Client(_) | Writer::Tool { durable: true, .. })
+    }
 }
 
 /// Everything of a node above its ring: its copy of the CIB, controller, attribute manager, executor and fencer.
@@ -182,7 +194,7 @@ pub struct Services {
 
     /// Whether other programs [need the ring](Services::keep_ring) after the resources have stopped.
     pub(crate) keeps_ring: bool,
-    pub(crate) durable: Durable,
+    pub(crate) storage: Storage,
     pub(crate) problems: Problems,
     /// Whether the driver does long computations.
     pub(crate) offloads_work: bool,
@@ -208,7 +220,7 @@ impl Services {
     pub(crate) fn new(
         config: NodeConfig,
         files: &[CibFile],
-        stored: &storage::Stored,
+        stored: &crate::storage::Stored,
         releases: crate::upgrade::Members,
         now: Duration,
     ) -> Services {
@@ -227,7 +239,7 @@ impl Services {
         let options = executor::Options { epoch_at_origin: epoch.as_secs(), ..executor::Options::default() };
         let fencing =
             fencer::Options { epoch_at_origin: epoch.as_secs(), ..fencer::Options::new(&config.name, config.seed) };
-        let promises = stored.file(storage::PROMISES_FILE);
+        let promises = stored.file(crate::storage::PROMISES_FILE);
         let mut services = Services {
             controller: Controller::new(config.identity(), now),
             attributes: Attributes::new(config.id, &config.name, Duration::ZERO, now),
@@ -279,7 +291,7 @@ impl Services {
             outputs: VecDeque::new(),
 
             keeps_ring: false,
-            durable: Durable::default(),
+            storage: Storage::default(),
             problems: Problems::default(),
             offloads_work: false,
             work: VecDeque::new(),
@@ -298,7 +310,7 @@ impl Services {
         services.replica.set_voters(services.config.voters());
         promises.err().into_iter().for_each(|error| services.call_attention(error));
         for finding in findings {
-            services.emit(storage::event_of(&finding));
+            services.emit(crate::storage::event_of(&finding));
         }
         if services.config.totem.quorum.provider.is_none() {
             let text = "corosync.conf has no 'quorum { provider: corosync_votequorum }': this node never has quorum, \
@@ -349,8 +361,8 @@ impl Services {
         if due(self.fencer.poll_timeout()) {
             self.fencer.handle_timeout(now);
         }
-        if due(self.durable.poll_timeout()) {
-            self.take_disk_timeout(now);
+        if due(self.storage.poll_timeout()) {
+            self.with_storage(now, Storage::handle_timeout);
         }
         self.take_peers_timeout(now);
         self.expire_notices(now);
@@ -402,7 +414,7 @@ impl Services {
             self.runs.poll_timeout(),
             self.notices.poll_timeout(),
             self.ownership.poll_timeout(),
-            self.durable.poll_timeout(),
+            self.storage.poll_timeout(),
             self.peers.as_deref().and_then(Peers::poll_timeout),
             self.shutdown.poll_timeout(),
             self.planning.poll_timeout(),

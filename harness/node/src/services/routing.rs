@@ -5,12 +5,14 @@ use crate::pacemaker::codec::Group;
 use crate::remote::ToRemote;
 use crate::ring::waiting;
 use crate::services::Writer;
+use crate::storage::cluster_identity::describe_conflict;
+use crate::supervisor::STAY_DOWN;
 use crate::wire::Envelope;
-use crate::{Event, Output, RemoteEvent, Reply, storage, translate};
+use crate::{Event, Output, RemoteEvent, Reply, translate};
 use agents::standard::{Exit, RunId};
 use cib_core::cib::Code;
 use cib_core::patch;
-use cib_core::replica::{self, Phase};
+use cib_core::replica::{self, MemberId, Phase};
 use policy_core::coordinator::attributes;
 use policy_core::coordinator::controller::{self, ChangeKind, CibChange, CibWrite, NodeId, Report, op_status};
 use std::time::Duration;
@@ -72,7 +74,7 @@ impl Services {
 
     /// Drains each component once. Returns whether there were any outputs.
     pub(crate) fn pass(&mut self, now: Duration) -> bool {
-        (self.durable.now, self.last_pass) = (now, now);
+        self.last_pass = now;
         let mut busy = false;
         while let Some(output) = self.replica.poll_output() {
             busy = true;
@@ -139,11 +141,12 @@ impl Services {
                 self.watchdogs.departures.waiting = change.members.iter().map(|process| process.node.0).collect();
             }
             Ring::PersistRingSequence(sequence) => {
-                self.outputs.extend(storage::ring_steps(sequence).map(Output::Persist).map(crate::EventOr::Output));
+                self.outputs
+                    .extend(crate::storage::ring_steps(sequence).map(Output::Persist).map(crate::EventOr::Output));
             }
             Ring::Configuration(change) => self.configuration(now, &change),
             Ring::Synchronized(_) => self.ring_synchronized(now),
-            Ring::PersistTracking(votes) => self.store_votes(votes),
+            Ring::PersistTracking(votes) => self.with_storage(now, |it, _| it.store_votes(votes)),
             Ring::Stop => self.ending = Some(1),
             Ring::Quorum(change) => self.quorum(now, &change),
             Ring::Message { group, from, ring, seq, payload, .. } => match Group::named(&group) {
@@ -267,8 +270,15 @@ impl Services {
                 });
                 self.synchronized(now);
             }
-            replica::Output::Discarded { file, content, .. } => self.keep_discarded(&file, content),
-            replica::Output::Conflict(conflict) => self.take_conflict(&conflict),
+            replica::Output::Discarded { file, content, .. } => {
+                self.with_storage(now, |it, _| it.keep_discarded(&file, content))
+            }
+            replica::Output::Conflict(conflict) => {
+                self.call_attention(describe_conflict(&self.context(now), &conflict));
+                if conflict.refused.contains(&MemberId(self.config.id)) {
+                    self.ending = Some(STAY_DOWN);
+                }
+            }
             replica::Output::Superseded(change) => self.warn_of_superseded(change),
             replica::Output::Diverged { member, version } => {
                 self.warn(format!("the CIB of {} differs at version {version}", self.name_of(member.0)));

@@ -69,7 +69,7 @@ impl Services {
                 self.ending = Some(STAY_DOWN);
             }
             Some(NewFormat::Adopted(text)) => {
-                self.store_format(format);
+                self.with_storage(now, |it, _| it.store_format(format));
                 if self.is_beside_pacemaker() {
                     self.leave_pacemaker(now);
                 } else {

@@ -1,10 +1,9 @@
 //! Keeps a node whose state directory comes from another cluster out of this one ([CB-14.9]).
 
 use crate::config::REMEDY;
-use crate::supervisor::STAY_DOWN;
-use crate::{NodeConfig, NodeError, Services, Stored};
-use cib_core::replica::store;
-use cib_core::replica::{ClusterId, Conflict, Label, MemberId};
+use crate::context::Context;
+use crate::{NodeConfig, NodeError, Stored};
+use cib_core::replica::{ClusterId, Conflict, Label, MemberId, store};
 
 /// The name in a label whose document an administrator has left without `cluster-name`, as `pcs cluster rename` does.
 pub(super) const ANY_NAME: &str = "(unnamed)";
@@ -20,38 +19,33 @@ pub(crate) fn starting_files(stored: &Stored, config: &NodeConfig) -> Result<Vec
     }
 }
 
-impl Services {
-    /// Refuses a CIB that was stored under another cluster name, unless its option `cluster-name` has the current one.
-    pub(crate) fn check_cluster_name(&self) -> Result<(), NodeError> {
-        let (doc, configured) = (self.cib(), &self.config.cluster_name);
-        let other = self.replica.stored_label().filter(|label| label.name != Label::named(configured).name);
-        let Some(other) = other.filter(|label| label.name != ANY_NAME) else { return Ok(()) };
-        let options = doc.select("/cib/configuration/crm_config//nvpair[@name='cluster-name']");
-        if options.into_iter().filter_map(|found| doc.attr(found.element()?, "value")).any(|name| name == configured) {
-            return Ok(());
-        }
-        Err(NodeError::OtherCluster { stored: other.name.clone(), configured: configured.clone() })
+/// Refuses a CIB that was stored under another cluster name, unless its option `cluster-name` has the current one.
+pub(crate) fn check_cluster_name(cx: &Context<'_>) -> Result<(), NodeError> {
+    let (doc, configured) = (cx.cib(), &cx.config.cluster_name);
+    let other = cx.replica.stored_label().filter(|label| label.name != Label::named(configured).name);
+    let Some(other) = other.filter(|label| label.name != ANY_NAME) else { return Ok(()) };
+    let options = doc.select("/cib/configuration/crm_config//nvpair[@name='cluster-name']");
+    if options.into_iter().filter_map(|found| doc.attr(found.element()?, "value")).any(|name| name == configured) {
+        return Ok(());
     }
+    Err(NodeError::OtherCluster { stored: other.name.clone(), configured: configured.clone() })
+}
 
-    /// Reports that the members have CIBs of different clusters, and ends this node if it is refused.
-    pub(crate) fn take_conflict(&mut self, conflict: &Conflict) {
-        let names = |members: &[MemberId]| members.iter().map(|m| self.name_of(m.0)).collect::<Vec<_>>().join(", ");
-        let cluster = |(id, members): &(Option<ClusterId>, Vec<MemberId>)| match id {
-            Some(id) => format!("cluster {id} on {}", names(members)),
-            None => format!("a cluster without an identity on {}", names(members)),
-        };
-        let clusters = conflict.clusters.iter().map(cluster).collect::<Vec<_>>().join("; ");
-        let outcome = match &conflict.refused[..] {
-            [] => "None has a majority, so these nodes wait. Start the other nodes, or stop the wrong one".to_owned(),
-            refused => format!("{} cannot join and will stay down", names(refused)),
-        };
-        self.call_attention(format!(
-            "the nodes of '{}' have state directories of different clusters: {clusters}. \
+/// What to tell the administrator if the members have CIBs of different clusters.
+pub(crate) fn describe_conflict(cx: &Context<'_>, conflict: &Conflict) -> String {
+    let names = |members: &[MemberId]| members.iter().map(|m| cx.name_of(m.0)).collect::<Vec<_>>().join(", ");
+    let cluster = |(id, members): &(Option<ClusterId>, Vec<MemberId>)| match id {
+        Some(id) => format!("cluster {id} on {}", names(members)),
+        None => format!("a cluster without an identity on {}", names(members)),
+    };
+    let clusters = conflict.clusters.iter().map(cluster).collect::<Vec<_>>().join("; ");
+    let outcome = match &conflict.refused[..] {
+        [] => "None has a majority, so these nodes wait. Start the other nodes, or stop the wrong one".to_owned(),
+        refused => format!("{} cannot join and will stay down", names(refused)),
+    };
+    format!(
+        "the nodes of '{}' have state directories of different clusters: {clusters}. \
              No configuration was replaced. {outcome}. There, {REMEDY}",
-            self.config.cluster_name
-        ));
-        if conflict.refused.contains(&MemberId(self.config.id)) {
-            self.ending = Some(STAY_DOWN);
-        }
-    }
+        cx.config.cluster_name
+    )
 }

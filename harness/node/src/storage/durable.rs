@@ -1,11 +1,15 @@
 //! Durability before acknowledgement: holds back outputs that depend on a write until the driver reports it as durable.
 //! Other outputs are not delayed.
 
-use crate::services::Writer;
+use super::disk_health::others_store;
+use crate::context::Context;
+use crate::outbox::Outbox;
 use crate::storage::disk_health::DiskHealth;
-use crate::{Persist, Services, storage};
+use crate::{Persist, storage};
 use cib_core::cib::Code;
 use cib_core::replica;
+use harness_ownership::watchdogs::Promises;
+use policy_core::coordinator::attributes;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
@@ -21,9 +25,9 @@ const NO_DISK_TIMEOUT: Duration = Duration::from_secs(3);
 /// memory of three documents at most. Numbers are written separately, because they still fit on a disk that has no
 /// space for a document.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Durable {
+pub(crate) struct Storage {
     /// The driver reports when a write is stored. Otherwise each step counts as done when the next output is asked for.
-    pub(crate) confirmed: bool,
+    confirmed: bool,
     /// The steps of the document that is still coming in.
     open: Vec<Persist>,
     document: Vec<Persist>,
@@ -41,10 +45,32 @@ pub(crate) struct Durable {
     retry_at: Option<Duration>,
     /// The name of the state directory, for messages.
     directory: Option<String>,
-    /// The time of the last input.
-    pub(crate) now: Duration,
+
     /// The current disk failure, if any.
-    pub(crate) disk_health: DiskHealth,
+    disk_health: DiskHealth,
+    outbox: Outbox<Output>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Output {
+    /// A step for a driver that does not confirm writes.
+    Persist(Persist),
+    /// An output of the replica no longer has to wait.
+    Release(replica::Output),
+    /// These promises of watchdogs are durable.
+    PromisesStored(Promises),
+    /// Send this at once: the outputs that follow rely on it.
+    Announce(attributes::Request),
+    /// For the controller, which gives up its role if its disk has failed and another has not.
+    Health { has_failed: bool, others_store: bool },
+}
+
+/// Who waits for a reply of the replica.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Waiter {
+    pub(crate) is_tool: bool,
+    /// The cluster's own components write their status again after a crash, so they wait for no disk.
+    pub(crate) needs_disk: bool,
 }
 
 /// An output that relies on the disk.
@@ -117,7 +143,7 @@ impl Numbers {
     }
 }
 
-impl Durable {
+impl Storage {
     fn step(&mut self, step: Persist) {
         if self.open.is_empty() {
             self.requested += 1;
@@ -147,9 +173,9 @@ impl Durable {
         self.retry_at.is_none() || !self.failed.contains(&kind)
     }
 
-    fn next(&mut self) -> Option<Vec<Persist>> {
+    /// The next write, once the one before is stored. It is in flight `since` this time.
+    pub(crate) fn poll_write(&mut self, since: Duration) -> Option<Vec<Persist>> {
         self.close();
-        let since = self.now;
         // One write at a time, so an older document never lands on top of a newer one. Numbers go first, because the
         // ring may be waiting for its sequence.
         if self.in_flight.is_some() {
@@ -173,7 +199,7 @@ impl Durable {
     }
 
     /// Requeues the write in flight after a failure, unless a newer one supersedes it.
-    fn requeue(&mut self) {
+    fn requeue(&mut self, now: Duration) {
         self.close();
         let kind = match self.in_flight.take() {
             Some(InFlight::Numbers { numbers, .. }) => {
@@ -195,7 +221,7 @@ impl Durable {
         };
         self.failed.retain(|failed| *failed != kind);
         self.failed.push(kind);
-        self.retry_at.get_or_insert(self.now + RETRY_INTERVAL);
+        self.retry_at.get_or_insert(now + RETRY_INTERVAL);
     }
 
     /// When the write in flight counts as failed.
@@ -212,51 +238,9 @@ impl Durable {
     pub(crate) fn poll_timeout(&self) -> Option<Duration> {
         [self.retry_at, self.stalls_at(), self.answers_at()].into_iter().flatten().min()
     }
-}
 
-impl Services {
-    /// From now on the driver reports when a write is on disk, and the services continue meanwhile.
-    pub(crate) fn confirm_writes(&mut self) {
-        self.durable.confirmed = true;
-    }
-
-    /// Names the state directory in messages to administrators.
-    pub fn name_directory(&mut self, directory: &str) {
-        self.durable.directory = Some(directory.to_owned());
-    }
-
-    /// The next write, once the one before is stored. Execute its steps in order, then call
-    /// [`Services::handle_stored`], or [`Services::handle_unstored`] if one has failed.
-    ///
-    /// [`Services::poll`] gives writes too. This is for finishing them after the node has ended.
-    pub fn poll_write(&mut self) -> Option<Vec<Persist>> {
-        let steps = self.durable.next();
-        if steps.is_some() {
-            self.wake = self.next_timeout();
-        }
-        steps
-    }
-
-    /// Whether everything that was to be written is on disk.
-    pub fn is_stored(&self) -> bool {
-        self.durable.in_flight.is_none() && self.durable.is_idle()
-    }
-
-    /// Whether the driver has a write that it has not reported on.
-    pub fn is_writing(&self) -> bool {
-        self.durable.in_flight.is_some()
-    }
-
-    /// All steps of the last write are done, and durable. Returns the ring sequence if it was part of the write, to be
-    /// passed to [`RingMember::handle_stored`](crate::RingMember::handle_stored).
-    pub fn handle_stored(&mut self, now: Duration) -> Option<u64> {
-        let sequence = self.take_stored(now);
-        self.pump(now);
-        sequence
-    }
-
-    pub(crate) fn take_stored(&mut self, now: Duration) -> Option<u64> {
-        let (kind, sequence) = match self.durable.in_flight.take()? {
+    pub(crate) fn handle_stored(&mut self, cx: &Context<'_>) -> Option<u64> {
+        let (kind, sequence) = match self.in_flight.take()? {
             InFlight::Numbers { numbers, .. } => (Kind::Numbers, numbers.sequence),
             InFlight::File { name, content, .. } => {
                 self.note_stored_file(&name, &content);
@@ -264,102 +248,161 @@ impl Services {
             }
             InFlight::Document { number, .. } => {
                 // Not `requested`: documents queued since this write began are not on disk yet.
-                self.durable.stored = number;
+                debug_assert!(self.stored <= number && number <= self.requested, "documents land in order");
+                self.stored = number;
                 (Kind::Document, None)
             }
         };
-        self.durable.failed.retain(|failed| *failed != kind);
+        self.failed.retain(|failed| *failed != kind);
         // A full disk still accepts numbers, so one successful write does not prove that it has recovered.
-        if self.durable.failed.is_empty() {
-            self.can_store(now);
+        if self.failed.is_empty() {
+            self.can_store(cx);
         }
-        let stored = self.durable.stored;
-        self.release_held(now, |held| held.document <= stored);
+        let stored = self.stored;
+        self.release_held(|held| held.document <= stored);
+        debug_assert!(self.held.iter().all(|held| held.document <= self.requested), "or it would wait forever");
         sequence
     }
 
-    /// A step of the last write has failed, because the disk is full or fails: `why` is the message for the
-    /// administrator, with the directory and a remedy. The write comes again from [`Services::poll`] after a second.
-    /// Until then the other members do not wait for this disk, and all tools show `why`.
-    pub fn handle_unstored(&mut self, now: Duration, why: &str) {
-        self.take_unstored(now, why);
-        self.pump(now);
-    }
-
-    pub(crate) fn take_unstored(&mut self, now: Duration, why: &str) {
-        (self.durable.now, self.last_pass) = (now, now);
-        self.durable.requeue();
-        self.replica.handle_unstored();
-        self.cannot_store(now, why);
-    }
-
-    /// Reports that the node's initial writes failed because the disk was already full or faulty. The document is
-    /// written as soon as the disk recovers.
-    pub fn begin_unstored(&mut self, now: Duration, steps: Vec<Persist>, why: &str) {
-        steps.into_iter().filter(storage::writes_document).for_each(|step| self.durable.step(step));
-        self.durable.close();
-        self.handle_unstored(now, why);
-    }
-
-    pub(crate) fn take_disk_timeout(&mut self, now: Duration) {
-        if self.durable.retry_at.is_some_and(|at| at <= now) {
-            self.durable.retry_at = None;
+    pub(crate) fn handle_timeout(&mut self, cx: &Context<'_>) {
+        if self.retry_at.is_some_and(|at| at <= cx.now) {
+            self.retry_at = None;
         }
-        if self.durable.stalls_at().is_some_and(|at| at <= now) {
-            let directory = self.durable.directory.as_deref().unwrap_or("state directory");
+        if self.stalls_at().is_some_and(|at| at <= cx.now) {
+            let directory = self.directory.as_deref().unwrap_or("state directory");
             let text = format!("{directory}: the disk has not answered for {} s: check it", STALL_TIMEOUT.as_secs());
-            self.cannot_store(now, &text);
+            self.cannot_store(cx, &text);
         }
-        self.answer_unstored(now);
+        self.answer_unstored(cx);
     }
 
     /// Releases outputs that wait for a failed local disk. The other members have been told of the failure, so they do
     /// not take this node's confirmation as proof of durability. Tools get their reply once all members that can store
     /// have the change, or after a timeout if there are none.
-    pub(crate) fn answer_unstored(&mut self, now: Duration) {
-        if !self.durable.disk_health.is_known() {
+    fn answer_unstored(&mut self, cx: &Context<'_>) {
+        if !self.disk_health.is_known() {
             return;
         }
         // While the disk is only slow to answer, the write may still succeed.
-        let (elsewhere, failed) = (self.others_store(), !self.durable.failed.is_empty());
-        self.release_held(now, |held| match held.output {
-            replica::Output::Reply { .. } => elsewhere || (failed && held.until.is_some_and(|at| at <= now)),
+        let (elsewhere, failed) = (others_store(cx), !self.failed.is_empty());
+        self.release_held(|held| match held.output {
+            replica::Output::Reply { .. } => elsewhere || (failed && held.until.is_some_and(|at| at <= cx.now)),
             _ => true,
         });
     }
 
     /// Fails the changes that are on no disk yet. Call this before nodes join: their CIB may replace this one, and then
     /// neither their disks nor the next write would have those changes.
-    pub(crate) fn fail_unstored(&mut self, now: Duration) {
-        if self.others_store() {
+    pub(crate) fn fail_unstored(&mut self, cx: &Context<'_>) {
+        if others_store(cx) {
             return;
         }
-        for held in &mut self.durable.held {
+        for held in &mut self.held {
             if let replica::Output::Reply { result, .. } = &mut held.output {
                 *result = Err(Code::Ecomm);
             }
         }
-        self.release_held(now, |held| matches!(held.output, replica::Output::Reply { .. }));
+        self.release_held(|held| matches!(held.output, replica::Output::Reply { .. }));
     }
 
-    fn release_held(&mut self, now: Duration, may: impl Fn(&Held) -> bool) {
-        let (free, held) = std::mem::take(&mut self.durable.held).into_iter().partition(|held| may(held));
-        self.durable.held = held;
+    fn release_held(&mut self, may: impl Fn(&Held) -> bool) {
+        let (free, held) = std::mem::take(&mut self.held).into_iter().partition(|held| may(held));
+        self.held = held;
         for Held { output, .. } in free {
-            self.take_replica(now, output);
+            self.outbox.push(Output::Release(output));
         }
     }
 
-    /// The ring member needs this sequence on disk.
-    pub fn store_ring(&mut self, sequence: u64) {
-        self.durable.numbers.sequence = Some(sequence);
+    pub(crate) fn outbox(&mut self) -> &mut Outbox<Output> {
+        &mut self.outbox
+    }
+
+    /// From now on the driver reports when a write is on disk.
+    pub(crate) fn confirm_writes(&mut self) {
+        self.confirmed = true;
+    }
+
+    pub(crate) fn name_directory(&mut self, directory: &str) {
+        self.directory = Some(directory.to_owned());
+    }
+
+    pub(crate) fn is_writing(&self) -> bool {
+        self.in_flight.is_some()
+    }
+
+    /// Whether everything that was to be written is on disk.
+    pub(crate) fn is_stored(&self) -> bool {
+        !self.is_writing() && self.is_idle()
+    }
+
+    /// A step of the write in flight has failed.
+    pub(crate) fn handle_unstored(&mut self, cx: &Context<'_>, why: &str) {
+        self.requeue(cx.now);
+        self.cannot_store(cx, why);
+    }
+
+    /// Queues the document among the steps that have failed at the start.
+    pub(crate) fn repeat_document(&mut self, steps: Vec<Persist>) {
+        steps.into_iter().filter(storage::writes_document).for_each(|step| self.step(step));
+        self.close();
+    }
+
+    /// Handles an output of this node's copy of the CIB: steps of writing go to the disk, and outputs that rely on them
+    /// wait. Returns any other output.
+    pub(crate) fn handle_replica(
+        &mut self,
+        cx: &Context<'_>,
+        output: replica::Output,
+        waiter: Waiter,
+    ) -> Option<replica::Output> {
+        if !self.confirmed {
+            return Some(output);
+        }
+        if let replica::Output::Persist(step) = output {
+            self.step(step);
+            return None;
+        }
+        self.close();
+        // The replica emits a write before the outputs that rely on it, so the newest requested document covers this
+        // one. Sent earlier, it would acknowledge a change that a power cut can lose.
+        if self.requested <= self.stored || !relies_on_disk(&output, waiter) {
+            return Some(output);
+        }
+        let until = waiter.is_tool.then_some(self.disk_health.since().unwrap_or(cx.now) + NO_DISK_TIMEOUT);
+        self.held.push_back(Held { document: self.requested, until, output });
+        self.answer_unstored(cx);
+        None
+    }
+
+    pub(crate) fn store_ring(&mut self, sequence: u64) {
+        self.numbers.sequence = Some(sequence);
     }
 
     pub(crate) fn store_votes(&mut self, votes: u32) {
-        if self.durable.confirmed {
-            self.durable.numbers.votes = Some(votes);
+        if self.confirmed { self.numbers.votes = Some(votes) } else { self.persist(storage::tracking_steps(votes)) }
+    }
+
+    pub(crate) fn store_format(&mut self, format: u32) {
+        if self.confirmed { self.numbers.format = Some(format) } else { self.persist(storage::format_steps(format)) }
+    }
+
+    fn store_text(&mut self, name: &str, content: String) {
+        if self.confirmed {
+            self.files.insert(name.to_owned(), content);
         } else {
-            self.outputs.extend(storage::tracking_steps(votes).map(crate::Output::Persist).map(crate::EventOr::Output));
+            self.note_stored_file(name, &content);
+            self.persist(storage::file_steps(name, content));
+        }
+    }
+
+    fn persist(&mut self, steps: [Persist; 4]) {
+        debug_assert!(!self.confirmed, "such a driver takes its writes from `poll_write`");
+        steps.into_iter().for_each(|step| self.outbox.push(Output::Persist(step)));
+    }
+
+    fn note_stored_file(&mut self, name: &str, content: &str) {
+        if name == storage::PROMISES_FILE {
+            self.outbox.push(Output::PromisesStored(serde_json::from_str(content).expect("written by `store_file`")));
         }
     }
 
@@ -371,77 +414,52 @@ impl Services {
     /// Keeps a configuration that has lost a merge ([CB-14.13]). Files are written before the next document.
     pub(crate) fn keep_discarded(&mut self, file: &str, content: String) {
         self.store_text(file, content);
-        let directory = self.durable.directory.as_deref().unwrap_or("the state directory");
-        self.call_attention(format!(
+        let directory = self.directory.as_deref().unwrap_or("the state directory");
+        self.outbox.call_attention(format!(
             "the configuration of this node was changed apart from that of the others, and has been replaced. It is kept \
             as {file} in {directory}: repeat the changes that you need"
         ));
     }
 
-    fn store_text(&mut self, name: &str, content: String) {
-        if self.durable.confirmed {
-            self.durable.files.insert(name.to_owned(), content);
-        } else {
-            self.note_stored_file(name, &content);
-            self.outputs
-                .extend(storage::file_steps(name, content).map(crate::Output::Persist).map(crate::EventOr::Output));
+    /// Handles a failed or stalled write.
+    fn cannot_store(&mut self, cx: &Context<'_>, why: &str) {
+        if self.disk_health.fail(cx.now, why) {
+            self.outbox.call_attention(format!(
+                "this node cannot store changes: {why}. It goes on and tries again, and those nodes \
+                 that can store them do so meanwhile"
+            ));
+        }
+        // The announcement must precede the confirmations released below in the total order. Otherwise the others would
+        // count them as durable copies.
+        self.announce_disk_health(cx);
+        self.outbox.push(Output::Health { has_failed: true, others_store: others_store(cx) });
+        self.answer_unstored(cx);
+    }
+
+    /// Handles the recovery of the disk.
+    fn can_store(&mut self, cx: &Context<'_>) {
+        if self.disk_health.recover() {
+            self.outbox.call_attention("this node can store changes again, and has all of them");
+            self.announce_disk_health(cx);
+            self.outbox.push(Output::Health { has_failed: false, others_store: true });
         }
     }
 
-    fn note_stored_file(&mut self, name: &str, content: &str) {
-        if name == storage::PROMISES_FILE {
-            self.promises.handle_stored(serde_json::from_str(content).expect("written by `store_file`"));
+    /// Updates this node's attribute if it is out of date.
+    pub(crate) fn announce_disk_health(&mut self, cx: &Context<'_>) {
+        if let Some(request) = self.disk_health.announce(cx) {
+            self.outbox.push(Output::Announce(request));
         }
     }
+}
 
-    pub(crate) fn store_format(&mut self, format: u32) {
-        if self.durable.confirmed {
-            self.durable.numbers.format = Some(format);
-        } else {
-            self.outputs.extend(storage::format_steps(format).map(crate::Output::Persist).map(crate::EventOr::Output));
-        }
-    }
-
-    /// Handles an output of this node's copy of the CIB: steps of writing go to the disk, and outputs that rely on them
-    /// wait.
-    pub(crate) fn on_replica(&mut self, now: Duration, output: replica::Output) {
-        if !self.durable.confirmed {
-            return self.take_replica(now, output);
-        }
-        match output {
-            replica::Output::Persist(step) => self.durable.step(step),
-            output => {
-                self.durable.close();
-                // The replica emits a write before the outputs that rely on it, so the newest requested document covers
-                // this one. Sent earlier, it would acknowledge a change that a power cut can lose.
-                if self.durable.requested > self.durable.stored && self.relies_on_disk(&output) {
-                    let until = self
-                        .answers_tool(&output)
-                        .then_some(self.durable.disk_health.since().unwrap_or(now) + NO_DISK_TIMEOUT);
-                    self.durable.held.push_back(Held { document: self.durable.requested, until, output });
-                    self.answer_unstored(now);
-                } else {
-                    self.take_replica(now, output);
-                }
-            }
-        }
-    }
-
-    fn answers_tool(&self, output: &replica::Output) -> bool {
-        let replica::Output::Reply { id, .. } = output else { return false };
-        matches!(self.writing.get(&id.0), Some(Writer::Tool { .. }))
-    }
-
-    /// Whether an output acknowledges a change, to the client that asked for it or to the member whose client waits for
-    /// all disks. The cluster's own components write their status again after a crash, so they wait for no disk.
-    fn relies_on_disk(&self, output: &replica::Output) -> bool {
-        match output {
-            replica::Output::Broadcast(message) => claims_durability(message),
-            replica::Output::Reply { id, result: Ok(()), .. } => {
-                matches!(self.writing.get(&id.0), Some(Writer::Client(_) | Writer::Tool { durable: true, .. }))
-            }
-            _ => false,
-        }
+/// Whether an output acknowledges a change, to the client that asked for it or to the member whose client waits for all
+/// disks.
+fn relies_on_disk(output: &replica::Output, waiter: Waiter) -> bool {
+    match output {
+        replica::Output::Broadcast(message) => claims_durability(message),
+        replica::Output::Reply { result: Ok(()), .. } => waiter.needs_disk,
+        _ => false,
     }
 }
 
@@ -454,8 +472,24 @@ fn claims_durability(message: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::context::Fixture;
     use cib_core::cib::Version;
     use cib_core::replica::{MemberId, Message};
+
+    #[test]
+    fn a_client_gets_its_reply_when_the_document_is_on_disk() {
+        let (node, mut storage) = (Fixture::new(1, ""), Storage::default());
+        let (cx, client) = (node.at(0), Waiter { is_tool: false, needs_disk: true });
+        let reply = || replica::Output::Reply { id: replica::RequestId(7), result: Ok(()), output: None };
+        storage.confirm_writes();
+        storage.handle_replica(&cx, replica::Output::Persist(Persist::SyncDirectory), Waiter::default());
+        assert!(storage.handle_replica(&cx, reply(), client).is_none());
+        assert!(storage.handle_replica(&cx, reply(), Waiter::default()).is_some(), "the controller does not wait");
+
+        assert!(storage.poll_write(cx.now).is_some() && storage.outbox.is_empty());
+        storage.handle_stored(&cx);
+        assert!(matches!(storage.outbox.take()[..], [Output::Release(replica::Output::Reply { .. })]));
+    }
 
     #[test]
     fn only_the_stored_message_claims_durability() {
