@@ -80,6 +80,7 @@ mod storage;
 pub mod supervisor;
 mod translate;
 pub mod upgrade;
+mod watchdog;
 #[doc(hidden)]
 pub mod wire;
 

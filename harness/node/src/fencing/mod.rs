@@ -1,15 +1,15 @@
-//! Fencing and watchdogs. This file configures the fencer: devices, topology, node attributes.
+//! Fencing. This file configures the fencer: devices, topology, node attributes.
 
 pub mod feeder;
-pub(crate) mod promises;
+
 pub(crate) mod requests;
 pub(crate) mod results;
 pub mod sbd;
 pub(crate) mod target;
-pub(crate) mod watchdog;
 
 use crate::Services;
 use crate::cib::{levels, node_attributes, without_histories};
+use crate::watchdog::Watchdog;
 use policy_core::scheduler::fencing;
 use std::time::Duration;
 
@@ -32,7 +32,7 @@ impl Services {
         if let Err(error) = self.fencer.set_topology(levels) {
             self.warn(error.to_string());
         }
-        self.rely_on_watchdogs(now);
+        self.with_watchdog(now, Watchdog::review);
         self.update_failure_detection();
     }
 

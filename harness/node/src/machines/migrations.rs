@@ -77,7 +77,8 @@ impl Services {
         match message.0 {
             Content::Announcement { to, id, remote, resource, definition } if to == self.config.id => {
                 let remote = remote.as_deref();
-                let accepts = remote.is_some() || self.may_activate();
+                let accepts =
+                    remote.is_some() || self.watchdog.may_activate(&self.context(now), self.shutdown.is_leaving());
                 let machine = self.machines.get(remote).filter(|_| accepts);
                 let is_recorded = machine.map(|it| it.inventory.expect(&resource, definition)).is_some();
                 if is_recorded && remote.is_none() {

@@ -1,8 +1,10 @@
 //! Who is in the ring and in the process group, and whether they have quorum.
 
 mod names;
+mod quorum;
 
 pub(crate) use names::name_announcement;
+pub(crate) use quorum::Quorum;
 
 use crate::{Event, NodeConfig};
 use cib_core::replica::{self, MemberId};

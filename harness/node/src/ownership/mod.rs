@@ -8,14 +8,15 @@ mod refusals;
 use self::limits::Limits;
 use self::refusals::Refusals;
 use crate::cib::configured_members;
+use crate::watchdog::Watchdog;
 use crate::wire::ownership::{Content, Message};
 use crate::{Services, wire};
-#[doc(hidden)]
 use agents::fencer::{self, A_HUMAN, OperationState};
 use harness_ownership::{Name, Output, Record, Role, View};
 use policy_core::coordinator::controller::{self, NodeId, State};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+#[doc(hidden)]
 
 /// Whether the members of the group have a record.
 #[derive(Clone, Debug)]
@@ -203,7 +204,7 @@ impl Services {
 
     /// A listed node that has left resources running counts even if it was deleted from the CIB.
     pub(super) fn update_ownership_nodes(&mut self) {
-        let withdrawn = self.config.whole_cluster().into_iter().filter(|&id| self.promises.has_withdrawn(id));
+        let withdrawn = self.config.whole_cluster().into_iter().filter(|&id| self.watchdog.has_declared_withdrawal(id));
         let nodes = configured_members(self.cib()).map(|(id, _)| id).chain(withdrawn).map(member).collect();
         self.ownership.record.set_nodes(nodes);
     }
@@ -218,7 +219,7 @@ impl Services {
     }
 
     fn fencing_is_survivable(&mut self, now: Duration) -> bool {
-        self.relies_on_watchdogs() || self.limits(now).has_unfencing
+        crate::watchdog::is_relied_on(&self.context(now)) || self.limits(now).has_unfencing
     }
 
     /// The new ring is synchronised.
@@ -257,7 +258,7 @@ impl Services {
 
     /// Call this when a member's release has become known.
     pub(super) fn update_ownership_support(&mut self) {
-        self.last_context().older_members().into_iter().for_each(|id| self.promises.note_older_release(id));
+        self.with_watchdog(self.last_pass, Watchdog::note_older_releases);
         let answers: Vec<Option<bool>> =
             self.membership.group().iter().map(|&id| self.releases.has_ownership_record(id)).collect();
         if self.is_beside_pacemaker() || !self.releases.supports_negotiation() || answers.contains(&Some(false)) {
@@ -316,7 +317,7 @@ impl Services {
         let succeeded = record.state == OperationState::Done;
         if succeeded && record.action != "on" && record.delegate.as_deref() == Some(A_HUMAN) {
             let machine = self.machine_named(&record.target);
-            member_id(&machine).into_iter().for_each(|id| self.end_withdrawal(now, id));
+            member_id(&machine).into_iter().for_each(|id| self.with_watchdog(now, |it, cx| it.end_withdrawal(cx, id)));
             self.ownership.record.handle_confirmation(machine);
         }
         self.ownership.record.handle_fencing_ended(record.id.0.as_str().into(), succeeded);
@@ -377,7 +378,7 @@ impl Services {
         let unknown: Vec<Name> = self.ownership.record.unknown().cloned().collect();
         let Ownership { is_taking_over, may_be_fenced, .. } = self.ownership;
         for node in unknown.into_iter().filter(|_| is_settled) {
-            let has_withdrawn = member_id(&node).is_some_and(|id| self.has_withdrawn(id));
+            let has_withdrawn = member_id(&node).is_some_and(|id| self.watchdog.has_withdrawn(&self.context(now), id));
             let limits = self.limits(now);
             let starts_nothing = has_withdrawn || limits.in_maintenance.contains(&node);
             if is_taking_over || !limits.fences_unseen || (may_be_fenced && starts_nothing) {

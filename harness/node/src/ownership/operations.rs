@@ -57,7 +57,10 @@ impl Services {
         let former = self.claims_under_former_ids(now, &operation);
         if !former.is_empty() {
             self.cancel_operation(operation, Refusal::Owned(former));
-        } else if operation.task == "start" && operation.remote.is_none() && !self.may_activate() {
+        } else if operation.task == "start"
+            && operation.remote.is_none()
+            && !self.watchdog.may_activate(&self.context(now), self.shutdown.is_leaving())
+        {
             self.cancel_operation(operation, Refusal::QuorumEnds);
         } else {
             self.execute(now, operation);

@@ -48,7 +48,7 @@ impl Services {
         let reason = match &refusal {
             Refusal::TargetAbsent(target) => Membership(format!("{} is not a member", self.name_of_machine(target))),
             Refusal::Unaccounted(_) => Membership(format!("{} must be fenced first", names.join(", "))),
-            Refusal::QuorumEnds if self.lacks_promised_watchdog() => Membership(
+            Refusal::QuorumEnds if self.watchdog.lacks_promised_watchdog(&self.last_context()) => Membership(
                 "absent nodes rely on a watchdog that this node no longer has. Start them, or restore it".to_owned(),
             ),
             Refusal::QuorumEnds => Membership("this node is losing its quorum".to_owned()),

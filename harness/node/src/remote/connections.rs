@@ -90,8 +90,11 @@ impl Services {
                 Ok(FromRemote::Later(named)) => {
                     match Later::decode(&named) {
                         Ok(Later::Introduction(introduction)) => {
-                            if introduction.release == pacemaker::DAEMON {
-                                self.check_watchdog_of(remote);
+                            if introduction.release == pacemaker::DAEMON
+                                && let Some(timeout) =
+                                    crate::watchdog::check_for_remote(&self.context(now), &self.fencer, remote)
+                            {
+                                self.send_to_remote(remote, &ToRemote::Later(Later::CheckWatchdog(timeout).encode()));
                             }
                             self.remote_hosts.introduced(remote, introduction);
                         }

@@ -5,7 +5,7 @@
 
 use super::{PlanError, prepare_and_plan};
 use crate::Services;
-use crate::fencing::promises::Quorum;
+use crate::membership::Quorum;
 use cib_core::cib::pairs;
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::{ScheduleRequest, State};

@@ -4,7 +4,7 @@ mod departures;
 mod failed_probes;
 pub(crate) mod saved_inputs;
 
-use crate::fencing::promises::Quorum;
+use crate::membership::Quorum;
 use crate::risks::unfenceable;
 use crate::schedule::departures::{Departure, plan_before_departures};
 use crate::schedule::saved_inputs::record_context;
@@ -164,7 +164,7 @@ impl Services {
         context.required_fencing.extend(self.left_unprobed(now).into_iter().chain(self.targets_since_fencing(now)));
         context.newcomers = self.controller.joined_without_quorum().collect();
         context.unfinished = self.controller.unfinished_actions();
-        let quorum = self.quorum_for_watchdogs().filter(|_| !request.leaving.is_empty());
+        let quorum = self.watchdog.quorum_for_watchdogs(&self.last_context()).filter(|_| !request.leaving.is_empty());
         self.offload(now, Task::Schedule { request: Box::new(request), stored, context, options, quorum });
     }
 
@@ -174,7 +174,7 @@ impl Services {
         !leaving.is_empty()
             && !self.controller.options().ignores_quorum
             && self.membership.group().iter().any(|id| !leaving.contains(id))
-            && self.present_quorum().is_some_and(|quorum| quorum.ends_without(&leaving))
+            && self.watchdog.present_quorum(&self.last_context()).is_some_and(|quorum| quorum.ends_without(&leaving))
     }
 
     pub(crate) fn take_planning_timeout(&mut self, now: Duration) {
@@ -236,7 +236,7 @@ impl Services {
                 let (devices, options) = (std::mem::take(&mut plan.devices), self.context(now).scheduling());
                 let unfenceable = self.planning.unfenceable.run(devices, &plan.input, &options);
                 plan.complaints.extend(unfenceable.iter().map(ToString::to_string));
-                plan.complaints.extend(self.explain_withdrawals(&plan.fencings));
+                plan.complaints.extend(self.watchdog.explain_withdrawals(&self.context(now), &plan.fencings));
                 // Each complaint is logged when it first appears, not again while it lasts.
                 let known = std::mem::take(&mut self.planning.complaints);
                 plan.complaints.difference(&known).for_each(|text| self.call_attention(text));

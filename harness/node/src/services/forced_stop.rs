@@ -1,9 +1,10 @@
 //! Stops all resources of this machine without the coordinator, because its watchdog would otherwise reset it
 //! ([OW-10.3]).
 
-use crate::Services;
+use super::Services;
 use crate::inventory::{self, Observation};
 use crate::supervisor::StopPlan;
+use crate::watchdog::StopProgress;
 use agents::executor::Report;
 use harness_ownership::Outcome;
 use std::time::Duration;
@@ -23,12 +24,12 @@ pub(crate) enum ForcedStop {
 }
 
 impl ForcedStop {
-    pub(crate) fn is_running(&self) -> bool {
-        matches!(self, ForcedStop::Running { .. })
-    }
-
-    pub(crate) fn has_ended(&self) -> bool {
-        matches!(self, ForcedStop::Ended)
+    pub(crate) fn progress(&self) -> StopProgress {
+        match self {
+            ForcedStop::NotNeeded => StopProgress::NotNeeded,
+            ForcedStop::Running { .. } => StopProgress::Running,
+            ForcedStop::Ended => StopProgress::Ended,
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use super::Services;
 use crate::membership::Regrouping;
 use crate::storage::durable::Storage;
+use crate::watchdog::Watchdog;
 use crate::{Event, Order};
 use policy_core::coordinator::attributes;
 use policy_core::coordinator::controller::NodeId;
@@ -19,7 +20,7 @@ impl Services {
         self.config.totem = totem.clone();
         self.membership.configure(&self.config, self.replica.cib().document());
         self.fencer.set_node_ids(self.names().clone());
-        self.update_watchdog_nodes();
+        self.with_watchdog(self.last_pass, Watchdog::update_nodes);
         self.controller.set_nodes(self.config.whole_cluster());
         self.replica.set_nodes(self.config.whole_cluster().len());
         self.replica.set_voters(self.config.voters());
@@ -57,7 +58,7 @@ impl Services {
 
     pub(super) fn ring_synchronized(&mut self, now: Duration) {
         let steps = self.membership.handle_synchronized();
-        self.forget_departed();
+        self.with_watchdog(now, Watchdog::forget_departed);
         // Pacemaker's nodes notice nothing, and their coordinator repairs the copies.
         if !self.is_beside_pacemaker() {
             steps.into_iter().for_each(|step| self.regroup(now, step));
@@ -82,7 +83,7 @@ impl Services {
         if changed {
             self.emit(Event::Quorum(quorate));
         }
-        self.forget_departed();
+        self.with_watchdog(now, Watchdog::forget_departed);
         // A node that fences without quorum would otherwise void each result when its target boots.
         if changed && quorate && !self.controller.options().ignores_quorum {
             self.join_times.note_quorum(now);
@@ -90,8 +91,7 @@ impl Services {
         self.quorum_of_cib(now);
         self.update_ownership_quorum(now);
         if changed {
-            self.watchdogs.note_quorum_change(quorate);
-            self.rely_on_watchdogs(now);
+            self.with_watchdog(now, Watchdog::handle_quorum_change);
         }
         // The same ring can gain or lose quorum: votes have changed, or a quorum device.
         self.membership.repeat_view();
@@ -133,11 +133,16 @@ impl Services {
 
     /// Tells all components of a change of the group.
     pub(crate) fn notify_group_change(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
-        self.exchange_promises(now, joined, left);
+        self.with_watchdog(now, |it, cx| it.handle_group(cx, joined, left));
+        if !joined.is_empty() {
+            // The promises go out before any answer to a fencer, so that every fencing operation has seen those of a
+            // quorum.
+            self.drain_promises(now);
+        }
         self.cancel_announcements(now, left);
         self.note_join_times(now, joined, left);
         self.ownership.note_departures(left.iter().copied());
-        self.update_rivals();
+        self.with_watchdog(now, Watchdog::update_rivals);
         self.compare_copies(now);
         self.attributes.handle_group(now, &self.membership.with_names(joined), left);
         self.update_disk_health(now);
@@ -164,7 +169,7 @@ impl Services {
     }
 
     pub(crate) fn update_failure_detection(&mut self) {
-        let watchdogs = self.relies_on_watchdogs();
+        let watchdogs = crate::watchdog::is_relied_on(&self.last_context());
         if let Some(command) = self.detection.update_signs(&context!(self, self.last_pass), watchdogs) {
             self.outgoing.push(command);
         }

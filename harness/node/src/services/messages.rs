@@ -80,7 +80,10 @@ impl Services {
             Ok(Message::Finding(finding)) => self.records.handle_finding(self.config.id, self.config.life, finding),
             Ok(Message::Ownership(message)) => self.receive_ownership(now, from, message),
             Ok(Message::Migration(message)) => self.receive_migration(now, from, message),
-            Ok(Message::Watchdogs(message)) => self.receive_promises(now, from, message),
+            Ok(Message::Watchdogs(message)) => {
+                self.with_watchdog(now, |it, cx| it.handle_message(cx, from, message));
+                self.drain_promises(now);
+            }
             Err(unread) => self.log_unreadable(from, unread),
         }
     }

@@ -29,6 +29,7 @@ mod messages;
 mod records;
 mod storage;
 mod upgrade;
+mod watchdog;
 
 mod native_agents;
 pub(crate) mod outputs;
@@ -40,7 +41,6 @@ pub(crate) mod work;
 use crate::context::Context;
 use crate::detection::Detection;
 use crate::fencing::results::JoinTimes;
-use crate::fencing::{self, watchdog};
 use crate::journal::cib_changes::News;
 use crate::machines::Machines;
 use crate::membership::Membership;
@@ -56,7 +56,8 @@ use crate::schedule::Planning;
 use crate::schedule::saved_inputs::Inputs;
 use crate::storage::durable::Storage;
 use crate::supervisor::{Link, Notices};
-use crate::{Asker, Event, EventOr, FencingReply, NodeConfig, NodeEvent, Output, SavedInput, Wish, Work};
+use crate::watchdog::Watchdog;
+use crate::{Asker, Event, EventOr, FencingReply, NodeConfig, NodeEvent, Output, SavedInput, Wish, Work, fencing};
 use agents::executor::{self, Executor, KillScope};
 use agents::fencer::{self, Fencer};
 use agents::standard::{Exit, RunId};
@@ -65,7 +66,6 @@ use cib_core::patch::Patch;
 use cib_core::replica::store::Stored as CibFile;
 use cib_core::replica::{self, MemberId, Replica};
 use cib_core::xml::Document;
-use harness_ownership::watchdogs::Watchdogs;
 use policy_core::coordinator::attributes::{Attribute, Attributes};
 use policy_core::coordinator::controller::{self, AgentKey, Controller, State};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -174,8 +174,7 @@ pub struct Services {
     pub(crate) news: Option<News>,
     pub(crate) alert_sentences: crate::journal::AlertSentences,
     pub(crate) join_times: JoinTimes,
-    pub(crate) watchdogs: watchdog::State,
-    pub(crate) promises: Watchdogs,
+    pub(crate) watchdog: Watchdog,
     pub(crate) machines: Machines,
     pub(crate) supervisor: Link,
     pub(crate) ownership: Ownership,
@@ -277,8 +276,7 @@ impl Services {
             news: None,
             alert_sentences: Default::default(),
             join_times: JoinTimes::of(now),
-            watchdogs: watchdog::State::default(),
-            promises: Watchdogs::new(config.id, promises.clone().unwrap_or_default()),
+            watchdog: Watchdog::new(config.id, promises.clone().unwrap_or_default()),
             machines: Machines::default(),
             supervisor: Link::default(),
             ownership: Ownership::new(config.id, config.seed),
@@ -318,7 +316,7 @@ impl Services {
             services.call_attention(text);
         }
         services.controller.handle_cib(now, services.replica.cib().document(), &[], None);
-        services.assume_stored_promise();
+        services.with_watchdog(now, Watchdog::assume_stored_promise);
         services.configure_fencer(now);
         services.configure_ownership(now);
         services.update_ownership_support();
@@ -418,7 +416,7 @@ impl Services {
             self.peers.as_deref().and_then(Peers::poll_timeout),
             self.shutdown.poll_timeout(),
             self.planning.poll_timeout(),
-            self.watchdogs.departures.deadline,
+            self.watchdog.poll_timeout(),
         ]
         .into_iter()
         .flatten()

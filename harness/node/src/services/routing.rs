@@ -7,6 +7,7 @@ use crate::ring::waiting;
 use crate::services::Writer;
 use crate::storage::cluster_identity::describe_conflict;
 use crate::supervisor::STAY_DOWN;
+use crate::watchdog::Watchdog;
 use crate::wire::Envelope;
 use crate::{Event, Output, RemoteEvent, Reply, translate};
 use agents::standard::{Exit, RunId};
@@ -138,7 +139,7 @@ impl Services {
             | Ring::Group(_)
                 if self.is_drained() => {}
             Ring::Group(change) if change.group == waiting::group() => {
-                self.watchdogs.departures.waiting = change.members.iter().map(|process| process.node.0).collect();
+                self.watchdog.set_waiting(change.members.iter().map(|process| process.node.0).collect());
             }
             Ring::PersistRingSequence(sequence) => {
                 self.outputs
@@ -164,12 +165,11 @@ impl Services {
                 self.output(Output::Member(member::Output::Key(key, Value::Str(text))));
             }
             Ring::Key(key, Value::U8(on)) if key == totem_core::quorum::ARBITER_HAS_LEASES => {
-                self.watchdogs.arbiter_has_leases = Some(on != 0);
-                self.rely_on_watchdogs(now);
+                self.with_watchdog(now, |it, cx| it.handle_arbiter(cx, on != 0));
                 self.output(Output::Member(member::Output::Key(key, Value::U8(on))));
             }
             Ring::Notice(notice) => {
-                self.watchdogs.note_notice(&notice);
+                self.watchdog.handle_notice(&notice);
                 self.output(Output::Member(member::Output::Notice(notice)));
             }
             other => self.output(Output::Member(other)),
@@ -234,7 +234,7 @@ impl Services {
             replica::Output::Recorded => self.history_recorded(now),
             replica::Output::Reply { id, result, output } => {
                 if result == Err(Code::NoQuorum) && self.membership.is_quorate() {
-                    self.explain_rivals();
+                    self.with_watchdog(now, Watchdog::explain_rivals);
                 }
                 if let Some(results) = &mut self.write_results
                     && matches!(self.writing.get(&id.0), Some(Writer::Client(_) | Writer::Tool { .. }))
@@ -343,7 +343,7 @@ impl Services {
     fn synchronized(&mut self, now: Duration) {
         self.forget_pacemaker();
         self.trust_running_cluster();
-        self.rely_on_watchdogs(now);
+        self.with_watchdog(now, Watchdog::review);
         if let Some(call) = self.syncing.take() {
             self.controller.handle_synced(now, call, true);
         }

@@ -2,7 +2,7 @@
 
 use super::Services;
 use crate::Wish;
-use crate::fencing::promises::Unmanaged;
+use crate::watchdog::Watchdog;
 use policy_core::coordinator::controller::State;
 use std::time::Duration;
 
@@ -95,7 +95,7 @@ impl Services {
     /// The controller has ended without an error.
     pub(super) fn exit_cleanly(&mut self, now: Duration) {
         self.shutdown = Shutdown::Withdrawing { until: now + DEPARTURE_TIMEOUT };
-        self.announce_departure();
+        self.with_watchdog_here(now, Watchdog::announce_departure);
     }
 
     /// Takes the next step, if it can. Returns whether it has.
@@ -109,7 +109,7 @@ impl Services {
                 self.shutdown = Shutdown::Draining;
                 self.controller.shutdown(now);
             }
-            Shutdown::Withdrawing { .. } if is_overdue || self.watchdogs.departures.awaited.is_empty() => {
+            Shutdown::Withdrawing { .. } if is_overdue || !self.watchdog.awaits_members() => {
                 self.resign(now);
             }
             Shutdown::Resigning { early, .. } if is_overdue || (early && self.ownership.has_resigned()) => {
@@ -139,13 +139,11 @@ impl Services {
         if inherited.iter().any(|name| self.state() == State::Starting || !self.is_configured(now, name)) {
             return false;
         }
-        let ends_quorum = self.quorum_for_watchdogs().is_some_and(|it| it.ends_without(&[self.config.id].into()));
-        let strands_others = ends_quorum && self.membership.group().len() > 1 && !self.can_withdraw();
-        if (self.may_leave() && !strands_others) || self.unmanaged(now) == Unmanaged::None {
+        if self.with_watchdog_here(now, Watchdog::allows_shutdown) {
             return true;
         }
         if let (false, Shutdown::Waiting { is_logged: is_logged @ false, .. }) =
-            (self.can_withdraw(), &mut self.shutdown)
+            (self.watchdog.can_withdraw(&self.context(now)), &mut self.shutdown)
         {
             *is_logged = true;
             let absent = self

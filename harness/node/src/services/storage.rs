@@ -20,7 +20,7 @@ impl Services {
         match output {
             Output::Persist(step) => self.output(crate::Output::Persist(step)),
             Output::Release(output) => self.take_replica(now, output),
-            Output::PromisesStored(promises) => self.promises.handle_stored(promises),
+            Output::PromisesStored(promises) => self.watchdog.handle_stored(promises),
             Output::Announce(request) => self.announce_attribute(now, request),
             Output::Health { has_failed, others_store } => self.controller.handle_disk(now, has_failed, others_store),
         }

@@ -1,9 +1,9 @@
 //! Long computations on a snapshot. A driver can run them in another thread while everything else continues.
 
-use crate::fencing::promises::Quorum;
-use crate::schedule::{Plan, PlanError, plan};
-use crate::services::Services;
-use crate::{Output, Reply};
+use super::Services;
+use crate::membership::Quorum;
+use crate::schedule::{PlanError, plan};
+use crate::{Output, Plan, Reply};
 use cib_core::cib::{Cib, Code, Request};
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::ScheduleRequest;

@@ -56,10 +56,8 @@ impl Services {
         if complete {
             self.note_inheritance_complete();
         }
-        self.promises.inherit(inherited.watchdog_fencing, complete && !inherited.resources.is_empty());
-        if inherited.watchdog_fencing {
-            self.watchdogs.note_crash();
-        }
+        self.watchdog.inherit(inherited.watchdog_fencing, complete && !inherited.resources.is_empty());
+
         // `wait_for_all` keeps a fenced machine from fencing back after its boot. This one has not booted.
         self.supervisor.sent_last = inherited.is_last_of_two;
         if inherited.is_last_of_two && self.config.totem.quorum.two_node {
@@ -93,7 +91,7 @@ impl Services {
             self.supervisor.sent_joined = true;
             return Some(Message::Joined);
         }
-        let is_bound = self.promises.is_bound();
+        let is_bound = self.watchdog.is_bound();
         if std::mem::replace(&mut self.supervisor.sent_bound, is_bound) != is_bound {
             return Some(Message::WatchdogFencing(is_bound));
         }

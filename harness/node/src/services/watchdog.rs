@@ -1,0 +1,140 @@
+//! Routes between the [`Watchdog`], the fencer, the CIB and the driver's watchdog.
+
+use super::{Services, Writer};
+use crate::context::Context;
+use crate::membership::Quorum;
+use crate::storage::PROMISES_FILE;
+use crate::supervisor::STAY_DOWN;
+use crate::watchdog::{Local, Output, Watchdog};
+use crate::wire;
+use cib_core::replica::MemberId;
+use policy_core::display::report::WATCHDOG_INEFFECTIVE;
+use std::time::Duration;
+
+impl Services {
+    pub(crate) fn with_watchdog<T>(
+        &mut self,
+        now: Duration,
+        input: impl FnOnce(&mut Watchdog, &Context<'_>) -> T,
+    ) -> T {
+        self.with_watchdog_here(now, |watchdog, cx, _| input(watchdog, cx))
+    }
+
+    /// For an input that depends on the state of this machine.
+    pub(super) fn with_watchdog_here<T>(
+        &mut self,
+        now: Duration,
+        input: impl FnOnce(&mut Watchdog, &Context<'_>, Local<'_>) -> T,
+    ) -> T {
+        let local = Local {
+            inventory: &self.machines.own.inventory,
+            is_idle: self.machines.is_idle(),
+            is_shutting_down: self.shutdown.is_requested(),
+            is_leaving: self.shutdown.is_leaving(),
+            forced_stop: self.forced_stop.progress(),
+        };
+        let result = input(&mut self.watchdog, &context!(self, now), local);
+        self.route(|it| it.watchdog.outbox(), |it, output| it.on_watchdog(now, output));
+        result
+    }
+
+    fn on_watchdog(&mut self, now: Duration, output: Output) {
+        match output {
+            Output::Send(message) => self.send_message(&wire::Message::Watchdogs(message)),
+            Output::Store(promises) => {
+                self.store_file(PROMISES_FILE, &promises);
+                self.with_watchdog(now, Watchdog::review);
+                self.update_ownership_nodes();
+            }
+            Output::Write { write, durable } => {
+                self.write_cib(now, if durable { Writer::Client(0) } else { Writer::Nobody }, &[write]);
+            }
+            Output::Ineffective(text) => {
+                if self.problems.set(WATCHDOG_INEFFECTIVE, text.as_deref()) {
+                    self.announce_problems(now);
+                    text.into_iter().for_each(|text| self.call_attention(text));
+                }
+            }
+            Output::Rivals(ids) => self.replica.set_rivals(ids.into_iter().map(MemberId).collect()),
+            Output::Nodes(names) => self.fencer.set_watchdog_nodes(names),
+            Output::Wait(wait) => self.fencer.set_watchdog(now, wait),
+            Output::Shutdown => self.controller.shutdown(now),
+            Output::BeginForcedStop => self.begin_forced_stop(now),
+            Output::ForgetForcedStop => self.forced_stop = Default::default(),
+        }
+    }
+
+    /// Makes the declaration that is due, and answers departures. Returns whether there were any outputs.
+    pub(super) fn update_promises(&mut self, now: Duration) -> bool {
+        self.with_watchdog_here(now, Watchdog::declare);
+        self.drain_promises(now) | self.with_watchdog_here(now, Watchdog::prepare_for_departures)
+    }
+
+    pub(super) fn drain_promises(&mut self, now: Duration) -> bool {
+        let mut busy = false;
+        while self.with_watchdog(now, Watchdog::advance) {
+            busy = true;
+        }
+        busy
+    }
+
+    /// Whether this machine can go on without the cluster, and not be reset.
+    pub(crate) fn may_leave(&self) -> bool {
+        self.watchdog.may_leave(&self.last_context(), self.machines.is_idle())
+    }
+
+    /// Takes [`RingMember::is_settled`](crate::RingMember::is_settled). With watchdog fencing, a driver that runs the
+    /// two apart calls this before [`handle_timeout`](Self::handle_timeout) and [`may_go_on`](Self::may_go_on).
+    pub fn handle_ring_state(&mut self, now: Duration, settled: bool) {
+        self.fencer.set_peers_settled(settled);
+        self.watchdog.handle_ring_state(&context!(self, now), settled);
+    }
+
+    /// Nothing resets this machine any more, so the node withdraws its promise.
+    pub fn handle_watchdog_lost(&mut self, now: Duration) {
+        self.handle_watchdog(now, None);
+    }
+
+    /// Replaces [`NodeConfig::watchdog`](crate::NodeConfig::watchdog).
+    #[doc(hidden)]
+    pub fn handle_watchdog(&mut self, now: Duration, timeout: Option<Duration>) {
+        self.config.watchdog = timeout;
+        self.with_watchdog(now, Watchdog::review);
+        self.pump(now);
+    }
+
+    /// Whether to feed this machine's watchdog. False if the others may count it as reset.
+    ///
+    /// Without quorum only an idle node goes on, and only if it has not lost its cluster: it waits for its first
+    /// quorum, or the others have shut down. One that was cut off may still receive a live migration.
+    #[doc(alias = "may_feed_watchdog")]
+    pub fn may_go_on(&self) -> bool {
+        self.watchdog.may_feed(self.is_quorate(), self.machines.is_idle())
+    }
+
+    /// Whether a node that ends with this exit code may stop its watchdog.
+    pub fn may_disarm_watchdog(&self, code: u8) -> bool {
+        code == 0 && self.may_go_on() && self.may_leave()
+    }
+
+    /// If the driver only ends the node, its supervisor stops the resources, and its watchdog resets the machine.
+    pub(crate) fn reset_machine(&mut self, cause: &str) {
+        self.emit(crate::NodeEvent::FencingCause { target: self.config.name.clone(), cause: cause.to_owned() });
+        // Without this the supervisor would treat the exit as a crash, and restart the node.
+        self.report_exit(STAY_DOWN);
+        self.output(crate::Output::Reset);
+    }
+
+    /// Takes [`RingMember::needed_votes`](crate::RingMember::needed_votes), along with [`Self::handle_ring_state`].
+    #[doc(hidden)]
+    pub fn handle_needed_votes(&mut self, votes: Option<u32>) {
+        if let Some(votes) = votes {
+            self.watchdog.set_needed_votes(votes);
+        }
+    }
+
+    #[cfg(test)]
+    pub(crate) fn present_quorum(&self) -> Option<Quorum> {
+        self.watchdog.present_quorum(&self.last_context())
+    }
+}
