@@ -3,16 +3,15 @@
 //! A [`List`] stands for that file. Only a committed list is stored, so a restart rolls back as an undo record would.
 
 use super::Outcome;
-use crate::admin::Storage;
 use crate::admin::{
-    self, Content, File, Host, LastReload, Push, PushError, PushOutput, RingStatus, Server, ServerOutput, Validated,
+    self, Content, File, Host, LastReload, Push, PushError, PushOutput, RingStatus, Server, ServerOutput, Storage,
+    Validated,
 };
 use crate::config::builder::Listed;
 use crate::storage::MEMBERS_FILE;
-use crate::{Node, NodeConfig, NodeError, RequestError, Services, Stored};
+use crate::{Node, NodeConfig, NodeError, RequestError, Stored};
 use bytes::Bytes;
-use policy_core::scheduler::model::Model;
-use policy_core::{Cluster, Options};
+use policy_core::Cluster;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeSet, VecDeque};
 use std::io;
@@ -216,28 +215,6 @@ fn new_list(now: Duration, node: &Node, change: MemberChange) -> Result<List, Re
     services.config.with_members(&members).map_err(|error| refused(error.to_string()))?;
     members.sort();
     Ok(List { members, changed })
-}
-
-impl Services {
-    /// Fails unless a member is known to run nothing. Once it is removed, nobody would fence it.
-    pub(crate) fn check_down(&self, now: Duration, name: &str) -> Result<(), String> {
-        let Some(id) = self.config.whole_cluster().into_iter().find(|&id| self.name_of(id) == name) else {
-            return Ok(());
-        };
-        if self.membership.members().contains(&id) {
-            return Err(format!("{name} is running: shut it down first"));
-        }
-        let options = Options::at((self.config.epoch + now).as_secs().cast_signed());
-        let m = Model::read(self.cib(), &options).map_err(|error| error.to_string())?;
-        let state = m.node(name).map(|node| &m[node]);
-        // After a restart of the cluster, the record knows nothing, and a member that has not been seen is unclean.
-        let is_accounted_for = self.ownership.is_settled() && self.ownership.is_accounted_for(id);
-        let awaits_fencing = state.is_some_and(|it| it.unclean()) || !is_accounted_for;
-        if state.is_some_and(|it| it.online()) || (awaits_fencing && m.options.fencing_enabled) {
-            return Err(format!("services may still run on {name}: wait until it has been shut down or fenced"));
-        }
-        Ok(())
-    }
 }
 
 struct Machine<'a> {

@@ -142,7 +142,7 @@ impl EmbeddedNode {
         node.services.inherit(resources, false);
         node.confirm_writes();
         node.services.name_directory("storage");
-        node.services.write_results = Some(Vec::new());
+        node.services.requests.keep_results();
         let (members, ended) = (Members::new(&mut node), false);
         let (native_runs, unrecorded, requests, unanswered, outputs) = Default::default();
         let mut embedded = EmbeddedNode {

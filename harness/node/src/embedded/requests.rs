@@ -5,11 +5,12 @@
 //! comes in between, the write fails, and the change is computed again.
 
 use super::members::{MemberChange, Members};
-use crate::services::Writer;
+use crate::request::Writer;
 use crate::{Asker, Node, Request, RequestError};
 use cib_core::cib::Code;
 use cib_core::replica;
 use policy_core::Cluster;
+use policy_core::coordinator::controller::CibWrite;
 use std::collections::{BTreeSet, VecDeque};
 use std::time::Duration;
 
@@ -151,7 +152,7 @@ impl Requests {
                 }
                 if self.needs_barrier || !node.cib_is_synchronized() {
                     let confirm = |node: &mut Node| {
-                        node.services.confirm_configuration(now);
+                        confirm_configuration(now, node);
                         Ok(())
                     };
                     let barrier = write(now, node, Purpose::Barrier, confirm);
@@ -201,7 +202,10 @@ impl Requests {
                 let writes = write(now, node, Purpose::Request(id), |node| match reconfigure(now, node, &mut change) {
                     Err(error @ RequestError::Configuration(_)) => {
                         refusal = Some(error);
-                        node.services.confirm_unchanged(now);
+                        _ = node.services.with_session(now, &Asker::default(), |session| {
+                            session.confirm_unchanged();
+                            Ok(())
+                        });
                         Ok(())
                     }
                     other => other,
@@ -241,7 +245,7 @@ impl Requests {
     }
 
     fn take_results(&mut self, now: Duration, node: &mut Node) {
-        for (key, result) in node.services.write_results.iter_mut().flat_map(|results| results.drain(..)) {
+        for (key, result) in node.services.requests.take_results(0..u64::MAX) {
             if let Some(writes) = self.writing.iter_mut().find(|writes| writes.pending.contains(&key)) {
                 writes.pending.remove(&key);
                 writes.note(result, true);
@@ -294,25 +298,28 @@ fn write(
     purpose: Purpose,
     submit: impl FnOnce(&mut Node) -> Result<(), RequestError>,
 ) -> Writes {
-    let first = node.services.next_request + 1;
+    let first = node.services.requests.next_id();
     let error = submit(node).err();
     let services = &node.services;
-    let keys = first..services.next_request + 1;
-    let of_clients =
-        services.writing.range(first..).filter(|(_, it)| matches!(it, Writer::Client(_) | Writer::Tool { .. }));
-    let pending: BTreeSet<u64> = of_clients.map(|(key, _)| *key).collect();
+    let keys = first..services.requests.next_id();
+    let pending: BTreeSet<u64> = services.requests.pending_of_clients(first).collect();
     // The revocation of a ticket takes effect here even if it then fails for lack of quorum.
     let has_effect = pending.iter().any(|key| services.replica.withdraws_ticket(replica::RequestId(*key)));
     let deadline = now + WRITE_TIMEOUT;
     let mut writes =
         Writes { purpose, pending, error, has_effect, is_outdated: false, refusal: None, repeatable: None, deadline };
     node.pump(now);
-    let results = node.services.write_results.iter_mut();
-    for (key, result) in results.flat_map(|results| results.extract_if(.., |(key, _)| keys.contains(key))) {
+    for (key, result) in node.services.requests.take_results(keys) {
         writes.pending.remove(&key);
         writes.note(result, false);
     }
     writes
+}
+
+/// Makes a write that changes nothing. It succeeds when the configuration is stored with quorum, after all earlier
+/// writes of this node. The local copy alone may be stale, or on no disk yet.
+fn confirm_configuration(now: Duration, node: &mut Node) {
+    node.services.write_cib(now, Writer::Client(0), &[CibWrite::merge("crm_config", |_, _| {})]);
 }
 
 fn reconfigure(now: Duration, node: &mut Node, change: impl FnOnce(Cluster) -> Cluster) -> Result<(), RequestError> {
@@ -321,5 +328,5 @@ fn reconfigure(now: Duration, node: &mut Node, change: impl FnOnce(Cluster) -> C
     let changed = Cluster::reconfigured(node.cib(), node.services.config.epoch + now, change).map_err(|error| {
         if has_joined { RequestError::Configuration(error.to_string()) } else { RequestError::NoQuorum }
     })?;
-    node.services.change_configuration(now, &changed)
+    node.services.with_session(now, &Asker::default(), |session| session.change_configuration(&changed))
 }

@@ -1,8 +1,8 @@
 //! Administrative fencing queries and commands that [`Request`](crate::Request) does not cover.
 
-use crate::{Asker, NodeEvent, RequestError, Services};
+use crate::request::Permissions;
+use crate::{Asker, RequestError, Services};
 use agents::fencer::{self, FenceResult, Found, Level, LevelTarget, Source};
-use policy_core::display::report::printable;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -129,19 +129,6 @@ impl Services {
         reply
     }
 
-    pub(crate) fn take_fencing_question(
-        &mut self,
-        now: Duration,
-        number: u64,
-        caller: Asker,
-        question: FencingQuestion,
-    ) -> Result<Option<FencingReply>, RequestError> {
-        self.caller = caller;
-        let reply = self.answer_fencing(now, number, question);
-        self.caller = Asker::default();
-        reply
-    }
-
     pub(crate) fn next_fencing(&mut self) -> Option<(u64, FencingReply)> {
         let found = |(number, found)| match found {
             Found::Devices(devices) => Some((number, FencingReply::Devices(devices))),
@@ -151,16 +138,17 @@ impl Services {
         self.fenced.pop_front().or_else(|| self.fencer.poll_found().and_then(found))
     }
 
-    fn answer_fencing(
+    pub(crate) fn take_fencing_question(
         &mut self,
         now: Duration,
         number: u64,
+        caller: Asker,
         question: FencingQuestion,
     ) -> Result<Option<FencingReply>, RequestError> {
         match question {
             FencingQuestion::Fence(mut order) => {
                 order.target = self.canonical_name(&order.target);
-                self.permit_fencing(Some(&order.target))?;
+                Permissions::new(self.context(now), &caller).permit_fencing(Some(&order.target))?;
                 if !matches!(order.action.as_str(), "off" | "reboot" | "on") {
                     let text = format!("'{}' is not a fencing action. Use off, reboot or on", order.action);
                     return Err(RequestError::Command(text));
@@ -172,13 +160,19 @@ impl Services {
                     token: format!("{TOKEN}{number}"),
                     ..fencer::Request::new(&order.client, &order.target, &order.action, order.timeout_s.max(1))
                 };
-                self.log_fencing_order(&order.client, &order.target, &order.action);
+                if let Some(event) = Permissions::new(self.context(now), &caller).fencing_cause(
+                    &order.client,
+                    &order.target,
+                    &order.action,
+                ) {
+                    self.emit(event);
+                }
                 self.fencer.request(now, request);
                 return Ok(None);
             }
             // A user who may fence any node may also see the devices. The rest needs the right to write it into the
             // configuration.
-            _ => self.permit_fencing(None)?,
+            _ => Permissions::new(self.context(now), &caller).permit_fencing(None)?,
         }
         self.configure_devices(now);
         match question {
@@ -198,7 +192,7 @@ impl Services {
                 self.fencer.ask_device(now, number, &device, &action, timeout_s.max(1));
                 return Ok(None);
             }
-            _ if !self.caller.is_privileged() => return Err(RequestError::Denied),
+            _ if !caller.is_privileged() => return Err(RequestError::Denied),
             FencingQuestion::Register { device, agent, parameters } => {
                 self.fencer.register_device(now, &device, &agent, parameters, Source::Api);
             }
@@ -213,15 +207,6 @@ impl Services {
             FencingQuestion::Fence(_) => {}
         }
         Ok(Some(FencingReply::Accepted))
-    }
-
-    /// Logs who has asked for a fencing, as its cause.
-    pub(crate) fn log_fencing_order(&mut self, client: &str, target: &str, action: &str) {
-        if action != "on" {
-            let user = self.caller.user.as_ref().map(|user| format!(" as user {user}")).unwrap_or_default();
-            let cause = printable(&format!("{client} has requested it ({action}){user}")).to_string();
-            self.emit(NodeEvent::FencingCause { target: printable(target).to_string(), cause });
-        }
     }
 
     /// Keeps the result of an operation for the client that ordered it by [`FencingQuestion::Fence`]. Returns whether

@@ -63,7 +63,7 @@ impl Services {
     fn receiver_of_announcement(&self, operation: &Operation) -> Option<(NodeId, Option<String>)> {
         let target = (operation.task == "migrate_to").then(|| operation.meta("migrate_target"))??;
         let remote = self.controller.remotes().find(|it| it.name == target);
-        let member = remote.map_or_else(|| self.node_id(&self.canonical_name(target)).ok(), |it| it.host)?;
+        let member = remote.map_or_else(|| self.membership.id_of(&self.canonical_name(target)), |it| it.host)?;
         let understands =
             self.membership.group().contains(&member) && self.last_context().has_inventory(member) == Some(true);
         (understands && self.ownership.is_shared()).then(|| (member, remote.map(|it| it.name.clone())))

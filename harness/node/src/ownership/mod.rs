@@ -8,12 +8,15 @@ mod refusals;
 use self::limits::Limits;
 use self::refusals::Refusals;
 use crate::cib::configured_members;
+use crate::context::Context;
 use crate::watchdog::Watchdog;
 use crate::wire::ownership::{Content, Message};
 use crate::{Services, wire};
 use agents::fencer::{self, A_HUMAN, OperationState};
 use harness_ownership::{Name, Output, Record, Role, View};
+use policy_core::Options;
 use policy_core::coordinator::controller::{self, NodeId, State};
+use policy_core::scheduler::model::Model;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 #[doc(hidden)]
@@ -150,6 +153,26 @@ impl Ownership {
     /// Whether such a migration may be unfinished.
     pub(crate) fn may_arrive(&self, me: NodeId, remote: Option<&str>, resource: &str) -> bool {
         (self.is_shared() && !self.record.is_settled()) || self.record.has_source(resource, &machine(me, remote))
+    }
+
+    /// Fails unless a member is known to run nothing. Once it is removed, nobody would fence it.
+    pub(crate) fn check_down(&self, cx: &Context<'_>, name: &str) -> Result<(), String> {
+        let Some(id) = cx.config.whole_cluster().into_iter().find(|&id| cx.name_of(id) == name) else {
+            return Ok(());
+        };
+        if cx.members().contains(&id) {
+            return Err(format!("{name} is running: shut it down first"));
+        }
+        let options = Options::at(cx.calendar().as_secs().cast_signed());
+        let m = Model::read(cx.cib(), &options).map_err(|error| error.to_string())?;
+        let state = m.node(name).map(|node| &m[node]);
+        // After a restart of the cluster, the record knows nothing, and a member that has not been seen is unclean.
+        let is_accounted_for = self.is_settled() && self.is_accounted_for(id);
+        let awaits_fencing = state.is_some_and(|it| it.unclean()) || !is_accounted_for;
+        if state.is_some_and(|it| it.online()) || (awaits_fencing && m.options.fencing_enabled) {
+            return Err(format!("services may still run on {name}: wait until it has been shut down or fenced"));
+        }
+        Ok(())
     }
 }
 

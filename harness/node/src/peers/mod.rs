@@ -15,7 +15,7 @@ pub use crate::pacemaker::codec;
 pub(crate) use negotiation::Neighbours;
 
 use crate::pacemaker::codec::{Asked, Codec, Group, Heard, Scene, Tool};
-use crate::services::Writer;
+use crate::request::{Permissions, Writer};
 use crate::wire::{Envelope, Unread};
 use crate::{Asker, Event, Parcel, Services, Wish};
 use bytes::Bytes;
@@ -170,7 +170,7 @@ impl Services {
     /// Executes the request of a tool on another node. Its answer follows the changes that it has caused.
     fn serve_tool(&mut self, now: Duration, from: NodeId, tool: &Tool) {
         let me = self.config.id;
-        self.caller = Asker { user: tool.user.clone(), groups: Vec::new() };
+        let caller = Asker { user: tool.user.clone(), groups: Vec::new() };
         let (order, allowed) = match tool.asked.clone() {
             Asked::State { of_dc } if of_dc && !self.is_dc() => (None, false),
             Asked::State { .. } => (None, true),
@@ -181,15 +181,15 @@ impl Services {
                 let xpath = format!("/cib/status/node_state[@id='{node}']/lrm{of}");
                 (
                     Some(controller::Message::DeleteHistory(deletion)),
-                    self.permit_writes(&[CibWrite::Delete { xpath }]).is_ok(),
+                    Permissions::new(self.context(now), &caller).permit_writes(&[CibWrite::Delete { xpath }]).is_ok(),
                 )
             }
             Asked::Failure { resource, remote } => {
                 let (resource, agent) = (resource.id.clone(), Some(resource));
-                (Some(controller::Message::FailResource { resource, remote, agent }), self.caller.is_privileged())
+                (Some(controller::Message::FailResource { resource, remote, agent }), caller.is_privileged())
             }
         };
-        self.caller = Asker::default();
+
         match order {
             None if !allowed => return,
             Some(order) if allowed => self.controller.handle_message(now, from, Receiver::Node(me), order),

@@ -12,7 +12,6 @@
 
 use super::Peers;
 use crate::pacemaker::codec::Codec;
-use crate::services::Writer;
 use crate::supervisor::STAY_DOWN;
 use crate::wire::Envelope;
 use crate::{Services, Wish};
@@ -81,7 +80,7 @@ impl Services {
         self.neighbours.own = self.group().to_vec();
         self.membership.set_group(Vec::new());
         self.replica.join_pacemaker();
-        self.writing.retain(|_, writer| matches!(writer, Writer::Client(_) | Writer::Tool { .. }));
+        self.requests.forget_own_writes();
         let leaving = self.controller.status().shutting_down;
         self.syncing = None;
         self.controller = Controller::new(self.config.identity(), now);

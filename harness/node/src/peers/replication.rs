@@ -157,7 +157,7 @@ impl Services {
         if pending_sync.holder == self.config.id {
             return self.send_copy(now, client, None);
         }
-        let mut request = Request::new(Operation::Sync).from(&self.config.name, crate::services::OWN_CLIENT);
+        let mut request = Request::new(Operation::Sync).from(&self.config.name, crate::request::OWN_CLIENT);
         request.host = Some(self.name_of(pending_sync.holder));
         self.answer_managers(now, &Manager::Request(client, Box::new(request)));
     }
@@ -237,7 +237,7 @@ impl Services {
     fn raise_num_updates(&mut self, now: Duration, above: Version) {
         let mut root = Document::new("cib");
         root.set_attr(root.root(), "num_updates", &above.num_updates.saturating_add(1).to_string());
-        let request = Request::new(Operation::Modify).input(root).from(&self.config.name, crate::services::OWN_CLIENT);
+        let request = Request::new(Operation::Modify).input(root).from(&self.config.name, crate::request::OWN_CLIENT);
         self.answer_managers(now, &Manager::Request(self.own_client(0), Box::new(request)));
     }
 }

@@ -1,6 +1,6 @@
 //! ACL views of a node's state, and filters that keep requests from revealing more ([CB-13]).
 
-use crate::{Asker, Services};
+use crate::Asker;
 use cib_core::acl::Acl;
 use cib_core::cib::{CallOptions, Code, Operation, Request as CibRequest};
 use cib_core::xml::{Document, Found, XmlNode};
@@ -20,14 +20,6 @@ enum Seen {
     /// A copy of the CIB without the hidden elements. The others keep their place in the document's table.
     Some(Box<Document>),
     Nothing,
-}
-
-impl Services {
-    /// The ACL view of this node's state for a user.
-    #[doc(alias = "acl_view")]
-    pub fn sight(&self, caller: &Asker) -> Sight<'_> {
-        Sight::of(self.cib(), caller)
-    }
 }
 
 impl<'a> Sight<'a> {

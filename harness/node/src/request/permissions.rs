@@ -1,11 +1,13 @@
 //! What each user may ask of a node ([CT-6.7], [CT-6.8], [CB-13]).
 
-use crate::{RequestError, Services};
+use crate::context::Context;
+use crate::{NodeEvent, RequestError, Sight};
 use cib_core::acl::is_privileged;
 use cib_core::cib::{CallOptions, Code, Holder, Request as CibRequest};
 use cib_core::xml::XmlNode;
 use policy_core::coordinator::attributes;
 use policy_core::coordinator::controller::CibWrite;
+use policy_core::display::report::printable;
 use serde::{Deserialize, Serialize};
 
 /// The caller (principal) of a request. The default is the program that embeds the node, which has all rights.
@@ -25,7 +27,35 @@ impl Asker {
     }
 }
 
-impl Services {
+/// The rights of one caller under the present configuration.
+#[derive(Clone, Copy)]
+pub(crate) struct Permissions<'a> {
+    cx: Context<'a>,
+    caller: &'a Asker,
+}
+
+impl<'a> Permissions<'a> {
+    pub(crate) fn new(cx: Context<'a>, caller: &'a Asker) -> Self {
+        Permissions { cx, caller }
+    }
+
+    pub(crate) fn is_privileged(&self) -> bool {
+        self.caller.is_privileged()
+    }
+
+    pub(crate) fn sight(&self) -> Sight<'a> {
+        Sight::of(self.cx.cib(), self.caller)
+    }
+
+    /// The event that names the caller as the cause of a fencing.
+    pub(crate) fn fencing_cause(&self, client: &str, target: &str, action: &str) -> Option<NodeEvent> {
+        (action != "on").then(|| {
+            let user = self.caller.user.as_ref().map(|user| format!(" as user {user}")).unwrap_or_default();
+            let cause = printable(&format!("{client} has requested it ({action}){user}")).to_string();
+            NodeEvent::FencingCause { target: printable(target).to_string(), cause }
+        })
+    }
+
     /// Puts the caller's rights on a request. Only privileged users may ask in the name of others.
     pub(crate) fn with_rights(&self, mut request: CibRequest) -> CibRequest {
         if !self.caller.is_privileged() {
@@ -44,7 +74,7 @@ impl Services {
             return Ok(());
         }
         let request = self.with_rights(request.clone().options(CallOptions::DRY_RUN));
-        match self.replica.cib().clone().perform(&request, Holder::Member).result {
+        match self.cx.replica.cib().clone().perform(&request, Holder::Member).result {
             Err(Code::Eacces) => Err(RequestError::Denied),
             _ => Ok(()),
         }
@@ -63,13 +93,13 @@ impl Services {
         if self.caller.is_privileged() {
             return Ok(());
         }
-        self.permit_writes(&self.attributes.writes_of(request))
+        self.permit_writes(&self.cx.attributes.writes_of(request))
     }
 
     /// To have a node fenced, or to confirm that it is down, a user must have the right to change the node's state in
     /// the CIB. Pacemaker's fencer lets everybody who can reach it do so.
     pub(crate) fn permit_fencing(&self, target: Option<&str>) -> Result<(), RequestError> {
-        let doc = self.cib();
+        let doc = self.cx.cib();
         let known = |&n: &XmlNode| target.is_none_or(|name| doc.attr(n, "uname") == Some(name));
         let status = doc.child(doc.root(), "status");
         let states = status.into_iter().flat_map(|n| doc.children_named(n, "node_state")).filter(known);

@@ -5,10 +5,10 @@ mod failed_probes;
 pub(crate) mod saved_inputs;
 
 use crate::membership::Quorum;
+use crate::request::Writer;
 use crate::risks::unfenceable;
 use crate::schedule::departures::{Departure, plan_before_departures};
 use crate::schedule::saved_inputs::record_context;
-use crate::services::Writer;
 use crate::services::work::Task;
 use crate::{NodeEvent, Series, Services, Snapshot};
 use cib_core::xml::Document;

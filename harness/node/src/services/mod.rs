@@ -27,6 +27,7 @@ mod forced_stop;
 mod membership;
 mod messages;
 mod records;
+mod requests;
 mod storage;
 mod upgrade;
 mod watchdog;
@@ -52,16 +53,16 @@ use crate::peers::{Neighbours, Peers};
 use crate::problems::Problems;
 use crate::records::Records;
 use crate::remote::connections;
+use crate::request::{OWN_CLIENT, Requests};
 use crate::schedule::Planning;
 use crate::schedule::saved_inputs::Inputs;
 use crate::storage::durable::Storage;
 use crate::supervisor::{Link, Notices};
 use crate::watchdog::Watchdog;
-use crate::{Asker, Event, EventOr, FencingReply, NodeConfig, NodeEvent, Output, SavedInput, Wish, Work, fencing};
+use crate::{Event, EventOr, FencingReply, NodeConfig, NodeEvent, Output, SavedInput, Wish, Work, fencing};
 use agents::executor::{self, Executor, KillScope};
 use agents::fencer::{self, Fencer};
 use agents::standard::{Exit, RunId};
-use cib_core::cib::Code;
 use cib_core::patch::Patch;
 use cib_core::replica::store::Stored as CibFile;
 use cib_core::replica::{self, MemberId, Replica};
@@ -72,27 +73,6 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
 use std::time::Duration;
 
-/// The name under which the node's own components write to the CIB.
-pub(crate) const OWN_CLIENT: &str = "crmd";
-
-/// Who asked for a CIB write.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum Writer {
-    Controller(u64),
-    Attributes(u64),
-    /// One of the node's own components, which does not wait for the answer.
-    Nobody,
-    /// The node restores an overwritten status, after this number of changes of the CIB.
-    Restoration(u64),
-    Client(u64),
-    /// Answered by [`Output::Reply`].
-    Tool {
-        number: u64,
-        /// Whether the answer waits until the change is on disk.
-        durable: bool,
-    },
-}
-
 /// The state of a node.
 #[derive(Clone, Debug)]
 pub struct Status {
@@ -102,17 +82,6 @@ pub struct Status {
     pub ring: String,
     /// Whether its partition has quorum.
     pub quorate: bool,
-}
-
-impl Writer {
-    pub(crate) fn is_tool(self) -> bool {
-        matches!(self, Writer::Tool { .. })
-    }
-
-    /// Whether its answer waits until the change is on disk.
-    pub(crate) fn needs_disk(self) -> bool {
-        matches!(self, Writer::Client(_) | Writer::Tool { durable: true, .. })
-    }
 }
 
 /// Everything of a node above its ring: its copy of the CIB, controller, attribute manager, executor and fencer.
@@ -134,10 +103,7 @@ pub struct Services {
     pub(crate) membership: Membership,
     pub(crate) detection: Detection,
 
-    pub(crate) next_request: u64,
-    pub(crate) writing: BTreeMap<u64, Writer>,
-    /// The results of clients' writes by their keys in `writing`, if the driver takes them.
-    pub(crate) write_results: Option<Vec<(u64, Result<(), Code>)>>,
+    pub(crate) requests: Requests,
     pub(crate) syncing: Option<u64>,
     pub(crate) outgoing: Outgoing,
     /// The time of the last pass, for inputs that bring none.
@@ -164,8 +130,7 @@ pub struct Services {
     pub(crate) wake: Option<Duration>,
     /// The number of iterations.
     pub(crate) iterations: u64,
-    /// The user whose request is being executed.
-    pub(crate) caller: Asker,
+
     pub(crate) planning: Planning,
     /// The inputs of plans that wait for the driver, if they are kept.
     pub(crate) inputs: Option<Inputs>,
@@ -250,9 +215,7 @@ impl Services {
             readings: None,
             detection: Detection::default(),
 
-            next_request: 1,
-            writing: BTreeMap::new(),
-            write_results: None,
+            requests: Requests::default(),
             syncing: None,
             runs: MetadataRuns::default(),
             taking_over: BTreeSet::new(),
@@ -269,7 +232,7 @@ impl Services {
             forced_stop: Default::default(),
             wake: None,
             iterations: 0,
-            caller: Asker::default(),
+
             planning: Planning::default(),
             inputs: None,
             saved: VecDeque::new(),

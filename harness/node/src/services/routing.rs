@@ -1,21 +1,21 @@
 //! Routes outputs between the components of a node until all are drained.
 
 use super::Services;
+use crate::agent_writes::describe_superseded;
 use crate::pacemaker::codec::Group;
 use crate::remote::ToRemote;
+use crate::request::{Requests, Writer};
 use crate::ring::waiting;
-use crate::services::Writer;
 use crate::storage::cluster_identity::describe_conflict;
 use crate::supervisor::STAY_DOWN;
 use crate::watchdog::Watchdog;
 use crate::wire::Envelope;
-use crate::{Event, Output, RemoteEvent, Reply, translate};
+use crate::{Event, Output, RemoteEvent, translate};
 use agents::standard::{Exit, RunId};
-use cib_core::cib::Code;
 use cib_core::patch;
 use cib_core::replica::{self, MemberId, Phase};
 use policy_core::coordinator::attributes;
-use policy_core::coordinator::controller::{self, ChangeKind, CibChange, CibWrite, NodeId, Report, op_status};
+use policy_core::coordinator::controller::{self, ChangeKind, CibChange, NodeId, Report, op_status};
 use std::time::Duration;
 use totem_core::config::Value;
 use totem_core::member;
@@ -192,38 +192,6 @@ impl Services {
 
     // --- the CIB -----------------------------------------------------------------------------------------------------
 
-    pub(crate) fn write_cib(&mut self, now: Duration, writer: Writer, writes: &[CibWrite]) {
-        // Pacemaker 2.1.5 has no transactions, and its own components write one thing after the other, too.
-        if writes.len() > 1 && self.is_beside_pacemaker() && !matches!(writer, Writer::Client(_)) {
-            let (others, last) = writes.split_at(writes.len() - 1);
-            others.chunks(1).for_each(|write| self.write_cib(now, Writer::Nobody, write));
-            return self.write_cib(now, writer, last);
-        }
-        let Some(request) = CibWrite::to_request(writes) else { return self.written(now, writer, true) };
-        match writer {
-            Writer::Client(_) => {
-                let request = self.with_rights(request).from(&self.config.name, "crm");
-                self.submit_for_client(now, writer, request);
-            }
-            _ => self.submit(now, writer, request),
-        }
-    }
-
-    fn written(&mut self, now: Duration, writer: Writer, ok: bool) {
-        match writer {
-            Writer::Controller(call) => self.controller.handle_written(now, call, ok),
-            Writer::Attributes(call) => self.attributes.handle_written(now, call, ok),
-            // Without a change in between, another attempt would end as this one did.
-            Writer::Restoration(changes) if changes != self.cib_changes => self.restore_status(now),
-            Writer::Restoration(_) | Writer::Nobody | Writer::Client(0) => {}
-            Writer::Client(number) => self.emit(Event::Acknowledged { number, ok }),
-            Writer::Tool { number, .. } => {
-                let result = if ok { Ok(()) } else { Err(Code::Error) };
-                self.output(Output::Reply { number, reply: Reply::Cib { result, output: None } });
-            }
-        }
-    }
-
     pub(crate) fn take_replica(&mut self, now: Duration, output: replica::Output) {
         match output {
             replica::Output::Broadcast(bytes) => self.broadcast(Envelope::Cib(bytes)),
@@ -233,26 +201,7 @@ impl Services {
             replica::Output::Overwritten(changed) => self.cib_changed(now, changed, false),
             replica::Output::Recorded => self.history_recorded(now),
             replica::Output::Reply { id, result, output } => {
-                if result == Err(Code::NoQuorum) && self.membership.is_quorate() {
-                    self.with_watchdog(now, Watchdog::explain_rivals);
-                }
-                if let Some(results) = &mut self.write_results
-                    && matches!(self.writing.get(&id.0), Some(Writer::Client(_) | Writer::Tool { .. }))
-                {
-                    results.push((id.0, result));
-                }
-                if let Some(&Writer::Tool { number, .. }) = self.writing.get(&id.0) {
-                    self.writing.remove(&id.0);
-                    let reply = Reply::Cib { result, output };
-                    return self.output(Output::Reply { number, reply });
-                }
-                let restores = matches!(self.writing.get(&id.0), Some(Writer::Restoration(_)));
-                if let Some(code) = result.err().filter(|&code| !(restores && code == Code::OldData)) {
-                    self.warn(format!("CIB write refused: {}", code.text()));
-                }
-                if let Some(writer) = self.writing.remove(&id.0) {
-                    self.written(now, writer, result.is_ok());
-                }
+                self.with_requests(now, |it, cx| it.handle_reply(cx, id, result, output))
             }
             replica::Output::Failed { origin, operation, why } => {
                 // In a simulation, this must fail the run.
@@ -279,7 +228,7 @@ impl Services {
                     self.ending = Some(STAY_DOWN);
                 }
             }
-            replica::Output::Superseded(change) => self.warn_of_superseded(change),
+            replica::Output::Superseded(change) => self.call_attention(describe_superseded(&self.context(now), change)),
             replica::Output::Diverged { member, version } => {
                 self.warn(format!("the CIB of {} differs at version {version}", self.name_of(member.0)));
             }
@@ -290,7 +239,7 @@ impl Services {
     /// The CIB has changed. Unless that is `trusted`, its changes of the status say nothing about the cluster.
     fn cib_changed(&mut self, now: Duration, changed: replica::Changed, trusted: bool) {
         self.cib_changes += 1;
-        self.restore_status(now);
+        self.with_requests(now, Requests::restore_status);
         let doc = self.replica.trusted().document();
         match &changed.patch {
             Some(patch) => {

@@ -28,8 +28,7 @@ impl Services {
 
     /// Every output of the replica passes the storage, which holds back those that rely on the disk.
     pub(super) fn on_replica(&mut self, now: Duration, output: replica::Output) {
-        let writer =
-            if let replica::Output::Reply { id, .. } = &output { self.writing.get(&id.0).copied() } else { None };
+        let writer = if let replica::Output::Reply { id, .. } = &output { self.requests.writer(*id) } else { None };
         let waiter =
             writer.map_or_else(Waiter::default, |it| Waiter { is_tool: it.is_tool(), needs_disk: it.needs_disk() });
         if let Some(output) = self.with_storage(now, |it, cx| it.handle_replica(cx, output, waiter)) {

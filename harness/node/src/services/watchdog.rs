@@ -1,8 +1,9 @@
 //! Routes between the [`Watchdog`], the fencer, the CIB and the driver's watchdog.
 
-use super::{Services, Writer};
+use super::Services;
 use crate::context::Context;
 use crate::membership::Quorum;
+use crate::request::Writer;
 use crate::storage::PROMISES_FILE;
 use crate::supervisor::STAY_DOWN;
 use crate::watchdog::{Local, Output, Watchdog};
