@@ -1,86 +1,103 @@
-//! Fencing. This file configures the fencer: devices, topology, node attributes.
+//! Stands between the fencer and the rest of a node: gives it its devices, answers administrators, and judges its
+//! results.
 
+mod devices;
 pub mod feeder;
-
 pub(crate) mod requests;
-pub(crate) mod results;
+mod results;
 pub mod sbd;
-pub(crate) mod target;
+mod target;
 
-use crate::Services;
-use crate::cib::{levels, node_attributes, without_histories};
-use crate::watchdog::Watchdog;
-use policy_core::scheduler::fencing;
+use crate::context::Context;
+use crate::outbox::Outbox;
+use crate::{FencingReply, Reply};
+use agents::fencer::Verdict;
+use devices::Devices;
+use policy_core::coordinator::controller::{FencingOutcome, NodeId};
+use results::Remote;
+use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
+use target::Target;
 
-/// The fence devices that this node may use, as read last.
+/// What a node knows about fencing beyond its fencer. Methods that act on the fencer take it as an argument.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Devices {
-    /// The text they were read from, if the result depends on nothing else.
-    sources: Option<String>,
-    found: Vec<fencing::Device>,
+pub(crate) struct Fencing {
+    devices: Devices,
+    /// When this node started.
+    started: Duration,
+    /// When each node joined the group, to decide whether it has rebooted since it was fenced.
+    members: BTreeMap<u32, Target>,
+    remotes: BTreeMap<String, Remote>,
+    /// When this node last gained quorum. It has not seen what another partition did until then.
+    quorate_since: Option<Duration>,
+    /// A member has left at some time, so this node may have been cut off.
+    saw_departure: bool,
+    /// Nodes that were back in the group before their fencing had ended, with the time by which the ring would have
+    /// noticed their reset. They stay here until they show that they are alive, or are asked for an operation.
+    unconfirmed: BTreeMap<u32, (Duration, FencingOutcome)>,
+    /// Answers for this node's transitions, which wait while their targets are unconfirmed.
+    deferred: Vec<(u32, Verdict)>,
+    /// Results of the operations that administrators ordered.
+    replies: VecDeque<(u64, FencingReply)>,
+    outbox: Outbox<Output>,
 }
 
-impl Services {
-    /// Gives the fencer the current configuration.
-    pub(crate) fn configure_fencer(&mut self, now: Duration) {
-        self.configure_devices(now);
-        let doc = self.replica.cib().document();
-        let levels = levels(doc);
-        let attributes = node_attributes(doc);
-        self.fencer.set_node_attributes(attributes);
-        if let Err(error) = self.fencer.set_topology(levels) {
-            self.warn(error.to_string());
+/// All but the last two are for the controller.
+#[derive(Clone, Debug)]
+pub(crate) enum Output {
+    /// The target of a result is this member.
+    Member(NodeId, String),
+    /// A result about the present incarnation of its target.
+    Fenced(FencingOutcome),
+    /// One about an earlier incarnation.
+    FencedBefore(FencingOutcome),
+    /// Such a result explains why its target has now left.
+    Reset(FencingOutcome),
+    /// The transition that has asked for a fencing can continue.
+    Answer { token: String, ok: bool, no_device: bool },
+    /// An earlier incarnation of this node was switched off.
+    Rebooted,
+    /// The answer to [`Request::Fence`](crate::Request::Fence).
+    Reply(u64, Reply),
+}
+
+impl Fencing {
+    pub(crate) fn new(started: Duration) -> Self {
+        Fencing { started, ..Fencing::default() }
+    }
+
+    pub(crate) fn outbox(&mut self) -> &mut Outbox<Output> {
+        &mut self.outbox
+    }
+
+    /// An operation that this node has asked for has ended. Its token says for whom.
+    pub(crate) fn handle_verdict(&mut self, cx: &Context<'_>, verdict: &Verdict) {
+        if let Some(number) = requests::number_of(&verdict.token) {
+            self.replies.push_back((number, FencingReply::Ended(verdict.result.clone())));
+        } else if let Some(number) = crate::request::number_of(&verdict.token) {
+            let reply = Reply::Fenced { ok: verdict.result.is_ok(), reason: verdict.result.reason.clone() };
+            self.outbox.push(Output::Reply(number, reply));
+        } else {
+            self.answer_transition(cx, verdict);
         }
-        self.with_watchdog(now, Watchdog::review);
-        self.update_failure_detection();
-    }
-
-    /// Tells the fencer which devices this node may use. Their rules may depend on the time and on attributes that are
-    /// not part of the configuration, so this is done again whenever the devices are about to be used.
-    pub(crate) fn configure_devices(&mut self, now: Duration) {
-        let sources = fencing::sources(self.cib());
-        if sources.is_none() || sources != self.devices.sources {
-            // If the configuration cannot be read, the known devices stay: they may still be able to fence.
-            let Ok(cib) = policy_core::prepare(without_histories(self.cib())) else { return };
-            let Ok(found) = fencing::devices(&cib, &self.config.name, &self.context(now).scheduling()) else { return };
-            self.devices = Devices { sources, found };
-        }
-        let found = &self.devices.found;
-        self.fencer
-            .configure_devices(now, found.iter().map(|d| (d.id.as_str(), d.agent.as_str(), d.parameters.clone())));
-    }
-
-    /// Whether no other node could run a fence device, so that this one may fence itself.
-    pub(crate) fn is_only_fencer(&self) -> bool {
-        self.fencers().into_iter().all(|id| id == self.config.id)
-    }
-
-    /// The longest time the ring takes to notice that a member is gone and to form without it [TM-8.8, TM-8.9].
-    pub(crate) fn detection_bound(&self) -> Duration {
-        let timers = &self.config.totem.totem.timers;
-        timers.token + 2 * timers.consensus
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use cib_core::xml::Document;
+    use crate::context::Fixture;
+    use crate::{Asker, FencingQuestion, RequestError};
 
     #[test]
-    fn a_recorded_failure_takes_no_device_from_a_node() {
-        let cib = Document::parse(
-            "<cib have-quorum='1'><configuration><nodes><node id='1' uname='n1'/></nodes>
-             <resources><primitive id='power' class='stonith' type='fence_x'/></resources></configuration>
-             <status><node_state id='1' uname='n1' in_ccm='true' crmd='online' join='member' expected='member'>
-             <lrm id='1'><lrm_resources><lrm_resource id='power' class='stonith' type='fence_x'>
-             <lrm_rsc_op id='power_last_0' operation='start' interval='0' call-id='1' op-status='0' rc-code='5'
-               transition-key='1:1:0:u'/></lrm_resource></lrm_resources></lrm></node_state></status></cib>",
-        )
-        .unwrap();
-        let count = |cib| fencing::devices(cib, "n1", &policy_core::Options::at(0)).unwrap().len();
-        let stripped = without_histories(&cib);
-        assert_eq!((count(&cib), count(&stripped)), (0, 1));
+    fn an_administrator_sees_the_configured_devices_and_a_stranger_cannot_add_one() {
+        let (node, mut fencing) = (Fixture::new(2, "primitive power stonith:fence_x"), Fencing::default());
+        let mut fencer = node.fencer.clone();
+        let mut ask = |caller, question| fencing.ask(&node.at(0), &mut fencer, (1, &caller), false, question);
+        let devices = ask(Asker::default(), FencingQuestion::Devices);
+        assert_eq!(devices, Ok(Some(FencingReply::Devices(vec!["power".into()]))));
+        let stranger = Asker { user: Some("nobody".into()), groups: Vec::new() };
+        let register = FencingQuestion::Register { device: "d".into(), agent: "a".into(), parameters: [].into() };
+        assert_eq!(ask(stranger, register), Err(RequestError::Denied));
     }
 }

@@ -1,11 +1,12 @@
 //! Administrative fencing queries and commands that [`Request`](crate::Request) does not cover.
 
+use crate::context::Context;
+use crate::fencing::Fencing;
 use crate::request::Permissions;
-use crate::{Asker, RequestError, Services};
-use agents::fencer::{self, FenceResult, Found, Level, LevelTarget, Source};
+use crate::{Asker, RequestError};
+use agents::fencer::{self, FenceResult, Fencer, Found, Level, LevelTarget, Source};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
-use std::time::Duration;
 
 /// A fencing query or command. It is sent over the control socket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -112,43 +113,31 @@ pub enum FencingReply {
 /// Marks fencing operations that an administrator waits for.
 const TOKEN: &str = "order:";
 
-impl Services {
-    /// Answers an administrator at once, or later by [`Services::poll`] with this number: then this gives `None`.
-    ///
-    /// # Errors
-    /// It was refused, and nothing is changed.
-    pub fn ask_fencing(
-        &mut self,
-        now: Duration,
-        number: u64,
-        caller: Asker,
-        question: FencingQuestion,
-    ) -> Result<Option<FencingReply>, RequestError> {
-        let reply = self.take_fencing_question(now, number, caller, question);
-        self.pump(now);
-        reply
-    }
-
-    pub(crate) fn next_fencing(&mut self) -> Option<(u64, FencingReply)> {
+impl Fencing {
+    /// The next answer to a question that took time, with its number.
+    pub(crate) fn poll_reply(&mut self, fencer: &mut Fencer) -> Option<(u64, FencingReply)> {
         let found = |(number, found)| match found {
             Found::Devices(devices) => Some((number, FencingReply::Devices(devices))),
             Found::Result(result) => Some((number, FencingReply::Ended(result))),
             _ => None,
         };
-        self.fenced.pop_front().or_else(|| self.fencer.poll_found().and_then(found))
+        self.replies.pop_front().or_else(|| fencer.poll_found().and_then(found))
     }
 
-    pub(crate) fn take_fencing_question(
+    /// Answers at once, or later under the number. With `allow_self`, this node may run a device against itself.
+    pub(crate) fn ask(
         &mut self,
-        now: Duration,
-        number: u64,
-        caller: Asker,
+        cx: &Context<'_>,
+        fencer: &mut Fencer,
+        (number, caller): (u64, &Asker),
+        allow_self: bool,
         question: FencingQuestion,
     ) -> Result<Option<FencingReply>, RequestError> {
+        let permissions = Permissions::new(*cx, caller);
         match question {
             FencingQuestion::Fence(mut order) => {
-                order.target = self.canonical_name(&order.target);
-                Permissions::new(self.context(now), &caller).permit_fencing(Some(&order.target))?;
+                order.target = cx.canonical_name(&order.target);
+                permissions.permit_fencing(Some(&order.target))?;
                 if !matches!(order.action.as_str(), "off" | "reboot" | "on") {
                     let text = format!("'{}' is not a fencing action. Use off, reboot or on", order.action);
                     return Err(RequestError::Command(text));
@@ -156,67 +145,59 @@ impl Services {
                 let request = fencer::Request {
                     delay_s: order.delay_s,
                     tolerance_s: order.tolerance_s,
-                    allow_self: self.is_only_fencer(),
+                    allow_self,
                     token: format!("{TOKEN}{number}"),
                     ..fencer::Request::new(&order.client, &order.target, &order.action, order.timeout_s.max(1))
                 };
-                if let Some(event) = Permissions::new(self.context(now), &caller).fencing_cause(
-                    &order.client,
-                    &order.target,
-                    &order.action,
-                ) {
-                    self.emit(event);
+                if let Some(event) = permissions.fencing_cause(&order.client, &order.target, &order.action) {
+                    self.outbox.emit(event);
                 }
-                self.fencer.request(now, request);
+                fencer.request(cx.now, request);
                 return Ok(None);
             }
             // A user who may fence any node may also see the devices. The rest needs the right to write it into the
             // configuration.
-            _ => Permissions::new(self.context(now), &caller).permit_fencing(None)?,
+            _ => permissions.permit_fencing(None)?,
         }
-        self.configure_devices(now);
+        self.configure_devices(cx, fencer);
         match question {
             FencingQuestion::Devices => {
-                let devices = self.fencer.status().devices.into_iter().map(|device| device.id).collect();
+                let devices = fencer.status().devices.into_iter().map(|device| device.id).collect();
                 return Ok(Some(FencingReply::Devices(devices)));
             }
             FencingQuestion::DevicesFor { target } => {
-                let target = self.canonical_name(&target);
-                self.fencer.find_devices(now, number, &target);
+                let target = cx.canonical_name(&target);
+                fencer.find_devices(cx.now, number, &target);
                 return Ok(None);
             }
             FencingQuestion::Ask { device, action, timeout_s } => {
                 if !matches!(action.as_str(), "list" | "monitor" | "status") {
                     return Err(RequestError::Command(format!("{action} of a fence device")));
                 }
-                self.fencer.ask_device(now, number, &device, &action, timeout_s.max(1));
+                fencer.ask_device(cx.now, number, &device, &action, timeout_s.max(1));
                 return Ok(None);
             }
             _ if !caller.is_privileged() => return Err(RequestError::Denied),
             FencingQuestion::Register { device, agent, parameters } => {
-                self.fencer.register_device(now, &device, &agent, parameters, Source::Api);
+                fencer.register_device(cx.now, &device, &agent, parameters, Source::Api);
             }
-            FencingQuestion::Deregister { device } => self.fencer.remove_device(now, &device, Source::Api),
+            FencingQuestion::Deregister { device } => fencer.remove_device(cx.now, &device, Source::Api),
             FencingQuestion::RegisterLevel { target, index, devices } => {
                 let level = Level { index, target: level_target(&target), devices };
-                self.fencer.register_level(level).map_err(|error| RequestError::Command(error.to_string()))?;
+                fencer.register_level(level).map_err(|error| RequestError::Command(error.to_string()))?;
             }
             FencingQuestion::DeregisterLevel { target, index } => {
-                self.fencer.remove_level(&level_target(&target), index);
+                fencer.remove_level(&level_target(&target), index);
             }
             FencingQuestion::Fence(_) => {}
         }
         Ok(Some(FencingReply::Accepted))
     }
+}
 
-    /// Keeps the result of an operation for the client that ordered it by [`FencingQuestion::Fence`]. Returns whether
-    /// there is one.
-    pub(crate) fn ended_for_tool(&mut self, verdict: &fencer::Verdict) -> bool {
-        let number = verdict.token.strip_prefix(TOKEN).and_then(|number| number.parse().ok());
-        let Some(number) = number else { return false };
-        self.fenced.push_back((number, FencingReply::Ended(verdict.result.clone())));
-        true
-    }
+/// The caller's number, if a [`FencingQuestion::Fence`] has asked for this fencing.
+pub(super) fn number_of(token: &str) -> Option<u64> {
+    token.strip_prefix(TOKEN)?.parse().ok()
 }
 
 /// Reads `@PATTERN`, `ATTRIBUTE=VALUE` or a name.

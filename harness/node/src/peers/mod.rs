@@ -118,7 +118,7 @@ impl Services {
 
     /// Handles a message of one of Pacemaker's groups.
     pub(crate) fn receive_from_peer(&mut self, now: Duration, group: Group, from: NodeId, payload: &[u8]) {
-        self.join_times.mark_alive(from);
+        self.fencing.mark_alive(from);
         let read =
             |codec: &mut Codec, scene: Scene<'_>| (codec.decode(group, from, payload, scene), codec.take_feature_set());
         let Some((decoded, feature_set)) = self.with_codec(now, read) else { return };
@@ -230,7 +230,7 @@ impl Services {
                 self.emit(Event::Group { members: members.clone(), left: left.clone(), joined: joined.clone() });
                 self.holders_left(now, &left);
                 self.membership.set_group(members);
-                self.note_join_times(now, &joined, &left);
+                self.with_fencing(now, |it, _, _| it.handle_group(now, &joined, &left));
                 self.update_failure_detection();
                 self.update_disk_health(now);
                 self.controller.handle_group(now, &[], &left);

@@ -82,14 +82,14 @@ impl Services {
     /// After the default timeout, no entry of the history would defer the join.
     fn awaits_history(&self, now: Duration) -> bool {
         self.peers.as_ref().is_some_and(|peers| !peers.rebooted.has_history)
-            && self.join_times.uptime(now) < Duration::from_millis(DEFAULT_FENCING_TIMEOUT_MS)
+            && self.fencing.uptime(now) < Duration::from_millis(DEFAULT_FENCING_TIMEOUT_MS)
     }
 
     fn awaits_result(&self, now: Duration, record: &Record) -> bool {
         !record.state.is_final()
             && record.action != "on"
             && record.target.eq_ignore_ascii_case(&self.config.name)
-            && self.may_predate_start(now, record)
+            && self.fencing.may_predate_start(&self.context(now), &self.fencer, record)
             // Only the origin announces the result.
             && self.fencers().into_iter().any(|id| self.name_of(id) == record.origin)
     }

@@ -4,9 +4,8 @@
 use super::Services;
 use crate::inventory::{self, Observation};
 use crate::remote::ToRemote;
-use crate::wire::Envelope;
-use crate::{Output, Reply, request, translate};
-use agents::{executor, fencer};
+use crate::{Output, translate};
+use agents::executor;
 use harness_ownership::Outcome;
 use policy_core::coordinator::controller;
 use std::time::Duration;
@@ -21,7 +20,7 @@ impl Services {
 
     pub(crate) fn send_to_executor(&mut self, now: Duration, operation: &controller::Operation) {
         if let Some(remote) = &operation.remote {
-            self.join_times.mark_remote_used(now, remote, self.config.id);
+            self.fencing.mark_remote_used(now, remote, self.config.id);
             return self.send_to_remote(remote, &ToRemote::Execute(Box::new(operation.clone())));
         }
         if let Err(error) = self.executor.request(now, translate::operation(operation)) {
@@ -57,36 +56,5 @@ impl Services {
             self.reject_guest_probe(&report.resource, &mut result);
         }
         self.controller.handle_report(now, call, result);
-    }
-
-    pub(crate) fn on_fencer(&mut self, now: Duration, output: fencer::Output) {
-        match output {
-            fencer::Output::Run(call) => self.output(Output::Run(call)),
-            fencer::Output::Kill { run, scope } => self.output(Output::Kill { run, scope }),
-            fencer::Output::Send { to, message } => {
-                let to = match to {
-                    fencer::Destination::All => None,
-                    fencer::Destination::Peer(name) => Some(name),
-                };
-                self.broadcast(Envelope::Fencer(to, message));
-            }
-            fencer::Output::Done(verdict) => self.fencing_done(now, &verdict),
-            fencer::Output::Notify { record, .. } => self.fencing_ended(now, record),
-            fencer::Output::Device { run, exit } => self.executor.handle_exit(now, run, exit),
-            fencer::Output::Panic { .. } => self.reset_machine("it was asked to fence itself by its watchdog"),
-            fencer::Output::TimeoutUpdate { .. } => {}
-        }
-    }
-
-    /// A fencing that this node asked for has ended: its transition can continue.
-    fn fencing_done(&mut self, now: Duration, verdict: &fencer::Verdict) {
-        if self.ended_for_tool(verdict) {
-            return;
-        }
-        if let Some(number) = request::number_of(&verdict.token) {
-            let reply = Reply::Fenced { ok: verdict.result.is_ok(), reason: verdict.result.reason.clone() };
-            return self.output(Output::Reply { number, reply });
-        }
-        self.answer_transition(now, verdict);
     }
 }

@@ -84,9 +84,8 @@ impl Services {
             self.emit(Event::Quorum(quorate));
         }
         self.with_watchdog(now, Watchdog::forget_departed);
-        // A node that fences without quorum would otherwise void each result when its target boots.
-        if changed && quorate && !self.controller.options().ignores_quorum {
-            self.join_times.note_quorum(now);
+        if changed {
+            self.fencing.handle_quorum_change(&context!(self, now));
         }
         self.quorum_of_cib(now);
         self.update_ownership_quorum(now);
@@ -140,7 +139,7 @@ impl Services {
             self.drain_promises(now);
         }
         self.cancel_announcements(now, left);
-        self.note_join_times(now, joined, left);
+        self.with_fencing(now, |it, _, _| it.handle_group(now, joined, left));
         self.ownership.note_departures(left.iter().copied());
         self.with_watchdog(now, Watchdog::update_rivals);
         self.compare_copies(now);

@@ -1,6 +1,7 @@
 //! Sends the messages of the components, and hands each delivered one to its component.
 
 use super::Services;
+use crate::fencing::Fencing;
 use crate::pacemaker::codec::Group;
 use crate::wire::{Confirmation, Envelope, Message, Orders, Stamp, Unread};
 use crate::{Event, Order, Readings};
@@ -37,8 +38,8 @@ impl Services {
         let Some((stamp, to)) = header.filter(|&(_, to)| to != self.config.id) else { return false };
         self.note_delivery(from.0, *ring, *seq, Some(stamp));
         // Even a skipped message shows that its sender has survived a fencing operation.
-        self.join_times.mark_alive(from.0);
-        self.join_times.mark_used(to);
+        self.fencing.mark_alive(from.0);
+        self.fencing.mark_used(to);
         true
     }
 
@@ -109,13 +110,14 @@ impl Services {
 
     /// Hands a message to its core, after the components that follow the messages of that core.
     pub(crate) fn receive(&mut self, now: Duration, from: NodeId, envelope: Envelope) {
-        self.join_times.mark_alive(from);
+        self.fencing.mark_alive(from);
         match envelope {
             Envelope::Controller(to, message) => {
-                self.join_times.note_message(from, to, &message);
+                self.fencing.note_message(from, to, &message);
                 self.note_release_of(from, &message);
                 if let controller::Message::RemoteState(RemoteNode { name, member: true, .. }) = &message {
-                    self.note_connection(now, name, from);
+                    self.fencing.note_connection(now, name, from);
+                    self.fencer.handle_remote_connected(name);
                 }
                 if let controller::Message::DeleteHistory(deletion) = &message
                     && [Receiver::Node(self.config.id), Receiver::All].contains(&to)
@@ -134,7 +136,7 @@ impl Services {
                     let name = self.name_of(from);
                     self.note_fencing_request(&message);
                     if matches!(message, fencer::Message::Query { .. }) {
-                        self.configure_devices(now);
+                        self.with_fencing(now, Fencing::configure_devices);
                     }
                     self.fencer.handle_message(now, &name, message);
                 }

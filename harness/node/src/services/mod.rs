@@ -23,6 +23,7 @@ macro_rules! context {
 
 mod deprecated;
 mod dispatch;
+mod fencing;
 mod forced_stop;
 mod membership;
 mod messages;
@@ -41,7 +42,7 @@ pub(crate) mod work;
 
 use crate::context::Context;
 use crate::detection::Detection;
-use crate::fencing::results::JoinTimes;
+use crate::fencing::Fencing;
 use crate::journal::cib_changes::News;
 use crate::machines::Machines;
 use crate::membership::Membership;
@@ -59,7 +60,7 @@ use crate::schedule::saved_inputs::Inputs;
 use crate::storage::durable::Storage;
 use crate::supervisor::{Link, Notices};
 use crate::watchdog::Watchdog;
-use crate::{Event, EventOr, FencingReply, NodeConfig, NodeEvent, Output, SavedInput, Wish, Work, fencing};
+use crate::{Event, EventOr, NodeConfig, NodeEvent, Output, SavedInput, Wish, Work};
 use agents::executor::{self, Executor, KillScope};
 use agents::fencer::{self, Fencer};
 use agents::standard::{Exit, RunId};
@@ -99,7 +100,7 @@ pub struct Services {
     pub(crate) attributes: Attributes,
     pub(crate) executor: Executor,
     pub(crate) fencer: Fencer,
-    pub(crate) devices: fencing::Devices,
+    pub(crate) fencing: Fencing,
     pub(crate) membership: Membership,
     pub(crate) detection: Detection,
 
@@ -138,7 +139,7 @@ pub struct Services {
     /// Events derived from CIB changes, if the driver has enabled them.
     pub(crate) news: Option<News>,
     pub(crate) alert_sentences: crate::journal::AlertSentences,
-    pub(crate) join_times: JoinTimes,
+
     pub(crate) watchdog: Watchdog,
     pub(crate) machines: Machines,
     pub(crate) supervisor: Link,
@@ -150,8 +151,7 @@ pub struct Services {
     /// Set while it is in Pacemaker's groups.
     pub(crate) peers: Option<Box<Peers>>,
     pub(crate) neighbours: Neighbours,
-    /// Results of fencing operations that administrators ordered.
-    pub(crate) fenced: VecDeque<(u64, FencingReply)>,
+
     /// Remote reads of records.
     pub(crate) records: Records,
     pub(crate) outputs: VecDeque<EventOr<Output>>,
@@ -209,7 +209,7 @@ impl Services {
             attributes: Attributes::new(config.id, &config.name, Duration::ZERO, now),
             executor: Executor::new(options),
             fencer: Fencer::new(fencing),
-            devices: fencing::Devices::default(),
+            fencing: Fencing::new(now),
             membership: Membership::new(&config, replica.cib().document()),
             replica,
             readings: None,
@@ -238,7 +238,7 @@ impl Services {
             saved: VecDeque::new(),
             news: None,
             alert_sentences: Default::default(),
-            join_times: JoinTimes::of(now),
+
             watchdog: Watchdog::new(config.id, promises.clone().unwrap_or_default()),
             machines: Machines::default(),
             supervisor: Link::default(),
@@ -247,7 +247,7 @@ impl Services {
             releases,
             peers: None,
             neighbours: Neighbours::default(),
-            fenced: VecDeque::new(),
+
             records: Records::default(),
             outputs: VecDeque::new(),
 
@@ -371,7 +371,7 @@ impl Services {
             self.attributes.poll_timeout(),
             self.executor.poll_timeout(),
             self.fencer.poll_timeout(),
-            self.join_times.poll_timeout(),
+            self.fencing.poll_timeout(),
             self.runs.poll_timeout(),
             self.notices.poll_timeout(),
             self.ownership.poll_timeout(),

@@ -15,7 +15,7 @@ use agents::standard::{Exit, RunId};
 use cib_core::patch;
 use cib_core::replica::{self, MemberId, Phase};
 use policy_core::coordinator::attributes;
-use policy_core::coordinator::controller::{self, ChangeKind, CibChange, NodeId, Report, op_status};
+use policy_core::coordinator::controller::{self, ChangeKind, CibChange, Report, op_status};
 use std::time::Duration;
 use totem_core::config::Value;
 use totem_core::member;
@@ -102,10 +102,7 @@ impl Services {
             busy = true;
             self.on_fencer(now, output);
         }
-        while let Some(verdict) = self.join_times.poll_verdict(now) {
-            busy = true;
-            self.answer_transition(now, &verdict);
-        }
+        busy |= self.with_fencing(now, |it, cx, _| it.answer_deferred(cx));
         busy |= self.review_entries(now);
         busy |= self.review_connections(now);
         busy |= self.update_promises(now);
@@ -174,20 +171,6 @@ impl Services {
             }
             other => self.output(Output::Member(other)),
         }
-    }
-
-    pub(crate) fn note_join_times(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
-        for &node in left {
-            if let Some(outcome) = self.join_times.reset_of(now, node) {
-                self.controller.handle_reset(now, &outcome);
-            }
-        }
-        self.join_times.note(now, joined, left);
-    }
-
-    pub(crate) fn update_fencer_peers(&mut self, now: Duration) {
-        let names: Vec<String> = self.fencers().into_iter().map(|id| self.name_of(id)).collect();
-        self.fencer.handle_peers(now, names.iter().map(String::as_str));
     }
 
     // --- the CIB -----------------------------------------------------------------------------------------------------
@@ -303,7 +286,7 @@ impl Services {
     fn on_controller(&mut self, now: Duration, output: controller::Output) {
         match output {
             controller::Output::Send { to, message } => {
-                self.join_times.note_request(now, to, &message);
+                self.fencing.note_request(now, to, &message);
                 if let Some(envelope) = self.outgoing.batch(&context!(self, now), to, message) {
                     self.broadcast(envelope);
                 }
