@@ -48,6 +48,7 @@ pub mod admin;
 mod cib;
 mod compat;
 mod config;
+mod connections;
 mod context;
 mod detection;
 mod embedded;

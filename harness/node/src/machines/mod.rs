@@ -70,20 +70,26 @@ impl Services {
     }
 
     /// A host with this inventory has accepted a connection.
-    pub(crate) fn inherit_remote(&mut self, now: Duration, remote: &str, resources: BTreeMap<String, Resource>) {
+    pub(crate) fn inherit_remote(
+        &mut self,
+        now: Duration,
+        remote: &str,
+        resources: BTreeMap<String, Resource>,
+        is_handed_over: bool,
+    ) {
         self.machines.remote.insert(remote.to_owned(), Machine::default());
         let mut primitives = Vec::new();
         for (name, resource) in resources {
             let mut entry = resource.inherited();
             // A connection that is handed over keeps its histories.
-            if self.taking_over.contains(remote) && entry.state == State::Inherited && self.has_history(remote, &name) {
+            if is_handed_over && entry.state == State::Inherited && self.has_history(remote, &name) {
                 entry.state = State::Known;
             }
             primitives.push(entry.definition.primitive(&name));
             self.add_entry(now, Some(remote), &name, entry);
         }
         self.controller.inherit_remote(remote, primitives);
-        if self.taking_over.contains(remote) {
+        if is_handed_over {
             self.controller.read_remote_history(remote, self.replica.trusted());
         }
     }

@@ -4,7 +4,6 @@
 //! resource asks its driver for a connection with [`RemoteOutput::Connect`]; driver and remote host carry messages
 //! between the two, in order and without loss while the connection is open.
 
-pub(crate) mod connections;
 mod message;
 pub mod pacemaker;
 

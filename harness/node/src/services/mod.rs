@@ -21,6 +21,7 @@ macro_rules! context {
     };
 }
 
+mod connections;
 mod deprecated;
 mod dispatch;
 mod fencing;
@@ -40,6 +41,7 @@ mod shutdown;
 
 pub(crate) mod work;
 
+use crate::connections::Connections;
 use crate::context::Context;
 use crate::detection::Detection;
 use crate::fencing::Fencing;
@@ -53,7 +55,6 @@ use crate::ownership::Ownership;
 use crate::peers::{Neighbours, Peers};
 use crate::problems::Problems;
 use crate::records::Records;
-use crate::remote::connections;
 use crate::request::{OWN_CLIENT, Requests};
 use crate::schedule::Planning;
 use crate::schedule::saved_inputs::Inputs;
@@ -69,8 +70,8 @@ use cib_core::replica::store::Stored as CibFile;
 use cib_core::replica::{self, MemberId, Replica};
 use cib_core::xml::Document;
 use policy_core::coordinator::attributes::{Attribute, Attributes};
-use policy_core::coordinator::controller::{self, AgentKey, Controller, State};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use policy_core::coordinator::controller::{self, Controller, State};
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
 use std::time::Duration;
 
@@ -116,14 +117,10 @@ pub struct Services {
     /// The last of them, if it came from a request and the node is [observed](NodeConfig::observed).
     pub(crate) last_patch: Option<Patch>,
     pub(crate) runs: MetadataRuns,
-    /// Remote nodes whose connection this node takes over from another one.
-    pub(crate) taking_over: BTreeSet<String>,
-    /// Remote hosts that are connected.
-    pub(crate) remote_hosts: connections::RemoteHosts,
+    pub(crate) connections: Connections,
     /// Whether the driver can connect to `pacemaker-remoted`.
     pub(crate) pacemaker_remote: bool,
-    /// Agents that were asked for their meta-data over a connection.
-    pub(crate) described_by: Vec<(String, AgentKey)>,
+
     pub(crate) ending: Option<u8>,
     pub(crate) shutdown: shutdown::Shutdown,
     pub(crate) forced_stop: forced_stop::ForcedStop,
@@ -218,10 +215,9 @@ impl Services {
             requests: Requests::default(),
             syncing: None,
             runs: MetadataRuns::default(),
-            taking_over: BTreeSet::new(),
-            remote_hosts: connections::RemoteHosts::default(),
+            connections: Connections::default(),
             pacemaker_remote: false,
-            described_by: Vec::new(),
+
             outgoing: Outgoing::new(&config),
             last_pass: Duration::ZERO,
             utc_offset: 0,

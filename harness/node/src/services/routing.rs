@@ -247,7 +247,7 @@ impl Services {
             self.attributes.handle_foreign_copy(doc);
         }
         if let Some(news) = &mut self.news {
-            news.note_change(&context!(self, now), &changed, trusted, |node| self.remote_hosts.contains(node));
+            news.note_change(&context!(self, now), &changed, trusted, |node| self.connections.contains(node));
         }
         if changed.configuration {
             self.supervisor.has_configuration = false;
@@ -327,8 +327,13 @@ impl Services {
                 self.note_deleted_history(now, None, &resource);
                 self.executor.unregister(now, &resource);
             }
-            controller::Output::AskAgent { agent, remote } => self.ask_agent(now, agent, remote),
-            controller::Output::Remote { remote, command } => self.command_remote(now, &remote, command),
+            controller::Output::AskAgent { agent, remote: None } => self.describe_here(now, &agent),
+            controller::Output::AskAgent { agent, remote: Some(remote) } => {
+                self.with_connection(now, &remote, |it, _| it.describe(&remote, agent))
+            }
+            controller::Output::Remote { remote, command } => {
+                self.with_connection(now, &remote, |it, _| it.handle_command(&remote, command))
+            }
             controller::Output::SyncFencing => self.fencer.synchronize(now),
             controller::Output::Attribute(request) => {
                 // Requests of the controller name existing or new attributes, so they are never refused.
