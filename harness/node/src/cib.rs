@@ -112,3 +112,21 @@ pub(crate) fn node_attribute(id: &str, node: &str, remote: bool, name: &str, val
         pairs::put(doc, element, "instance_attributes", &set, name, value);
     })
 }
+
+/// The operation history of a resource on a node.
+pub(crate) fn history_of(cib: &Document, node: &str, resource: &str) -> Option<XmlNode> {
+    let state = cib.children(cib.child(cib.root(), "status")?).find(|&it| cib.attr(it, "uname") == Some(node))?;
+    cib.children(cib.path(state, &["lrm", "lrm_resources"])?).find(|&it| cib.id(it) == Some(resource))
+}
+
+/// Whether that history has an entry.
+pub(crate) fn has_history(cib: &Document, node: &str, resource: &str) -> bool {
+    history_of(cib, node, resource).is_some_and(|history| cib.children(history).next().is_some())
+}
+
+/// Adds a member to the input of the scheduler.
+pub(crate) fn add_node(cib: &mut Document, id: NodeId, name: &str) {
+    if let Some(nodes) = cib.path(cib.root(), &["configuration", "nodes"]) {
+        cib.append_with(nodes, "node", &[("id", &id.to_string()), ("uname", name)]);
+    }
+}

@@ -109,7 +109,7 @@ impl Services {
             self.send_to_executor(now, &operation);
         } else {
             let target = operation.meta("migrate_target").unwrap_or_default().into();
-            self.cancel_operation(operation, Refusal::TargetAbsent(target));
+            self.ownership.cancel_operation(&context!(self, self.last_pass), operation, Refusal::TargetAbsent(target));
         }
         later.into_iter().for_each(|operation| self.execute(now, operation));
     }

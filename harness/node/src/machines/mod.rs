@@ -6,6 +6,7 @@ pub(crate) mod migrations;
 mod orphans;
 
 use crate::Services;
+use crate::cib::has_history;
 use crate::inventory::{Definition, Inventory, Observation, Resource, role_given_by};
 use crate::remote::{Later, ToRemote};
 use harness_ownership::Outcome;
@@ -53,6 +54,11 @@ impl Machines {
         self.own.inventory.entries().iter().filter(|(_, it)| it.state == State::Inherited).map(|(name, _)| &**name)
     }
 
+    /// The claims may have changed, and with them the end of a migration may be known.
+    pub(crate) fn note_claims_changed(&mut self) {
+        self.needs_review |= self.migrations.is_incoming;
+    }
+
     pub(crate) fn disconnect(&mut self, remote: &str) {
         self.remote.remove(remote);
         self.migrations.disconnect(remote);
@@ -82,7 +88,7 @@ impl Services {
         for (name, resource) in resources {
             let mut entry = resource.inherited();
             // A connection that is handed over keeps its histories.
-            if is_handed_over && entry.state == State::Inherited && self.has_history(remote, &name) {
+            if is_handed_over && entry.state == State::Inherited && has_history(self.cib(), remote, &name) {
                 entry.state = State::Known;
             }
             primitives.push(entry.definition.primitive(&name));
@@ -94,12 +100,8 @@ impl Services {
         }
     }
 
-    pub(crate) fn has_history(&self, node: &str, resource: &str) -> bool {
-        self.history_of(node, resource).is_some_and(|history| self.cib().children(history).next().is_some())
-    }
-
     fn add_entry(&mut self, now: Duration, remote: Option<&str>, name: &str, entry: Entry<Definition>) {
-        self.claim_entry(now, remote, name, entry.role);
+        self.ownership.claim_entry(&context!(self, now), remote, name, entry.role);
         self.machines.needs_review = true;
         if let Some(machine) = self.machines.get(remote) {
             machine.inventory.insert(name, entry);
@@ -153,7 +155,9 @@ impl Services {
         seen: &Observation<'_>,
         mut report: Report,
     ) -> Option<Report> {
-        let is_new = seen.is_probe() && seen.outcome() != Outcome::Stopped && !self.has_claim(remote, seen.resource);
+        let is_new = seen.is_probe()
+            && seen.outcome() != Outcome::Stopped
+            && !self.ownership.has_claim(&context!(self, self.last_pass), remote, seen.resource);
         let former = if is_new { self.former_ids(now, remote, seen) } else { Vec::new() };
         let Some(machine) = self.machines.get(remote) else { return Some(report) };
         let outcome = machine.inventory.judge(former.first().map_or(seen.resource, |it| it), seen.outcome());
@@ -181,9 +185,9 @@ impl Services {
             _ => {}
         }
         if seen.task == "migrate_to" && (report.rc == 0 || report.op_status == op_status::TIMEOUT) {
-            self.note_possible_arrival(remote, seen.resource, call);
+            self.ownership.note_possible_arrival(&context!(self, self.last_pass), remote, seen.resource, call);
         }
-        self.note_result(now, remote, (seen.resource, call), outcome);
+        self.ownership.note_result(&context!(self, now), remote, (seen.resource, call), outcome);
         let is_target = self.ownership.is_target(self.config.id, remote, seen.resource);
         seen.record_in(&mut self.machines.get(remote)?.inventory, outcome, is_target);
         if is_target && outcome == Outcome::Stopped {

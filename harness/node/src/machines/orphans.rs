@@ -3,12 +3,11 @@
 use super::Machine;
 use crate::Services;
 use crate::inventory::{Definition, Observation};
-use cib_core::xml::XmlNode;
 use harness_ownership::inventory::{Entry, State};
 use harness_ownership::{Name, Role};
-use policy_core::coordinator::controller::{Deletion, Operation, op_digest};
+use policy_core::coordinator::controller::{Deletion, Operation};
 use policy_core::scheduler::graph::Primitive;
-use policy_core::scheduler::model::{Kind, NodeFlags, NodeIx, Resource, ResourceFlags, ResourceIx, base_name};
+use policy_core::scheduler::model::{Kind, ResourceFlags, ResourceIx, base_name};
 use std::time::Duration;
 
 impl Services {
@@ -36,7 +35,7 @@ impl Services {
                 }
                 self.set_entry_state(remote, &name, State::Unprobed);
             }
-            if !self.is_configured(now, &name) {
+            if !self.ownership.claims().is_configured(&context!(self, now), &name) {
                 self.controller.probe_orphan(now, entry.definition.probe(remote, &name));
                 any = true;
             } else if entry.state == State::Incoming {
@@ -51,7 +50,9 @@ impl Services {
     /// on their hosts, or close them. Returns whether there were any.
     pub(crate) fn review_connections(&mut self, now: Duration) -> bool {
         let mut names: Vec<String> = self.controller.unprobed_connections().map(str::to_owned).collect();
-        names.retain(|name| self.last_context().has_coordinator() && !self.is_configured(now, name));
+        names.retain(|name| {
+            self.last_context().has_coordinator() && !self.ownership.claims().is_configured(&context!(self, now), name)
+        });
         for name in &names {
             let probe = Definition::of_connection(self.ownership.launcher_of(name)).probe(None, name);
             self.controller.probe_orphan(now, probe);
@@ -73,7 +74,7 @@ impl Services {
             Some(State::Released) => {
                 self.machines.get(remote).into_iter().for_each(|machine| machine.inventory.remove(name));
                 self.send_entry(remote, name);
-                self.release_claims(remote, name);
+                self.ownership.release_claims(&context!(self, self.last_pass), remote, name);
             }
             Some(State::Known) => {
                 self.set_entry_state(remote, name, State::Unprobed);
@@ -82,39 +83,12 @@ impl Services {
             _ => {}
         }
         let entry = self.machines.own.inventory.entries().get(name).filter(|_| remote.is_none());
-        if let Some(resource) = entry.map(|it| it.definition.primitive(name)).filter(|_| self.is_configured(now, name))
+        if let Some(resource) = entry
+            .map(|it| it.definition.primitive(name))
+            .filter(|_| self.ownership.claims().is_configured(&context!(self, now), name))
         {
             self.controller.keep_empty_history(now, &resource);
         }
-    }
-
-    /// The absent members with an empty history of a managed resource. They have left before its probe, so it may be
-    /// active there, although the status counts a node that has asked to shut down as cleanly down ([OW-9.3]).
-    pub(crate) fn left_unprobed(&self, now: Duration) -> Vec<String> {
-        let cib = self.cib();
-        let mut empty = Vec::new();
-        for state in cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status)) {
-            let id = cib.id(state).and_then(|id| id.parse().ok()).filter(|id| !self.membership.group().contains(id));
-            let Some((id, node)) = id.zip(cib.attr(state, "uname")) else { continue };
-            let histories = cib.path(state, &["lrm", "lrm_resources"]).into_iter().flat_map(|all| cib.children(all));
-            let is_empty = |&it: &XmlNode| cib.children(it).next().is_none() && cib.attr(it, "shutdown-lock").is_none();
-            empty.extend(histories.filter(is_empty).filter_map(|it| Some((id, node, cib.id(it)?))));
-        }
-        empty.retain(|&(id, ..)| !self.ownership.is_accounted_for(id));
-        let Some(m) = (!empty.is_empty()).then(|| self.context(now).read_model()).flatten() else { return Vec::new() };
-        empty.retain(|&(id, node, name)| {
-            let is_managed = |it: &Resource| {
-                base_name(m.text(it.id)) == base_name(name)
-                    && it.is(ResourceFlags::MANAGED | ResourceFlags::NEEDS_FENCING)
-                    && !it.flags.any(ResourceFlags::FENCE_DEVICE | ResourceFlags::REMOTE_CONNECTION)
-            };
-            // What a node has left running in its maintenance is not to be recovered.
-            let is_spared = |it: NodeIx| m[it].is(NodeFlags::MAINTENANCE) && self.ownership.has_left(id);
-            m.node(node).is_some_and(|it| !m[it].is_remote_type() && !is_spared(it))
-                && m.resources.iter().any(is_managed)
-        });
-        empty.dedup_by_key(|it| it.0);
-        empty.into_iter().map(|(_, node, _)| node.to_owned()).collect()
     }
 
     /// This node is asked to delete a history. By refreshing a deleted resource, an administrator lets it go.
@@ -129,7 +103,11 @@ impl Services {
                 continue;
             }
             // The claims in a guest would end with that on its VM or container ([OW-3.4]).
-            if let Some(inner) = self.ownership.claims_inside(&name).into_iter().find(|it| self.is_configured(now, it))
+            if let Some(inner) = self
+                .ownership
+                .claims_inside(&name)
+                .into_iter()
+                .find(|it| self.ownership.claims().is_configured(&context!(self, now), it))
             {
                 self.call_attention(format!(
                     "{name} is no longer configured, but {inner} may run in its guest, so both will be stopped. To \
@@ -144,7 +122,7 @@ impl Services {
 
     /// Whether a resource is deleted, and the cluster may not stop it or has failed to.
     fn is_abandoned(&mut self, now: Duration, name: &str) -> bool {
-        if self.is_configured(now, name) {
+        if self.ownership.claims().is_configured(&context!(self, now), name) {
             return false;
         }
         let Some(m) = self.context(now).read_model() else { return false };
@@ -162,14 +140,17 @@ impl Services {
     pub(super) fn note_stopped(&mut self, now: Duration, remote: Option<&str>, seen: &Observation<'_>) {
         let Some(machine) = self.machines.get(remote) else { return };
         machine.found.remove(seen.resource);
-        if seen.is_probe() || machine.found.is_empty() || self.is_configured(now, seen.resource) {
+        if seen.is_probe()
+            || machine.found.is_empty()
+            || self.ownership.claims().is_configured(&context!(self, now), seen.resource)
+        {
             return;
         }
         let Some(Machine { found, inventory, .. }) = self.machines.get(remote) else { return };
         let all = found.iter().filter_map(|name| inventory.entries().get_key_value(name.as_str()));
         let alike = all.filter(|(_, it)| it.state == State::Known && it.definition.agent.same(&seen.definition.agent));
         for resource in alike.map(|(name, it)| it.definition.primitive(name)).collect::<Vec<_>>() {
-            if self.is_configured(now, &resource.id) {
+            if self.ownership.claims().is_configured(&context!(self, now), &resource.id) {
                 self.controller.probe_again(now, remote, &resource);
             }
         }
@@ -182,7 +163,10 @@ impl Services {
         };
         let entries = self.machines.get(remote).into_iter().flat_map(|machine| machine.inventory.entries());
         let mut names: Vec<Name> = entries.filter(|(_, entry)| is_same(entry)).map(|(name, _)| name.clone()).collect();
-        names.retain(|name| !self.is_configured(now, name) && self.is_configured(now, probe.resource));
+        names.retain(|name| {
+            !self.ownership.claims().is_configured(&context!(self, now), name)
+                && self.ownership.claims().is_configured(&context!(self, now), probe.resource)
+        });
         names
     }
 
@@ -197,7 +181,9 @@ impl Services {
     pub(crate) fn probe_disputed(&mut self, now: Duration, remote: Option<&str>, claimed: &str, refused: &Primitive) {
         if base_name(claimed) != base_name(&refused.id) {
             self.controller.probe_again(now, remote, refused);
-        } else if self.entry_state(remote, claimed).is_some() || self.is_configured(now, claimed) {
+        } else if self.entry_state(remote, claimed).is_some()
+            || self.ownership.claims().is_configured(&context!(self, now), claimed)
+        {
             self.controller.probe_again(now, remote, &Primitive { id: claimed.to_owned(), ..refused.clone() });
         } else if let Some(machine) = self.machines.get(remote) {
             machine.disputed.insert(claimed.to_owned());
@@ -218,50 +204,5 @@ impl Services {
                 .insert(name, Entry { definition, role: Role::Started, state: State::Unprobed, has_run: false });
         }
         self.machines.needs_review |= !instances.is_empty();
-    }
-
-    pub(super) fn history_of(&self, node: &str, resource: &str) -> Option<XmlNode> {
-        let cib = self.cib();
-        let state = cib.children(cib.child(cib.root(), "status")?).find(|&it| cib.attr(it, "uname") == Some(node))?;
-        cib.children(cib.path(state, &["lrm", "lrm_resources"])?).find(|&it| cib.id(it) == Some(resource))
-    }
-
-    /// The nodes and ids whose histories have the agent and the parameters of an operation, although those ids are now
-    /// configured as other services. Only the nodes that `selects` accepts are searched.
-    pub(crate) fn redefined_ids(
-        &self,
-        now: Duration,
-        operation: &Operation,
-        selects: impl Fn(&str) -> bool,
-    ) -> Vec<(String, String)> {
-        let (cib, digest) = (self.cib(), op_digest(&operation.parameters, 0));
-        let states = cib.child(cib.root(), "status").into_iter().flat_map(|status| cib.children(status));
-        let mut found = Vec::new();
-        for (state, node) in states.filter_map(|it| Some((it, cib.attr(it, "uname").filter(|node| selects(node))?))) {
-            let histories = cib.path(state, &["lrm", "lrm_resources"]).into_iter().flat_map(|all| cib.children(all));
-            let has_run_it = |&history: &XmlNode| {
-                cib.attr(history, "type") == operation.agent.agent.as_deref()
-                    && cib.children(history).any(|entry| cib.attr(entry, "op-digest") == Some(&digest))
-            };
-            let ids = histories.filter(has_run_it).filter_map(|history| cib.id(history));
-            let others = ids.filter(|id| base_name(id) != base_name(&operation.resource));
-            found.extend(others.filter(|id| self.ownership.is_claimed(id)).map(|id| (node.to_owned(), id.to_owned())));
-        }
-        let Some(mut m) = (!found.is_empty()).then(|| self.context(now).read_model()).flatten() else { return found };
-        found.retain(|(node, id)| {
-            let Some(r) = m.resource(&**id).or_else(|| m.resource(&*format!("{id}:0"))) else { return true };
-            m[r].agent.map(|it| m.text(it)) != operation.agent.agent.as_deref()
-                || op_digest(&m.parameters_on(r, m.node(node)), 0) != digest
-        });
-        found
-    }
-
-    /// Whether the history of a node shows that a deleted resource is not the service of an operation: it has another
-    /// agent, or that service has a result of its own there.
-    pub(crate) fn is_other_service(&self, node: &str, deleted: &str, operation: &Operation) -> bool {
-        let (cib, digest) = (self.cib(), op_digest(&operation.parameters, 0));
-        let mut results = self.history_of(node, &operation.resource).into_iter().flat_map(|it| cib.children(it));
-        results.any(|entry| cib.attr(entry, "op-digest") == Some(&digest))
-            || self.history_of(node, deleted).is_some_and(|it| cib.attr(it, "type") != operation.agent.agent.as_deref())
     }
 }

@@ -1,13 +1,12 @@
 //! Reads what the record enforces from the configuration. The status is never used ([OW-2.2], [OW-6]).
 
-use super::member;
-use crate::Services;
+use super::{Ownership, member};
 use crate::cib::configuration_of;
+use crate::context::Context;
 use cib_core::xml::Document;
 use harness_ownership::{Limit, Name, Role};
 use policy_core::scheduler::model::{Model, QuorumPolicy, Resource, ResourceFlags};
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 /// The limits of a primitive's roles; `None` if any number is allowed.
 #[derive(Clone, Copy, Debug)]
@@ -111,18 +110,18 @@ impl Limits {
     }
 }
 
-impl Services {
+impl Ownership {
     /// Whether the scheduler can probe a resource under this name.
-    pub(crate) fn is_configured(&mut self, now: Duration, resource: &str) -> bool {
-        self.limits(now).names.as_ref().is_none_or(|names| names.contains(resource))
+    pub(super) fn is_configured(&mut self, cx: &Context<'_>, resource: &str) -> bool {
+        self.limits(cx).names.as_ref().is_none_or(|names| names.contains(resource))
     }
 
     /// The limits of the current configuration. The coordinator starts nothing by one that cannot be read.
-    pub(super) fn limits(&mut self, now: Duration) -> &Limits {
-        let options = self.context(now).scheduling();
-        self.ownership.limits.take_if(|limits| limits.expires.is_some_and(|at| at <= options.clock));
-        self.ownership.limits.get_or_insert_with(|| {
-            let mut cib: Document = configuration_of(self.replica.cib().document());
+    pub(super) fn limits(&mut self, cx: &Context<'_>) -> &Limits {
+        let options = cx.scheduling();
+        self.limits.take_if(|limits| limits.expires.is_some_and(|at| at <= options.clock));
+        self.limits.get_or_insert_with(|| {
+            let mut cib: Document = configuration_of(cx.cib());
             cib.append(cib.root(), "status");
             let model = policy_core::prepare(cib).ok().and_then(|cib| Model::read(&cib, &options).ok());
             let unreadable = || Limits { is_enforced: true, fences_unseen: true, ..Limits::default() };

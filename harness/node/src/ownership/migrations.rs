@@ -3,12 +3,11 @@
 //! The history of a source can be deleted while it migrates. Only the claim of the target then says that the resource
 //! may arrive there after its last probe. Unlike the memory of a coordinator, that outlasts an election.
 
-use super::{machine, member_id};
-use crate::Services;
+use super::{Output, Ownership, machine, member_id, name_of_machine};
+use crate::context::Context;
 use cib_core::xml::{Document, XmlNode};
 use harness_ownership::Name;
 use policy_core::scheduler::model::{NodeFlags, ResourceFlags, base_name};
-use std::time::Duration;
 
 /// The resources and targets of the migrations that had not ended at the last plan, which did not know of them.
 #[derive(Clone, Debug, Default)]
@@ -38,14 +37,14 @@ fn shows_migration(cib: &Document, resource: &str, target: &str) -> bool {
     active.flat_map(|history| cib.children(history)).any(|entry| cib.attr(entry, "migrate_target") == Some(target))
 }
 
-impl Services {
+impl Ownership {
     /// Empties the histories in the scheduler's input that may predate the arrival of a migration, so that the plan
     /// probes there.
-    pub(crate) fn doubt_migration_targets(&mut self, cib: &mut Document) {
-        let record = &self.ownership.record;
+    pub(super) fn doubt_migration_targets(&mut self, cx: &Context<'_>, cib: &mut Document) {
+        let record = &self.record;
         let mut hidden = Vec::new();
-        for (resource, target) in record.targets().filter(|_| self.ownership.is_shared()) {
-            let node = self.name_of_machine(target);
+        for (resource, target) in record.targets().filter(|_| self.is_shared()) {
+            let node = name_of_machine(cx, target);
             if record.has_source(resource, target) {
                 hidden.extend((!shows_migration(cib, resource, &node)).then(|| (resource.clone(), target.clone())));
                 continue;
@@ -56,22 +55,21 @@ impl Services {
                 cib.remove(entry);
             }
         }
-        self.ownership.hidden_migrations = HiddenMigrations(hidden);
+        self.hidden_migrations = HiddenMigrations(hidden);
     }
 
     /// The absent members that a migration may have reached after a fencing has deleted their histories.
-    pub(crate) fn targets_since_fencing(&self, now: Duration) -> Vec<String> {
-        let (cib, record) = (self.cib(), &self.ownership.record);
-        let targets = record.targets().filter(|_| self.ownership.is_shared() && record.is_settled());
-        let absent =
-            targets.filter(|(_, target)| member_id(target).is_some_and(|id| !self.membership.group().contains(&id)));
+    pub(super) fn targets_since_fencing(&self, cx: &Context<'_>) -> Vec<String> {
+        let (cib, record) = (cx.cib(), &self.record);
+        let targets = record.targets().filter(|_| self.is_shared() && record.is_settled());
+        let absent = targets.filter(|(_, target)| member_id(target).is_some_and(|id| !cx.group().contains(&id)));
         let lacks_history = |(resource, node): &(&Name, String)| {
             let state = states(cib).find(|&state| cib.attr(state, "uname") == Some(node));
             state.is_some_and(|state| history_in(cib, state, resource).is_none())
         };
-        let named = absent.map(|(resource, target)| (resource, self.name_of_machine(target)));
+        let named = absent.map(|(resource, target)| (resource, name_of_machine(cx, target)));
         let found: Vec<_> = named.filter(lacks_history).collect();
-        let Some(m) = (!found.is_empty()).then(|| self.context(now).read_model()).flatten() else { return Vec::new() };
+        let Some(m) = (!found.is_empty()).then(|| cx.read_model()).flatten() else { return Vec::new() };
         // The claim of a target lasts as long as the resource runs there, and a refresh deletes histories, too.
         let is_due = |(resource, node): &(&Name, String)| {
             let mut managed = m.resources.iter().filter(|it| it.is(ResourceFlags::MANAGED));
@@ -82,18 +80,18 @@ impl Services {
     }
 
     /// Plans again when such a migration has ended. That is ordered before the result that would let the plan go on.
-    pub(super) fn review_hidden_migrations(&mut self, now: Duration) {
-        let record = &self.ownership.record;
-        let open = &mut self.ownership.hidden_migrations.0;
+    pub(super) fn review_hidden_migrations(&mut self) {
+        let record = &self.record;
+        let open = &mut self.hidden_migrations.0;
         if open.extract_if(.., |(resource, to)| !record.has_source(resource, to)).count() > 0 {
-            self.controller.plan_again(now, "Migration ended");
+            self.outbox.push(Output::PlanAgain("Migration ended"));
         }
     }
 
     /// A `migrate_to` has ended, and its agent has not reported a failure.
-    pub(crate) fn note_possible_arrival(&mut self, remote: Option<&str>, resource: &str, call: u32) {
-        if self.ownership.is_shared() {
-            self.ownership.record.renew_target(resource, machine(self.config.id, remote), call);
+    pub(crate) fn note_possible_arrival(&mut self, cx: &Context<'_>, remote: Option<&str>, resource: &str, call: u32) {
+        if self.is_shared() {
+            self.record.renew_target(resource, machine(cx.config.id, remote), call);
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Passes every operation through the ownership record, and feeds that with the membership and fencing ([OW-1]).
 
+mod histories;
 mod limits;
 mod migrations;
 mod operations;
@@ -8,16 +9,21 @@ mod refusals;
 use self::limits::Limits;
 use self::refusals::Refusals;
 use crate::cib::configured_members;
+use crate::connections::Connections;
 use crate::context::Context;
-use crate::watchdog::Watchdog;
+use crate::outbox::Outbox;
+use crate::watchdog::{Watchdog, is_relied_on};
 use crate::wire::ownership::{Content, Message};
-use crate::{Services, wire};
-use agents::fencer::{self, A_HUMAN, OperationState};
-use harness_ownership::{Name, Output, Record, Role, View};
+use agents::fencer::{self, A_HUMAN, Fencer, OperationState};
+use cib_core::xml::Document;
+use harness_ownership::{Name, Record, Role, View};
 use policy_core::Options;
+use policy_core::coordinator::attributes;
 use policy_core::coordinator::controller::{self, NodeId, State};
+use policy_core::scheduler::graph::Primitive;
 use policy_core::scheduler::model::Model;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Deref;
 use std::time::Duration;
 #[doc(hidden)]
 
@@ -53,6 +59,49 @@ pub(crate) struct Ownership {
     limits: Option<Limits>,
     refusals: Refusals,
     hidden_migrations: migrations::HiddenMigrations,
+    outbox: Outbox<Output>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Output {
+    Send(Message),
+    /// This operation may run.
+    Execute(controller::Operation),
+    /// This one may not, for this reason.
+    Refuse(controller::Operation, String),
+    /// Drain the record before the outputs that follow, so that its messages are ordered before their effects.
+    Drain,
+    /// Shows a refusal in a node attribute, or removes that.
+    Attribute(attributes::Request),
+    PlanAgain(&'static str),
+    /// The claim of this machine, or of a remote one, on the id `claimed` is in the way of an operation on `refused`.
+    Probe {
+        remote: Option<Name>,
+        claimed: Name,
+        refused: Primitive,
+    },
+    /// These members run Metronome 0.1.0.
+    FirstRelease(BTreeSet<NodeId>),
+    /// An administrator has confirmed that this member is off.
+    ConfirmedOff(NodeId),
+}
+
+/// Lets another component ask about the claims and the configured resources, and change neither.
+pub(crate) struct Claims<'a>(&'a mut Ownership);
+
+impl Claims<'_> {
+    /// Whether the scheduler can probe a resource under this name. It is `&mut` because the answer is cached.
+    pub(crate) fn is_configured(&mut self, cx: &Context<'_>, resource: &str) -> bool {
+        self.0.is_configured(cx, resource)
+    }
+}
+
+impl Deref for Claims<'_> {
+    type Target = Ownership;
+
+    fn deref(&self) -> &Ownership {
+        self.0
+    }
 }
 
 impl Ownership {
@@ -72,7 +121,31 @@ impl Ownership {
             limits: None,
             refusals: Refusals::default(),
             hidden_migrations: migrations::HiddenMigrations::default(),
+            outbox: Outbox::default(),
         }
+    }
+
+    pub(crate) fn outbox(&mut self) -> &mut Outbox<Output> {
+        &mut self.outbox
+    }
+
+    pub(crate) fn claims(&mut self) -> Claims<'_> {
+        Claims(self)
+    }
+
+    /// Lets every operation run.
+    pub(crate) fn disable(&mut self) {
+        self.is_disabled = true;
+    }
+
+    /// The new ring is synchronised.
+    pub(crate) fn resume(&mut self) {
+        self.is_ring_changing = false;
+    }
+
+    /// The members that have been in the group since the last view; `None` if the next one cannot begin yet.
+    pub(crate) fn stayed(&self, cx: &Context<'_>) -> Option<&BTreeSet<NodeId>> {
+        (!self.is_ring_changing && !cx.group().is_empty()).then_some(&self.stayed)
     }
 
     pub(crate) fn poll_timeout(&self) -> Option<Duration> {
@@ -189,224 +262,236 @@ fn member_id(machine: &str) -> Option<NodeId> {
     machine.strip_prefix('#')?.parse().ok()
 }
 
-impl Services {
-    /// Lets every operation run, so that a simulation can show what the record prevents.
-    #[doc(hidden)]
-    pub fn disable_ownership(&mut self) {
-        self.ownership.is_disabled = true;
-    }
-
-    /// The machine that a node name stands for.
-    fn machine_named(&self, name: &str) -> Name {
-        let listed = self.membership.names().iter().map(|(&id, name)| (id, name.as_str()));
-        let mut members = listed.chain(configured_members(self.cib()));
-        members.find(|(_, known)| known.eq_ignore_ascii_case(name)).map_or_else(|| name.into(), |(id, _)| member(id))
-    }
-
-    fn name_of_machine(&self, machine: &str) -> String {
-        let Some(id) = member_id(machine) else { return machine.to_owned() };
-        let configured =
-            || configured_members(self.cib()).find(|member| member.0 == id).map(|(_, name)| name.to_owned());
-        self.membership.names().get(&id).cloned().or_else(configured).unwrap_or_else(|| self.name_of(id))
-    }
-
+impl Ownership {
     /// The configuration has changed.
-    pub(super) fn configure_ownership(&mut self, now: Duration) {
-        self.ownership.limits = None;
-        self.update_ownership_nodes();
-        let (cib, id) = (self.cib(), self.config.id.to_string());
+    pub(crate) fn configure(&mut self, cx: &Context<'_>, watchdog: &Watchdog) {
+        self.limits = None;
+        self.update_nodes(cx, watchdog);
+        let (cib, id) = (cx.cib(), cx.config.id.to_string());
         let mut entries =
             cib.path(cib.root(), &["configuration", "nodes"]).into_iter().flat_map(|all| cib.children(all));
-        self.ownership.is_ping =
-            entries.any(|node| cib.id(node) == Some(&id) && cib.attr(node, "type") == Some("ping"));
-        if self.ownership.is_ping {
-            self.ownership.record.leave();
+        self.is_ping = entries.any(|node| cib.id(node) == Some(&id) && cib.attr(node, "type") == Some("ping"));
+        if self.is_ping {
+            self.record.leave();
         }
-        self.update_ownership_quorum(now);
+        self.update_quorum(cx);
     }
 
     /// A listed node that has left resources running counts even if it was deleted from the CIB.
-    pub(super) fn update_ownership_nodes(&mut self) {
-        let withdrawn = self.config.whole_cluster().into_iter().filter(|&id| self.watchdog.has_declared_withdrawal(id));
-        let nodes = configured_members(self.cib()).map(|(id, _)| id).chain(withdrawn).map(member).collect();
-        self.ownership.record.set_nodes(nodes);
+    pub(crate) fn update_nodes(&mut self, cx: &Context<'_>, watchdog: &Watchdog) {
+        let withdrawn = cx.config.whole_cluster().into_iter().filter(|&id| watchdog.has_declared_withdrawal(id));
+        let nodes = configured_members(cx.cib()).map(|(id, _)| id).chain(withdrawn).map(member).collect();
+        self.record.set_nodes(nodes);
     }
 
-    pub(super) fn update_ownership_quorum(&mut self, now: Duration) {
-        let has_quorum = self.membership.is_quorate() || self.controller.options().ignores_quorum;
-        if !has_quorum && self.ownership.record.is_in_sync() && self.fencing_is_survivable(now) {
-            self.ownership.may_be_fenced = true;
-            self.ownership.record.leave();
+    pub(crate) fn update_quorum(&mut self, cx: &Context<'_>) {
+        let has_quorum = cx.may_act();
+        if !has_quorum && self.record.is_in_sync() && self.fencing_is_survivable(cx) {
+            self.may_be_fenced = true;
+            self.record.leave();
         }
-        self.ownership.record.handle_quorum(has_quorum);
+        self.record.handle_quorum(has_quorum);
     }
 
-    fn fencing_is_survivable(&mut self, now: Duration) -> bool {
-        crate::watchdog::is_relied_on(&self.context(now)) || self.limits(now).has_unfencing
+    fn fencing_is_survivable(&mut self, cx: &Context<'_>) -> bool {
+        is_relied_on(cx) || self.limits(cx).has_unfencing
     }
 
-    /// The new ring is synchronised.
-    pub(super) fn resume_ownership(&mut self) {
-        self.ownership.is_ring_changing = false;
-        self.begin_ownership_view();
-    }
+    /// The group or the ring has changed. Call [`Self::update_support`] next.
+    pub(crate) fn begin_view(&mut self, cx: &Context<'_>) {
+        debug_assert!(self.stayed(cx).is_some(), "a view needs a synchronised ring and a group");
+        let stayed = std::mem::replace(&mut self.stayed, cx.group().iter().copied().collect());
 
-    /// The group has changed.
-    pub(super) fn begin_ownership_view(&mut self) {
-        if self.ownership.is_ring_changing || self.membership.group().is_empty() {
-            return;
-        }
-        let stayed = std::mem::replace(&mut self.ownership.stayed, self.membership.group().iter().copied().collect());
-        self.releases.forget_first_release(&stayed);
-        if !self.releases.first_release().is_empty() && self.releases.supports_negotiation() {
-            self.send_ownership(Content::WithoutIntroduction(self.releases.first_release().clone()));
+        if !cx.releases.first_release().is_empty() && cx.releases.supports_negotiation() {
+            self.send(Content::WithoutIntroduction(cx.releases.first_release().clone()));
         }
         let view = View {
-            id: self.membership.view_number().into(),
-            sequence: self.membership.sequence().unwrap_or(1),
-            members: self.membership.group().iter().copied().map(member).collect(),
+            id: cx.membership.view_number().into(),
+            sequence: cx.membership.sequence().unwrap_or(1),
+            members: cx.group().iter().copied().map(member).collect(),
             stayed: stayed.into_iter().map(member).collect(),
         };
-        match self.ownership.support {
+        match self.support {
             Support::Unknown(_) => {}
-            Support::All => self.ownership.support = Support::Unknown(Vec::new()),
+            Support::All => self.support = Support::Unknown(Vec::new()),
             Support::NotAll => {
-                self.ownership.record.reset();
-                self.ownership.support = Support::Unknown(Vec::new());
+                self.record.reset();
+                self.support = Support::Unknown(Vec::new());
             }
         }
-        self.ownership.record.handle_view(view);
-        self.update_ownership_support();
+        self.record.handle_view(view);
     }
 
     /// Call this when a member's release has become known.
-    pub(super) fn update_ownership_support(&mut self) {
-        self.with_watchdog(self.last_pass, Watchdog::note_older_releases);
-        let answers: Vec<Option<bool>> =
-            self.membership.group().iter().map(|&id| self.releases.has_ownership_record(id)).collect();
-        if self.is_beside_pacemaker() || !self.releases.supports_negotiation() || answers.contains(&Some(false)) {
-            (self.ownership.support, self.ownership.is_taking_over) = (Support::NotAll, true);
-            self.ownership.record.reset();
-        } else if !answers.contains(&None) && !self.membership.group().is_empty() {
-            match std::mem::replace(&mut self.ownership.support, Support::All) {
-                Support::Unknown(held) => held.into_iter().for_each(|it| self.send_ownership(Content::Record(it))),
+    pub(crate) fn update_support(&mut self, cx: &Context<'_>) {
+        let answers: Vec<Option<bool>> = cx.group().iter().map(|&id| cx.releases.has_ownership_record(id)).collect();
+        if cx.is_beside_pacemaker() || !cx.releases.supports_negotiation() || answers.contains(&Some(false)) {
+            (self.support, self.is_taking_over) = (Support::NotAll, true);
+            self.record.reset();
+        } else if !answers.contains(&None) && !cx.group().is_empty() {
+            match std::mem::replace(&mut self.support, Support::All) {
+                Support::Unknown(held) => held.into_iter().for_each(|it| self.send(Content::Record(it))),
                 Support::All => {}
                 // The member without a record has gone. The view without it is still to come.
-                Support::NotAll => self.ownership.support = Support::NotAll,
+                Support::NotAll => self.support = Support::NotAll,
             }
         }
     }
 
-    /// Recognises a member of the first release by its part in a join.
-    pub(super) fn note_release_of(&mut self, from: NodeId, message: &controller::Message) {
-        if !self.is_beside_pacemaker() && self.releases.note_join(from, message) {
-            if self.is_dc() && self.releases.supports_negotiation() {
-                self.send_ownership(Content::WithoutIntroduction([from].into()));
-            }
-            self.update_ownership_support();
-        }
+    fn send(&mut self, content: Content) {
+        self.outbox.push(Output::Send(Message(content)));
     }
 
-    fn send_ownership(&mut self, content: Content) {
-        self.send_message(&wire::Message::Ownership(Message(content)));
-    }
-
-    pub(super) fn receive_ownership(&mut self, now: Duration, from: NodeId, message: Message) {
+    pub(crate) fn handle_message(
+        &mut self,
+        cx: &Context<'_>,
+        connections: &Connections,
+        from: NodeId,
+        message: Message,
+    ) {
         match message.0 {
-            Content::Record(_) if matches!(self.ownership.support, Support::NotAll) => {}
-            Content::Record(message) => self.ownership.record.handle_message(&member(from), message),
-            Content::Refused(dispute) => self.take_dispute(now, &dispute),
-            Content::WithoutIntroduction(ids) => {
-                self.releases.note_first_release(ids);
-                self.update_ownership_support();
-            }
+            Content::Record(_) if matches!(self.support, Support::NotAll) => {}
+            Content::Record(message) => self.record.handle_message(&member(from), message),
+            Content::Refused(dispute) => self.take_dispute(cx, connections, &dispute),
+            Content::WithoutIntroduction(ids) => self.outbox.push(Output::FirstRelease(ids)),
         }
-        self.machines.needs_review |= self.machines.migrations.is_incoming;
     }
 
     /// A message of a fencer is delivered.
-    pub(super) fn note_fencing_request(&mut self, message: &fencer::Message) {
+    pub(crate) fn note_fencing_request(&mut self, cx: &Context<'_>, message: &fencer::Message) {
         // A duplicate gets the result of an operation that may have reset the target already.
         if let fencer::Message::Query { record, .. } = message
             && record.state == OperationState::Query
             && record.action != "on"
         {
-            let target = self.machine_named(&record.target);
-            self.ownership.record.handle_fencing_began(record.id.0.as_str().into(), target);
+            let target = machine_named(cx, &record.target);
+            self.record.handle_fencing_began(record.id.0.as_str().into(), target);
         }
     }
 
-    pub(super) fn note_fencing_result(&mut self, now: Duration, record: &fencer::Record) {
+    pub(crate) fn note_fencing_result(&mut self, cx: &Context<'_>, record: &fencer::Record) {
         let succeeded = record.state == OperationState::Done;
         if succeeded && record.action != "on" && record.delegate.as_deref() == Some(A_HUMAN) {
-            let machine = self.machine_named(&record.target);
-            member_id(&machine).into_iter().for_each(|id| self.with_watchdog(now, |it, cx| it.end_withdrawal(cx, id)));
-            self.ownership.record.handle_confirmation(machine);
+            let machine = machine_named(cx, &record.target);
+            member_id(&machine).into_iter().for_each(|id| self.outbox.push(Output::ConfirmedOff(id)));
+            self.record.handle_confirmation(machine);
         }
-        self.ownership.record.handle_fencing_ended(record.id.0.as_str().into(), succeeded);
-        self.machines.needs_review |= self.machines.migrations.is_incoming;
+        self.record.handle_fencing_ended(record.id.0.as_str().into(), succeeded);
     }
 
-    /// Carries out the outputs of the record. Returns whether there were any.
-    pub(super) fn drain_ownership(&mut self, now: Duration) -> bool {
-        self.join_replicas(now);
-        self.review_hidden_migrations(now);
-        let mut busy = false;
-        while let Some(output) = self.ownership.record.poll_output() {
-            busy = true;
-            match (output, &mut self.ownership.support) {
-                (Output::Broadcast(message), Support::All) => self.send_ownership(Content::Record(message)),
-                (Output::Broadcast(message), Support::Unknown(held)) => held.push(message),
-                (Output::Broadcast(_), Support::NotAll) => {}
-                (Output::Run(machine, call), _) => {
-                    if let Some(operation) = self.ownership.waiting.remove(&(machine, call)) {
-                        self.run_allowed(now, operation);
-                    }
+    /// A member has turned out to run the first release. The coordinator tells those that have missed its join.
+    pub(crate) fn announce_first_release(&mut self, cx: &Context<'_>, id: NodeId) {
+        if cx.is_dc() && cx.releases.supports_negotiation() {
+            self.send(Content::WithoutIntroduction([id].into()));
+        }
+    }
+
+    /// Acts on what has changed around the record. Call it before [`Self::advance`].
+    pub(crate) fn review(&mut self, cx: &Context<'_>, watchdog: &Watchdog, fencer: &Fencer, connections: &Connections) {
+        self.join_replicas(cx, watchdog, fencer, connections);
+        self.review_hidden_migrations();
+    }
+
+    /// Handles the next output of the record, if there is one. An operation that it allows must reach its machine before
+    /// the next output is handled. `is_leaving` says that the cluster will stop nothing more on this node.
+    pub(crate) fn advance(&mut self, cx: &Context<'_>, watchdog: &Watchdog, is_leaving: bool) -> bool {
+        use harness_ownership::Output::{Broadcast, Refuse, Run};
+        let Some(output) = self.record.poll_output() else { return false };
+        match (output, &mut self.support) {
+            (Broadcast(message), Support::All) => self.send(Content::Record(message)),
+            (Broadcast(message), Support::Unknown(held)) => held.push(message),
+            (Broadcast(_), Support::NotAll) => {}
+            (Run(machine, call), _) => {
+                if let Some(operation) = self.waiting.remove(&(machine, call)) {
+                    self.run_allowed(cx, operation, || watchdog.may_activate(cx, is_leaving));
                 }
-                (Output::Refuse(machine, call, refusal), _) => {
-                    if let Some(operation) = self.ownership.waiting.remove(&(machine, call)) {
-                        self.refuse(now, &operation, refusal);
-                    }
+            }
+            (Refuse(machine, call, refusal), _) => {
+                if let Some(operation) = self.waiting.remove(&(machine, call)) {
+                    self.refuse(cx, watchdog, operation, refusal);
                 }
             }
         }
-        busy
+        true
+    }
+
+    /// The nodes that the next plan has to fence, whatever its input says. That input is corrected, too.
+    pub(crate) fn prepare_plan(&mut self, cx: &Context<'_>, cib: &mut Document) -> Vec<String> {
+        self.doubt_migration_targets(cx, cib);
+        let mut names = self.required_fencing(cx, cib);
+        names.extend(self.left_unprobed(cx).into_iter().chain(self.targets_since_fencing(cx)));
+        names
     }
 
     /// Makes this node an in-sync replica as soon as a coordinator expects it to be up, and would fence it if it is
     /// lost.
-    fn join_replicas(&mut self, now: Duration) {
-        let Ownership { record, is_shutting_down, is_ping, .. } = &self.ownership;
+    fn join_replicas(&mut self, cx: &Context<'_>, watchdog: &Watchdog, fencer: &Fencer, connections: &Connections) {
+        let Ownership { record, is_shutting_down, is_ping, .. } = &*self;
         let has_joined =
-            matches!(self.state(), State::NotDc | State::PolicyEngine | State::TransitionEngine | State::Idle);
-        let has_quorum = self.membership.is_quorate() || self.controller.options().ignores_quorum;
+            matches!(cx.state(), State::NotDc | State::PolicyEngine | State::TransitionEngine | State::Idle);
+        let has_quorum = cx.may_act();
         if record.is_in_sync() {
-            (self.ownership.is_taking_over, self.ownership.may_be_fenced) = (false, false);
+            (self.is_taking_over, self.may_be_fenced) = (false, false);
         } else if has_joined && has_quorum && record.is_settled() && !is_shutting_down && !is_ping {
-            self.excuse_absent_nodes(now);
+            self.excuse_absent_nodes(cx, watchdog);
             // The result of a fencing can be lost with the node that asked for it.
-            let has_ended = |id: &Name| self.fencer.history().iter().any(|it| it.id.0 == **id && it.state.is_final());
-            if self.ownership.record.may_enter() && self.ownership.record.own_fencings().all(has_ended) {
-                if self.ownership.is_taking_over {
-                    self.claim_remote_resources(now);
+            let has_ended = |id: &Name| fencer.history().iter().any(|it| it.id.0 == **id && it.state.is_final());
+            if self.record.may_enter() && self.record.own_fencings().all(has_ended) {
+                if self.is_taking_over {
+                    self.claim_remote_resources(cx, connections);
                 }
-                self.ownership.record.enter();
+                debug_assert!(!self.is_shutting_down && !self.is_ping, "nobody would fence such an in-sync replica");
+                self.record.enter();
             }
         }
     }
 
     /// Accounts for the absent nodes that the coordinator does not fence by configuration ([OW-6]).
-    fn excuse_absent_nodes(&mut self, now: Duration) {
-        let is_settled = self.ownership.record.is_settled();
-        let unknown: Vec<Name> = self.ownership.record.unknown().cloned().collect();
-        let Ownership { is_taking_over, may_be_fenced, .. } = self.ownership;
+    fn excuse_absent_nodes(&mut self, cx: &Context<'_>, watchdog: &Watchdog) {
+        let is_settled = self.record.is_settled();
+        let unknown: Vec<Name> = self.record.unknown().cloned().collect();
+        let Ownership { is_taking_over, may_be_fenced, .. } = *self;
         for node in unknown.into_iter().filter(|_| is_settled) {
-            let has_withdrawn = member_id(&node).is_some_and(|id| self.watchdog.has_withdrawn(&self.context(now), id));
-            let limits = self.limits(now);
+            let has_withdrawn = member_id(&node).is_some_and(|id| watchdog.has_withdrawn(cx, id));
+            let limits = self.limits(cx);
             let starts_nothing = has_withdrawn || limits.in_maintenance.contains(&node);
             if is_taking_over || !limits.fences_unseen || (may_be_fenced && starts_nothing) {
-                self.ownership.record.excuse(node);
+                self.record.excuse(node);
             }
         }
+    }
+}
+
+/// The machine that a node name stands for.
+fn machine_named(cx: &Context<'_>, name: &str) -> Name {
+    let listed = cx.names().iter().map(|(&id, name)| (id, name.as_str()));
+    let mut members = listed.chain(configured_members(cx.cib()));
+    members.find(|(_, known)| known.eq_ignore_ascii_case(name)).map_or_else(|| name.into(), |(id, _)| member(id))
+}
+
+fn name_of_machine(cx: &Context<'_>, machine: &str) -> String {
+    let Some(id) = member_id(machine) else { return machine.to_owned() };
+    let configured = || configured_members(cx.cib()).find(|member| member.0 == id).map(|(_, name)| name.to_owned());
+    cx.names().get(&id).cloned().or_else(configured).unwrap_or_else(|| cx.name_of(id))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::context::Fixture;
+    use crate::inventory::Definition;
+
+    #[test]
+    fn a_probe_runs_at_once_and_a_start_does_not_without_a_merged_record() {
+        let node = Fixture::new(3, "primitive db ocf:heartbeat:Dummy").with_group(&[1, 2]);
+        let (cx, watchdog, mut ownership) = (node.at(0), Watchdog::new(1, Default::default()), Ownership::new(1, 1));
+        let mut runs = |call, task: &str| {
+            let operation = Definition::of_connection(None).probe(None, "db");
+            ownership.request_operation(&cx, &watchdog, controller::Operation { call, task: task.into(), ..operation });
+            while ownership.advance(&cx, &watchdog, false) {}
+            ownership.outbox.take().iter().any(|output| matches!(output, Output::Execute(_)))
+        };
+        assert!(runs(1, "monitor"));
+        assert!(!runs(2, "start"));
     }
 }

@@ -1,11 +1,13 @@
 //! Reports refused operations, and makes the coordinator learn the truth ([OW-8]).
 
-use super::{member, member_id};
-use crate::RefusalReason::Claims;
-use crate::RefusalReason::Membership;
-use crate::cib::configured_members;
+use super::{Output, Ownership, member, member_id, name_of_machine};
+use crate::RefusalReason::{Claims, Membership};
+use crate::cib::{add_node, configured_members};
+use crate::connections::Connections;
+use crate::context::Context;
+use crate::watchdog::Watchdog;
 use crate::wire::ownership::{Content, Dispute, Obstacle};
-use crate::{NodeEvent, RefusedOperation, Services};
+use crate::{NodeEvent, RefusedOperation};
 use cib_core::xml::Document;
 use harness_ownership::{Name, Refusal, Role};
 use policy_core::coordinator::attributes::Request;
@@ -36,157 +38,157 @@ impl Refusals {
     }
 }
 
-impl Services {
-    pub(super) fn refuse(&mut self, now: Duration, operation: &Operation, refusal: Refusal) {
+impl Ownership {
+    pub(super) fn refuse(&mut self, cx: &Context<'_>, watchdog: &Watchdog, operation: Operation, refusal: Refusal) {
         let obstacles: Vec<Obstacle> = match &refusal {
             Refusal::TargetAbsent(_) | Refusal::QuorumEnds => Vec::new(),
             Refusal::Unaccounted(nodes) => nodes.iter().map(|node| (node.clone(), None)).collect(),
             Refusal::Owned(claims) => claims.iter().map(|(by, on)| (by.clone(), Some(on.clone()))).collect(),
         };
-        let mut names: Vec<String> = obstacles.iter().map(|(machine, _)| self.name_of_machine(machine)).collect();
+        let mut names: Vec<String> = obstacles.iter().map(|(machine, _)| name_of_machine(cx, machine)).collect();
         names.dedup();
         let reason = match &refusal {
-            Refusal::TargetAbsent(target) => Membership(format!("{} is not a member", self.name_of_machine(target))),
+            Refusal::TargetAbsent(target) => Membership(format!("{} is not a member", name_of_machine(cx, target))),
             Refusal::Unaccounted(_) => Membership(format!("{} must be fenced first", names.join(", "))),
-            Refusal::QuorumEnds if self.watchdog.lacks_promised_watchdog(&self.last_context()) => Membership(
+            Refusal::QuorumEnds if watchdog.lacks_promised_watchdog(cx) => Membership(
                 "absent nodes rely on a watchdog that this node no longer has. Start them, or restore it".to_owned(),
             ),
             Refusal::QuorumEnds => Membership("this node is losing its quorum".to_owned()),
             Refusal::Owned(_) => Claims(names),
         };
         let Operation { resource, task, remote, .. } = operation.clone();
-        let node = remote.unwrap_or_else(|| self.config.name.clone());
+        let node = remote.unwrap_or_else(|| cx.config.name.clone());
         let refused = RefusedOperation { resource: resource.clone(), task, node, reason };
-        self.emit(NodeEvent::Refused(refused.clone()));
+        self.outbox.emit(NodeEvent::Refused(refused.clone()));
         // Most refusals are resolved by the next plan. An attribute would only abort that.
-        let is_repeated = self.ownership.refusals.resources.contains_key(&resource);
-        self.ownership.refusals.resources.insert(resource.clone(), (now, is_repeated));
+        let is_repeated = self.refusals.resources.contains_key(&resource);
+        self.refusals.resources.insert(resource.clone(), (cx.now, is_repeated));
         if is_repeated {
-            self.show_refusal(&resource, Some(&refused.to_string()));
+            self.show_refusal(cx, &resource, Some(&refused.to_string()));
         }
-        let (gone, obstacles): (Vec<_>, Vec<_>) = obstacles.into_iter().partition(|it| self.is_gone(now, &it.0));
+        let (gone, obstacles): (Vec<_>, Vec<_>) = obstacles.into_iter().partition(|it| self.is_gone(cx, &it.0));
         for (host, _) in obstacles.iter().filter(|_| !is_repeated) {
-            if self.is_deleted_host(now, host) {
-                self.call_attention(format!(
+            if self.is_deleted_host(cx, host) {
+                self.outbox.call_attention(format!(
                     "{host} is no longer configured, so the cluster can neither probe nor fence it. Add its connection \
                     again, or stop its resources by hand and run `stonith_admin --confirm {}`",
                     cib_core::quoting::shell(host)
                 ));
             }
         }
-        gone.into_iter().for_each(|(machine, _)| self.ownership.record.declare_down(machine));
-        self.drain_ownership(now);
+        gone.into_iter().for_each(|(machine, _)| self.record.declare_down(machine));
+        self.outbox.push(Output::Drain);
         if !obstacles.is_empty() {
-            self.send_ownership(Content::Refused(Box::new(Dispute { agent: operation.agent.clone(), obstacles })));
+            self.send(Content::Refused(Box::new(Dispute { agent: operation.agent.clone(), obstacles })));
         }
-        self.controller.handle_refusal(now, operation, &refused.reason.to_string());
+        self.outbox.push(Output::Refuse(operation, refused.reason.to_string()));
     }
 
-    fn show_refusal(&mut self, resource: &str, text: Option<&str>) {
-        // It names one attribute, so it is never refused.
-        let _ = self.attributes.request(Request::update(&format!("{REFUSED}{resource}"), text, &self.config.name));
+    fn show_refusal(&mut self, cx: &Context<'_>, resource: &str, text: Option<&str>) {
+        self.outbox.push(Output::Attribute(Request::update(&format!("{REFUSED}{resource}"), text, &cx.config.name)));
     }
 
     /// Whether a machine was removed from the cluster, or is a guest whose launcher runs nowhere.
-    fn is_gone(&mut self, now: Duration, machine: &Name) -> bool {
+    fn is_gone(&mut self, cx: &Context<'_>, machine: &Name) -> bool {
         if let Some(id) = member_id(machine) {
-            let is_configured = configured_members(self.cib()).any(|member| member.0 == id);
-            return !is_configured && self.config.totem.node(id).is_none() && !self.membership.members().contains(&id);
+            let is_configured = configured_members(cx.cib()).any(|member| member.0 == id);
+            return !is_configured && cx.config.totem.node(id).is_none() && !cx.members().contains(&id);
         }
-        if !self.is_deleted_host(now, machine) {
-            let configured = self.limits(now).remotes.get(machine).cloned().flatten();
-            let record = &self.ownership.record;
+        if !self.is_deleted_host(cx, machine) {
+            let configured = self.limits(cx).remotes.get(machine).cloned().flatten();
+            let record = &self.record;
             let launcher = configured.as_ref().or(record.launcher_of(machine));
             return launcher.is_some_and(|launcher| record.owners(launcher).next().is_none());
         }
         // Deleting a connection stops nothing. Only the resources that were deleted with it are given up.
-        let claims = self.ownership.record.claims(Role::Started, |_| true);
-        !claims.iter().any(|(owner, resource)| owner == machine && self.is_configured(now, resource))
+        let claims = self.record.claims(Role::Started, |_| true);
+        !claims.iter().any(|(owner, resource)| owner == machine && self.is_configured(cx, resource))
     }
 
     /// Whether a machine is a remote host that is neither configured nor connected.
-    fn is_deleted_host(&mut self, now: Duration, machine: &Name) -> bool {
+    fn is_deleted_host(&mut self, cx: &Context<'_>, machine: &Name) -> bool {
         member_id(machine).is_none()
-            && !self.limits(now).remotes.contains_key(machine)
-            && self.ownership.record.launcher_of(machine).is_none()
-            && !self.controller.remotes().any(|it| it.member && *it.name == **machine)
+            && !self.limits(cx).remotes.contains_key(machine)
+            && self.record.launcher_of(machine).is_none()
+            && !cx.controller.remotes().any(|it| it.member && *it.name == **machine)
     }
 
     /// Each owner that can be reached probes its resource again. The others have to be fenced.
-    pub(super) fn take_dispute(&mut self, now: Duration, dispute: &Dispute) {
+    pub(super) fn take_dispute(&mut self, cx: &Context<'_>, connections: &Connections, dispute: &Dispute) {
         for obstacle @ (machine, resource) in &dispute.obstacles {
-            let remote = self.remote_hosts().any(|(name, _)| name == &**machine).then_some(&**machine);
-            if let Some(resource) = resource.as_ref().filter(|_| remote.is_some() || *machine == member(self.config.id))
-            {
-                self.probe_disputed(now, remote, resource, &dispute.agent);
+            let remote = connections.contains(machine).then(|| machine.clone());
+            if let Some(resource) = resource.as_ref().filter(|_| remote.is_some() || *machine == member(cx.config.id)) {
+                self.outbox.push(Output::Probe { remote, claimed: resource.clone(), refused: dispute.agent.clone() });
             }
-            if member_id(machine).is_none_or(|id| !self.membership.group().contains(&id)) {
-                self.ownership.refusals.obstacles.entry(obstacle.clone()).or_insert((now, now)).1 = now;
-                self.ownership.refusals.next_review.get_or_insert(now + REVIEW_INTERVAL);
+            if member_id(machine).is_none_or(|id| !cx.group().contains(&id)) {
+                self.refusals.obstacles.entry(obstacle.clone()).or_insert((cx.now, cx.now)).1 = cx.now;
+                self.refusals.next_review.get_or_insert(cx.now + REVIEW_INTERVAL);
             }
         }
     }
 
     /// Whether an obstacle is still in the way, and not on a member that can remove it. A remote host may have been
     /// connected and probed since, so there only recent refusals count.
-    fn persists(&self, now: Duration, (machine, resource): &Obstacle, last: Duration) -> bool {
-        let record = &self.ownership.record;
+    fn persists(&self, cx: &Context<'_>, (machine, resource): &Obstacle, last: Duration) -> bool {
+        let record = &self.record;
         let is_in_the_way = match resource {
             Some(resource) => record.owners(resource).any(|owner| owner == machine),
             None => record.unaccounted().any(|node| node == machine),
         };
-        is_in_the_way && member_id(machine).map_or(now < last + LIFETIME, |id| !self.membership.group().contains(&id))
+        is_in_the_way && member_id(machine).map_or(cx.now < last + LIFETIME, |id| !cx.group().contains(&id))
     }
 
     /// The unreachable machines that have caused refusals, and still would. Members that `cib` lacks are added to it.
-    pub(crate) fn required_fencing(&mut self, now: Duration, cib: &mut Document) -> Vec<String> {
+    pub(super) fn required_fencing(&mut self, cx: &Context<'_>, cib: &mut Document) -> Vec<String> {
         let mut names = Vec::new();
-        if self.ownership.refusals.obstacles.is_empty() {
+        if self.refusals.obstacles.is_empty() {
             return names;
         }
         // What a node has left running in its maintenance is not to be recovered.
-        let spared = self.limits(now).in_maintenance.clone();
-        for (obstacle, &(first, last)) in &self.ownership.refusals.obstacles {
+        let spared = self.limits(cx).in_maintenance.clone();
+        for (obstacle, &(first, last)) in &self.refusals.obstacles {
             let id = member_id(&obstacle.0);
-            let is_due = self.ownership.record.is_settled() && (id.is_some() || last >= first + CONNECT_TIME);
-            if is_due && !(obstacle.1.is_some() && spared.contains(&obstacle.0)) && self.persists(now, obstacle, last) {
-                names.push(self.name_of_machine(&obstacle.0));
+            let is_due = self.record.is_settled() && (id.is_some() || last >= first + CONNECT_TIME);
+            if is_due && !(obstacle.1.is_some() && spared.contains(&obstacle.0)) && self.persists(cx, obstacle, last) {
+                names.push(name_of_machine(cx, &obstacle.0));
                 if let Some(id) = id.filter(|&id| configured_members(cib).all(|member| member.0 != id)) {
-                    self.add_node(cib, id);
+                    add_node(cib, id, &cx.name_of(id));
                 }
             }
         }
         names
     }
 
-    /// Forgets the obstacles that have ended, and ends those of removed machines.
-    fn review_obstacles(&mut self, now: Duration) {
-        for (obstacle, times) in std::mem::take(&mut self.ownership.refusals.obstacles) {
-            if !self.persists(now, &obstacle, times.1) {
-                continue;
-            }
-            if self.is_dc() && self.ownership.record.is_settled() && self.is_gone(now, &obstacle.0) {
-                self.ownership.record.declare_down(obstacle.0);
-                self.drain_ownership(now);
-                self.controller.plan_again(now, "Owner removed");
-            } else {
-                self.ownership.refusals.obstacles.insert(obstacle, times);
-            }
-        }
-        let refusals = &mut self.ownership.refusals;
-        refusals.next_review = (!refusals.obstacles.is_empty()).then_some(now + REVIEW_INTERVAL);
+    /// Takes the obstacles if their review is due. Pass each to [`Self::review_obstacle`], and carry out its outputs
+    /// before the next: the end of one can end others.
+    pub(crate) fn take_due_obstacles(&mut self, cx: &Context<'_>) -> BTreeMap<Obstacle, (Duration, Duration)> {
+        let Refusals { obstacles, next_review, .. } = &mut self.refusals;
+        debug_assert_eq!(obstacles.is_empty(), next_review.is_none(), "every obstacle is reviewed");
+        next_review.take_if(|at| *at <= cx.now).map(|_| std::mem::take(obstacles)).unwrap_or_default()
     }
 
-    pub(crate) fn take_refusals_timeout(&mut self, now: Duration) {
-        if self.ownership.refusals.next_review.is_some_and(|at| at <= now) {
-            self.review_obstacles(now);
+    /// Forgets an obstacle that has ended, and ends that of a removed machine.
+    pub(crate) fn review_obstacle(&mut self, cx: &Context<'_>, obstacle: Obstacle, times: (Duration, Duration)) {
+        if !self.persists(cx, &obstacle, times.1) {
+            return;
         }
-        let resources = &mut self.ownership.refusals.resources;
-        let (ended, current) = std::mem::take(resources).into_iter().partition(|(_, it)| now >= it.0 + LIFETIME);
+        if cx.is_dc() && self.record.is_settled() && self.is_gone(cx, &obstacle.0) {
+            self.record.declare_down(obstacle.0);
+            self.outbox.push(Output::Drain);
+            self.outbox.push(Output::PlanAgain("Owner removed"));
+        } else {
+            self.refusals.obstacles.insert(obstacle, times);
+            self.refusals.next_review = Some(cx.now + REVIEW_INTERVAL);
+        }
+    }
+
+    pub(crate) fn expire_refusals(&mut self, cx: &Context<'_>) {
+        let resources = &mut self.refusals.resources;
+        let (ended, current) = std::mem::take(resources).into_iter().partition(|(_, it)| cx.now >= it.0 + LIFETIME);
         *resources = current;
         for (resource, (_, is_shown)) in BTreeMap::into_iter(ended) {
             if is_shown {
-                self.show_refusal(&resource, None);
+                self.show_refusal(cx, &resource, None);
             }
         }
     }

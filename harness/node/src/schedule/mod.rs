@@ -4,6 +4,7 @@ mod departures;
 mod failed_probes;
 pub(crate) mod saved_inputs;
 
+use crate::cib::add_node;
 use crate::membership::Quorum;
 use crate::request::Writer;
 use crate::risks::unfenceable;
@@ -158,10 +159,9 @@ impl Services {
         }
         let (mut stored, options) = (self.replica.trusted().document().clone(), self.context(now).scheduling());
         self.add_unseen_nodes(now, &mut stored);
-        self.doubt_migration_targets(&mut stored);
+
         let mut context = PlanContext::default();
-        context.required_fencing = self.required_fencing(now, &mut stored);
-        context.required_fencing.extend(self.left_unprobed(now).into_iter().chain(self.targets_since_fencing(now)));
+        context.required_fencing = self.with_ownership(now, |it, cx, _| it.prepare_plan(cx, &mut stored));
         context.newcomers = self.controller.joined_without_quorum().collect();
         context.unfinished = self.controller.unfinished_actions();
         let quorum = self.watchdog.quorum_for_watchdogs(&self.last_context()).filter(|_| !request.leaving.is_empty());
@@ -194,7 +194,7 @@ impl Services {
         let has_name = |name: &str| cib.children(nodes).any(|node| cib.attr(node, "uname") == Some(name));
         let is_missing = |id: &u32| !has_name(&self.name_of(*id)) && !self.membership.group().contains(id);
         let missing: Vec<u32> = self.planning.unseen.iter().copied().filter(is_missing).collect();
-        missing.iter().for_each(|&id| self.add_node(cib, id));
+        missing.iter().for_each(|&id| add_node(cib, id, &self.name_of(id)));
         if !missing.is_empty() {
             let entries = CibWrite::merge("nodes", |doc, root| {
                 for &id in &missing {
@@ -216,13 +216,6 @@ impl Services {
             && !self.controller.options().ignores_quorum
         {
             self.planning.unseen.clear();
-        }
-    }
-
-    /// Adds a node to the input of the scheduler.
-    pub(crate) fn add_node(&self, cib: &mut Document, id: u32) {
-        if let Some(nodes) = cib.path(cib.root(), &["configuration", "nodes"]) {
-            cib.append_with(nodes, "node", &[("id", &id.to_string()), ("uname", &self.name_of(id))]);
         }
     }
 

@@ -26,10 +26,14 @@ impl Services {
             Output::Driver(output) => self.output(crate::Output::Remote { remote: remote.to_owned(), output }),
             Output::Controller(input) => self.controller.handle_remote(now, remote, input),
             Output::Connected { inventory, is_handed_over } => {
-                self.note_remote_connected(remote);
+                self.on_connection(now, remote, Output::Disconnected);
+                self.ownership.handle_connected(remote);
                 self.inherit_remote(now, remote, inventory, is_handed_over);
             }
-            Output::Disconnected => self.note_remote_disconnected(remote),
+            Output::Disconnected => {
+                self.machines.disconnect(remote);
+                self.ownership.handle_disconnected(remote);
+            }
             Output::Result(operation, report) => {
                 let seen = Observation::of_remote(&operation, &report);
                 if let Some(report) = self.observe(now, (Some(remote), operation.call), &seen, report) {

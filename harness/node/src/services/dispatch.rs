@@ -24,7 +24,12 @@ impl Services {
             return self.send_to_remote(remote, &ToRemote::Execute(Box::new(operation.clone())));
         }
         if let Err(error) = self.executor.request(now, translate::operation(operation)) {
-            self.note_result(now, None, (&operation.resource, operation.call), Outcome::Unknown);
+            self.ownership.note_result(
+                &context!(self, now),
+                None,
+                (&operation.resource, operation.call),
+                Outcome::Unknown,
+            );
             self.controller.handle_report(now, operation.call, translate::refused(&error));
         }
     }

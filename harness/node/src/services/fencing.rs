@@ -49,7 +49,8 @@ impl Services {
             fencer::Output::Notify { mut record, .. } => {
                 // Pacemaker and older releases pass the name on as it was typed.
                 record.target = self.canonical_name(&record.target);
-                self.note_fencing_result(now, &record);
+                self.with_ownership(now, |it, cx, _| it.note_fencing_result(cx, &record));
+                self.machines.note_claims_changed();
                 self.with_fencing(now, |it, cx, fencer| it.handle_result(cx, fencer, record));
             }
             fencer::Output::Device { run, exit } => self.executor.handle_exit(now, run, exit),

@@ -52,7 +52,7 @@ impl Services {
         *operations = operations.saturating_sub(1);
         seen.record_in(&mut self.machines.own.inventory, seen.outcome(), false);
         if seen.outcome() == Outcome::Stopped {
-            self.release_claims(None, &report.resource);
+            self.ownership.release_claims(&context!(self, self.last_pass), None, &report.resource);
             self.controller.forget_resource(now, None, &report.resource);
         }
         self.continue_forced_stop(now);

@@ -66,7 +66,8 @@ impl Services {
                 self.compare_copies(now);
             }
         }
-        self.resume_ownership();
+        self.ownership.resume();
+        self.begin_ownership_view();
         self.quorum_of_cib(now);
         self.show_view(now);
         self.warn_of_pacemaker();
@@ -88,7 +89,7 @@ impl Services {
             self.fencing.handle_quorum_change(&context!(self, now));
         }
         self.quorum_of_cib(now);
-        self.update_ownership_quorum(now);
+        self.ownership.update_quorum(&context!(self, now));
         if changed {
             self.with_watchdog(now, Watchdog::handle_quorum_change);
         }

@@ -114,7 +114,10 @@ impl Services {
         match envelope {
             Envelope::Controller(to, message) => {
                 self.fencing.note_message(from, to, &message);
-                self.note_release_of(from, &message);
+                if !self.is_beside_pacemaker() && self.releases.note_join(from, &message) {
+                    self.with_ownership(now, |it, cx, _| it.announce_first_release(cx, from));
+                    self.update_ownership_support();
+                }
                 if let controller::Message::RemoteState(RemoteNode { name, member: true, .. }) = &message {
                     self.fencing.note_connection(now, name, from);
                     self.fencer.handle_remote_connected(name);
@@ -134,7 +137,7 @@ impl Services {
             Envelope::Fencer(to, message) => {
                 if to.is_none_or(|to| to == self.config.name) {
                     let name = self.name_of(from);
-                    self.note_fencing_request(&message);
+                    self.ownership.note_fencing_request(&context!(self, now), &message);
                     if matches!(message, fencer::Message::Query { .. }) {
                         self.with_fencing(now, Fencing::configure_devices);
                     }

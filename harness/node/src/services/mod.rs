@@ -28,6 +28,7 @@ mod fencing;
 mod forced_stop;
 mod membership;
 mod messages;
+mod ownership;
 mod records;
 mod requests;
 mod storage;
@@ -277,7 +278,7 @@ impl Services {
         services.controller.handle_cib(now, services.replica.cib().document(), &[], None);
         services.with_watchdog(now, Watchdog::assume_stored_promise);
         services.configure_fencer(now);
-        services.configure_ownership(now);
+        services.with_ownership(now, Ownership::configure);
         services.update_ownership_support();
         services
     }
@@ -323,7 +324,7 @@ impl Services {
         }
         self.take_peers_timeout(now);
         self.expire_notices(now);
-        self.take_refusals_timeout(now);
+        self.take_ownership_timeout(now);
         self.take_planning_timeout(now);
         for (run, agent) in self.runs.late(now) {
             self.output(Output::Kill { run, scope: KillScope::Group });

@@ -2,6 +2,7 @@
 
 use super::Services;
 use crate::agent_writes::describe_superseded;
+use crate::ownership::Ownership;
 use crate::pacemaker::codec::Group;
 use crate::remote::ToRemote;
 use crate::request::{Requests, Writer};
@@ -253,7 +254,7 @@ impl Services {
             self.supervisor.has_configuration = false;
             self.machines.needs_review = true;
             self.configure_fencer(now);
-            self.configure_ownership(now);
+            self.with_ownership(now, Ownership::configure);
             self.quorum_of_cib(now);
             self.warn_of_unsupported();
         }
@@ -305,7 +306,7 @@ impl Services {
             }
             controller::Output::Schedule(request) => self.schedule(now, request),
             controller::Output::Execute(operation) => {
-                self.request_operation(now, operation);
+                self.with_ownership(now, |it, cx, watchdog| it.request_operation(cx, watchdog, operation));
                 // An operation that need not wait reaches its executor before the next output does.
                 self.drain_ownership(now);
             }

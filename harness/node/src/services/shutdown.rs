@@ -136,7 +136,9 @@ impl Services {
         }
         // Nor would it stop anything, and a coordinator does not know of unprobed orphans.
         let inherited: Vec<String> = self.machines.inherited().map(str::to_owned).collect();
-        if inherited.iter().any(|name| self.state() == State::Starting || !self.is_configured(now, name)) {
+        if inherited.iter().any(|name| {
+            self.state() == State::Starting || !self.ownership.claims().is_configured(&context!(self, now), name)
+        }) {
             return false;
         }
         if self.with_watchdog_here(now, Watchdog::allows_shutdown) {

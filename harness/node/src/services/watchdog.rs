@@ -3,6 +3,7 @@
 use super::Services;
 use crate::context::Context;
 use crate::membership::Quorum;
+use crate::ownership::Ownership;
 use crate::request::Writer;
 use crate::storage::PROMISES_FILE;
 use crate::supervisor::STAY_DOWN;
@@ -45,7 +46,7 @@ impl Services {
             Output::Store(promises) => {
                 self.store_file(PROMISES_FILE, &promises);
                 self.with_watchdog(now, Watchdog::review);
-                self.update_ownership_nodes();
+                self.with_ownership(now, Ownership::update_nodes);
             }
             Output::Write { write, durable } => {
                 self.write_cib(now, if durable { Writer::Client(0) } else { Writer::Nobody }, &[write]);
