@@ -44,9 +44,6 @@
 #[path = "../behaviour/rustdoc.rs"]
 pub mod behaviour;
 
-#[macro_use]
-mod services;
-
 pub mod admin;
 mod cib;
 mod compat;
@@ -79,6 +76,7 @@ mod ring;
 #[doc(hidden)]
 pub mod risks;
 mod schedule;
+mod services;
 
 mod storage;
 pub mod supervisor;

@@ -171,9 +171,7 @@ impl EmbeddedNode {
     /// has to be stopped, or its machine fenced, before it starts elsewhere. Without an id it counts as stopped.
     pub fn set_boot_id(&mut self, now: Duration, id: &str) {
         if self.boot.replace(id.to_owned()).is_some_and(|earlier| earlier == id) {
-            let machines = &mut self.node.services.machines;
-            let inherited: Vec<String> = machines.inherited().map(str::to_owned).collect();
-            inherited.iter().for_each(|name| machines.own.inventory.note_run(name));
+            self.node.services.machines.note_same_boot();
         } else {
             self.store_inventory();
         }
@@ -409,7 +407,7 @@ impl EmbeddedNode {
                 output => self.outputs.extend(for_driver(output)),
             }
         }
-        if std::iter::from_fn(|| self.node.services.machines.own.inventory.poll_change().map(drop)).count() > 0 {
+        if std::iter::from_fn(|| self.node.services.machines.poll_change().map(drop)).count() > 0 {
             self.store_inventory();
         }
         if self.node.services.has_stored(INVENTORY_FILE) && !self.ended {
@@ -419,7 +417,7 @@ impl EmbeddedNode {
     }
 
     fn store_inventory(&mut self) {
-        let resources = inventory::resources(&self.node.services.machines.own.inventory);
+        let resources = inventory::resources(self.node.services.machines.inventory());
         self.node.services.store_file(INVENTORY_FILE, &StoredInventory { boot: self.boot.clone(), resources });
     }
 

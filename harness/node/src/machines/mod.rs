@@ -2,23 +2,30 @@
 //!
 //! Every operation and result passes the inventory of its machine, before the claims and the controller learn of it.
 
-pub(crate) mod migrations;
+mod migrations;
 mod orphans;
+mod results;
 
-use crate::Services;
+pub(crate) use orphans::connection_probes;
+pub(crate) use results::Judgement;
+
 use crate::cib::has_history;
-use crate::inventory::{Definition, Inventory, Observation, Resource, role_given_by};
-use crate::remote::{Later, ToRemote};
-use harness_ownership::Outcome;
+use crate::context::Context;
+use crate::inventory::{self, Definition, Inventory, Observation, Resource, role_given_by};
+use crate::outbox::Outbox;
+use crate::ownership::Ownership;
+use crate::{supervisor, wire};
+use agents::standard::Call;
 use harness_ownership::inventory::{Entry, State};
-use policy_core::coordinator::controller::{Operation, Report, op_status};
+use harness_ownership::{Refusal, Role};
+use policy_core::coordinator::controller::{Operation, Report};
+use policy_core::scheduler::graph::Primitive;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 /// One machine, as the node that sends it operations knows it.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Machine {
-    pub(crate) inventory: Inventory,
+struct Machine {
+    inventory: Inventory,
     /// The probes with other parameters than their entries have, by call. Each has its first result once it is repeated.
     probes: BTreeMap<u32, (Operation, Option<Report>)>,
     /// Ids that have left the configuration, and have a claim here but no entry.
@@ -29,19 +36,107 @@ pub(crate) struct Machine {
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Machines {
-    pub(crate) own: Machine,
+    own: Machine,
     /// Copies of the inventories of connected hosts. For `pacemaker-remoted`, there is only the copy.
     remote: BTreeMap<String, Machine>,
     /// An earlier process may have left resources on this machine that have no entry.
-    pub(crate) is_incomplete: bool,
+    is_incomplete: bool,
     /// Whether an entry may need a probe that no plan would have.
-    pub(crate) needs_review: bool,
-    pub(crate) migrations: migrations::Migrations,
+    needs_review: bool,
+    migrations: migrations::Migrations,
+    outbox: Outbox<Output>,
+}
+
+/// A machine is this one, or the remote node with the name in `remote`.
+#[derive(Clone, Debug)]
+pub(crate) enum Output {
+    Send(wire::migration::Message),
+    /// Pass this to its executor.
+    Run(Operation),
+    /// The record has allowed this migration, but its target has no entry for it.
+    Cancel(Operation, Refusal),
+    /// A migration of this resource may arrive at the executor of this machine.
+    ExpectMigration(String),
+    /// Tell a remote host of a change of its inventory that it cannot see itself.
+    Entry {
+        remote: String,
+        name: String,
+        resource: Option<Resource>,
+    },
+    /// An earlier process or connection has left an entry, which needs a claim.
+    Claim {
+        remote: Option<String>,
+        name: String,
+        role: Role,
+    },
+    /// An entry has ended without a result.
+    Release {
+        remote: Option<String>,
+        name: String,
+    },
+    Controller(ForController),
+}
+
+/// Each is a call of the controller's method of that name.
+#[derive(Clone, Debug)]
+pub(crate) enum ForController {
+    Inherit(Primitive),
+    InheritRemote(String, Vec<Primitive>),
+    ReadRemoteHistory(String),
+    RedefineOperation(Operation),
+    ProbeOrphan(Operation),
+    ProbeAgain(Option<String>, Primitive),
+    KeepEmptyHistory(Primitive),
+    ForgetResource(Option<String>, String),
 }
 
 impl Machines {
     fn get(&mut self, remote: Option<&str>) -> Option<&mut Machine> {
         remote.map_or(Some(&mut self.own), |name| self.remote.get_mut(name))
+    }
+
+    pub(crate) fn outbox(&mut self) -> &mut Outbox<Output> {
+        &mut self.outbox
+    }
+
+    fn tell_controller(&mut self, call: ForController) {
+        self.outbox.push(Output::Controller(call));
+    }
+
+    /// What may be active on this machine.
+    pub(crate) fn inventory(&self) -> &Inventory {
+        &self.own.inventory
+    }
+
+    /// The next change of that inventory to record.
+    pub(crate) fn poll_change(&mut self) -> Option<supervisor::Message> {
+        supervisor::poll_change(&mut self.own.inventory)
+    }
+
+    /// Whether the inherited entries are all that an earlier process may have left.
+    pub(crate) fn set_complete(&mut self, complete: bool) {
+        self.is_incomplete = !complete;
+    }
+
+    /// The machine has not booted since the inherited entries were made.
+    pub(crate) fn note_same_boot(&mut self) {
+        let inherited: Vec<String> = self.inherited().map(str::to_owned).collect();
+        inherited.iter().for_each(|name| self.own.inventory.note_run(name));
+    }
+
+    /// An agent is about to run on this machine.
+    pub(crate) fn record_call(&mut self, call: &Call) {
+        inventory::record_call(&mut self.own.inventory, call);
+    }
+
+    /// An operation on this machine has ended that the controller has not asked for.
+    pub(crate) fn record_forced(&mut self, seen: &Observation<'_>) {
+        seen.record_in(&mut self.own.inventory, seen.outcome(), false);
+    }
+
+    /// The configuration has changed, and an entry may have lost its resource.
+    pub(crate) fn note_configuration(&mut self) {
+        self.needs_review = true;
     }
 
     /// Whether nothing can be active on this machine.
@@ -63,68 +158,75 @@ impl Machines {
         self.remote.remove(remote);
         self.migrations.disconnect(remote);
     }
-}
 
-impl Services {
     /// Takes over the entries of an earlier process. Unless they are `of_this_boot`, a reboot may have ended them.
     pub(crate) fn inherit(&mut self, resources: impl IntoIterator<Item = (String, Resource)>, of_this_boot: bool) {
         for (name, resource) in resources {
             let entry = Entry { has_run: of_this_boot, ..resource.inherited() };
-            self.controller.inherit(&entry.definition.primitive(&name));
-            self.add_entry(Duration::ZERO, None, &name, entry);
+            self.tell_controller(ForController::Inherit(entry.definition.primitive(&name)));
+            self.add_entry(None, &name, entry);
         }
     }
 
     /// A host with this inventory has accepted a connection.
     pub(crate) fn inherit_remote(
         &mut self,
-        now: Duration,
+        cx: &Context<'_>,
         remote: &str,
         resources: BTreeMap<String, Resource>,
         is_handed_over: bool,
     ) {
-        self.machines.remote.insert(remote.to_owned(), Machine::default());
+        let before = self.remote.insert(remote.to_owned(), Machine::default());
+        debug_assert!(before.is_none(), "the last connection has ended");
         let mut primitives = Vec::new();
         for (name, resource) in resources {
             let mut entry = resource.inherited();
             // A connection that is handed over keeps its histories.
-            if is_handed_over && entry.state == State::Inherited && has_history(self.cib(), remote, &name) {
+            if is_handed_over && entry.state == State::Inherited && has_history(cx.cib(), remote, &name) {
                 entry.state = State::Known;
             }
             primitives.push(entry.definition.primitive(&name));
-            self.add_entry(now, Some(remote), &name, entry);
+            self.add_entry(Some(remote), &name, entry);
         }
-        self.controller.inherit_remote(remote, primitives);
+        self.tell_controller(ForController::InheritRemote(remote.to_owned(), primitives));
         if is_handed_over {
-            self.controller.read_remote_history(remote, self.replica.trusted());
+            self.tell_controller(ForController::ReadRemoteHistory(remote.to_owned()));
         }
     }
 
-    fn add_entry(&mut self, now: Duration, remote: Option<&str>, name: &str, entry: Entry<Definition>) {
-        self.ownership.claim_entry(&context!(self, now), remote, name, entry.role);
-        self.machines.needs_review = true;
-        if let Some(machine) = self.machines.get(remote) {
+    fn add_entry(&mut self, remote: Option<&str>, name: &str, entry: Entry<Definition>) {
+        self.outbox.push(Output::Claim { remote: remote.map(str::to_owned), name: name.to_owned(), role: entry.role });
+        self.needs_review = true;
+        if let Some(machine) = self.get(remote) {
             machine.inventory.insert(name, entry);
         }
     }
 
     /// Tells a remote host of a change of its inventory that it cannot see itself.
-    fn send_entry(&mut self, remote: Option<&str>, name: &str) {
-        if let Some((remote, machine)) = remote.zip(self.machines.get(remote)) {
+    pub(crate) fn send_entry(&mut self, remote: Option<&str>, name: &str) {
+        if let Some((remote, machine)) = remote.zip(self.get(remote)) {
             let resource = machine.inventory.entries().get(name).map(Resource::of);
-            self.send_to_remote(remote, &ToRemote::Later(Later::Entry(name.to_owned(), resource).encode()));
+            self.outbox.push(Output::Entry { remote: remote.to_owned(), name: name.to_owned(), resource });
+        }
+    }
+
+    /// Passes an operation that the record has allowed on to its executor, unless it has to wait for a migration.
+    pub(crate) fn execute(&mut self, cx: &Context<'_>, claims: &Ownership, operation: Operation) {
+        if let Some(mut operation) = self.announce_migration(cx, claims, operation) {
+            self.prepare_operation(cx, &mut operation);
+            self.outbox.push(Output::Run(operation));
         }
     }
 
     /// An operation is about to go to its executor.
-    pub(crate) fn prepare_operation(&mut self, now: Duration, operation: &mut Operation) {
+    fn prepare_operation(&mut self, cx: &Context<'_>, operation: &mut Operation) {
         let is_probe = operation.task == "monitor" && operation.interval_ms == 0;
         if is_probe {
             self.define_disputed(operation);
         } else if operation.task == "migrate_from" {
-            self.adopt_parameters_of_target(now, operation);
+            self.adopt_parameters_of_target(cx, operation);
         }
-        let Some(machine) = self.machines.get(operation.remote.as_deref()) else { return };
+        let Some(machine) = self.get(operation.remote.as_deref()) else { return };
         // An operation with other parameters may be about another service ([OW-9.2]).
         let needs_entry = matches!(&*operation.task, "stop" | "demote" | "migrate_from");
         let entry =
@@ -143,64 +245,28 @@ impl Services {
         }
         // The history has to show the parameters that it runs with, or the scheduler would forget its restart.
         if matches!(&*operation.task, "demote" | "migrate_from") {
-            self.controller.redefine_operation(operation);
+            self.tell_controller(ForController::RedefineOperation(operation.clone()));
         }
     }
+}
 
-    /// An operation has ended. Returns its result for the controller; `None` if it is repeated.
-    pub(crate) fn observe(
-        &mut self,
-        now: Duration,
-        (remote, call): (Option<&str>, u32),
-        seen: &Observation<'_>,
-        mut report: Report,
-    ) -> Option<Report> {
-        let is_new = seen.is_probe()
-            && seen.outcome() != Outcome::Stopped
-            && !self.ownership.has_claim(&context!(self, self.last_pass), remote, seen.resource);
-        let former = if is_new { self.former_ids(now, remote, seen) } else { Vec::new() };
-        let Some(machine) = self.machines.get(remote) else { return Some(report) };
-        let outcome = machine.inventory.judge(former.first().map_or(seen.resource, |it| it), seen.outcome());
-        match machine.probes.remove(&call) {
-            Some((second, None)) if matches!(seen.outcome(), Outcome::Stopped | Outcome::NotInstalled) => {
-                machine.probes.insert(call, (second.clone(), Some(report)));
-                self.send_to_executor(now, &second);
-                return None;
-            }
-            // The earlier parameters may have been corrected because they do not work at all.
-            Some((second, Some(first))) if !seen.finds_it_running() => {
-                let first = if outcome == Outcome::Stopped { report } else { first };
-                let report = self.observe(now, (remote, call), &Observation::of_remote(&second, &first), first);
-                self.send_entry(remote, seen.resource);
-                return report;
-            }
-            // The scheduler sees that the parameters have changed, and restarts the resource.
-            Some((second, Some(_))) => self.controller.redefine_operation(&second),
-            _ if seen.outcome() == Outcome::NotInstalled && outcome != Outcome::Stopped => {
-                // After a failed probe, the scheduler stops the resource.
-                let detail = if report.exit_reason.is_empty() { "not installed" } else { &report.exit_reason };
-                let exit_reason = format!("It may still be running, but its agent cannot check that: {detail}");
-                report = Report { rc: 1, op_status: op_status::DONE, exit_reason, ..report };
-            }
-            _ => {}
-        }
-        if seen.task == "migrate_to" && (report.rc == 0 || report.op_status == op_status::TIMEOUT) {
-            self.ownership.note_possible_arrival(&context!(self, self.last_pass), remote, seen.resource, call);
-        }
-        self.ownership.note_result(&context!(self, now), remote, (seen.resource, call), outcome);
-        let is_target = self.ownership.is_target(self.config.id, remote, seen.resource);
-        seen.record_in(&mut self.machines.get(remote)?.inventory, outcome, is_target);
-        if is_target && outcome == Outcome::Stopped {
-            self.machines.needs_review = true;
-            self.send_entry(remote, seen.resource);
-        } else if outcome == Outcome::Stopped {
-            self.note_stopped(now, remote, seen);
-        } else if is_new && seen.finds_it_running() {
-            self.machines.get(remote)?.found.extend(former.is_empty().then(|| seen.resource.to_owned()));
-            former.iter().for_each(|old| self.transfer_entry(now, remote, old, seen.resource));
-        }
-        // Only now, because this may start the next operation.
-        self.drain_ownership(now);
-        Some(report)
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::context::Fixture;
+    use agents::standard::AgentName;
+
+    #[test]
+    fn an_inherited_resource_is_claimed_and_stopped_with_the_parameters_that_it_runs_with() {
+        let (node, mut machines) = (Fixture::new(1, ""), Machines::default());
+        let (agent, port) = (AgentName::ocf("heartbeat", "Dummy"), ("port".to_owned(), "80".to_owned()));
+        let web = Resource { agent, parameters: [port.clone()].into(), promoted: false, incoming: false };
+        machines.inherit([("web".to_owned(), web)], true);
+        assert!(matches!(machines.outbox.take()[..], [Output::Controller(_), Output::Claim { .. }]));
+        assert!(!machines.is_idle());
+
+        let stop = Operation { task: "stop".into(), ..Definition::of_connection(None).probe(None, "web") };
+        machines.execute(&node.at(0), &Ownership::new(1, 1), stop);
+        assert!(matches!(&machines.outbox.take()[..], [Output::Run(stop)] if stop.parameters == [port]));
     }
 }

@@ -28,7 +28,7 @@ impl Services {
             Output::Connected { inventory, is_handed_over } => {
                 self.on_connection(now, remote, Output::Disconnected);
                 self.ownership.handle_connected(remote);
-                self.inherit_remote(now, remote, inventory, is_handed_over);
+                self.with_machines(now, |it, cx, _| it.inherit_remote(cx, remote, inventory, is_handed_over));
             }
             Output::Disconnected => {
                 self.machines.disconnect(remote);

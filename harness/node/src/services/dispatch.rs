@@ -2,7 +2,7 @@
 //! back.
 
 use super::Services;
-use crate::inventory::{self, Observation};
+use crate::inventory::Observation;
 use crate::remote::ToRemote;
 use crate::{Output, translate};
 use agents::executor;
@@ -11,13 +11,6 @@ use policy_core::coordinator::controller;
 use std::time::Duration;
 
 impl Services {
-    pub(crate) fn execute(&mut self, now: Duration, operation: controller::Operation) {
-        if let Some(mut operation) = self.announce_migration(operation) {
-            self.prepare_operation(now, &mut operation);
-            self.send_to_executor(now, &operation);
-        }
-    }
-
     pub(crate) fn send_to_executor(&mut self, now: Duration, operation: &controller::Operation) {
         if let Some(remote) = &operation.remote {
             self.fencing.mark_remote_used(now, remote, self.config.id);
@@ -38,7 +31,7 @@ impl Services {
         match output {
             executor::Output::Spawn(call) => {
                 // Record the resource before its agent runs, so that a crash in between errs towards "active".
-                inventory::record_call(&mut self.machines.own.inventory, &call);
+                self.machines.record_call(&call);
                 self.output(Output::Run(call));
             }
             executor::Output::Device(call) => self.fencer.handle_device_call(now, call),

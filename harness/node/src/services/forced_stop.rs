@@ -35,7 +35,7 @@ impl ForcedStop {
 
 impl Services {
     pub(crate) fn begin_forced_stop(&mut self, now: Duration) {
-        let resources = inventory::resources(&self.machines.own.inventory);
+        let resources = inventory::resources(self.machines.inventory());
         let names = resources.keys().cloned().collect::<Vec<_>>().join(", ");
         self.call_attention(format!("stopping {names}, because the watchdog would otherwise reset this machine"));
         let configuration = self.configuration_for_supervisor().without_maintenance();
@@ -50,7 +50,7 @@ impl Services {
         let Some((token, seen)) = report.token.strip_prefix(TOKEN).zip(Observation::of(report)) else { return };
         plan.ended(&Report { token: token.to_owned(), ..report.clone() });
         *operations = operations.saturating_sub(1);
-        seen.record_in(&mut self.machines.own.inventory, seen.outcome(), false);
+        self.machines.record_forced(&seen);
         if seen.outcome() == Outcome::Stopped {
             self.ownership.release_claims(&context!(self, self.last_pass), None, &report.resource);
             self.controller.forget_resource(now, None, &report.resource);
@@ -60,7 +60,7 @@ impl Services {
 
     fn continue_forced_stop(&mut self, now: Duration) {
         let ForcedStop::Running { plan, operations } = &mut self.forced_stop else { return };
-        for mut operation in plan.ready(&inventory::resources(&self.machines.own.inventory)) {
+        for mut operation in plan.ready(&inventory::resources(self.machines.inventory())) {
             operation.token.insert_str(0, TOKEN);
             *operations += usize::from(self.executor.request(now, operation).is_ok());
         }

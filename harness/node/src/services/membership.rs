@@ -139,7 +139,7 @@ impl Services {
             // quorum.
             self.drain_promises(now);
         }
-        self.cancel_announcements(now, left);
+        self.with_machines(now, |it, cx, claims| it.cancel_announcements(cx, claims, left));
         self.with_fencing(now, |it, _, _| it.handle_group(now, joined, left));
         self.ownership.note_departures(left.iter().copied());
         self.with_watchdog(now, Watchdog::update_rivals);
@@ -177,7 +177,7 @@ impl Services {
 
     /// Returns whether the priority has changed.
     pub(super) fn update_priority(&mut self, now: Duration) -> bool {
-        let command = self.detection.update_priority(&context!(self, now), &self.machines.own.inventory);
+        let command = self.detection.update_priority(&context!(self, now), self.machines.inventory());
         command.map(|command| self.outgoing.push(command)).is_some()
     }
 }

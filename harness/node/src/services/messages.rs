@@ -80,7 +80,10 @@ impl Services {
             }
             Ok(Message::Finding(finding)) => self.records.handle_finding(self.config.id, self.config.life, finding),
             Ok(Message::Ownership(message)) => self.receive_ownership(now, from, message),
-            Ok(Message::Migration(message)) => self.receive_migration(now, from, message),
+            Ok(Message::Migration(message)) => {
+                let may_activate = self.watchdog.may_activate(&self.context(now), self.shutdown.is_leaving());
+                self.with_machines(now, |it, cx, claims| it.handle_message(cx, claims, may_activate, from, message));
+            }
             Ok(Message::Watchdogs(message)) => {
                 self.with_watchdog(now, |it, cx| it.handle_message(cx, from, message));
                 self.drain_promises(now);
@@ -125,7 +128,7 @@ impl Services {
                 if let controller::Message::DeleteHistory(deletion) = &message
                     && [Receiver::Node(self.config.id), Receiver::All].contains(&to)
                 {
-                    self.note_refresh(now, deletion);
+                    self.with_machines(now, |it, cx, claims| it.note_refresh(cx, claims, deletion));
                 }
                 self.controller.handle_message(now, from, to, message);
             }

@@ -26,6 +26,7 @@ mod deprecated;
 mod dispatch;
 mod fencing;
 mod forced_stop;
+mod machines;
 mod membership;
 mod messages;
 mod ownership;

@@ -26,15 +26,15 @@ impl Services {
     fn on_ownership(&mut self, now: Duration, output: Output) {
         match output {
             Output::Send(message) => self.send_message(&wire::Message::Ownership(message)),
-            Output::Execute(operation) => self.execute(now, operation),
+            Output::Execute(operation) => self.with_machines(now, |it, cx, claims| it.execute(cx, claims, operation)),
             Output::Refuse(operation, reason) => self.controller.handle_refusal(now, &operation, &reason),
             Output::Drain => _ = self.drain_ownership(now),
             // It names one attribute, so it is never refused.
             Output::Attribute(request) => _ = self.attributes.request(request),
             Output::PlanAgain(reason) => self.controller.plan_again(now, reason),
-            Output::Probe { remote, claimed, refused } => {
-                self.probe_disputed(now, remote.as_deref(), &claimed, &refused)
-            }
+            Output::Probe { remote, claimed, refused } => self.with_machines(now, |it, cx, claims| {
+                it.probe_disputed(cx, claims, remote.as_deref(), &claimed, &refused)
+            }),
             Output::FirstRelease(ids) => {
                 self.releases.note_first_release(ids);
                 self.update_ownership_support();

@@ -2,6 +2,7 @@
 
 use super::Services;
 use crate::agent_writes::describe_superseded;
+use crate::machines::Machines;
 use crate::ownership::Ownership;
 use crate::pacemaker::codec::Group;
 use crate::remote::ToRemote;
@@ -104,8 +105,8 @@ impl Services {
             self.on_fencer(now, output);
         }
         busy |= self.with_fencing(now, |it, cx, _| it.answer_deferred(cx));
-        busy |= self.review_entries(now);
-        busy |= self.review_connections(now);
+        busy |= self.with_machines(now, Machines::review_entries);
+        busy |= self.probe_connections(now);
         busy |= self.update_promises(now);
         busy |= self.plan_delayed_shutdowns(now);
         busy |= self.update_priority(now);
@@ -252,7 +253,7 @@ impl Services {
         }
         if changed.configuration {
             self.supervisor.has_configuration = false;
-            self.machines.needs_review = true;
+            self.machines.note_configuration();
             self.configure_fencer(now);
             self.with_ownership(now, Ownership::configure);
             self.quorum_of_cib(now);
@@ -321,11 +322,11 @@ impl Services {
                 }
             }
             controller::Output::Unregister { remote: Some(remote), resource } => {
-                self.note_deleted_history(now, Some(&remote), &resource);
+                self.with_machines(now, |it, cx, claims| it.note_deleted_history(cx, claims, Some(&remote), &resource));
                 self.send_to_remote(&remote, &ToRemote::Unregister { resource });
             }
             controller::Output::Unregister { remote: None, resource } => {
-                self.note_deleted_history(now, None, &resource);
+                self.with_machines(now, |it, cx, claims| it.note_deleted_history(cx, claims, None, &resource));
                 self.executor.unregister(now, &resource);
             }
             controller::Output::AskAgent { agent, remote: None } => self.describe_here(now, &agent),

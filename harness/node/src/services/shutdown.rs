@@ -135,10 +135,7 @@ impl Services {
             return false;
         }
         // Nor would it stop anything, and a coordinator does not know of unprobed orphans.
-        let inherited: Vec<String> = self.machines.inherited().map(str::to_owned).collect();
-        if inherited.iter().any(|name| {
-            self.state() == State::Starting || !self.ownership.claims().is_configured(&context!(self, now), name)
-        }) {
+        if self.machines.awaits_probes(&context!(self, now), &mut self.ownership.claims()) {
             return false;
         }
         if self.with_watchdog_here(now, Watchdog::allows_shutdown) {

@@ -29,7 +29,7 @@ impl Services {
         input: impl FnOnce(&mut Watchdog, &Context<'_>, Local<'_>) -> T,
     ) -> T {
         let local = Local {
-            inventory: &self.machines.own.inventory,
+            inventory: self.machines.inventory(),
             is_idle: self.machines.is_idle(),
             is_shutting_down: self.shutdown.is_requested(),
             is_leaving: self.shutdown.is_leaving(),

@@ -52,7 +52,7 @@ impl Services {
     /// that is `complete`, anything may be active.
     pub fn supervise(&mut self, inherited: &NodeState, complete: bool) {
         self.supervisor.messages = Some(VecDeque::from([Message::Serving]));
-        self.machines.is_incomplete = !complete;
+        self.machines.set_complete(complete);
         if complete {
             self.note_inheritance_complete();
         }
@@ -102,13 +102,13 @@ impl Services {
         if std::mem::replace(&mut self.supervisor.sent_last, is_last) != is_last {
             return Some(Message::LastOfTwo(is_last));
         }
-        super::poll_change(&mut self.machines.own.inventory).or_else(|| self.supervisor.messages.as_mut()?.pop_front())
+        self.machines.poll_change().or_else(|| self.supervisor.messages.as_mut()?.pop_front())
     }
 
     /// What a node sends itself when it [stays down](ExitReason::StaysDown), before it leaves the ring. The coordinator
     /// would make its plan before the supervisor's first notice arrives.
     pub fn last_notice(&self) -> Option<Notice> {
-        let resources = &inventory::resources(&self.machines.own.inventory);
+        let resources = &inventory::resources(self.machines.inventory());
         let needed = !resources.is_empty() && !self.is_beside_pacemaker();
         needed.then(|| Notice::of_node(self.config.id, self.config.life, resources))
     }
