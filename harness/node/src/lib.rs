@@ -58,6 +58,7 @@ mod fencing;
 pub mod hex;
 mod inventory;
 pub mod journal;
+mod link;
 mod machines;
 mod membership;
 mod metadata_runs;
@@ -77,6 +78,7 @@ mod ring;
 pub mod risks;
 mod schedule;
 mod services;
+mod shutdown;
 
 mod storage;
 pub mod supervisor;

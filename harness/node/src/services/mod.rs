@@ -25,7 +25,9 @@ mod connections;
 mod deprecated;
 mod dispatch;
 mod fencing;
-mod forced_stop;
+mod shutdown;
+mod supervisor;
+
 mod machines;
 mod membership;
 mod messages;
@@ -39,7 +41,6 @@ mod watchdog;
 mod native_agents;
 pub(crate) mod outputs;
 pub(crate) mod routing;
-mod shutdown;
 
 pub(crate) mod work;
 
@@ -48,6 +49,7 @@ use crate::context::Context;
 use crate::detection::Detection;
 use crate::fencing::Fencing;
 use crate::journal::cib_changes::News;
+use crate::link::Link;
 use crate::machines::Machines;
 use crate::membership::Membership;
 use crate::metadata_runs::MetadataRuns;
@@ -60,8 +62,9 @@ use crate::records::Records;
 use crate::request::{OWN_CLIENT, Requests};
 use crate::schedule::Planning;
 use crate::schedule::saved_inputs::Inputs;
+use crate::shutdown::{ForcedStop, Shutdown};
 use crate::storage::durable::Storage;
-use crate::supervisor::{Link, Notices};
+use crate::supervisor::Notices;
 use crate::watchdog::Watchdog;
 use crate::{Event, EventOr, NodeConfig, NodeEvent, Output, SavedInput, Wish, Work};
 use agents::executor::{self, Executor, KillScope};
@@ -124,8 +127,8 @@ pub struct Services {
     pub(crate) pacemaker_remote: bool,
 
     pub(crate) ending: Option<u8>,
-    pub(crate) shutdown: shutdown::Shutdown,
-    pub(crate) forced_stop: forced_stop::ForcedStop,
+    pub(crate) shutdown: Shutdown,
+    pub(crate) forced_stop: ForcedStop,
     /// The earliest deadline, as of the last iteration.
     pub(crate) wake: Option<Duration>,
     /// The number of iterations.
@@ -141,7 +144,7 @@ pub struct Services {
 
     pub(crate) watchdog: Watchdog,
     pub(crate) machines: Machines,
-    pub(crate) supervisor: Link,
+    pub(crate) link: Link,
     pub(crate) ownership: Ownership,
     /// What supervisors say may be active on their machines.
     pub(crate) notices: Notices,
@@ -155,8 +158,6 @@ pub struct Services {
     pub(crate) records: Records,
     pub(crate) outputs: VecDeque<EventOr<Output>>,
 
-    /// Whether other programs [need the ring](Services::keep_ring) after the resources have stopped.
-    pub(crate) keeps_ring: bool,
     pub(crate) storage: Storage,
     pub(crate) problems: Problems,
     /// Whether the driver does long computations.
@@ -239,7 +240,7 @@ impl Services {
 
             watchdog: Watchdog::new(config.id, promises.clone().unwrap_or_default()),
             machines: Machines::default(),
-            supervisor: Link::default(),
+            link: Link::default(),
             ownership: Ownership::new(config.id, config.seed),
             notices: Notices::default(),
             releases,
@@ -249,7 +250,6 @@ impl Services {
             records: Records::default(),
             outputs: VecDeque::new(),
 
-            keeps_ring: false,
             storage: Storage::default(),
             problems: Problems::default(),
             offloads_work: false,
@@ -293,7 +293,7 @@ impl Services {
         } else if run.0 > 1 << 63 {
             self.fencer.handle_exit(now, run, exit);
         } else {
-            self.supervisor.exited(run);
+            self.link.exited(run);
             self.executor.handle_exit(now, run, exit);
         }
     }

@@ -252,7 +252,7 @@ impl Services {
             news.note_change(&context!(self, now), &changed, trusted, |node| self.connections.contains(node));
         }
         if changed.configuration {
-            self.supervisor.has_configuration = false;
+            self.link.note_configuration();
             self.machines.note_configuration();
             self.configure_fencer(now);
             self.with_ownership(now, Ownership::configure);

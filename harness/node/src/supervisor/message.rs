@@ -1,6 +1,8 @@
 //! What a node tells its supervisor. Both run the same release, but [recorded](Message::is_recorded) messages are a
 //! stored format.
 
+use crate::cib::configuration_of;
+use crate::context::Context;
 use crate::inventory::{Inventory, Resource};
 use agents::standard::RunId;
 use serde::{Deserialize, Serialize};
@@ -75,10 +77,10 @@ impl Message {
 pub struct NodeState {
     pub(super) serving: bool,
     pub(super) joined: bool,
-    pub(super) watchdog_fencing: bool,
-    pub(super) is_last_of_two: bool,
+    pub(crate) watchdog_fencing: bool,
+    pub(crate) is_last_of_two: bool,
     pub(super) configuration: Option<Configuration>,
-    pub(super) resources: BTreeMap<String, Resource>,
+    pub(crate) resources: BTreeMap<String, Resource>,
     /// Process id and timeout of each agent.
     pub(super) agents: BTreeMap<RunId, (u32, u64)>,
     pub(super) exit_reason: Option<ExitReason>,
@@ -132,4 +134,16 @@ pub(crate) fn poll_change(inventory: &mut Inventory) -> Option<Message> {
         (name, Some(entry)) => Message::Active(name.to_string(), Resource::of(entry)),
         (name, None) => Message::Inactive(name.to_string()),
     })
+}
+
+impl Configuration {
+    pub(crate) fn of(cx: &Context<'_>) -> Configuration {
+        Configuration {
+            id: cx.config.id,
+            name: cx.config.name.clone(),
+            cib: configuration_of(cx.cib()).write(),
+            utc_offset: cx.utc_offset,
+            beside_pacemaker: cx.is_beside_pacemaker(),
+        }
+    }
 }

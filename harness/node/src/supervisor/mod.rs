@@ -7,7 +7,6 @@
 //! [`Supervisor`] makes these decisions without I/O, from the [`Message`]s of its node. A machine and the simulator
 //! both carry them out.
 
-mod link;
 mod machine;
 mod message;
 mod notice;
@@ -16,11 +15,15 @@ mod stop;
 mod tests;
 
 pub use crate::inventory::Resource;
-pub(crate) use link::Link;
-pub use link::changes_resource;
+
 pub use machine::{Output, Supervisor};
 pub use message::{Configuration, ExitReason, Message, NodeState};
 pub(crate) use message::{STAY_DOWN, poll_change};
 pub use notice::Notice;
 pub(crate) use notice::Notices;
 pub(crate) use stop::StopPlan;
+
+/// Whether a run may change the role of a resource.
+pub fn changes_resource(call: &agents::standard::Call) -> bool {
+    call.changes_resource()
+}

@@ -46,7 +46,7 @@ impl Notice {
         Notice { node, sender: sender.max(NODE + 1), sequence, busy: false, resources }
     }
 
-    pub(super) fn of_node(node: u32, incarnation: u32, resources: &BTreeMap<String, Resource>) -> Notice {
+    pub(crate) fn of_node(node: u32, incarnation: u32, resources: &BTreeMap<String, Resource>) -> Notice {
         Notice { sender: NODE, ..Notice::new(node, NODE, incarnation.into(), resources) }
     }
 
