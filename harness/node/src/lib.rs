@@ -69,6 +69,7 @@ mod ownership;
 mod pacemaker;
 #[doc(hidden)]
 pub mod peers;
+mod planning;
 mod problems;
 mod records;
 mod remote;
@@ -79,6 +80,7 @@ pub mod risks;
 mod schedule;
 mod services;
 mod shutdown;
+mod work;
 
 mod storage;
 pub mod supervisor;
@@ -113,13 +115,13 @@ pub use ring::{Parcel, RingMember, RingOutput, Wish};
 pub use schedule::Plan;
 pub use schedule::saved_inputs::{InputPlace, SavedInput, Series};
 pub use services::outputs::{Output, ServicesOutput};
-pub use services::work::{Done, Snapshot, Work};
 pub use services::{Services, Status};
 #[doc(hidden)]
 pub use storage::starting_cib;
 pub use storage::{Persist, Stored};
 pub use wire::decode_cache::Readings;
 pub use wire::records::{RecordPart, RecordQuestion};
+pub use work::{Done, Snapshot, Work};
 
 // Internals of the remote protocol, for `harness-drive` and the fuzz targets.
 #[doc(hidden)]

@@ -192,7 +192,7 @@ fn new_list(now: Duration, node: &Node, change: MemberChange) -> Result<List, Re
             members.retain(|(_, other, _)| !other.eq_ignore_ascii_case(&name));
             services.check_down(now, &name).map_err(RequestError::NotNow)?;
             // It may have run before its entry was stored. The coordinator adds one, and fences it.
-            let is_unseen = services.planning.unseen.iter().any(|&id| services.name_of(id) == name);
+            let is_unseen = services.planning.unseen().iter().any(|&id| services.name_of(id) == name);
             if !services.last_context().has_coordinator() || (is_unseen && !is_configured(node, &name)) {
                 return Err(RequestError::NotNow(format!(
                     "the cluster is starting, and has yet to account for {name}"

@@ -4,17 +4,14 @@
 //! leave, but only after their own resources have stopped: another node may join meanwhile.
 
 use super::{PlanError, prepare_and_plan};
-use crate::Services;
 use crate::membership::Quorum;
 use cib_core::cib::pairs;
 use cib_core::xml::Document;
-use policy_core::coordinator::controller::{ScheduleRequest, State};
-use policy_core::scheduler::graph::CompactGraph;
+use policy_core::coordinator::controller::ScheduleRequest;
 use policy_core::scheduler::model::{
     ActionFlags, Model, NodeFlags, NodeIx, QuorumPolicy, ResourceFlags, ResourceIx, Task,
 };
 use policy_core::{Options, PlanContext, TransitionPlan};
-use std::time::Duration;
 
 /// What follows from the shutdowns of a plan.
 #[derive(Default)]
@@ -74,25 +71,4 @@ fn warning(m: &Model, leaving: &[NodeIx], staying: &[NodeIx]) -> Option<String> 
             names(staying)
         )
     })
-}
-
-impl Services {
-    /// Removes the shutdowns from the graph of the last plan, if that leaves them to the next one. Only other shutdowns
-    /// wait for them.
-    pub(super) fn delay_shutdowns(&self, graph: &mut CompactGraph) {
-        if self.planning.shutdowns_delayed_at.is_some() {
-            graph.steps.retain(|step| step.action.element.operation != "do_shutdown");
-        }
-    }
-
-    /// Asks for that next plan once the transition has had an effect, and has ended. Returns whether it has.
-    pub(crate) fn plan_delayed_shutdowns(&mut self, now: Duration) -> bool {
-        let is_due =
-            self.planning.shutdowns_delayed_at.is_some_and(|at| at != self.cib_changes) && self.state() == State::Idle;
-        if is_due {
-            self.planning.shutdowns_delayed_at = None;
-            self.controller.plan_again(now, "Leaving nodes are idle");
-        }
-        is_due
-    }
 }

@@ -3,8 +3,7 @@
 //! Each document that the scheduler was given goes into one of three series of files, so that a thousand harmless ones
 //! do not push out the one that led to a fencing. `crm history transition` computes the plan from it again.
 
-use crate::Services;
-use crate::schedule::Plan;
+use crate::Plan;
 use cib_core::xml::Document;
 use policy_core::PlanContext;
 use policy_core::coordinator::controller::ControllerOptions;
@@ -131,6 +130,20 @@ pub(crate) struct Inputs {
 }
 
 impl Inputs {
+    pub(crate) fn new(directory: &str, ending: &str, next: BTreeMap<Series, u32>) -> Self {
+        Inputs { around: (directory.to_owned(), ending.to_owned()), next }
+    }
+
+    /// The input of a plan with its file name for the log; `None` if its series is not kept.
+    pub(crate) fn save(&mut self, plan: &Plan) -> Option<(SavedInput, String)> {
+        let (number, next) = self.place(plan.series, &plan.input, u64::try_from(plan.clock).unwrap_or(0))?;
+        let mut document = plan.input.clone();
+        document.set_attr(document.root(), "execution-date", &plan.clock.to_string());
+        let saved = SavedInput { series: plan.series, number, next, transition: plan.number, document };
+        let source = format!("{}{}{}", self.around.0, saved.name(), self.around.1);
+        Some((saved, source))
+    }
+
     /// The number of an input in its series, and the number after it; `None` if this series is not kept.
     fn place(&mut self, series: Series, document: &Document, epoch: u64) -> Option<(u32, u32)> {
         let limit = ControllerOptions::value(document, epoch, series.limit());
@@ -143,34 +156,6 @@ impl Inputs {
         let number = within(*next);
         *next = within(number.wrapping_add(1));
         Some((number, *next))
-    }
-}
-
-impl Services {
-    /// Makes [`Services::poll`] give the scheduler's inputs. `next` has the number with which each series continues.
-    /// The log names files as `directory`, the name, and `ending`.
-    pub fn keep_inputs(&mut self, directory: &str, ending: &str, next: impl IntoIterator<Item = (Series, u32)>) {
-        self.inputs =
-            Some(Inputs { around: (directory.to_owned(), ending.to_owned()), next: next.into_iter().collect() });
-    }
-
-    /// Keeps the input of a plan. Returns the file name for the log.
-    pub(crate) fn save_input(&mut self, plan: &Plan) -> Option<String> {
-        // The directory is Pacemaker's, which may be started again.
-        if self.awaits_pacemaker() {
-            return None;
-        }
-        let inputs = self.inputs.as_mut()?;
-        let clock = plan.clock;
-        let Some((number, next)) = inputs.place(plan.series, &plan.input, u64::try_from(clock).unwrap_or(0)) else {
-            return Some("unknown".to_owned());
-        };
-        let mut document = plan.input.clone();
-        document.set_attr(document.root(), "execution-date", &clock.to_string());
-        let saved = SavedInput { series: plan.series, number, next, transition: plan.number, document };
-        let source = format!("{}{}{}", inputs.around.0, saved.name(), inputs.around.1);
-        self.saved.push_back(saved);
-        Some(source)
     }
 }
 

@@ -31,7 +31,7 @@ impl Services {
     /// The next input to be kept.
     #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::SaveInput`")]
     pub fn poll_input(&mut self) -> Option<SavedInput> {
-        self.saved.pop_front()
+        self.planning.poll_input()
     }
 
     /// The next output. None of them are datagrams.

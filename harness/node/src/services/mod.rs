@@ -25,6 +25,7 @@ mod connections;
 mod deprecated;
 mod dispatch;
 mod fencing;
+mod planning;
 mod shutdown;
 mod supervisor;
 
@@ -42,8 +43,6 @@ mod native_agents;
 pub(crate) mod outputs;
 pub(crate) mod routing;
 
-pub(crate) mod work;
-
 use crate::connections::Connections;
 use crate::context::Context;
 use crate::detection::Detection;
@@ -57,16 +56,14 @@ use crate::outbox::Outbox;
 use crate::outgoing::Outgoing;
 use crate::ownership::Ownership;
 use crate::peers::{Neighbours, Peers};
+use crate::planning::Planning;
 use crate::problems::Problems;
 use crate::records::Records;
 use crate::request::{OWN_CLIENT, Requests};
-use crate::schedule::Planning;
-use crate::schedule::saved_inputs::Inputs;
 use crate::shutdown::{ForcedStop, Shutdown};
 use crate::storage::durable::Storage;
-use crate::supervisor::Notices;
 use crate::watchdog::Watchdog;
-use crate::{Event, EventOr, NodeConfig, NodeEvent, Output, SavedInput, Wish, Work};
+use crate::{Event, EventOr, NodeConfig, NodeEvent, Output, Wish, Work};
 use agents::executor::{self, Executor, KillScope};
 use agents::fencer::{self, Fencer};
 use agents::standard::{Exit, RunId};
@@ -135,9 +132,7 @@ pub struct Services {
     pub(crate) iterations: u64,
 
     pub(crate) planning: Planning,
-    /// The inputs of plans that wait for the driver, if they are kept.
-    pub(crate) inputs: Option<Inputs>,
-    pub(crate) saved: VecDeque<SavedInput>,
+
     /// Events derived from CIB changes, if the driver has enabled them.
     pub(crate) news: Option<News>,
     pub(crate) alert_sentences: crate::journal::AlertSentences,
@@ -146,8 +141,7 @@ pub struct Services {
     pub(crate) machines: Machines,
     pub(crate) link: Link,
     pub(crate) ownership: Ownership,
-    /// What supervisors say may be active on their machines.
-    pub(crate) notices: Notices,
+
     /// The releases of the members, and the message formats they understand.
     pub(crate) releases: crate::upgrade::Members,
     /// Set while it is in Pacemaker's groups.
@@ -232,9 +226,8 @@ impl Services {
             wake: None,
             iterations: 0,
 
-            planning: Planning::default(),
-            inputs: None,
-            saved: VecDeque::new(),
+            planning: Planning::new(&config),
+
             news: None,
             alert_sentences: Default::default(),
 
@@ -242,7 +235,7 @@ impl Services {
             machines: Machines::default(),
             link: Link::default(),
             ownership: Ownership::new(config.id, config.seed),
-            notices: Notices::default(),
+
             releases,
             peers: None,
             neighbours: Neighbours::default(),
@@ -265,7 +258,7 @@ impl Services {
 
         services.fencer.set_node_ids(services.names().clone());
         services.controller.set_nodes(services.config.whole_cluster());
-        services.planning.unseen = services.config.whole_cluster();
+
         services.replica.set_voters(services.config.voters());
         promises.err().into_iter().for_each(|error| services.call_attention(error));
         for finding in findings {
@@ -324,9 +317,11 @@ impl Services {
             self.with_storage(now, Storage::handle_timeout);
         }
         self.take_peers_timeout(now);
-        self.expire_notices(now);
+        self.with_planning(now, |it, _, _| it.expire_notices(now));
         self.take_ownership_timeout(now);
-        self.take_planning_timeout(now);
+        if let Some(request) = self.planning.poll_delayed(now) {
+            self.schedule(now, request);
+        }
         for (run, agent) in self.runs.late(now) {
             self.output(Output::Kill { run, scope: KillScope::Group });
             self.controller.handle_agent(now, agent, None);
@@ -371,7 +366,6 @@ impl Services {
             self.fencer.poll_timeout(),
             self.fencing.poll_timeout(),
             self.runs.poll_timeout(),
-            self.notices.poll_timeout(),
             self.ownership.poll_timeout(),
             self.storage.poll_timeout(),
             self.peers.as_deref().and_then(Peers::poll_timeout),

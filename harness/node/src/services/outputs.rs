@@ -109,7 +109,7 @@ impl Services {
             .poll_supervisor()
             .map(ServicesOutput::Supervisor)
             .or_else(|| self.next_ring_command().map(ServicesOutput::Ring))
-            .or_else(|| self.saved.pop_front().map(ServicesOutput::SaveInput))
+            .or_else(|| self.planning.poll_input().map(ServicesOutput::SaveInput))
             .or_else(|| self.next_fencing().map(|(number, reply)| ServicesOutput::Fencing(number, reply)))
             .or_else(|| self.records.poll_found().map(record));
         if next.is_none()

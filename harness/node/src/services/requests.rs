@@ -3,8 +3,8 @@
 use super::Services;
 use crate::context::Context;
 use crate::request::{Command, Output, Request, Requests, Session, Writer};
-use crate::services::work::Task;
 use crate::watchdog::Watchdog;
+use crate::work::Task;
 use crate::{Asker, RequestError, Sight};
 use agents::fencer;
 use cib_core::replica::Replica;
@@ -49,7 +49,7 @@ impl Services {
         caller: &Asker,
         act: impl FnOnce(&mut Session<'_>) -> Result<(), RequestError>,
     ) -> Result<(), RequestError> {
-        let unseen = &self.planning.unseen;
+        let unseen = self.planning.unseen();
         let mut session =
             Session::new(self.context(now), caller, &self.requests, &self.ownership, unseen, self.offloads_work);
         let result = act(&mut session);

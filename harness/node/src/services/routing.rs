@@ -108,7 +108,7 @@ impl Services {
         busy |= self.with_machines(now, Machines::review_entries);
         busy |= self.probe_connections(now);
         busy |= self.update_promises(now);
-        busy |= self.plan_delayed_shutdowns(now);
+        busy |= self.with_planning(now, |it, cx, _| it.plan_delayed_shutdowns(cx));
         busy |= self.update_priority(now);
         busy | self.advance_shutdown(now)
     }
@@ -276,7 +276,7 @@ impl Services {
     /// All copies are equal: parts that waited for that continue.
     fn synchronized(&mut self, now: Duration) {
         self.forget_pacemaker();
-        self.trust_running_cluster();
+        self.planning.trust_running_cluster(&context!(self, now));
         self.with_watchdog(now, Watchdog::review);
         if let Some(call) = self.syncing.take() {
             self.controller.handle_synced(now, call, true);

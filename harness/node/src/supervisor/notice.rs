@@ -4,7 +4,7 @@
 //! not. It can only delay actions, and only until its lease ends.
 
 use super::Resource;
-use crate::Services;
+use crate::context::Context;
 use policy_core::scheduler::graph::{Action, CompactGraph};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -86,8 +86,38 @@ impl Notices {
         self.valid.values().map(|(_, until)| *until).min()
     }
 
+    /// Drops the notices whose leases have ended. Returns whether there were any.
+    pub(crate) fn expire(&mut self, now: Duration) -> bool {
+        let before = self.valid.len();
+        self.valid.retain(|_, (_, until)| *until > now);
+        self.valid.len() < before
+    }
+
+    /// Whether the last plan has left something out.
+    pub(crate) fn are_awaited(&self) -> bool {
+        !self.awaited.is_empty()
+    }
+
+    /// Removes the actions that must wait for a supervisor from a plan. Returns the nodes that it newly waits for.
+    pub(crate) fn delay_actions(&mut self, cx: &Context<'_>, graph: &mut CompactGraph) -> Vec<u32> {
+        let before = std::mem::take(&mut self.awaited);
+        if self.valid.is_empty() {
+            return Vec::new();
+        }
+        let (fencing, mut delayed) = (cx.is_fencing_enabled(), Vec::new());
+        for (notice, _) in self.valid.values() {
+            for step in graph.steps.iter().filter(|step| notice.delays(&step.action, fencing)) {
+                delayed.push(step.action.element.id);
+                self.awaited.insert(notice.node);
+            }
+        }
+        // Actions ordered after a delayed one must wait too. They are planned again when the notice changes or expires.
+        remove_with_dependents(graph, delayed);
+        self.awaited.difference(&before).copied().collect()
+    }
+
     /// Returns whether the notice differs from the sender's previous one.
-    pub(super) fn take(&mut self, now: Duration, notice: Notice) -> bool {
+    pub(crate) fn take(&mut self, now: Duration, notice: Notice) -> bool {
         let key = (notice.node, notice.sender);
         // A reordered or replayed notice must neither replace a newer one nor renew its lease.
         if self.seen.get(&key).is_some_and(|last| *last >= notice.sequence) {
@@ -106,53 +136,6 @@ impl Notices {
         let is_new = !self.valid.get(&key).is_some_and(same);
         self.valid.insert(key, (notice, now + LEASE));
         is_new
-    }
-}
-
-impl Services {
-    /// Handles a notice of a supervisor. The driver has checked that it comes from this cluster.
-    pub fn handle_notice(&mut self, now: Duration, notice: Notice) {
-        if self.notices.take(now, notice) {
-            self.plan_delayed_actions(now);
-        }
-        self.pump(now);
-    }
-
-    pub(crate) fn expire_notices(&mut self, now: Duration) {
-        if self.notices.poll_timeout().is_some_and(|at| at <= now) {
-            self.notices.valid.retain(|_, (_, until)| *until > now);
-            self.plan_delayed_actions(now);
-        }
-    }
-
-    fn plan_delayed_actions(&mut self, now: Duration) {
-        if !self.notices.awaited.is_empty() {
-            self.controller.plan_again(now, "Resources of a lost node have changed");
-        }
-    }
-
-    /// Removes the actions that must wait for a supervisor from a plan.
-    pub(crate) fn wait_for_supervisors(&mut self, graph: &mut CompactGraph) {
-        let before = std::mem::take(&mut self.notices.awaited);
-        if self.notices.valid.is_empty() {
-            return;
-        }
-        let (fencing, mut delayed) = (self.last_context().is_fencing_enabled(), Vec::new());
-        for (notice, _) in self.notices.valid.values() {
-            for step in graph.steps.iter().filter(|step| notice.delays(&step.action, fencing)) {
-                delayed.push(step.action.element.id);
-                self.notices.awaited.insert(notice.node);
-            }
-        }
-        // Actions ordered after a delayed one must wait too. They are planned again when the notice changes or expires.
-        remove_with_dependents(graph, delayed);
-        let new: Vec<String> = self.notices.awaited.difference(&before).map(|&id| self.name_of(id)).collect();
-        for name in new {
-            self.call_attention(format!(
-                "the supervisor on {name} reports that resources may still be active there: \
-                 their recovery waits until they have stopped, or the node is back"
-            ));
-        }
     }
 }
 

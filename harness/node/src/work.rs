@@ -1,20 +1,18 @@
 //! Long computations on a snapshot. A driver can run them in another thread while everything else continues.
 
-use super::Services;
 use crate::membership::Quorum;
-use crate::schedule::{PlanError, plan};
-use crate::{Output, Plan, Reply};
+use crate::schedule::{PlanError, plan, prepare_and_plan};
+use crate::{Plan, Reply};
 use cib_core::cib::{Cib, Code, Request};
 use cib_core::xml::Document;
 use policy_core::coordinator::controller::ScheduleRequest;
 use policy_core::scheduler::graph::Action;
 use policy_core::{Options, PlanContext};
 use std::sync::Arc;
-use std::time::Duration;
 
 /// A computation that can run in any thread.
 #[derive(Clone, Debug)]
-pub struct Work(Task);
+pub struct Work(pub(crate) Task);
 
 #[derive(Clone, Debug)]
 #[expect(clippy::large_enum_variant, reason = "few at a time, and their documents are far larger")]
@@ -33,11 +31,11 @@ pub(crate) enum Task {
 
 /// The result of a [`Work`].
 #[derive(Debug)]
-pub struct Done(Outcome);
+pub struct Done(pub(crate) Outcome);
 
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "few at a time")]
-enum Outcome {
+pub(crate) enum Outcome {
     Schedule { request: Box<ScheduleRequest>, plan: Box<Result<Plan, PlanError>> },
     Query { number: u64, reply: Reply },
 }
@@ -107,31 +105,24 @@ pub struct Snapshot {
     pub(crate) options: Options,
 }
 
-impl Services {
-    /// From now on the driver does long computations, which it gets from [`Services::poll`].
-    pub fn lend_work(&mut self) {
-        self.offloads_work = true;
+impl Snapshot {
+    /// The digest of the node's copy of the CIB, as [`cib_digest`](crate::Services::cib_digest).
+    pub fn cib_digest(&self) -> String {
+        self.stored.digest()
     }
 
-    /// Handles the result of a computation.
-    pub fn handle_done(&mut self, now: Duration, done: Done) {
-        self.take_done(now, done);
-        self.pump(now);
-    }
-
-    pub(crate) fn offload(&mut self, now: Duration, task: Task) {
-        let work = Work(task);
-        if self.offloads_work {
-            self.work.push_back(work);
-        } else {
-            self.take_done(now, work.perform());
-        }
-    }
-
-    fn take_done(&mut self, now: Duration, done: Done) {
-        match done.0 {
-            Outcome::Query { number, reply } => self.output(Output::Reply { number, reply }),
-            Outcome::Schedule { request, plan } => self.planned(now, &request, *plan),
-        }
+    /// The actions that the scheduler would order, as operation keys with nodes; empty if the cluster is as configured.
+    pub fn wanted(self) -> Vec<String> {
+        let stored = Arc::unwrap_or_clone(self.stored).into_document();
+        let mut context = PlanContext::default();
+        context.newcomers = self.newcomers;
+        let Ok((input, plan)) = prepare_and_plan(stored, &self.request, &context, &self.options) else {
+            return vec!["another configuration".to_owned()];
+        };
+        let planned = plan.outstanding(&input).into_iter().map(|action| match &action.node {
+            Some(node) => format!("{} on {}", action.key, node.name),
+            None => action.key.clone(),
+        });
+        planned.chain(plan.pending.iter().cloned()).collect()
     }
 }
