@@ -12,23 +12,105 @@ mod tests;
 mod unsupported;
 
 pub use crate::pacemaker::codec;
-pub(crate) use negotiation::Neighbours;
 
-use crate::pacemaker::codec::{Asked, Codec, Group, Heard, Scene, Tool};
-use crate::request::{Permissions, Writer};
+use crate::context::Context;
+use crate::fencing::Fencing;
+use crate::outbox::Outbox;
+use crate::pacemaker::codec::{Asked, Client, Codec, Group, Heard, Scene, Tool};
+use crate::request::Permissions;
 use crate::wire::{Envelope, Unread};
-use crate::{Asker, Event, Parcel, Services, Wish};
+use crate::{Asker, Event, Parcel, Wish};
+use agents::fencer::Fencer;
 use bytes::Bytes;
 use cib_core::cib::peer::Release;
+use cib_core::cib::{Code, Request};
+use cib_core::xml::Document;
 use policy_core::coordinator::attributes;
-use policy_core::coordinator::controller::{self, CibWrite, FeatureSet, NodeId, Receiver};
+use policy_core::coordinator::controller::{self, CibWrite, FeatureSet, NodeId};
 use std::time::Duration;
 use totem_core::groups::Address;
 use totem_core::member::GroupChange;
 
+/// What a node knows of Pacemaker's nodes in its ring, and its side of their protocol.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Peers {
+    /// Set while it is in Pacemaker's groups.
+    joined: Option<Box<Joined>>,
+    neighbours: negotiation::Neighbours,
+    /// Whether the driver can connect to `pacemaker-remoted`.
+    pacemaker_remote: bool,
+    outbox: Outbox<Output>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) enum Output {
+    Ring(Wish),
+    /// End the node with this code.
+    Exit(u8),
+    /// Replace the cores with new ones that have seen no group, and call [`Peers::join_groups`].
+    Switch,
+    /// The cores have to behave like this release, and claim this feature set.
+    Imitate(Release, FeatureSet),
+    /// Drain the cores before the outputs that follow, so that their messages go first.
+    Drain,
+    /// Pass this to [`Peers::resume`].
+    Resume(Step),
+    /// A message for one of the cores.
+    Receive(NodeId, Envelope),
+    Unreadable(NodeId, Unread),
+    /// A tool on that node has a request for the controller.
+    Order(NodeId, controller::Message),
+    /// The controller's synchronisation with this number has succeeded or failed.
+    Synced(u64, bool),
+    RestartJoin,
+    Write(CibWrite),
+    /// Apply this request of a member to the CIB, and call [`Peers::handle_applied`].
+    Apply(NodeId, Client, Box<Request>),
+    /// The result of this node's request with this call id.
+    Answer(i32, Result<(), Code>),
+    /// A member has sent its copy. With a document, it replaces this node's.
+    Copy(NodeId, Option<Box<Document>>),
+    /// Write all attributes again, if this node is their writer.
+    RewriteAttributes,
+    ElectAttributeWriter,
+    SyncFencing,
+    FencersChanged,
+    AttributeManagersChanged {
+        joined: Vec<NodeId>,
+        left: Vec<NodeId>,
+    },
+    ControllersChanged {
+        group: Vec<NodeId>,
+        joined: Vec<NodeId>,
+        left: Vec<NodeId>,
+    },
+}
+
+/// The rest of an input, which has to see the effects of the outputs before it.
+#[derive(Clone, Debug)]
+pub(crate) struct Step(Pending);
+
+#[derive(Clone, Debug)]
+enum Pending {
+    Heard(Group, NodeId, Result<Heard, codec::Unreadable>),
+    AnswerTool { tool: Tool, allowed: bool },
+    PingFencer(NodeId),
+    AnnounceJoin,
+    AskForCopy(replication::PendingSync),
+}
+
+/// What a message of Pacemaker is judged by, beside the context.
+#[derive(Clone, Copy)]
+pub(crate) struct Standing<'a> {
+    pub(crate) fencing: &'a Fencing,
+    pub(crate) fencer: &'a Fencer,
+    /// The exit code, if the node is about to end.
+    pub(crate) ending: Option<u8>,
+}
+
 /// The state of a node while it is in Pacemaker's groups.
 #[derive(Clone, Debug)]
-pub(crate) struct Peers {
+struct Joined {
     codec: Codec,
     /// The processes in each group.
     processes: [Vec<Address>; 4],
@@ -40,7 +122,7 @@ pub(crate) struct Peers {
     unsupported: Vec<String>,
 }
 
-impl Peers {
+impl Joined {
     fn nodes(&self, group: Group) -> Vec<NodeId> {
         let mut nodes: Vec<NodeId> = self.processes[group as usize].iter().map(|process| process.node.0).collect();
         nodes.sort();
@@ -61,81 +143,117 @@ impl Peers {
         let others = |nodes: Vec<NodeId>| nodes.into_iter().filter(|node| !staying.contains(node)).collect();
         (others(before), others(self.nodes(group)))
     }
-
-    pub(crate) fn poll_timeout(&self) -> Option<Duration> {
-        self.replication.poll_timeout()
-    }
 }
 
-impl Services {
-    /// Whether this node speaks Pacemaker's protocol: since it has met one of its nodes, and until the upgrade is
-    /// confirmed.
-    pub fn is_beside_pacemaker(&self) -> bool {
-        self.replica.is_beside_pacemaker()
+impl Peers {
+    pub(crate) fn outbox(&mut self) -> &mut Outbox<Output> {
+        &mut self.outbox
+    }
+
+    pub(crate) fn poll_timeout(&self) -> Option<Duration> {
+        self.joined.as_ref()?.replication.poll_timeout()
+    }
+
+    fn continue_with(&mut self, pending: Pending) {
+        self.outbox.push(Output::Resume(Step(pending)));
+    }
+
+    pub(crate) fn resume(&mut self, cx: &Context<'_>, standing: Standing<'_>, Step(pending): Step) {
+        match pending {
+            Pending::Heard(group, from, heard) => self.handle_heard(cx, standing, group, from, heard),
+            Pending::AnswerTool { tool, allowed } => {
+                let answer = |codec: &mut Codec, scene: Scene<'_>| codec.answer_tool(&tool, cx.state(), allowed, scene);
+                if let Some(answer) = self.with_codec(cx, answer) {
+                    self.send_to(Group::Controllers, answer);
+                }
+            }
+            Pending::PingFencer(id) => self.ping_fencer(cx, id),
+            Pending::AnnounceJoin => self.announce_join(cx),
+            Pending::AskForCopy(pending_sync) => self.ask_for_copy(cx, pending_sync),
+        }
     }
 
     /// Calls the codec; `None` if this node is not in Pacemaker's groups.
-    fn with_codec<T>(&mut self, now: Duration, call: impl FnOnce(&mut Codec, Scene<'_>) -> T) -> Option<T> {
+    fn with_codec<T>(&mut self, cx: &Context<'_>, call: impl FnOnce(&mut Codec, Scene<'_>) -> T) -> Option<T> {
         let scene = Scene {
-            names: self.membership.names(),
-            cib: self.replica.cib().document(),
-            clock: (self.config.epoch + now).as_secs(),
-            is_writer: self.attributes.is_writer(),
+            names: cx.names(),
+            cib: cx.cib(),
+            clock: cx.calendar().as_secs(),
+            is_writer: cx.attributes.is_writer(),
         };
-        Some(call(&mut self.peers.as_mut()?.codec, scene))
+        Some(call(&mut self.joined.as_mut()?.codec, scene))
     }
 
     fn send_to(&mut self, group: Group, payload: Bytes) {
-        self.outgoing.push(Wish::Send(Parcel::for_peers(group, payload)));
+        self.outbox.push(Output::Ring(Wish::Send(Parcel::for_peers(group, payload))));
     }
 
     /// Sends a message of one of the components.
-    pub(crate) fn send_to_peers(&mut self, now: Duration, envelope: &Envelope) {
+    pub(crate) fn send(&mut self, cx: &Context<'_>, envelope: &Envelope) {
         match envelope {
             // Pacemaker's managers leave it to the controllers to clean the CIB.
             Envelope::Attributes(attributes::Message::Request(attributes::Request::PeerRemove { node, .. })) => {
-                self.erase_attributes(now, node);
+                self.erase_attributes(node);
             }
             Envelope::Attributes(attributes::Message::Request(attributes::Request::Refresh)) => {
-                self.rewrite_attributes(now)
+                self.outbox.push(Output::RewriteAttributes)
             }
             _ => {}
         }
-        if let Some((group, messages)) = self.with_codec(now, |codec, scene| codec.encode(envelope, scene)) {
+        if let Some((group, messages)) = self.with_codec(cx, |codec, scene| codec.encode(envelope, scene)) {
             messages.into_iter().for_each(|message| self.send_to(group, message));
         }
     }
 
-    fn erase_attributes(&mut self, now: Duration, node: &str) {
+    fn erase_attributes(&mut self, node: &str) {
         let xpath = format!("/cib/status/node_state[@uname='{node}']/transient_attributes");
-        self.write_cib(now, Writer::Nobody, &[CibWrite::Delete { xpath }]);
-    }
-
-    /// Has this node write all attributes again, if it is their writer.
-    fn rewrite_attributes(&mut self, now: Duration) {
-        self.attributes.handle_message(now, self.config.id, attributes::Message::Request(attributes::Request::Refresh));
+        self.outbox.push(Output::Write(CibWrite::Delete { xpath }));
     }
 
     /// Handles a message of one of Pacemaker's groups.
-    pub(crate) fn receive_from_peer(&mut self, now: Duration, group: Group, from: NodeId, payload: &[u8]) {
-        self.fencing.mark_alive(from);
+    pub(crate) fn handle_message(
+        &mut self,
+        cx: &Context<'_>,
+        standing: Standing<'_>,
+        group: Group,
+        from: NodeId,
+        payload: &[u8],
+    ) {
         let read =
             |codec: &mut Codec, scene: Scene<'_>| (codec.decode(group, from, payload, scene), codec.take_feature_set());
-        let Some((decoded, feature_set)) = self.with_codec(now, read) else { return };
+        let Some((decoded, feature_set)) = self.with_codec(cx, read) else { return };
         if let Some(feature_set) = feature_set {
             let offer = |message: &_| matches!(message, controller::Message::JoinOffer { .. });
             let is_offer = matches!(&decoded, Ok(Heard::Part(Envelope::Controller(_, message))) if offer(message));
-            if is_offer && self.runs_pacemaker(from) && self.refuses_release(from, &feature_set) {
+            if is_offer
+                && self.runs_pacemaker(cx, from)
+                && self.refuses_release(cx, standing.ending, from, &feature_set)
+            {
                 return;
             }
-            self.learn_feature_set(feature_set, is_offer && from != self.config.id);
+            self.learn_feature_set(cx, feature_set, is_offer && from != cx.config.id);
         }
-        let unreadable = match decoded {
-            Ok(Heard::Part(Envelope::Controller(to, message))) if self.defers_join(now, from, to, &message) => return,
-            Ok(Heard::Part(envelope)) => return self.receive(now, from, envelope),
-            Ok(Heard::Manager(message)) => return self.receive_from_manager(now, from, message),
-            Ok(Heard::Tool(tool)) => return self.serve_tool(now, from, &tool),
-            Ok(Heard::FencerPing(reply)) => return self.answer_fencer_ping(now, reply),
+        self.continue_with(Pending::Heard(group, from, decoded));
+    }
+
+    fn handle_heard(
+        &mut self,
+        cx: &Context<'_>,
+        standing: Standing<'_>,
+        group: Group,
+        from: NodeId,
+        heard: Result<Heard, codec::Unreadable>,
+    ) {
+        let unreadable = match heard {
+            Ok(Heard::Part(Envelope::Controller(to, message)))
+                if self.defers_join(cx, standing, from, to, &message) =>
+            {
+                return;
+            }
+            Ok(Heard::Part(envelope)) => return self.outbox.push(Output::Receive(from, envelope)),
+            Ok(Heard::Manager(message)) => return self.receive_from_manager(cx, standing.ending, from, message),
+            Ok(Heard::Tool(tool)) => return self.serve_tool(cx, from, tool),
+            Ok(Heard::FencerPing(reply)) => return self.answer_fencer_ping(reply),
             Ok(Heard::FencerPong) => return self.note_fencing_history(),
             Ok(Heard::Nothing) => return,
             Ok(Heard::Refused(why, refusal)) => {
@@ -144,35 +262,29 @@ impl Services {
             }
             Err(why) => why,
         };
-        self.log_unreadable(from, Unread::Pacemakers(unreadable.to_string()));
+        self.outbox.push(Output::Unreadable(from, Unread::Pacemakers(unreadable.to_string())));
     }
 
     /// Claims the feature set of the cluster, so that nothing newer is expected of anybody ([PP-10.2]).
-    fn learn_feature_set(&mut self, theirs: FeatureSet, is_offer: bool) {
-        let Some(peers) = self.peers.as_mut().filter(|_| self.replica.is_beside_pacemaker()) else { return };
-        let own = &self.config.feature_set;
-        let counts = is_offer || (!peers.offered && theirs < peers.codec.feature_set);
+    fn learn_feature_set(&mut self, cx: &Context<'_>, theirs: FeatureSet, is_offer: bool) {
+        let Some(joined) = self.joined.as_mut().filter(|_| cx.is_beside_pacemaker()) else { return };
+        let own = &cx.config.feature_set;
+        let counts = is_offer || (!joined.offered && theirs < joined.codec.feature_set);
         if counts && theirs.number(0) == own.number(0) {
-            peers.offered |= is_offer;
-            self.replica.set_pacemaker_release(Release::of(&theirs.to_string()));
-            peers.codec.feature_set = theirs.min(own.clone());
-            self.claim_feature_set();
+            joined.offered |= is_offer;
+            joined.codec.release = Release::of(&theirs.to_string());
+            joined.codec.feature_set = theirs.min(own.clone());
+            debug_assert!(joined.codec.feature_set <= *own, "this node claims nothing that it lacks");
+            self.outbox.push(Output::Imitate(joined.codec.release, joined.codec.feature_set.clone()));
         }
     }
 
-    fn claim_feature_set(&mut self) {
-        let Some(peers) = &mut self.peers else { return };
-        peers.codec.release = self.replica.pacemaker_release();
-        self.controller.set_beside_pacemaker(true, peers.codec.feature_set.clone());
-        self.attributes.set_beside_pacemaker(true, peers.codec.feature_set.clone());
-    }
-
     /// Executes the request of a tool on another node. Its answer follows the changes that it has caused.
-    fn serve_tool(&mut self, now: Duration, from: NodeId, tool: &Tool) {
-        let me = self.config.id;
+    fn serve_tool(&mut self, cx: &Context<'_>, from: NodeId, tool: Tool) {
+        let me = cx.config.id;
         let caller = Asker { user: tool.user.clone(), groups: Vec::new() };
         let (order, allowed) = match tool.asked.clone() {
-            Asked::State { of_dc } if of_dc && !self.is_dc() => (None, false),
+            Asked::State { of_dc } if of_dc && !cx.is_dc() => (None, false),
             Asked::State { .. } => (None, true),
             Asked::Deletion(deletion) => {
                 let node = deletion.place.as_ref().map_or_else(|| me.to_string(), |place| place.uuid.clone());
@@ -181,7 +293,7 @@ impl Services {
                 let xpath = format!("/cib/status/node_state[@id='{node}']/lrm{of}");
                 (
                     Some(controller::Message::DeleteHistory(deletion)),
-                    Permissions::new(self.context(now), &caller).permit_writes(&[CibWrite::Delete { xpath }]).is_ok(),
+                    Permissions::new(*cx, &caller).permit_writes(&[CibWrite::Delete { xpath }]).is_ok(),
                 )
             }
             Asked::Failure { resource, remote } => {
@@ -192,56 +304,49 @@ impl Services {
 
         match order {
             None if !allowed => return,
-            Some(order) if allowed => self.controller.handle_message(now, from, Receiver::Node(me), order),
+            Some(order) if allowed => self.outbox.push(Output::Order(from, order)),
             _ => {}
         }
-        while self.pass(now) {}
-        let state = self.controller.state();
-        if let Some(answer) = self.with_codec(now, |codec, scene| codec.answer_tool(tool, state, allowed, scene)) {
-            self.send_to(Group::Controllers, answer);
-        }
+        self.outbox.push(Output::Drain);
+        self.continue_with(Pending::AnswerTool { tool, allowed });
     }
 
-    /// Handles a change of one of Pacemaker's groups. Each component follows its own group.
-    pub(crate) fn peers_changed(&mut self, now: Duration, group: Group, change: &GroupChange) {
+    /// Handles a change of one of Pacemaker's groups. Each core follows its own group.
+    pub(crate) fn handle_group(&mut self, cx: &Context<'_>, group: Group, change: &GroupChange, holds_resources: bool) {
         // Without this node among the members, it is what the ring member has seen from outside.
-        let is_member = change.members.iter().any(|process| process.node.0 == self.config.id);
-        let peers = match &mut self.peers {
-            Some(peers) if is_member => peers,
-            None if !is_member && change.left.is_empty() => return self.notice_pacemaker(now, &change.members),
+        let is_member = change.members.iter().any(|process| process.node.0 == cx.config.id);
+        let state = match &mut self.joined {
+            Some(state) if is_member => state,
+            None if !is_member && change.left.is_empty() => {
+                return self.notice_pacemaker(cx, &change.members, holds_resources);
+            }
             _ => return,
         };
-        let (left, joined) = peers.regroup(group, change);
-        let members = peers.nodes(group);
-        if !self.is_beside_pacemaker() || (left.is_empty() && joined.is_empty()) {
+        let (left, joined) = state.regroup(group, change);
+        let members = state.nodes(group);
+        if !cx.is_beside_pacemaker() || (left.is_empty() && joined.is_empty()) {
             return;
         }
         match group {
             Group::Cib => {}
-            Group::Fencers => self.update_fencer_peers(now),
+            Group::Fencers => self.outbox.push(Output::FencersChanged),
             Group::Attributes => {
-                let named: Vec<(NodeId, String)> = joined.iter().map(|&id| (id, self.name_of(id))).collect();
-                self.attributes.handle_group(now, &[], &left);
+                self.outbox.push(Output::AttributeManagersChanged { joined: Vec::new(), left: left.clone() });
                 // Every surviving node erases them ([PP-9.5]).
-                left.iter().for_each(|&id| self.erase_attributes(now, &self.name_of(id)));
-                self.attributes.handle_group(now, &named, &[]);
+                left.iter().for_each(|&id| self.erase_attributes(&cx.name_of(id)));
+                self.outbox.push(Output::AttributeManagersChanged { joined, left: Vec::new() });
             }
             Group::Controllers => {
-                self.emit(Event::Group { members: members.clone(), left: left.clone(), joined: joined.clone() });
-                self.holders_left(now, &left);
-                self.membership.set_group(members);
-                self.with_fencing(now, |it, _, _| it.handle_group(now, &joined, &left));
-                self.update_failure_detection();
-                self.update_disk_health(now);
-                self.controller.handle_group(now, &[], &left);
-                self.controller.handle_group(now, &joined, &[]);
+                self.outbox.emit(Event::Group { members: members.clone(), left: left.clone(), joined: joined.clone() });
+                self.holders_left(&left);
+                self.outbox.push(Output::ControllersChanged { group: members, joined, left });
             }
         }
     }
 
     /// The nodes whose fencers take part.
-    pub(crate) fn fencers(&self) -> Vec<NodeId> {
-        let peers = self.peers.as_ref().filter(|_| self.is_beside_pacemaker());
-        peers.map_or_else(|| self.membership.group().to_vec(), |peers| peers.nodes(Group::Fencers))
+    pub(crate) fn fencers(&self, cx: &Context<'_>) -> Vec<NodeId> {
+        let state = self.joined.as_ref().filter(|_| cx.is_beside_pacemaker());
+        state.map_or_else(|| cx.group().to_vec(), |joined| joined.nodes(Group::Fencers))
     }
 }

@@ -1,6 +1,7 @@
 //! Configuration that either Metronome or Pacemaker does not support in a mixed cluster.
 
-use crate::Services;
+use super::Peers;
+use crate::context::Context;
 use crate::pacemaker::{BUNDLES, GUESTS, remote_resources};
 use cib_core::options::cluster_option;
 use cib_core::xml::Document;
@@ -13,18 +14,27 @@ const OF_OLD_CLASSES: &str = "//resources//primitive[@class='nagios' or @class='
 const NOT_RUNNING: i32 = 7;
 const NOT_INSTALLED: i32 = 5;
 
-impl Services {
+impl Peers {
+    /// The driver can connect to `pacemaker-remoted`.
+    pub(crate) fn enable_pacemaker_remote(&mut self) {
+        self.pacemaker_remote = true;
+    }
+
+    pub(crate) fn has_pacemaker_remote(&self) -> bool {
+        self.pacemaker_remote
+    }
+
     /// Corrects the result of a probe. A guest's connection is always on the node that runs the guest, so one that is
     /// not running here cannot run here.
-    pub(crate) fn reject_guest_probe(&self, resource: &str, report: &mut Report) {
-        let doc = self.cib();
+    pub(crate) fn reject_guest_probe(&self, cx: &Context<'_>, resource: &str, report: &mut Report) {
+        let doc = cx.cib();
         let ids = |xpath| doc.select(xpath).into_iter().filter_map(|found| doc.id(found.element()?));
         let is_container = |bundle: &str| {
             let replica = resource.strip_prefix(bundle).and_then(|rest| rest.rsplit_once('-'));
             replica.is_some_and(|(engine, _)| matches!(engine, "-docker" | "-podman" | "-rkt"))
         };
         let has_any =
-            self.peers.as_ref().is_some_and(|peers| !peers.unsupported.is_empty()) && self.is_beside_pacemaker();
+            self.joined.as_ref().is_some_and(|joined| !joined.unsupported.is_empty()) && cx.is_beside_pacemaker();
         if has_any
             && !self.pacemaker_remote
             && report.rc == NOT_RUNNING
@@ -36,12 +46,12 @@ impl Services {
     }
 
     /// Warns of each such part when it appears.
-    pub(crate) fn warn_of_unsupported(&mut self) {
-        let Some(peers) = self.peers.as_mut().filter(|_| self.replica.is_beside_pacemaker()) else { return };
-        let found = complaints(self.replica.cib().document(), self.pacemaker_remote);
-        let before = std::mem::replace(&mut peers.unsupported, found);
-        for text in peers.unsupported.clone().into_iter().filter(|text| !before.contains(text)) {
-            self.call_attention(text);
+    pub(crate) fn warn_of_unsupported(&mut self, cx: &Context<'_>) {
+        let Some(joined) = self.joined.as_mut().filter(|_| cx.is_beside_pacemaker()) else { return };
+        let found = complaints(cx.cib(), self.pacemaker_remote);
+        let before = std::mem::replace(&mut joined.unsupported, found);
+        for text in joined.unsupported.clone().into_iter().filter(|text| !before.contains(text)) {
+            self.outbox.call_attention(text);
         }
     }
 }

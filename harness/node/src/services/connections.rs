@@ -64,13 +64,6 @@ impl Services {
         self.output(crate::Output::Run(call));
     }
 
-    /// Declares that the driver can connect to `pacemaker-remoted`. Call it before the first input. Without it, a node
-    /// in a mixed cluster leaves remote nodes, guests and bundles to Pacemaker's nodes.
-    pub fn enable_pacemaker_remote(&mut self) {
-        self.pacemaker_remote = true;
-        self.controller.enable_pacemaker_remote();
-    }
-
     /// The remote hosts that this node is connected to, by name, with their introductions; `None` for hosts of
     /// Metronome 0.1.0, which send none.
     pub fn remote_hosts(&self) -> impl Iterator<Item = (&str, Option<&Introduction>)> {

@@ -51,7 +51,7 @@ impl Services {
             result = judged;
         }
         if report.action == "monitor" && report.interval_ms == 0 {
-            self.reject_guest_probe(&report.resource, &mut result);
+            self.peers.reject_guest_probe(&self.last_context(), &report.resource, &mut result);
         }
         self.controller.handle_report(now, call, result);
     }

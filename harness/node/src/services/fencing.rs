@@ -29,7 +29,7 @@ impl Services {
             Output::Answer { token, ok, no_device } => {
                 self.controller.handle_fencing_answer(now, &token, ok, no_device)
             }
-            Output::Rebooted => self.rejoin_after_fencing(now),
+            Output::Rebooted => self.with_peers(now, |it, cx, _| it.rejoin_after_fencing(cx)),
             Output::Reply(number, reply) => self.output(crate::Output::Reply { number, reply }),
         }
     }
@@ -68,7 +68,7 @@ impl Services {
 
     /// Whether no other node could run a fence device, so that this one may fence itself.
     pub(super) fn is_only_fencer(&self) -> bool {
-        self.fencers().into_iter().all(|id| id == self.config.id)
+        self.peers.fencers(&self.last_context()).into_iter().all(|id| id == self.config.id)
     }
 
     pub(crate) fn take_fencing_question(
@@ -87,7 +87,8 @@ impl Services {
     }
 
     pub(crate) fn update_fencer_peers(&mut self, now: Duration) {
-        let names: Vec<String> = self.fencers().into_iter().map(|id| self.name_of(id)).collect();
+        let names: Vec<String> =
+            self.peers.fencers(&self.last_context()).into_iter().map(|id| self.name_of(id)).collect();
         self.fencer.handle_peers(now, names.iter().map(String::as_str));
     }
 

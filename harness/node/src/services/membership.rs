@@ -70,7 +70,7 @@ impl Services {
         self.begin_ownership_view();
         self.quorum_of_cib(now);
         self.show_view(now);
-        self.warn_of_pacemaker();
+        self.with_peers(now, |it, cx, _| it.warn_of_pacemaker(cx));
     }
 
     pub(crate) fn show_view(&mut self, now: Duration) {
@@ -102,7 +102,11 @@ impl Services {
         let ids = |of: &[Address]| of.iter().map(|process| process.node.0).collect::<Vec<NodeId>>();
         let (members, left, joined) = (ids(&change.members), ids(&change.left), ids(&change.joined));
         if self.is_beside_pacemaker() {
-            return self.neighbours_changed(members, &joined);
+            self.peers.handle_own_group(members);
+            if !joined.is_empty() {
+                self.introduce(&joined);
+            }
+            return;
         }
         let steps = self.membership.handle_group(&members, &left, &joined);
         self.emit(Event::Group { members, left, joined });

@@ -16,7 +16,7 @@ impl Services {
     /// Sends a message of one of the cores, in the protocol of the cluster.
     pub(crate) fn broadcast(&mut self, envelope: Envelope) {
         if self.is_beside_pacemaker() {
-            return self.send_to_peers(self.last_pass, &envelope);
+            return self.with_peers(self.last_pass, |it, cx, _| it.send(cx, &envelope));
         }
         self.send_message(&Message::First(envelope));
     }
@@ -94,7 +94,7 @@ impl Services {
 
     fn read_envelope(&mut self, now: Duration, from: NodeId, stamp: Option<Stamp>, envelope: Envelope) {
         if self.is_beside_pacemaker() {
-            return self.receive_native(from, &envelope);
+            return self.with_peers(now, |it, cx, _| it.receive_native(cx, from, &envelope));
         }
         let Some(stamp) = stamp else { return };
         if let Some(mismatch) = self.releases.report_mismatch(from, stamp, &envelope) {

@@ -25,6 +25,7 @@ mod connections;
 mod deprecated;
 mod dispatch;
 mod fencing;
+mod peers;
 mod planning;
 mod shutdown;
 mod supervisor;
@@ -55,7 +56,7 @@ use crate::metadata_runs::MetadataRuns;
 use crate::outbox::Outbox;
 use crate::outgoing::Outgoing;
 use crate::ownership::Ownership;
-use crate::peers::{Neighbours, Peers};
+use crate::peers::Peers;
 use crate::planning::Planning;
 use crate::problems::Problems;
 use crate::records::Records;
@@ -120,8 +121,6 @@ pub struct Services {
     pub(crate) last_patch: Option<Patch>,
     pub(crate) runs: MetadataRuns,
     pub(crate) connections: Connections,
-    /// Whether the driver can connect to `pacemaker-remoted`.
-    pub(crate) pacemaker_remote: bool,
 
     pub(crate) ending: Option<u8>,
     pub(crate) shutdown: Shutdown,
@@ -144,9 +143,7 @@ pub struct Services {
 
     /// The releases of the members, and the message formats they understand.
     pub(crate) releases: crate::upgrade::Members,
-    /// Set while it is in Pacemaker's groups.
-    pub(crate) peers: Option<Box<Peers>>,
-    pub(crate) neighbours: Neighbours,
+    pub(crate) peers: Peers,
 
     /// Remote reads of records.
     pub(crate) records: Records,
@@ -213,7 +210,6 @@ impl Services {
             syncing: None,
             runs: MetadataRuns::default(),
             connections: Connections::default(),
-            pacemaker_remote: false,
 
             outgoing: Outgoing::new(&config),
             last_pass: Duration::ZERO,
@@ -237,8 +233,7 @@ impl Services {
             ownership: Ownership::new(config.id, config.seed),
 
             releases,
-            peers: None,
-            neighbours: Neighbours::default(),
+            peers: Peers::default(),
 
             records: Records::default(),
             outputs: VecDeque::new(),
@@ -252,7 +247,7 @@ impl Services {
         services.begin_formats();
         match (services.is_beside_pacemaker(), services.releases.confirmed()) {
             (false, _) => {}
-            (true, 1) => services.join_pacemaker_groups(),
+            (true, 1) => services.join_pacemaker_groups(now),
             (true, _) => services.replica.leave_pacemaker(),
         }
 
@@ -316,7 +311,7 @@ impl Services {
         if due(self.storage.poll_timeout()) {
             self.with_storage(now, Storage::handle_timeout);
         }
-        self.take_peers_timeout(now);
+        self.with_peers(now, |it, cx, _| it.handle_timeout(cx));
         self.with_planning(now, |it, _, _| it.expire_notices(now));
         self.take_ownership_timeout(now);
         if let Some(request) = self.planning.poll_delayed(now) {
@@ -368,7 +363,7 @@ impl Services {
             self.runs.poll_timeout(),
             self.ownership.poll_timeout(),
             self.storage.poll_timeout(),
-            self.peers.as_deref().and_then(Peers::poll_timeout),
+            self.peers.poll_timeout(),
             self.shutdown.poll_timeout(),
             self.planning.poll_timeout(),
             self.watchdog.poll_timeout(),

@@ -70,7 +70,7 @@ impl Services {
             Outcome::Query { number, reply } => self.output(crate::Output::Reply { number, reply }),
             Outcome::Schedule { request, plan } => {
                 // The directory is Pacemaker's, which may be started again.
-                let may_save = !self.awaits_pacemaker();
+                let may_save = !self.peers.awaits_pacemaker(&self.last_context());
                 self.with_planning(now, |it, cx, watchdog| it.handle_plan(cx, watchdog, &request, *plan, may_save));
             }
         }

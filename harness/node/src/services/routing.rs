@@ -150,11 +150,17 @@ impl Services {
             Ring::Stop => self.ending = Some(1),
             Ring::Quorum(change) => self.quorum(now, &change),
             Ring::Message { group, from, ring, seq, payload, .. } => match Group::named(&group) {
-                Some(group) => self.receive_from_peer(now, group, from.0, &payload),
+                Some(group) => {
+                    self.fencing.mark_alive(from.0);
+                    self.with_peers(now, |it, cx, standing| it.handle_message(cx, standing, group, from.0, &payload));
+                }
                 None => self.ordered(now, from.0, ring, seq, &payload),
             },
             Ring::Group(change) => match Group::named(&change.group) {
-                Some(group) => self.peers_changed(now, group, &change),
+                Some(group) => {
+                    let holds_resources = self.executor.may_hold_something();
+                    self.with_peers(now, |it, cx, _| it.handle_group(cx, group, &change, holds_resources));
+                }
                 None => self.group_changed(now, &change),
             },
             Ring::Key(key, Value::Str(text)) => {
@@ -180,7 +186,7 @@ impl Services {
     pub(crate) fn take_replica(&mut self, now: Duration, output: replica::Output) {
         match output {
             replica::Output::Broadcast(bytes) => self.broadcast(Envelope::Cib(bytes)),
-            replica::Output::Share(request) => self.share(now, request),
+            replica::Output::Share(request) => self.with_peers(now, |it, cx, _| it.share(cx, request)),
             replica::Output::Persist(step) => self.output(Output::Persist(step)),
             replica::Output::Changed(changed) => self.cib_changed(now, changed, true),
             replica::Output::Overwritten(changed) => self.cib_changed(now, changed, false),
@@ -257,9 +263,9 @@ impl Services {
             self.configure_fencer(now);
             self.with_ownership(now, Ownership::configure);
             self.quorum_of_cib(now);
-            self.warn_of_unsupported();
+            self.with_peers(now, |it, cx, _| it.warn_of_unsupported(cx));
         }
-        self.note_service();
+        self.peers.note_service(&context!(self, now));
         let requested = matches!(changed.cause, replica::Cause::Request { .. });
         self.last_patch = changed.patch.filter(|_| requested && self.config.observed);
     }
@@ -269,13 +275,13 @@ impl Services {
         self.cib_changes += 1;
         let doc = self.replica.cib().document();
         self.controller.handle_cib(now, doc, &[], Some(doc));
-        self.note_service();
+        self.peers.note_service(&context!(self, now));
         self.last_patch = None;
     }
 
     /// All copies are equal: parts that waited for that continue.
     fn synchronized(&mut self, now: Duration) {
-        self.forget_pacemaker();
+        self.with_peers(now, |it, cx, _| it.forget_pacemaker(cx));
         self.planning.trust_running_cluster(&context!(self, now));
         self.with_watchdog(now, Watchdog::review);
         if let Some(call) = self.syncing.take() {
@@ -295,7 +301,7 @@ impl Services {
             }
             controller::Output::Write { call, writes } => self.write_cib(now, Writer::Controller(call), &writes),
             controller::Output::SyncCib { call, holder } if self.is_beside_pacemaker() => {
-                self.broadcast_copy(now, call, holder)
+                self.with_peers(now, |it, cx, _| it.broadcast_copy(cx, call, holder))
             }
             controller::Output::SyncCib { call, .. } => {
                 // The copies of the CIB agree on the newest one by themselves after each change of the membership.

@@ -12,7 +12,7 @@ impl Services {
     pub fn upgrade(&self) -> Status {
         let mut status = self.releases.status(self.names(), self.group(), self.is_quorate());
         if self.is_beside_pacemaker() {
-            status.set_beside_pacemaker(|id| self.runs_pacemaker(id));
+            status.set_beside_pacemaker(|id| self.peers.runs_pacemaker(&self.last_context(), id));
         }
         status
     }
@@ -60,7 +60,7 @@ impl Services {
     }
 
     pub(super) fn learn_format(&mut self, now: Duration, format: u32, from: NodeId) {
-        let pacemaker_runs = self.group().iter().any(|&id| self.runs_pacemaker(id));
+        let pacemaker_runs = self.group().iter().any(|&id| self.peers.runs_pacemaker(&self.last_context(), id));
         match self.releases.learn_format(format, &self.membership.name_of(from), pacemaker_runs) {
             None => {}
             Some(NewFormat::Ignored(text)) => self.warn(text),

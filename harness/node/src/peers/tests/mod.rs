@@ -277,7 +277,7 @@ fn a_pacemaker_that_has_counted_more_updates_gets_a_repair_that_it_accepts() {
     ash.group(Group::Controllers.name(), &[1, 2], &[2]);
     let epoch = ash.services.cib_version().1;
     let mut repair_after = |ping: u8, num_updates: u32| {
-        ash.services.take_peers_timeout(NOW * 10);
+        ash.services.take_timeout(NOW * 10);
         ash.sent.clear();
         let pong = format!(
             "<cib-reply cib_op='ping' cib_isreplyto='ash'><cib_calldata><ping_response digest='0' cib_ping_id='{ping}'>
@@ -318,7 +318,7 @@ fn guests_and_their_containers_cannot_run_on_it() {
     ash.receive((Group::Cib, &copy.replace("</resources>", &format!("{guest}{bundles}"))));
     let probed = |(resource, rc)| {
         let mut report = policy_core::coordinator::controller::Report { rc, ..Default::default() };
-        ash.services.reject_guest_probe(resource, &mut report);
+        ash.services.peers.reject_guest_probe(&ash.services.last_context(), resource, &mut report);
         report.rc
     };
     let results = [("vm", 7), ("b-podman-0", 7), ("vm", 0), ("plain-podman-0", 7), ("power", 7)];
