@@ -1,4 +1,5 @@
-//! The entries of an inventory: what the operations of agents prove about them, and the form in which they are recorded.
+//! The entries of an inventory: what the operations of agents prove about them, and the form in which they are
+//! recorded.
 
 use crate::translate;
 use agents::executor;

@@ -40,11 +40,10 @@
 // The documentation of the hidden modules links to private items.
 #![allow(rustdoc::private_intra_doc_links)]
 
+pub mod admin;
 #[cfg(all(doc, not(doctest)))]
 #[path = "../behaviour/rustdoc.rs"]
 pub mod behaviour;
-
-pub mod admin;
 mod cib;
 mod compat;
 mod config;
@@ -80,8 +79,6 @@ pub mod risks;
 mod schedule;
 mod services;
 mod shutdown;
-mod work;
-
 mod storage;
 pub mod supervisor;
 mod translate;
@@ -89,6 +86,10 @@ pub mod upgrade;
 mod watchdog;
 #[doc(hidden)]
 pub mod wire;
+mod work;
+
+#[cfg(test)]
+mod layers;
 
 pub use cib::empty_cib;
 pub use compat::Mutation;

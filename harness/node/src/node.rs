@@ -18,7 +18,8 @@ use totem_core::member::{LinkIx, Member};
 /// One node of a cluster: its ring member and its services, driven as one.
 ///
 /// After each input, execute all outputs **in order**, until [`Node::poll_output`] gives `None`: a write that must be
-/// durable before a datagram leaves comes before that datagram. [`EmbeddedNode`](crate::EmbeddedNode) is simpler to drive.
+/// durable before a datagram leaves comes before that datagram. [`EmbeddedNode`](crate::EmbeddedNode) is simpler to
+/// drive.
 ///
 /// Clones are for simulations and model checkers. Never run two on a real network: they would use the same nonces.
 #[derive(Clone, Debug)]
@@ -48,9 +49,9 @@ impl Node {
     fn start(config: NodeConfig, stored: Stored, now: Duration, held: bool) -> Result<Node, NodeError> {
         let mut node = Node::assemble(config, &stored, now)?;
         if held {
-            node.services.outgoing.hold();
+            node.services.hold();
         }
-        if held && !node.services.config.emulates_pacemaker() {
+        if held && !node.services.config().emulates_pacemaker() {
             node.ring.wait();
         }
         node.pump(now);
@@ -67,7 +68,7 @@ impl Node {
         let ring = RingMember::new(member, stored.usable_sequence(), config.observed);
         let mut node = Node { ring, services: Services::new(config, &files, stored, releases, now) };
         storage::cluster_identity::check_cluster_name(&node.services.context(now))?;
-        if node.services.config.lacks_member_of(node.services.cib()) {
+        if node.services.config().lacks_member_of(node.services.cib()) {
             node.ring.member().with_votes(totem_core::quorum::VoteQuorum::doubt_node_list);
         }
         Ok(node)
@@ -154,7 +155,7 @@ impl Node {
 
     /// Handles the load of this machine. Call it every 30 seconds.
     pub fn handle_load(&mut self, now: Duration, load: controller::Load) {
-        self.services.controller.handle_load(now, load);
+        self.services.take_load(now, load);
         self.pump(now);
     }
 
@@ -257,7 +258,7 @@ impl Node {
     /// The next output, with events in their typed form.
     #[doc(hidden)]
     pub fn poll_typed(&mut self) -> Option<EventOr<Output>> {
-        self.services.outputs.pop_front()
+        self.services.outputs().pop_front()
     }
 
     /// When to call [`Node::handle_timeout`] at the latest.
@@ -273,7 +274,7 @@ impl Node {
                     return self.pump(now);
                 }
             }
-            if !self.ring.send(&mut self.services.outputs) {
+            if !self.ring.send(self.services.outputs()) {
                 return;
             }
         }
@@ -293,7 +294,7 @@ impl Node {
                 break;
             }
         }
-        if let Some(code) = self.services.ending.take() {
+        if let Some(code) = self.services.take_ending() {
             self.leave(now);
             self.services.output(Output::Exit { code });
         }
@@ -324,9 +325,9 @@ impl Node {
         let mut busy = false;
         while let Some(command) = self.services.next_ring_command() {
             busy = true;
-            self.ring.take_command(now, command, &mut self.services.outputs);
+            self.ring.take_command(now, command, self.services.outputs());
         }
-        self.ring.send(&mut self.services.outputs) || busy
+        self.ring.send(self.services.outputs()) || busy
     }
 
     /// Leaves the ring. The leave messages are sent before the node exits.

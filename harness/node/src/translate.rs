@@ -1,11 +1,12 @@
-//! Translates between the types of the controller and those of executor and fencer.
+//! Translates between the types of the controller and those of the other cores.
 
-use agents::executor;
-use agents::fencer;
 use agents::standard::alert::{AlertEvent, AlertTarget, Moment};
 use agents::standard::{AgentName, Answer, ExecutionStatus, ExitStatus, Metadata, Parameters};
+use agents::{executor, fencer};
+use cib_core::patch;
 use policy_core::coordinator::controller::{
-    self, AgentMeta, AgentParameter, Alert, FencingOutcome, FencingRequest, Operation, Report, op_status,
+    self, AgentMeta, AgentParameter, Alert, ChangeKind, CibChange, FencingOutcome, FencingRequest, Operation, Report,
+    op_status,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -158,6 +159,28 @@ pub(crate) fn alert_event(alert: &Alert) -> AlertEvent {
         }
         Alert::Attribute { node, id, name, value } => AlertEvent::Attribute { node, id: id.unwrap_or(0), name, value },
     }
+}
+
+/// The changes of a patch, for the controller. Unless it is `trusted`, those of the status are left out.
+pub(crate) fn cib_changes(patch: &patch::Patch, trusted: bool) -> Vec<CibChange> {
+    let of_status = |change: &CibChange| {
+        change.path.starts_with("/cib/status") || change.object.is_some_and(|n| patch.document().name(n) == "status")
+    };
+    let changes = patch.changes().filter_map(|change| change_of(patch, &change));
+    changes.filter(|change| trusted || !of_status(change)).collect()
+}
+
+fn change_of(patch: &patch::Patch, change: &patch::Change<'_>) -> Option<CibChange> {
+    let doc = patch.document();
+    let (kind, object) = match change.operation? {
+        patch::Operation::Create => (ChangeKind::Create, doc.children(change.node).next()),
+        patch::Operation::Modify => {
+            (ChangeKind::Modify, doc.child(change.node, "change-result").and_then(|r| doc.children(r).next()))
+        }
+        patch::Operation::Delete => (ChangeKind::Delete, None),
+        patch::Operation::Move => (ChangeKind::Move, None),
+    };
+    Some(CibChange { kind, path: change.path.to_owned(), object })
 }
 
 #[cfg(test)]

@@ -34,7 +34,7 @@ mod tests {
         let config = NodeConfig::builder("a", Duration::ZERO).members([(1, "a", ([10, 0, 0, 1], 5405))]).build();
         let stored = Stored::read(|_| Some(sequence.into()), [("ringid", 0)].into_iter());
         let node = Node::new(NodeConfig { life, ..config.unwrap() }, stored, Duration::from_secs(seconds));
-        node.unwrap().services.config
+        node.unwrap().services.config().clone()
     }
 
     #[test]

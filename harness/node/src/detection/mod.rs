@@ -27,7 +27,6 @@ impl Detection {
     /// fencing, only closed ports count: a supervisor keeps them open while resources are active.
     pub(crate) fn update_signs(&mut self, cx: &Context<'_>, watchdogs: bool) -> Option<Wish> {
         let fencing = cx.is_fencing_enabled();
-
         let supervised = cx.releases.newest_common(cx.group()) >= SUPERVISED;
         let mut signs = Signs::default();
         // Without a supervisor, ports close when the node crashes, although its resources keep running.

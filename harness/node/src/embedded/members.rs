@@ -92,7 +92,7 @@ pub(super) struct Members {
 impl Members {
     pub(super) fn new(node: &mut Node) -> Members {
         node.ring.member.join(admin::group()).expect("a member joins once");
-        let config = &node.services.config;
+        let config = node.services.config();
         let list = List { members: config.members().unwrap_or_default(), changed: String::new() }.content();
         let files = Files { committed: list.clone(), written: list.clone(), in_use: list };
         let server = Server::new(config.id, config.seed);
@@ -102,7 +102,7 @@ impl Members {
     pub(super) fn begin(&mut self, now: Duration, node: &mut Node, change: MemberChange) -> Result<(), RequestError> {
         let list = new_list(now, node, change)?;
         self.pushes += 1;
-        let id = node.services.config.seed.wrapping_add(self.pushes);
+        let id = node.services.config().seed.wrapping_add(self.pushes);
         // A member is added before it has ever had quorum, and removed when it is known to be down.
         self.push = Some(Push::conf(id, list.content(), &[], false).assuming_stopped_nodes());
         self.advance(now, node);
@@ -173,7 +173,7 @@ fn failure(error: PushError) -> Outcome {
 /// The list after a change, if it is safe to make that now.
 fn new_list(now: Duration, node: &Node, change: MemberChange) -> Result<List, RequestError> {
     let (services, refused) = (&node.services, RequestError::Refused);
-    let mut members = services.config.members().ok_or_else(|| refused(NOT_BUILT.to_owned()))?;
+    let mut members = services.config().members().ok_or_else(|| refused(NOT_BUILT.to_owned()))?;
     if !services.is_quorate() {
         return Err(RequestError::NoQuorum);
     }
@@ -192,13 +192,13 @@ fn new_list(now: Duration, node: &Node, change: MemberChange) -> Result<List, Re
             members.retain(|(_, other, _)| !other.eq_ignore_ascii_case(&name));
             services.check_down(now, &name).map_err(RequestError::NotNow)?;
             // It may have run before its entry was stored. The coordinator adds one, and fences it.
-            let is_unseen = services.planning.unseen().iter().any(|&id| services.name_of(id) == name);
+            let is_unseen = services.unseen().iter().any(|&id| services.name_of(id) == name);
             if !services.last_context().has_coordinator() || (is_unseen && !is_configured(node, &name)) {
                 return Err(RequestError::NotNow(format!(
                     "the cluster is starting, and has yet to account for {name}"
                 )));
             }
-            let (cib, calendar) = (node.cib(), services.config.epoch + now);
+            let (cib, calendar) = (node.cib(), services.config().epoch + now);
             if cib.path(cib.root(), &["configuration", "resources"]).and_then(|all| cib.find_id(all, &name)).is_some() {
                 return Err(refused(format!("{name} is the name of a resource")));
             }
@@ -209,10 +209,10 @@ fn new_list(now: Duration, node: &Node, change: MemberChange) -> Result<List, Re
             name
         }
     };
-    if services.config.members().is_some_and(|old| old.len() == 1) && members.len() > 1 {
+    if services.config().members().is_some_and(|old| old.len() == 1) && members.len() > 1 {
         return Err(refused("a single member cannot grow: it would lose quorum until the new one runs".to_owned()));
     }
-    services.config.with_members(&members).map_err(|error| refused(error.to_string()))?;
+    services.config().with_members(&members).map_err(|error| refused(error.to_string()))?;
     members.sort();
     Ok(List { members, changed })
 }
@@ -273,7 +273,7 @@ impl Host for Machine<'_> {
     }
 
     fn ring(&self) -> io::Result<RingStatus> {
-        Ok(RingStatus::of(self.node.member(), &self.node.services.config.totem))
+        Ok(RingStatus::of(self.node.member(), &self.node.services.config().totem))
     }
 
     fn has_stale_key(&self, _: &RingStatus) -> bool {
@@ -281,7 +281,7 @@ impl Host for Machine<'_> {
     }
 
     fn validate(&self, conf: &Content) -> io::Result<Validated> {
-        let (new, config) = (List::read(conf)?, &self.node.services.config);
+        let (new, config) = (List::read(conf)?, self.node.services.config());
         let own = config.members().ok_or_else(|| io::Error::other(NOT_BUILT))?;
         // Quorums are sure to overlap only if the lists differ by one member. Removals that this node has missed were
         // such steps: they have deleted the entries, too.
@@ -313,14 +313,14 @@ impl Host for Machine<'_> {
             node.services.check_down(now, &list.changed).map_err(io::Error::other)?;
         }
         let NodeConfig { totem, ports, .. } =
-            node.services.config.with_members(&list.members).map_err(io::Error::other)?;
+            node.services.config().with_members(&list.members).map_err(io::Error::other)?;
         let member = &mut node.ring.member;
         member.with_links(now, |links| links.set_ports(ports.clone()));
         // Before the reload, which keeps the ports of the members that it knows.
         member.introduce(NodeList::of(&totem, &ports));
         member.reconfigure(now, &totem).map_err(io::Error::other)?;
         member.with_votes(|votes| votes.reconfigure(&totem.quorum, Roster::of(&totem)));
-        node.services.config.ports = ports;
+        node.services.set_ports(ports);
         node.reconfigure(&totem);
         self.files.in_use = self.files.written.clone();
         node.pump(now);

@@ -142,7 +142,7 @@ impl EmbeddedNode {
         node.services.inherit(resources, false);
         node.confirm_writes();
         node.services.name_directory("storage");
-        node.services.requests.keep_results();
+        node.services.keep_write_results();
         let (members, ended) = (Members::new(&mut node), false);
         let (native_runs, unrecorded, requests, unanswered, outputs) = Default::default();
         let mut embedded = EmbeddedNode {
@@ -171,7 +171,7 @@ impl EmbeddedNode {
     /// has to be stopped, or its machine fenced, before it starts elsewhere. Without an id it counts as stopped.
     pub fn set_boot_id(&mut self, now: Duration, id: &str) {
         if self.boot.replace(id.to_owned()).is_some_and(|earlier| earlier == id) {
-            self.node.services.machines.note_same_boot();
+            self.node.services.note_same_boot();
         } else {
             self.store_inventory();
         }
@@ -407,7 +407,7 @@ impl EmbeddedNode {
                 output => self.outputs.extend(for_driver(output)),
             }
         }
-        if std::iter::from_fn(|| self.node.services.machines.poll_change().map(drop)).count() > 0 {
+        if self.node.services.take_inventory_changes() {
             self.store_inventory();
         }
         if self.node.services.has_stored(INVENTORY_FILE) && !self.ended {
@@ -417,7 +417,7 @@ impl EmbeddedNode {
     }
 
     fn store_inventory(&mut self) {
-        let resources = inventory::resources(self.node.services.machines.inventory());
+        let resources = inventory::resources(self.node.services.inventory());
         self.node.services.store_file(INVENTORY_FILE, &StoredInventory { boot: self.boot.clone(), resources });
     }
 

@@ -69,7 +69,7 @@ enum Purpose {
 
 struct Writes {
     purpose: Purpose,
-    /// Keys in [`Services::writing`](crate::Services::writing).
+    /// Keys in [`Requests`](crate::request::Requests).
     pending: BTreeSet<u64>,
     error: Option<RequestError>,
     /// Whether a part of the request has taken effect, or may.
@@ -245,7 +245,7 @@ impl Requests {
     }
 
     fn take_results(&mut self, now: Duration, node: &mut Node) {
-        for (key, result) in node.services.requests.take_results(0..u64::MAX) {
+        for (key, result) in node.services.take_write_results(0..u64::MAX) {
             if let Some(writes) = self.writing.iter_mut().find(|writes| writes.pending.contains(&key)) {
                 writes.pending.remove(&key);
                 writes.note(result, true);
@@ -298,18 +298,18 @@ fn write(
     purpose: Purpose,
     submit: impl FnOnce(&mut Node) -> Result<(), RequestError>,
 ) -> Writes {
-    let first = node.services.requests.next_id();
+    let first = node.services.requests().next_id();
     let error = submit(node).err();
     let services = &node.services;
-    let keys = first..services.requests.next_id();
-    let pending: BTreeSet<u64> = services.requests.pending_of_clients(first).collect();
+    let keys = first..services.requests().next_id();
+    let pending: BTreeSet<u64> = services.requests().pending_of_clients(first).collect();
     // The revocation of a ticket takes effect here even if it then fails for lack of quorum.
-    let has_effect = pending.iter().any(|key| services.replica.withdraws_ticket(replica::RequestId(*key)));
+    let has_effect = pending.iter().any(|key| services.context(now).replica.withdraws_ticket(replica::RequestId(*key)));
     let deadline = now + WRITE_TIMEOUT;
     let mut writes =
         Writes { purpose, pending, error, has_effect, is_outdated: false, refusal: None, repeatable: None, deadline };
     node.pump(now);
-    for (key, result) in node.services.requests.take_results(keys) {
+    for (key, result) in node.services.take_write_results(keys) {
         writes.pending.remove(&key);
         writes.note(result, false);
     }
@@ -324,8 +324,8 @@ fn confirm_configuration(now: Duration, node: &mut Node) {
 
 fn reconfigure(now: Duration, node: &mut Node, change: impl FnOnce(Cluster) -> Cluster) -> Result<(), RequestError> {
     // Until then, the local copy can lack what the change refers to.
-    let has_joined = node.services.is_quorate() && super::members::is_configured(node, &node.services.config.name);
-    let changed = Cluster::reconfigured(node.cib(), node.services.config.epoch + now, change).map_err(|error| {
+    let has_joined = node.services.is_quorate() && super::members::is_configured(node, &node.services.config().name);
+    let changed = Cluster::reconfigured(node.cib(), node.services.config().epoch + now, change).map_err(|error| {
         if has_joined { RequestError::Configuration(error.to_string()) } else { RequestError::NoQuorum }
     })?;
     node.services.with_session(now, &Asker::default(), |session| session.change_configuration(&changed))

@@ -6,7 +6,7 @@ use std::time::Duration;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Target {
     /// When it joined the group, if it is a member; or when its last connection was made.
-    pub(crate) since: Option<Duration>,
+    pub(super) since: Option<Duration>,
     /// The same for the last incarnation that may have started resources. It outlasts a departure.
     used: Option<Duration>,
     last_reset: Option<Reset>,

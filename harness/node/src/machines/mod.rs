@@ -26,7 +26,8 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Clone, Debug, Default)]
 struct Machine {
     inventory: Inventory,
-    /// The probes with other parameters than their entries have, by call. Each has its first result once it is repeated.
+    /// The probes with other parameters than their entries have, by call. Each has its first result once it is
+    /// repeated.
     probes: BTreeMap<u32, (Operation, Option<Report>)>,
     /// Ids that have left the configuration, and have a claim here but no entry.
     disputed: BTreeSet<String>,

@@ -52,6 +52,7 @@ impl Machines {
 
     /// Whether an inherited resource waits for a probe that no coordinator knows of yet. A shutdown would not stop it.
     pub(crate) fn awaits_probes(&self, cx: &Context<'_>, claims: &mut Claims<'_>) -> bool {
+        // A controller that is starting would stop nothing, and a coordinator does not know of unprobed orphans.
         self.inherited().any(|name| cx.state() == controller::State::Starting || !claims.is_configured(cx, name))
     }
 

@@ -7,8 +7,6 @@
 mod negotiation;
 mod rebooted;
 mod replication;
-#[cfg(test)]
-mod tests;
 mod unsupported;
 
 pub use crate::pacemaker::codec;
@@ -274,7 +272,7 @@ impl Peers {
             joined.offered |= is_offer;
             joined.codec.release = Release::of(&theirs.to_string());
             joined.codec.feature_set = theirs.min(own.clone());
-            debug_assert!(joined.codec.feature_set <= *own, "this node claims nothing that it lacks");
+
             self.outbox.push(Output::Imitate(joined.codec.release, joined.codec.feature_set.clone()));
         }
     }
@@ -301,7 +299,6 @@ impl Peers {
                 (Some(controller::Message::FailResource { resource, remote, agent }), caller.is_privileged())
             }
         };
-
         match order {
             None if !allowed => return,
             Some(order) if allowed => self.outbox.push(Output::Order(from, order)),

@@ -47,7 +47,6 @@ impl Peers {
         // Without a copy it begins with its own, with which it loses every election.
         let own = cx.config.feature_set.clone();
         let (release, stored) = (Release::of(stored.unwrap_or_default()), stored.and_then(|text| text.parse().ok()));
-
         self.neighbours.stored = stored;
         let feature_set = self.neighbours.stored.clone().map_or(own.clone(), |stored| own.min(stored));
         let mut codec = Codec::new(&cx.config.name, cx.config.process_id, cx.config.uuid(), feature_set.clone());
@@ -178,8 +177,9 @@ impl Peers {
         }
     }
 
-    /// The upgrade was confirmed. Returns the step to Metronome's own group. Pacemaker's groups are still read until the
-    /// copies have been compared, because each member's last message there comes before its part in that comparison.
+    /// The upgrade was confirmed. Returns the step to Metronome's own group. Pacemaker's groups are still read until
+    /// the copies have been compared, because each member's last message there comes before its part in that
+    /// comparison.
     pub(crate) fn leave(&mut self, cx: &Context<'_>) -> Regrouping {
         self.neighbours.in_service = true;
         let (before, group) = (cx.group(), self.neighbours.own.clone());

@@ -248,8 +248,8 @@ impl Planning {
         }
     }
 
-    /// The copies of the CIB are equal. A cluster that already has a coordinator with quorum has dealt with the nodes that
-    /// were listed at its start. Others in this node's list are being added by a rolling restart.
+    /// The copies of the CIB are equal. A cluster that already has a coordinator with quorum has dealt with the nodes
+    /// that were listed at its start. Others in this node's list are being added by a rolling restart.
     pub(crate) fn trust_running_cluster(&mut self, cx: &Context<'_>) {
         let cib = cx.cib();
         let coordinator = cib.attr(cib.root(), "dc-uuid").and_then(|id| id.parse().ok());

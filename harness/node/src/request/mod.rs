@@ -7,7 +7,6 @@ pub mod agent_writes;
 pub(crate) mod cleanup;
 mod operation_history;
 pub(crate) mod permissions;
-
 mod session;
 mod status_protection;
 mod writes;

@@ -166,7 +166,6 @@ impl<'a> Session<'a> {
         self.permissions.permit_fencing(Some(target))?;
         let token = if number == 0 { String::new() } else { format!("{TOKEN}{number}") };
         let request = fencer::Request::new("stonith_admin", target, action, 60);
-
         if !manual {
             self.commands.extend(self.permissions.fencing_cause("a tool", target, action).map(Command::Log));
         }
@@ -205,7 +204,7 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// A transaction that fails with [`Code::Enxio`] unless the configuration still has its present version.
+    /// A transaction that fails with `Code::Enxio` unless the configuration still has its present version.
     fn if_unchanged(&self, request: &CibRequest) -> CibRequest {
         let (admin_epoch, epoch, _) = self.cx.cib_version();
         let path = format!("/cib[not(@admin_epoch!='{admin_epoch}' or @epoch!='{epoch}')]");

@@ -59,6 +59,7 @@ pub(crate) struct Requests {
 }
 
 #[derive(Clone, Debug)]
+#[expect(clippy::large_enum_variant, reason = "a box would cost an allocation for each write")]
 pub(crate) enum Output {
     /// For the replica. A `tentative` one is accepted without quorum.
     Submit {

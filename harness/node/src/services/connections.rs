@@ -11,7 +11,7 @@ use policy_core::coordinator::controller::{AgentKey, RemoteInput};
 use std::time::Duration;
 
 impl Services {
-    pub(crate) fn with_connection(
+    pub(super) fn with_connection(
         &mut self,
         now: Duration,
         remote: &str,
@@ -54,7 +54,7 @@ impl Services {
         self.with_connection(now, remote, |it, cx| it.handle_event(&cx.config.name, remote, event));
     }
 
-    pub(crate) fn send_to_remote(&mut self, remote: &str, message: &ToRemote) {
+    pub(super) fn send_to_remote(&mut self, remote: &str, message: &ToRemote) {
         self.with_connection(self.last_pass, remote, |it, _| it.send(message));
     }
 

@@ -50,6 +50,6 @@ impl Services {
     /// The next computation. They may be done in any order; each result goes to [`Services::handle_done`].
     #[deprecated(note = "use `Services::poll`, which gives this as `ServicesOutput::Work`")]
     pub fn poll_work(&mut self) -> Option<Work> {
-        self.work.pop_front()
+        self.work.as_mut()?.pop_front()
     }
 }

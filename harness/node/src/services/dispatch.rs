@@ -1,5 +1,4 @@
-//! Passes the controller's requests to the executor, to executors of remote hosts and to the fencer, and their results
-//! back.
+//! Passes operations to the executor and to those of remote hosts, and their results back.
 
 use super::Services;
 use crate::inventory::Observation;
@@ -11,23 +10,19 @@ use policy_core::coordinator::controller;
 use std::time::Duration;
 
 impl Services {
-    pub(crate) fn send_to_executor(&mut self, now: Duration, operation: &controller::Operation) {
+    pub(super) fn send_to_executor(&mut self, now: Duration, operation: &controller::Operation) {
         if let Some(remote) = &operation.remote {
             self.fencing.mark_remote_used(now, remote, self.config.id);
             return self.send_to_remote(remote, &ToRemote::Execute(Box::new(operation.clone())));
         }
         if let Err(error) = self.executor.request(now, translate::operation(operation)) {
-            self.ownership.note_result(
-                &context!(self, now),
-                None,
-                (&operation.resource, operation.call),
-                Outcome::Unknown,
-            );
+            let of = (&*operation.resource, operation.call);
+            self.ownership.note_result(&context!(self, now), None, of, Outcome::Unknown);
             self.controller.handle_report(now, operation.call, translate::refused(&error));
         }
     }
 
-    pub(crate) fn on_executor(&mut self, now: Duration, output: executor::Output) {
+    pub(super) fn on_executor(&mut self, now: Duration, output: executor::Output) {
         match output {
             executor::Output::Spawn(call) => {
                 // Record the resource before its agent runs, so that a crash in between errs towards "active".

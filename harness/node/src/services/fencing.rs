@@ -10,7 +10,7 @@ use agents::fencer::{self, Fencer};
 use std::time::Duration;
 
 impl Services {
-    pub(crate) fn with_fencing<T>(
+    pub(super) fn with_fencing<T>(
         &mut self,
         now: Duration,
         input: impl FnOnce(&mut Fencing, &Context<'_>, &mut Fencer) -> T,
@@ -34,7 +34,7 @@ impl Services {
         }
     }
 
-    pub(crate) fn on_fencer(&mut self, now: Duration, output: fencer::Output) {
+    pub(super) fn on_fencer(&mut self, now: Duration, output: fencer::Output) {
         match output {
             fencer::Output::Run(call) => self.output(crate::Output::Run(call)),
             fencer::Output::Kill { run, scope } => self.output(crate::Output::Kill { run, scope }),
@@ -60,7 +60,7 @@ impl Services {
     }
 
     /// The configuration has changed.
-    pub(crate) fn configure_fencer(&mut self, now: Duration) {
+    pub(super) fn configure_fencer(&mut self, now: Duration) {
         self.with_fencing(now, Fencing::configure);
         self.with_watchdog(now, Watchdog::review);
         self.update_failure_detection();
@@ -86,7 +86,7 @@ impl Services {
         self.fencing.poll_reply(&mut self.fencer)
     }
 
-    pub(crate) fn update_fencer_peers(&mut self, now: Duration) {
+    pub(super) fn update_fencer_peers(&mut self, now: Duration) {
         let names: Vec<String> =
             self.peers.fencers(&self.last_context()).into_iter().map(|id| self.name_of(id)).collect();
         self.fencer.handle_peers(now, names.iter().map(String::as_str));

@@ -11,7 +11,7 @@ use policy_core::coordinator::controller::Report;
 use std::time::Duration;
 
 impl Services {
-    pub(crate) fn with_machines<T>(
+    pub(super) fn with_machines<T>(
         &mut self,
         now: Duration,
         input: impl FnOnce(&mut Machines, &Context<'_>, &mut Claims<'_>) -> T,

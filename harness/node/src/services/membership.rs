@@ -73,7 +73,7 @@ impl Services {
         self.with_peers(now, |it, cx, _| it.warn_of_pacemaker(cx));
     }
 
-    pub(crate) fn show_view(&mut self, now: Duration) {
+    pub(super) fn show_view(&mut self, now: Duration) {
         if let Some(view) = self.membership.poll_view() {
             self.controller.handle_view(now, view);
         }
@@ -136,7 +136,7 @@ impl Services {
     }
 
     /// Tells all components of a change of the group.
-    pub(crate) fn notify_group_change(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
+    pub(super) fn notify_group_change(&mut self, now: Duration, joined: &[NodeId], left: &[NodeId]) {
         self.with_watchdog(now, |it, cx| it.handle_group(cx, joined, left));
         if !joined.is_empty() {
             // The promises go out before any answer to a fencer, so that every fencing operation has seen those of a
@@ -157,7 +157,7 @@ impl Services {
 
     /// Tells the CIB whether there is quorum. With `no-quorum-policy=ignore`, changes of the configuration do not wait
     /// for it.
-    pub(crate) fn quorum_of_cib(&mut self, now: Duration) {
+    pub(super) fn quorum_of_cib(&mut self, now: Duration) {
         let ignored = self.controller.options().ignores_quorum;
         match self.membership.is_changing() {
             true => self.replica.handle_parting(now, ignored),
@@ -166,13 +166,13 @@ impl Services {
     }
 
     /// Call this when the members or their known releases change.
-    pub(crate) fn update_controller_features(&mut self) {
+    pub(super) fn update_controller_features(&mut self) {
         self.controller.send_probes_ahead(self.last_context().sends_bulk());
         self.controller
             .allow_concurrent_transitions(self.releases.support_concurrent_transitions(self.membership.group()));
     }
 
-    pub(crate) fn update_failure_detection(&mut self) {
+    pub(super) fn update_failure_detection(&mut self) {
         let watchdogs = crate::watchdog::is_relied_on(&self.last_context());
         if let Some(command) = self.detection.update_signs(&context!(self, self.last_pass), watchdogs) {
             self.outgoing.push(command);

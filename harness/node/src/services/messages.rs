@@ -14,7 +14,7 @@ use totem_core::wire::RingId;
 
 impl Services {
     /// Sends a message of one of the cores, in the protocol of the cluster.
-    pub(crate) fn broadcast(&mut self, envelope: Envelope) {
+    pub(super) fn broadcast(&mut self, envelope: Envelope) {
         if self.is_beside_pacemaker() {
             return self.with_peers(self.last_pass, |it, cx, _| it.send(cx, &envelope));
         }
@@ -22,11 +22,11 @@ impl Services {
     }
 
     /// Sends to Metronome's own group.
-    pub(crate) fn send_message(&mut self, message: &Message) {
+    pub(super) fn send_message(&mut self, message: &Message) {
         self.outgoing.send(&context!(self, self.last_pass), message);
     }
 
-    pub(crate) fn send_to_controller(&mut self, to: NodeId, message: controller::Message) {
+    pub(super) fn send_to_controller(&mut self, to: NodeId, message: controller::Message) {
         self.broadcast(Envelope::Controller(Receiver::Node(to), message));
     }
 
@@ -105,14 +105,14 @@ impl Services {
         }
     }
 
-    pub(crate) fn log_unreadable(&mut self, from: NodeId, unread: Unread) {
+    pub(super) fn log_unreadable(&mut self, from: NodeId, unread: Unread) {
         if let Some(text) = self.releases.report_unreadable(from, &self.membership.name_of(from), &unread) {
             self.warn(text);
         }
     }
 
     /// Hands a message to its core, after the components that follow the messages of that core.
-    pub(crate) fn receive(&mut self, now: Duration, from: NodeId, envelope: Envelope) {
+    pub(super) fn receive(&mut self, now: Duration, from: NodeId, envelope: Envelope) {
         self.fencing.mark_alive(from);
         match envelope {
             Envelope::Controller(to, message) => {

@@ -120,14 +120,14 @@ impl Services {
                 EventOr::Output(output) => next = Some(ServicesOutput::Node(output)),
             }
         }
-        next.or_else(|| self.work.pop_front().map(ServicesOutput::Work))
+        next.or_else(|| self.work.as_mut()?.pop_front().map(ServicesOutput::Work))
             .or_else(|| self.news.as_mut()?.poll().map(ServicesOutput::News))
             .or_else(|| self.records.poll_wanted().map(ServicesOutput::ReadRecord))
             .or_else(|| self.poll_write().map(ServicesOutput::Write))
             .map(EventOr::Output)
     }
 
-    /// Turns on [`ServicesOutput::News`](crate::ServicesOutput::News).
+    /// Turns on [`ServicesOutput::News`].
     pub fn tell_news(&mut self) {
         self.news.get_or_insert_default();
     }

@@ -9,7 +9,7 @@ use policy_core::coordinator::controller::NodeId;
 use std::time::Duration;
 
 impl Services {
-    pub(crate) fn with_ownership<T>(
+    pub(super) fn with_ownership<T>(
         &mut self,
         now: Duration,
         input: impl FnOnce(&mut Ownership, &Context<'_>, &Watchdog) -> T,
@@ -44,7 +44,7 @@ impl Services {
     }
 
     /// Carries out the outputs of the record. Returns whether there were any.
-    pub(crate) fn drain_ownership(&mut self, now: Duration) -> bool {
+    pub(super) fn drain_ownership(&mut self, now: Duration) -> bool {
         self.ownership.review(&context!(self, now), &self.watchdog, &self.fencer, &self.connections);
         self.route_ownership(now);
         let (mut busy, is_leaving) = (false, self.shutdown.is_leaving());
@@ -68,7 +68,7 @@ impl Services {
     }
 
     /// Call this when the group has changed, or the new ring is synchronised.
-    pub(crate) fn begin_ownership_view(&mut self) {
+    pub(super) fn begin_ownership_view(&mut self) {
         let Some(stayed) = self.ownership.stayed(&context!(self, self.last_pass)) else { return };
         self.releases.forget_first_release(stayed);
         self.with_ownership(self.last_pass, |it, cx, _| it.begin_view(cx));

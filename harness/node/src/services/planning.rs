@@ -47,7 +47,7 @@ impl Services {
 
     /// From now on the driver does long computations, which it gets from [`Services::poll`].
     pub fn lend_work(&mut self) {
-        self.offloads_work = true;
+        self.work.get_or_insert_default();
     }
 
     /// Handles the result of a computation.
@@ -56,12 +56,10 @@ impl Services {
         self.pump(now);
     }
 
-    pub(crate) fn offload(&mut self, now: Duration, task: Task) {
-        let work = Work(task);
-        if self.offloads_work {
-            self.work.push_back(work);
-        } else {
-            self.take_done(now, work.perform());
+    pub(super) fn offload(&mut self, now: Duration, task: Task) {
+        match &mut self.work {
+            Some(work) => work.push_back(Work(task)),
+            None => self.take_done(now, Work(task).perform()),
         }
     }
 
@@ -84,14 +82,6 @@ impl Services {
     /// The status display, as `crm_mon` shows it, from this node's copy of the CIB; or the reason why there is none.
     pub fn status_text(&self, now: Duration) -> String {
         schedule::status_text(self.cib(), &self.context(now).scheduling())
-    }
-
-    pub(crate) fn take_calendar(&mut self, now: Duration, calendar: Duration, utc_offset: i32) {
-        self.config.epoch = calendar.saturating_sub(now);
-        self.utc_offset = utc_offset;
-        self.executor.set_calendar(now, calendar.as_secs());
-        self.fencer.set_exact_calendar(now, calendar);
-        self.controller.set_calendar(now, calendar, utc_offset);
     }
 
     /// Drops that plan, which in a large cluster is as large as the CIB.

@@ -13,7 +13,7 @@ use policy_core::coordinator::controller::CibWrite;
 use std::time::Duration;
 
 impl Services {
-    pub(crate) fn with_requests<T>(
+    pub(super) fn with_requests<T>(
         &mut self,
         now: Duration,
         input: impl FnOnce(&mut Requests, &Context<'_>) -> T,
@@ -51,7 +51,7 @@ impl Services {
     ) -> Result<(), RequestError> {
         let unseen = self.planning.unseen();
         let mut session =
-            Session::new(self.context(now), caller, &self.requests, &self.ownership, unseen, self.offloads_work);
+            Session::new(self.context(now), caller, &self.requests, &self.ownership, unseen, self.work.is_some());
         let result = act(&mut session);
         session.into_commands().into_iter().try_for_each(|command| self.on_command(now, command)).and(result)
     }
@@ -146,10 +146,5 @@ impl Services {
     #[doc(alias = "acl_view")]
     pub fn sight(&self, caller: &Asker) -> Sight<'_> {
         Sight::of(self.cib(), caller)
-    }
-
-    /// Fails unless a member is known to run nothing.
-    pub(crate) fn check_down(&self, now: Duration, name: &str) -> Result<(), String> {
-        self.ownership.check_down(&self.context(now), name)
     }
 }

@@ -1,4 +1,4 @@
-//! Routes the steps of a [`Shutdown`] and of a [`ForcedStop`].
+//! Routes the steps of a [`Shutdown`] and of a forced stop.
 
 use super::Services;
 use crate::Wish;

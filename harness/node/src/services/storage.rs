@@ -10,7 +10,7 @@ use serde::Serialize;
 use std::time::Duration;
 
 impl Services {
-    pub(crate) fn with_storage<T>(&mut self, now: Duration, input: impl FnOnce(&mut Storage, &Context<'_>) -> T) -> T {
+    pub(super) fn with_storage<T>(&mut self, now: Duration, input: impl FnOnce(&mut Storage, &Context<'_>) -> T) -> T {
         let result = input(&mut self.storage, &context!(self, now));
         self.route(|it| it.storage.outbox(), |it, output| it.on_storage(now, output));
         result
@@ -51,13 +51,8 @@ impl Services {
         self.with_storage(self.last_pass, |it, _| it.store_file(name, value));
     }
 
-    /// Whether the latest content of such a file is durable.
-    pub(crate) fn has_stored(&self, name: &str) -> bool {
-        self.storage.has_stored(name)
-    }
-
     /// Call this after a change of the group or of node attributes.
-    pub(crate) fn update_disk_health(&mut self, now: Duration) {
+    pub(super) fn update_disk_health(&mut self, now: Duration) {
         self.replica.handle_unable(now, &unable_members(&self.context(now)));
         self.with_storage(now, Storage::announce_disk_health);
         self.announce_problems(now);

@@ -20,9 +20,7 @@ impl Services {
             self.note_inheritance_complete();
         }
         self.watchdog.inherit(inherited.watchdog_fencing, complete && !inherited.resources.is_empty());
-
         // `wait_for_all` keeps a fenced machine from fencing back after its boot. This one has not booted.
-
         if inherited.is_last_of_two && self.config.totem.quorum.two_node {
             self.outgoing.push(Wish::CancelWaitForAll);
         }
@@ -52,7 +50,7 @@ impl Services {
         if code == 0 && self.machines.inherited().next().is_none() { ExitReason::Left } else { ExitReason::StaysDown }
     }
 
-    pub(crate) fn report_exit(&mut self, code: u8) {
+    pub(super) fn report_exit(&mut self, code: u8) {
         self.link.report_exit(self.exit_reason(code));
     }
 

@@ -40,14 +40,14 @@ impl Services {
     }
 
     /// Passes the supported and confirmed formats to the components.
-    pub(crate) fn begin_formats(&mut self) {
+    pub(super) fn begin_formats(&mut self) {
         let format = self.releases.confirmed();
         self.controller.handle_formats(self.releases.formats());
         self.attributes.handle_confirmed_format(format);
     }
 
     /// Nodes have joined the group, perhaps this one: every member introduces itself.
-    pub(crate) fn introduce(&mut self, joined: &[u32]) {
+    pub(super) fn introduce(&mut self, joined: &[u32]) {
         // First, because a joining node may have been downgraded: it counts as format 1 until it introduces itself.
         self.releases.joined(joined);
         self.update_failure_detection();

@@ -2,7 +2,6 @@
 
 use super::Services;
 use crate::context::Context;
-use crate::membership::Quorum;
 use crate::ownership::Ownership;
 use crate::request::Writer;
 use crate::storage::PROMISES_FILE;
@@ -14,7 +13,7 @@ use policy_core::display::report::WATCHDOG_INEFFECTIVE;
 use std::time::Duration;
 
 impl Services {
-    pub(crate) fn with_watchdog<T>(
+    pub(super) fn with_watchdog<T>(
         &mut self,
         now: Duration,
         input: impl FnOnce(&mut Watchdog, &Context<'_>) -> T,
@@ -81,7 +80,7 @@ impl Services {
     }
 
     /// Whether this machine can go on without the cluster, and not be reset.
-    pub(crate) fn may_leave(&self) -> bool {
+    pub(super) fn may_leave(&self) -> bool {
         self.watchdog.may_leave(&self.last_context(), self.machines.is_idle())
     }
 
@@ -120,7 +119,7 @@ impl Services {
     }
 
     /// If the driver only ends the node, its supervisor stops the resources, and its watchdog resets the machine.
-    pub(crate) fn reset_machine(&mut self, cause: &str) {
+    pub(super) fn reset_machine(&mut self, cause: &str) {
         self.emit(crate::NodeEvent::FencingCause { target: self.config.name.clone(), cause: cause.to_owned() });
         // Without this the supervisor would treat the exit as a crash, and restart the node.
         self.report_exit(STAY_DOWN);
@@ -136,7 +135,7 @@ impl Services {
     }
 
     #[cfg(test)]
-    pub(crate) fn present_quorum(&self) -> Option<Quorum> {
+    pub(crate) fn present_quorum(&self) -> Option<crate::membership::Quorum> {
         self.watchdog.present_quorum(&self.last_context())
     }
 }

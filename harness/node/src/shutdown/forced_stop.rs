@@ -53,7 +53,8 @@ impl ForcedStop {
         Some(seen)
     }
 
-    /// Passes the operations that are ready to `start`, which says whether they run. Returns whether the last has ended.
+    /// Passes the operations that are ready to `start`, which says whether they run. Returns whether the last has
+    /// ended.
     pub(crate) fn advance(
         &mut self,
         inventory: &Inventory,

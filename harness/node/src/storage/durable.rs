@@ -45,7 +45,6 @@ pub(crate) struct Storage {
     retry_at: Option<Duration>,
     /// The name of the state directory, for messages.
     directory: Option<String>,
-
     /// The current disk failure, if any.
     disk_health: DiskHealth,
     outbox: Outbox<Output>,

@@ -156,7 +156,8 @@ impl Watchdog {
         })
     }
 
-    /// Lets the waiting members, and this node, leave once that cannot reset this machine. Returns whether it has acted.
+    /// Lets the waiting members, and this node, leave once that cannot reset this machine. Returns whether it has
+    /// acted.
     pub(crate) fn prepare_for_departures(&mut self, cx: &Context<'_>, local: Local<'_>) -> bool {
         if self.departures.unanswered.is_empty() || local.forced_stop == StopProgress::Running {
             self.departures.deadline = None;

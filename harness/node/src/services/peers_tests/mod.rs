@@ -2,9 +2,9 @@
 
 mod rebooted;
 
+use super::Services;
 use crate::pacemaker::codec::{Group, framed, unframed};
-use crate::ring::Parcel;
-use crate::{Event, Node, NodeConfig, Output, Persist, Services, Stored, Wish};
+use crate::{Event, Node, NodeConfig, Output, Parcel, Persist, Stored, Wish};
 use bytes::Bytes;
 use cib_core::xml::{Document, Limits};
 use std::collections::BTreeMap;
@@ -277,7 +277,7 @@ fn a_pacemaker_that_has_counted_more_updates_gets_a_repair_that_it_accepts() {
     ash.group(Group::Controllers.name(), &[1, 2], &[2]);
     let epoch = ash.services.cib_version().1;
     let mut repair_after = |ping: u8, num_updates: u32| {
-        ash.services.take_timeout(NOW * 10);
+        ash.services.with_peers(NOW * 10, |it, cx, _| it.handle_timeout(cx));
         ash.sent.clear();
         let pong = format!(
             "<cib-reply cib_op='ping' cib_isreplyto='ash'><cib_calldata><ping_response digest='0' cib_ping_id='{ping}'>

@@ -1,0 +1,214 @@
+//! Feeds the record with the configuration, the membership, messages and fencing, and passes its outputs on.
+
+use super::{Output, Ownership, Support, machine_named, member, member_id};
+use crate::cib::configured_members;
+use crate::connections::Connections;
+use crate::context::Context;
+use crate::watchdog::{Watchdog, is_relied_on};
+use crate::wire::ownership::{Content, Message};
+use agents::fencer::{self, A_HUMAN, Fencer, OperationState};
+use cib_core::xml::Document;
+use harness_ownership::{Name, View};
+use policy_core::coordinator::controller::{NodeId, State};
+
+impl Ownership {
+    /// The configuration has changed.
+    pub(crate) fn configure(&mut self, cx: &Context<'_>, watchdog: &Watchdog) {
+        self.limits = None;
+        self.update_nodes(cx, watchdog);
+        let (cib, id) = (cx.cib(), cx.config.id.to_string());
+        let mut entries =
+            cib.path(cib.root(), &["configuration", "nodes"]).into_iter().flat_map(|all| cib.children(all));
+        self.is_ping = entries.any(|node| cib.id(node) == Some(&id) && cib.attr(node, "type") == Some("ping"));
+        if self.is_ping {
+            self.record.leave();
+        }
+        self.update_quorum(cx);
+    }
+
+    /// A listed node that has left resources running counts even if it was deleted from the CIB.
+    pub(crate) fn update_nodes(&mut self, cx: &Context<'_>, watchdog: &Watchdog) {
+        let withdrawn = cx.config.whole_cluster().into_iter().filter(|&id| watchdog.has_declared_withdrawal(id));
+        let nodes = configured_members(cx.cib()).map(|(id, _)| id).chain(withdrawn).map(member).collect();
+        self.record.set_nodes(nodes);
+    }
+
+    pub(crate) fn update_quorum(&mut self, cx: &Context<'_>) {
+        let has_quorum = cx.may_act();
+        if !has_quorum && self.record.is_in_sync() && self.fencing_is_survivable(cx) {
+            self.may_be_fenced = true;
+            self.record.leave();
+        }
+        self.record.handle_quorum(has_quorum);
+    }
+
+    fn fencing_is_survivable(&mut self, cx: &Context<'_>) -> bool {
+        is_relied_on(cx) || self.limits(cx).has_unfencing
+    }
+
+    /// The group or the ring has changed. Call [`Self::update_support`] next.
+    pub(crate) fn begin_view(&mut self, cx: &Context<'_>) {
+        debug_assert!(self.stayed(cx).is_some(), "a view needs a synchronised ring and a group");
+        let stayed = std::mem::replace(&mut self.stayed, cx.group().iter().copied().collect());
+        if !cx.releases.first_release().is_empty() && cx.releases.supports_negotiation() {
+            self.send(Content::WithoutIntroduction(cx.releases.first_release().clone()));
+        }
+        let view = View {
+            id: cx.membership.view_number().into(),
+            sequence: cx.membership.sequence().unwrap_or(1),
+            members: cx.group().iter().copied().map(member).collect(),
+            stayed: stayed.into_iter().map(member).collect(),
+        };
+        match self.support {
+            Support::Unknown(_) => {}
+            Support::All => self.support = Support::Unknown(Vec::new()),
+            Support::NotAll => {
+                self.record.reset();
+                self.support = Support::Unknown(Vec::new());
+            }
+        }
+        self.record.handle_view(view);
+    }
+
+    /// Call this when a member's release has become known.
+    pub(crate) fn update_support(&mut self, cx: &Context<'_>) {
+        let answers: Vec<Option<bool>> = cx.group().iter().map(|&id| cx.releases.has_ownership_record(id)).collect();
+        if cx.is_beside_pacemaker() || !cx.releases.supports_negotiation() || answers.contains(&Some(false)) {
+            (self.support, self.is_taking_over) = (Support::NotAll, true);
+            self.record.reset();
+        } else if !answers.contains(&None) && !cx.group().is_empty() {
+            match std::mem::replace(&mut self.support, Support::All) {
+                Support::Unknown(held) => held.into_iter().for_each(|it| self.send(Content::Record(it))),
+                Support::All => {}
+                // The member without a record has gone. The view without it is still to come.
+                Support::NotAll => self.support = Support::NotAll,
+            }
+        }
+    }
+
+    pub(super) fn send(&mut self, content: Content) {
+        self.outbox.push(Output::Send(Message(content)));
+    }
+
+    pub(crate) fn handle_message(
+        &mut self,
+        cx: &Context<'_>,
+        connections: &Connections,
+        from: NodeId,
+        message: Message,
+    ) {
+        match message.0 {
+            Content::Record(_) if matches!(self.support, Support::NotAll) => {}
+            Content::Record(message) => self.record.handle_message(&member(from), message),
+            Content::Refused(dispute) => self.take_dispute(cx, connections, &dispute),
+            Content::WithoutIntroduction(ids) => self.outbox.push(Output::FirstRelease(ids)),
+        }
+    }
+
+    /// A message of a fencer is delivered.
+    pub(crate) fn note_fencing_request(&mut self, cx: &Context<'_>, message: &fencer::Message) {
+        // A duplicate gets the result of an operation that may have reset the target already.
+        if let fencer::Message::Query { record, .. } = message
+            && record.state == OperationState::Query
+            && record.action != "on"
+        {
+            let target = machine_named(cx, &record.target);
+            self.record.handle_fencing_began(record.id.0.as_str().into(), target);
+        }
+    }
+
+    pub(crate) fn note_fencing_result(&mut self, cx: &Context<'_>, record: &fencer::Record) {
+        let succeeded = record.state == OperationState::Done;
+        if succeeded && record.action != "on" && record.delegate.as_deref() == Some(A_HUMAN) {
+            let machine = machine_named(cx, &record.target);
+            member_id(&machine).into_iter().for_each(|id| self.outbox.push(Output::ConfirmedOff(id)));
+            self.record.handle_confirmation(machine);
+        }
+        self.record.handle_fencing_ended(record.id.0.as_str().into(), succeeded);
+    }
+
+    /// A member has turned out to run the first release. The coordinator tells those that have missed its join.
+    pub(crate) fn announce_first_release(&mut self, cx: &Context<'_>, id: NodeId) {
+        if cx.is_dc() && cx.releases.supports_negotiation() {
+            self.send(Content::WithoutIntroduction([id].into()));
+        }
+    }
+
+    /// Acts on what has changed around the record. Call it before [`Self::advance`].
+    pub(crate) fn review(&mut self, cx: &Context<'_>, watchdog: &Watchdog, fencer: &Fencer, connections: &Connections) {
+        let is_in_sync = self.record.is_in_sync();
+        debug_assert!(!is_in_sync || !(self.is_shutting_down || self.is_ping), "nobody would fence this replica");
+        debug_assert!(!is_in_sync || self.is_shared(), "a member without a record has seen none of its claims");
+        self.join_replicas(cx, watchdog, fencer, connections);
+        self.review_hidden_migrations();
+    }
+
+    /// Handles the next output of the record, if there is one. An operation that it allows must reach its machine
+    /// before the next output is handled. `is_leaving` says that the cluster will stop nothing more on this node.
+    pub(crate) fn advance(&mut self, cx: &Context<'_>, watchdog: &Watchdog, is_leaving: bool) -> bool {
+        use harness_ownership::Output::{Broadcast, Refuse, Run};
+        let Some(output) = self.record.poll_output() else { return false };
+        match (output, &mut self.support) {
+            (Broadcast(message), Support::All) => self.send(Content::Record(message)),
+            (Broadcast(message), Support::Unknown(held)) => held.push(message),
+            (Broadcast(_), Support::NotAll) => {}
+            (Run(machine, call), _) => {
+                if let Some(operation) = self.waiting.remove(&(machine, call)) {
+                    self.run_allowed(cx, operation, || watchdog.may_activate(cx, is_leaving));
+                }
+            }
+            (Refuse(machine, call, refusal), _) => {
+                if let Some(operation) = self.waiting.remove(&(machine, call)) {
+                    self.refuse(cx, watchdog, operation, refusal);
+                }
+            }
+        }
+        true
+    }
+
+    /// The nodes that the next plan has to fence, whatever its input says. That input is corrected, too.
+    pub(crate) fn prepare_plan(&mut self, cx: &Context<'_>, cib: &mut Document) -> Vec<String> {
+        self.doubt_migration_targets(cx, cib);
+        let mut names = self.required_fencing(cx, cib);
+        names.extend(self.left_unprobed(cx).into_iter().chain(self.targets_since_fencing(cx)));
+        names
+    }
+
+    /// Makes this node an in-sync replica as soon as a coordinator expects it to be up, and would fence it if it is
+    /// lost.
+    fn join_replicas(&mut self, cx: &Context<'_>, watchdog: &Watchdog, fencer: &Fencer, connections: &Connections) {
+        let Ownership { record, is_shutting_down, is_ping, .. } = &*self;
+        let has_joined =
+            matches!(cx.state(), State::NotDc | State::PolicyEngine | State::TransitionEngine | State::Idle);
+        let has_quorum = cx.may_act();
+        if record.is_in_sync() {
+            (self.is_taking_over, self.may_be_fenced) = (false, false);
+        } else if has_joined && has_quorum && record.is_settled() && !is_shutting_down && !is_ping {
+            self.excuse_absent_nodes(cx, watchdog);
+            // The result of a fencing can be lost with the node that asked for it.
+            let has_ended = |id: &Name| fencer.history().iter().any(|it| it.id.0 == **id && it.state.is_final());
+            if self.record.may_enter() && self.record.own_fencings().all(has_ended) {
+                if self.is_taking_over {
+                    self.claim_remote_resources(cx, connections);
+                }
+
+                self.record.enter();
+            }
+        }
+    }
+
+    /// Accounts for the absent nodes that the coordinator does not fence by configuration ([OW-6]).
+    pub(super) fn excuse_absent_nodes(&mut self, cx: &Context<'_>, watchdog: &Watchdog) {
+        let is_settled = self.record.is_settled();
+        let unknown: Vec<Name> = self.record.unknown().cloned().collect();
+        let Ownership { is_taking_over, may_be_fenced, .. } = *self;
+        for node in unknown.into_iter().filter(|_| is_settled) {
+            let has_withdrawn = member_id(&node).is_some_and(|id| watchdog.has_withdrawn(cx, id));
+            let limits = self.limits(cx);
+            let starts_nothing = has_withdrawn || limits.in_maintenance.contains(&node);
+            if is_taking_over || !limits.fences_unseen || (may_be_fenced && starts_nothing) {
+                self.record.excuse(node);
+            }
+        }
+    }
+}
