@@ -11,6 +11,7 @@ use super::shadow;
 use super::status::{injected, ptest};
 use super::store::{read_file, write_file};
 use harness_shell::internal::texts::status_text;
+use policy_core::display::simulate::Injections;
 
 /// A status, its origin, and the changes since.
 #[derive(Clone, Debug)]
@@ -45,10 +46,10 @@ fn open(session: &mut Session) -> Result<&mut EditedStatus> {
     Ok(session.played.insert(played))
 }
 
-/// Changes the status as the simulator does for these options.
-fn inject(session: &mut Session, words: &[&str], change: String) -> Result {
+/// Changes the status, and records that as `change`.
+fn inject(session: &mut Session, injections: Injections, change: String) -> Result {
     let played = open(session)?;
-    played.cib = injected(&played.cib, words)?;
+    played.cib = injected(&played.cib, injections)?;
     played.changes.push(change);
     Ok(())
 }
@@ -108,22 +109,30 @@ pub(super) fn quorum(session: &mut Session, arguments: &[String]) -> Result {
 /// `node NODE online|offline|unclean`.
 pub(super) fn node(session: &mut Session, arguments: &[String]) -> Result {
     let (name, state) = (arguments[0].as_str(), arguments[1].as_str());
-    let option = match state {
-        "online" => "--node-up",
-        "offline" => "--node-down",
-        "unclean" => "--node-fail",
+    let mut injections = Injections::default();
+    let nodes = match state {
+        "online" => &mut injections.node_up,
+        "offline" => &mut injections.node_down,
+        "unclean" => &mut injections.node_fail,
         _ => return fail("Expected one of online|offline|unclean"),
     };
-    inject(session, &[option, name], format!("node:{name}:{state}"))
+    nodes.push(name.to_owned());
+    inject(session, injections, format!("node:{name}:{state}"))
 }
 
 /// `ticket TICKET grant|revoke|activate|standby`.
 pub(super) fn ticket(session: &mut Session, arguments: &[String]) -> Result {
     let (name, change) = (arguments[0].as_str(), arguments[1].as_str());
-    if !["grant", "revoke", "activate", "standby"].contains(&change) {
-        return fail("Expected one of grant|revoke|activate|standby");
-    }
-    inject(session, &[&format!("--ticket-{change}"), name], format!("ticket:{name}:{change}"))
+    let mut injections = Injections::default();
+    let tickets = match change {
+        "grant" => &mut injections.ticket_grant,
+        "revoke" => &mut injections.ticket_revoke,
+        "activate" => &mut injections.ticket_activate,
+        "standby" => &mut injections.ticket_standby,
+        _ => return fail("Expected one of grant|revoke|activate|standby"),
+    };
+    tickets.push(name.to_owned());
+    inject(session, injections, format!("ticket:{name}:{change}"))
 }
 
 /// Names of the results of operations, 0 to 9.
@@ -193,7 +202,8 @@ pub(super) fn op(session: &mut Session, arguments: &[String]) -> Result {
     };
     let key = format!("{resource}_{task}_{interval}");
     let injection = format!("{key}@{node}={code}");
-    inject(session, &["--op-inject", &injection], format!("op:{injection}"))?;
+    let change = format!("op:{injection}");
+    inject(session, Injections { operations: vec![injection], ..Injections::default() }, change)?;
     if let Some(status) = status {
         set_status(&mut open(session)?.cib, &node, &key, status);
     }

@@ -5,6 +5,7 @@ use cib_core::xml::{Document, XmlNode};
 
 use super::error::{Error, Result, exit_ok, fail};
 use super::session::Session;
+use harness_shell::internal::preview::Preview;
 
 /// Runs `crm_resource` on a copy of a CIB, and prints its output. `action` replaces that of `--validate`.
 pub(super) fn crm_resource(cib: &Document, words: &[&str], action: Option<&str>) -> Result {
@@ -20,14 +21,11 @@ pub(super) fn status(session: &mut Session, arguments: &[String]) -> Result {
     if !arguments.is_empty() {
         return locate(session, arguments);
     }
-    let lines = super::status::resource_lines(session)?;
-    if lines.is_empty() {
+    let items = Preview::new(session.read_state()?).and_then(|preview| preview.resources()).unwrap_or_default();
+    if items.is_empty() {
         println!("NO resources configured");
-        return Ok(());
-    }
-    println!("Full List of Resources:");
-    for line in lines {
-        println!("{line}");
+    } else {
+        print!("Full List of Resources:\n{items}");
     }
     Ok(())
 }

@@ -4,50 +4,48 @@ use cib_core::xml::{Document, Limits};
 
 use super::error::{Error, Result, ok_if};
 use super::session::Session;
-use harness_shell::internal::texts::{actions, simulate, simulated, status_text};
+use harness_shell::internal::preview::{Preview, simulate};
+use harness_shell::scheduler::arguments::Arguments;
+use policy_core::display::simulate::Injections;
 
 /// The coordinator's next transition, in the format of `crm_simulate`.
-fn transition(cib: &Document, scores: bool, utilization: bool) -> Result<String> {
-    let mut words = vec!["-x", "-", "-S"];
-    words.extend(scores.then_some("-s"));
-    words.extend(utilization.then_some("-U"));
-    Ok(simulated(cib, &words)?.0)
+fn transition(cib: &str, scores: bool, utilization: bool) -> Result<String> {
+    Ok(simulate(cib, &Arguments { simulate: true, scores, utilization, ..Arguments::default() }).report.output())
+}
+
+/// The lines of its summary.
+fn actions(cib: Document) -> Result<String> {
+    let rows = Preview::new(cib).and_then(Preview::actions).unwrap_or_default();
+    Ok(rows.iter().map(|row| format!("{row}\n")).collect())
 }
 
 /// The transition for a saved input, or only the actions in it.
 pub(super) fn played(text: &str, scores: bool, utilization: bool, only_actions: bool) -> Result<String> {
-    let text = transition(&Document::parse_with(text, &Limits::file())?, scores, utilization)?;
-    Ok(if only_actions { actions(&text).map(|line| format!("{line}\n")).collect() } else { text })
+    let cib = Document::parse_with(text, &Limits::file())?;
+    if only_actions { actions(cib) } else { transition(text, scores, utilization) }
 }
 
 /// The graph of a saved input as DOT.
 pub(super) fn graph_of(text: &str) -> Result<String> {
-    let outcome = simulate(text, &["-x", "-", "-S", "-D", "-"])?;
+    let outcome = simulate(text, &Arguments { save_dot: Some("-".to_owned()), ..Arguments::default() });
     outcome.dot.ok_or_else(|| outcome.report.merged().trim_end().into())
 }
 
-/// The CIB after `crm_simulate` has applied these injections.
-pub(super) fn injected(cib: &Document, injections: &[&str]) -> Result<Document> {
-    let outcome = simulate(&cib.write(), &[&["-x", "-", "-Q", "--save-input", "-"], injections].concat())?;
+/// The CIB after these injections.
+pub(super) fn injected(cib: &Document, injections: Injections) -> Result<Document> {
+    let arguments = Arguments { injections, quiet: true, save_input: Some("-".to_owned()), ..Arguments::default() };
+    let outcome = simulate(&cib.write(), &arguments);
     let told = outcome.report.merged();
     let made = outcome.input.filter(|_| outcome.exit == 0).ok_or(told.trim_end())?;
     Ok(Document::parse_with(&made, &Limits::file())?)
 }
 
-/// The lines of the list of resources, as `resource status` shows them.
-pub(super) fn resource_lines(session: &mut Session) -> Result<Vec<String>> {
-    let text = status_text(&session.read_state()?).map_err(Error::general)?;
-    let list = text.lines().skip_while(|line| !line.trim_start().starts_with("* Full List of Resources:")).skip(1);
-    let lines = list.take_while(|line| line.starts_with("    "));
-    let lines = lines.filter(|line| !line.ends_with("* No resources"));
-    Ok(lines.map(|line| line[2..].to_owned()).collect())
-}
-
 /// `resource scores`: allocation scores.
 pub(super) fn scores(session: &mut Session, _arguments: &[String]) -> Result {
-    let (text, exit) = simulated(&session.read_cib()?, &["-x", "-", "-sQ"])?;
-    print!("{text}");
-    ok_if(exit == 0)
+    let outcome =
+        simulate(&session.read_cib()?.write(), &Arguments { scores: true, quiet: true, ..Arguments::default() });
+    print!("{}", outcome.report.output());
+    ok_if(outcome.exit == 0)
 }
 
 /// `ptest`: runs the scheduler on the working copy with the present status.
@@ -64,15 +62,14 @@ pub(super) fn ptest(session: &mut Session, arguments: &[String]) -> Result {
     if let Some(played) = &session.played {
         played.put_into(&mut cib);
     }
-    let text = transition(&cib, has("scores"), has("utilization"))?;
     if !has("actions") {
-        print!("{text}");
+        print!("{}", transition(&cib.write(), has("scores"), has("utilization"))?);
         return Ok(());
     }
-    let actions: Vec<&str> = actions(&text).filter(|line| !line.contains(" Leave ")).collect();
+    let actions = actions(cib)?;
     if actions.is_empty() {
         session.warn("No actions found.");
     }
-    actions.iter().for_each(|line| println!("{line}"));
+    print!("{actions}");
     Ok(())
 }

@@ -67,6 +67,9 @@ pub mod fence_agents {
 pub mod output {
     pub use crate::output::*;
 }
+pub mod preview {
+    pub use crate::scheduler::preview::*;
+}
 pub mod shadow {
     pub use crate::shadow::*;
 }

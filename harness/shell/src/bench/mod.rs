@@ -21,7 +21,7 @@ enum BenchError {
     #[error(transparent)]
     Build(#[from] harness_sim::BuildError),
     #[error(transparent)]
-    Usage(#[from] crate::command_line::UsageError),
+    Preview(#[from] crate::scheduler::preview::PreviewError),
     #[error("{reason}")]
     Unsettled { reason: String },
 }

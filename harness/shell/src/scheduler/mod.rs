@@ -1,6 +1,7 @@
 //! `crm_simulate`, `why`, `explain` and `conformance`.
 
 pub mod arguments;
+pub(crate) mod preview;
 pub mod run;
 pub(crate) mod why;
 

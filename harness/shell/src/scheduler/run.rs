@@ -128,9 +128,10 @@ pub fn run_in(arguments: &Arguments, text: &str, clock: i64, zone: impl Fn(i64) 
     run_parsed(Planner::Pacemaker, arguments, Document::parse_with(text, &Limits::file()), clock, zone)
 }
 
-/// Like [`run_in`], with the plan that a coordinator executes instead of Pacemaker's.
-pub(crate) fn preview(arguments: &Arguments, text: &str, clock: i64, zone: impl Fn(i64) -> i32) -> Outcome {
-    run_parsed(Planner::Coordinator, arguments, Document::parse_with(text, &Limits::file()), clock, zone)
+/// The time at which a saved input was scheduled.
+pub(super) fn recorded_time(cib: &Document, zone: impl Fn(i64) -> i32) -> Option<DateTime> {
+    let at = cib.attr(cib.root(), "execution-date").and_then(parse_integer)?;
+    Some(DateTime::from_epoch(at, zone(at)))
 }
 
 pub(super) fn run_parsed(
@@ -145,10 +146,10 @@ pub(super) fn run_parsed(
         Ok(cib) => cib,
         Err(exit) => return Outcome { report, exit, ..Outcome::default() },
     };
-    let recorded = cib.attr(cib.root(), "execution-date").and_then(parse_integer);
+    let recorded = recorded_time(&cib, &zone);
     let mut session = session(arguments, cib, report, clock, zone(clock));
     session.planner = planner;
-    session.options.now = session.options.now.or(recorded.map(|at| DateTime::from_epoch(at, zone(at))));
+    session.options.now = session.options.now.or(recorded);
     session.run().0
 }
 

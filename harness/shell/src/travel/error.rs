@@ -19,15 +19,13 @@ pub(super) enum TravelError {
     #[error(transparent)]
     Build(#[from] BuildError),
     #[error(transparent)]
-    Usage(#[from] crate::command_line::UsageError),
+    Preview(#[from] crate::scheduler::preview::PreviewError),
     #[error(transparent)]
     Configure(#[from] cib_core::crmsh::ConfigureError),
     #[error("{}", .0.what)]
     Event(ScenarioError),
     #[error("{output}")]
     Crm { output: String },
-    #[error("{output}")]
-    Simulate { output: String },
     #[error("{path}: {error}")]
     Play { path: String, error: BuildError },
     #[error("{path}: {error}")]

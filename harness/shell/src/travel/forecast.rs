@@ -1,35 +1,39 @@
 //! Predicts the coordinator's actions.
 
-use super::TravelError;
-use crate::scheduler::{arguments, clock, run};
-use cib_core::xml::{Document, Limits};
+use super::{TravelError, parsed};
+use crate::scheduler::clock;
+use crate::scheduler::preview::Preview;
+use cib_core::xml::Document;
 use harness_client::forecast::complete_pending;
 use harness_drive::calendar::utc_offset;
+use policy_core::display::report::changes::Row;
+use policy_core::display::simulate::Injections;
 
 /// The maximum number of transitions. A cluster that needs more is assumed never to settle.
 const PLANS: usize = 20;
 
 /// A plan that was carried out.
 pub(super) struct Done {
-    /// Lines of the transition summary.
-    pub(super) actions: Vec<String>,
+    actions: Vec<Row>,
     /// The state that it leads to.
-    pub(super) after: String,
+    pub(super) after: Document,
 }
 
-/// Carries out one plan, after changes that options of `crm_simulate` name.
-///
-/// # Errors
-/// The state cannot be read, or the changes do not fit it.
-pub(super) fn changed(document: &str, changes: &[String]) -> Result<Done, TravelError> {
-    let words = ["-x", "-", "-S", "-O", "-"].map(str::to_owned);
-    let arguments = arguments::try_parse(&[&words[..], changes].concat())?;
-    let outcome = run::preview(&arguments, document, clock(), utc_offset);
-    let told = outcome.report.merged();
-    let after = outcome.result.filter(|_| outcome.exit == run::exit::OK);
-    let message = told.lines().last().unwrap_or_default().trim_start_matches("crm_simulate: ");
-    let after = after.ok_or_else(|| TravelError::Simulate { output: message.to_owned() })?;
-    let actions = crate::texts::actions(&told).map(|line| format!("{line}\n")).collect();
+impl Done {
+    /// The lines of the transition summary.
+    pub(super) fn summary(&self) -> String {
+        if self.actions.is_empty() {
+            return "  nothing to change\n".to_owned();
+        }
+        self.actions.iter().map(|row| format!("{row}\n")).collect()
+    }
+}
+
+/// Carries out one plan, after changes of the status.
+fn changed(cib: Document, changes: &Injections) -> Result<Done, TravelError> {
+    let mut preview = Preview::in_zone(cib, clock(), utc_offset)?;
+    preview.inject(changes)?;
+    let (actions, after) = preview.execute()?;
     Ok(Done { actions, after })
 }
 
@@ -38,21 +42,20 @@ pub(super) fn changed(document: &str, changes: &[String]) -> Result<Done, Travel
 /// # Errors
 /// The state cannot be read.
 pub(super) fn next(document: &str) -> Result<Done, TravelError> {
-    changed(document, &[])
+    changed(parsed(document)?, &Injections::default())
 }
 
 /// Carries out plan after plan until nothing is left to do; all their actions.
 ///
 /// # Errors
 /// The state cannot be read, or the changes do not fit it.
-pub(super) fn to_the_end(document: &str, changes: &[String]) -> Result<Done, TravelError> {
-    let mut cib = Document::parse_with(document, &Limits::file())?;
+pub(super) fn to_the_end(mut cib: Document, changes: &Injections) -> Result<Done, TravelError> {
     complete_pending(&mut cib);
-    let mut done = changed(&cib.write(), changes)?;
+    let mut done = changed(cib, changes)?;
     for _ in 1..PLANS {
-        let mut more = next(&done.after)?;
+        let mut more = changed(done.after.clone(), &Injections::default())?;
         // A blocked action is in every plan.
-        more.actions.retain(|line| !(is_blocked(line) && done.actions.contains(line)));
+        more.actions.retain(|row| !(row.is_blocked() && done.actions.contains(row)));
         if more.actions.is_empty() {
             break;
         }
@@ -60,9 +63,4 @@ pub(super) fn to_the_end(document: &str, changes: &[String]) -> Result<Done, Tra
         done.after = more.after;
     }
     Ok(done)
-}
-
-/// Whether a line of the transition summary is about a blocked action.
-fn is_blocked(line: &str) -> bool {
-    line.ends_with(" blocked\n") || line.ends_with(" (blocked)\n")
 }

@@ -223,8 +223,7 @@ impl Cursor {
     }
 
     fn plan(&self) -> Result<String, TravelError> {
-        let actions = forecast::next(&self.run.document(self.at)?)?.actions;
-        Ok(if actions.is_empty() { "  nothing to change\n".to_owned() } else { actions.concat() })
+        Ok(forecast::next(&self.run.document(self.at)?)?.summary())
     }
 
     fn result(&self) -> Result<String, TravelError> {
@@ -233,11 +232,11 @@ impl Cursor {
             true => Some(self.run.document(self.at + 1)?),
             false => self.run.end(),
         };
-        let (document, how) = match after {
-            Some(document) => (document, "Resulting status:"),
+        let (cib, how) = match after {
+            Some(document) => (parsed(&document)?, "Resulting status:"),
             None => (forecast::next(&self.run.document(self.at)?)?.after, "The result was not saved. Expected status:"),
         };
-        let _ = write!(text, "{how}\n\n{}", status_text(&parsed(&document)?)?);
+        let _ = write!(text, "{how}\n\n{}", status_text(&cib)?);
         Ok(text)
     }
 }

@@ -15,6 +15,7 @@ use harness_node::journal::Severity;
 use harness_sim::scenario::{Event, describe};
 use jiff::tz::TimeZone;
 use jiff::{Timestamp, Zoned};
+use policy_core::display::simulate::Injections;
 use std::path::Path;
 
 /// How far back the history of a running cluster is read, in milliseconds.
@@ -115,13 +116,12 @@ impl Run for Saved {
     }
 
     fn attempt(&self, at: usize, change: &Event) -> Result<String, TravelError> {
-        let before = self.document(at)?;
-        let (document, options) = apply(&before, change)?;
-        let (was, would) = (forecast::to_the_end(&before, &[])?, forecast::to_the_end(&document, &options)?);
-        let state = |document: &str| Ok::<_, TravelError>(status_text(&parsed(document)?)?);
-        let (was, status) = (state(&was.after)?, state(&would.after)?);
-        let actions =
-            if would.actions.is_empty() { "  nothing to change\n".to_owned() } else { would.actions.concat() };
+        let before = parsed(&self.document(at)?)?;
+        let mut cib = before.clone();
+        let injections = apply(&mut cib, change)?;
+        let was = forecast::to_the_end(before, &Injections::default())?;
+        let would = forecast::to_the_end(cib, &injections)?;
+        let (was, status, actions) = (status_text(&was.after)?, status_text(&would.after)?, would.summary());
         let what = describe(change);
         Ok(format!(
             "With `{what}` at {}:\n{actions}\nThe resulting status would be:\n\n{status}\n{}",
@@ -131,26 +131,25 @@ impl Run for Saved {
     }
 }
 
-/// Applies a change to a CIB, or translates it to options of `crm_simulate`.
-fn apply(before: &str, change: &Event) -> Result<(String, Vec<String>), TravelError> {
-    let mut cib = parsed(before)?;
-    let option = |name: &str, value: &str| Ok((before.to_owned(), vec![name.to_owned(), value.to_owned()]));
+/// Applies a change of the configuration, or returns a change of the status.
+fn apply(cib: &mut Document, change: &Event) -> Result<Injections, TravelError> {
+    let mut injections = Injections::default();
     match change {
-        Event::Crash(node) | Event::Die(node) => return option("--node-fail", node),
-        Event::Stop(node) => return option("--node-down", node),
-        Event::Boot(node) => return option("--node-up", node),
+        Event::Crash(node) | Event::Die(node) => injections.node_fail.push(node.clone()),
+        Event::Stop(node) => injections.node_down.push(node.clone()),
+        Event::Boot(node) => injections.node_up.push(node.clone()),
         Event::Kill(resource, node) => {
-            let interval = monitor_of(&cib, resource)
-                .ok_or_else(|| TravelError::NotMonitored { resource: resource.to_owned() })?;
-            return option("--op-inject", &format!("{resource}_monitor_{interval}@{node}=7"));
+            let interval =
+                monitor_of(cib, resource).ok_or_else(|| TravelError::NotMonitored { resource: resource.to_owned() })?;
+            injections.operations.push(format!("{resource}_monitor_{interval}@{node}=7"));
         }
-        Event::Standby(node) => shell(&mut cib, &format!("node standby {node}"))?,
-        Event::Online(node) => shell(&mut cib, &format!("node online {node}"))?,
-        Event::Crm(line) => shell(&mut cib, line)?,
-        Event::Configure(text, _) => drop(configure(&mut cib, text)?),
+        Event::Standby(node) => shell(cib, &format!("node standby {node}"))?,
+        Event::Online(node) => shell(cib, &format!("node online {node}"))?,
+        Event::Crm(line) => shell(cib, line)?,
+        Event::Configure(text, _) => drop(configure(cib, text)?),
         _ => return Err(TravelError::NeedsSimulator),
     }
-    Ok((cib.write(), Vec::new()))
+    Ok(injections)
 }
 
 /// The interval in milliseconds of the monitor that would detect the resource's failure.

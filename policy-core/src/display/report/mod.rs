@@ -80,6 +80,13 @@ impl Display {
 /// no pending operations, it is the status after a simulation.
 pub fn status(m: &mut Model, cib: &Document, display: Display, title: &str, report: &mut Report) {
     report.open_as(if display.pending { "cluster_status" } else { "revised_cluster_status" }, title);
+    status_sections(m, cib, display, report);
+    report.close();
+}
+
+/// Writes the sections of [`status`] without a title.
+#[doc(hidden)]
+pub fn status_sections(m: &mut Model, cib: &Document, display: Display, report: &mut Report) {
     let scope = Scope::default();
     let view = scope::View::new(display, &scope);
     let mut printed = !m.nodes.is_empty() && nodes::section(m, view, report);
@@ -95,7 +102,12 @@ pub fn status(m: &mut Model, cib: &Document, display: Display, title: &str, repo
         failures::counts_section(m, cib, view, &mut printed, report);
         failures::section(m, cib, view, &mut printed, report);
     }
-    report.close();
+}
+
+/// Writes the items of the resource section of [`status`] as text; nothing if there are no resources.
+#[doc(hidden)]
+pub fn resource_items(m: &Model, display: Display, report: &mut Report) {
+    resources::items(m, scope::View::new(display, &Scope::default()), report);
 }
 
 pub use scores::scores;

@@ -18,6 +18,19 @@ pub(super) fn section(m: &Model, view: View<'_>, report: &mut Report) {
     };
     report.open(title);
     let start = report.length();
+    items(m, view, report);
+    if report.length() == start {
+        report.item(match (view.by_node, view.inactive) {
+            (true, _) => "No inactive resources",
+            (false, true) => "No resources",
+            (false, false) => "No active resources",
+        });
+    }
+    report.close();
+}
+
+/// Writes the items of that list.
+pub(super) fn items(m: &Model, view: View<'_>, report: &mut Report) {
     // Resources that are not grouped by node are shown in full.
     let counted = |r: ResourceIx| view.brief && !view.by_node && m[r].is_primitive();
     if view.brief && !view.by_node {
@@ -27,14 +40,6 @@ pub(super) fn section(m: &Model, view: View<'_>, report: &mut Report) {
     for &r in m.top.iter().filter(|&&r| !counted(r) && is_listed(m, r, view)) {
         resource(m, r, view, report);
     }
-    if report.length() == start {
-        report.item(match (view.by_node, view.inactive) {
-            (true, _) => "No inactive resources",
-            (false, true) => "No resources",
-            (false, false) => "No active resources",
-        });
-    }
-    report.close();
 }
 
 /// Whether a resource is no longer configured and not active.
