@@ -21,7 +21,7 @@ pub(super) fn status(session: &mut Session, arguments: &[String]) -> Result {
     if !arguments.is_empty() {
         return locate(session, arguments);
     }
-    let items = Preview::new(session.read_state()?).and_then(|preview| preview.resources()).unwrap_or_default();
+    let items = Preview::new(session.read_state()?)?.resources()?;
     if items.is_empty() {
         println!("NO resources configured");
     } else {

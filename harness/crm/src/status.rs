@@ -2,21 +2,26 @@
 
 use cib_core::xml::{Document, Limits};
 
-use super::error::{Error, Result, ok_if};
+use super::error::{Error, Result, fail, ok_if};
 use super::session::Session;
 use harness_shell::internal::preview::{Preview, simulate};
 use harness_shell::scheduler::arguments::Arguments;
+use harness_shell::scheduler::run::exit;
 use policy_core::display::simulate::Injections;
 
 /// The coordinator's next transition, in the format of `crm_simulate`.
 fn transition(cib: &str, scores: bool, utilization: bool) -> Result<String> {
-    Ok(simulate(cib, &Arguments { simulate: true, scores, utilization, ..Arguments::default() }).report.output())
+    let outcome = simulate(cib, &Arguments { simulate: true, scores, utilization, ..Arguments::default() });
+    // An invalid transition is still worth showing.
+    if !matches!(outcome.exit, exit::OK | exit::ERROR) {
+        return fail(outcome.report.merged().trim_end());
+    }
+    Ok(outcome.report.output())
 }
 
 /// The lines of its summary.
 fn actions(cib: Document) -> Result<String> {
-    let rows = Preview::new(cib).and_then(Preview::actions).unwrap_or_default();
-    Ok(rows.iter().map(|row| format!("{row}\n")).collect())
+    Ok(Preview::new(cib)?.actions()?.iter().map(|row| format!("{row}\n")).collect())
 }
 
 /// The transition for a saved input, or only the actions in it.
@@ -36,7 +41,7 @@ pub(super) fn injected(cib: &Document, injections: Injections) -> Result<Documen
     let arguments = Arguments { injections, quiet: true, save_input: Some("-".to_owned()), ..Arguments::default() };
     let outcome = simulate(&cib.write(), &arguments);
     let told = outcome.report.merged();
-    let made = outcome.input.filter(|_| outcome.exit == 0).ok_or(told.trim_end())?;
+    let made = outcome.input.filter(|_| outcome.exit == exit::OK).ok_or(told.trim_end())?;
     Ok(Document::parse_with(&made, &Limits::file())?)
 }
 
@@ -45,7 +50,7 @@ pub(super) fn scores(session: &mut Session, _arguments: &[String]) -> Result {
     let outcome =
         simulate(&session.read_cib()?.write(), &Arguments { scores: true, quiet: true, ..Arguments::default() });
     print!("{}", outcome.report.output());
-    ok_if(outcome.exit == 0)
+    ok_if(outcome.exit == exit::OK)
 }
 
 /// `ptest`: runs the scheduler on the working copy with the present status.
@@ -72,4 +77,18 @@ pub(super) fn ptest(session: &mut Session, arguments: &[String]) -> Result {
     }
     print!("{actions}");
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use harness_shell::internal::texts::status_text;
+
+    #[test]
+    fn an_invalid_cib_is_not_shown_as_an_idle_cluster() {
+        let text = r#"<cib validate-with="pacemaker-3.9" admin_epoch="0" epoch="1" num_updates="0"><configuration>
+            <crm_config/><nodes/><resources><primitive id="a"/></resources><constraints/></configuration></cib>"#;
+        assert!(played(text, false, false, true).is_err() && played(text, false, false, false).is_err());
+        assert!(status_text(&Document::parse(text).unwrap()).is_err());
+    }
 }

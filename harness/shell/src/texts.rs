@@ -12,7 +12,7 @@ pub fn configuration_text(cib: &Document) -> String {
 
 /// The lists of nodes and resources, indented by one level.
 pub fn status_text(cib: &Document) -> Result<String, PreviewError> {
-    Ok(Preview::new(cib.clone()).and_then(|preview| preview.status()).unwrap_or_default())
+    Preview::new(cib.clone())?.status()
 }
 
 /// The text of a system error without its number, as in the C library.
