@@ -1,6 +1,6 @@
 //! `crm_standby`, `crm_master`, `crm_failcount`: short forms of `crm_attribute` for single attributes [TR-13].
 
-use crate::command_line::{Group, Opt, Tool, USAGE, UsageError, flag, valued};
+use crate::command_line::{EarlyExit, Group, Opt, Tool, USAGE, UsageError, flag, valued};
 use std::process::ExitCode;
 
 use cib_core::cib::Code;
@@ -120,10 +120,10 @@ fn serve(
 ) -> Finished {
     let words = tool.unabbreviated(words);
     // These tools print errors before the help, so errors are handled here and everything else by the table.
-    let stderr = match tool.begin(&words).map(|(args, _)| act(&args, around)) {
-        Ok(Ok(finished)) | Err(finished @ Finished { code: 0, .. }) => return finished,
+    let stderr = match tool.try_begin(&words).map(|(args, _)| act(&args, around)) {
+        Ok(Ok(finished)) | Err(EarlyExit::Answered(finished)) => return finished,
         Ok(Err(text)) => format!("error: {text}\n"),
-        Err(finished) => finished.stderr.replacen(&format!("{}: ", tool.name), "error: ", 1),
+        Err(wrong) => wrong.finish("error").stderr,
     };
     Finished { stdout: format!("\n{}", tool.help(None, true)), stderr, code }
 }

@@ -301,17 +301,20 @@ impl Tool {
     /// Reads the command line and prepares the output. Returns an error if there is nothing more to do, after help or a
     /// wrong command line.
     pub fn begin(&self, words: &[String]) -> Result<(Arguments, Output), Finished> {
+        self.try_begin(words).map_err(|exit| exit.finish(self.name))
+    }
+
+    /// Like [`Tool::begin`], for tools that word the errors differently.
+    pub(crate) fn try_begin(&self, words: &[String]) -> Result<(Arguments, Output), EarlyExit> {
         let mut notes = String::new();
-        let args = read(self, words, &mut notes).map_err(|text| {
-            // The form of the output is not known yet.
-            Finished { stderr: format!("{notes}{}: {text}\n", self.name), code: USAGE, ..Finished::default() }
-        })?;
+        let args = match read(self, words, &mut notes) {
+            Ok(args) => args,
+            Err(error) => return Err(EarlyExit::Usage { notes, error, code: USAGE }),
+        };
         if let Some((name, key)) = args.options.iter().find(|(name, _)| matches!(*name, "help" | "help-all")) {
             let group = key.as_deref().filter(|key| self.has_group(key));
-            return Err(Finished {
-                stdout: self.help(group, *name == "help-all" || key.is_some()),
-                ..Finished::default()
-            });
+            let stdout = self.help(group, *name == "help-all" || key.is_some());
+            return Err(EarlyExit::Answered(Finished { stdout, ..Finished::default() }));
         }
         let wanted = args.value("output-as").unwrap_or("text");
         let form = match wanted {
@@ -321,9 +324,9 @@ impl Tool {
             "html" if WITH_PAGES.contains(&self.name) => Form::Html,
             "console" if self.name == "crm_mon" => Form::Text,
             _ => {
-                let text = UsageError::UnknownFormat { text: wanted.to_owned() }.to_string();
+                let error = UsageError::UnknownFormat { text: wanted.to_owned() };
                 let code = if self.name == "crm_ticket" { 105 } else { 1 };
-                return Err(Output::new(self.name, words, Form::Text).refuse(&text, code));
+                return Err(EarlyExit::Usage { notes: String::new(), error, code });
             }
         };
         let mut output = Output::new(self.name, words, form);
@@ -343,7 +346,7 @@ impl Tool {
                     ("features", ""),
                 ],
             );
-            return Err(output.finish(0));
+            return Err(EarlyExit::Answered(output.finish(0)));
         }
         Ok((args, output))
     }
@@ -355,9 +358,37 @@ impl Tool {
         around: &Surroundings,
         act: impl FnOnce(&Arguments, Output) -> Finished,
     ) -> Finished {
-        match self.begin(words) {
-            Ok((args, output)) => act(&args, output).sent_to(args.value("output-to"), self.name, around),
-            Err(finished) => finished,
+        self.try_run(words, around, act).unwrap_or_else(|exit| exit.finish(self.name))
+    }
+
+    /// Like [`Tool::run`], for tools that word the errors differently.
+    pub(super) fn try_run(
+        &self,
+        words: &[String],
+        around: &Surroundings,
+        act: impl FnOnce(&Arguments, Output) -> Finished,
+    ) -> Result<Finished, EarlyExit> {
+        let (args, output) = self.try_begin(words)?;
+        Ok(act(&args, output).sent_to(args.value("output-to"), self.name, around))
+    }
+}
+
+/// Why a tool ends before its work begins.
+pub(crate) enum EarlyExit {
+    /// It has shown its help or its version.
+    Answered(Finished),
+    /// The command line is wrong. `notes` are lines for standard error that precede the error.
+    Usage { notes: String, error: UsageError, code: u8 },
+}
+
+impl EarlyExit {
+    /// The output, with `prefix` before an error. That is always text, because the form is not known yet.
+    pub(crate) fn finish(self, prefix: &str) -> Finished {
+        match self {
+            EarlyExit::Answered(finished) => finished,
+            EarlyExit::Usage { notes, error, code } => {
+                Finished { stderr: format!("{notes}{prefix}: {error}\n"), code, ..Finished::default() }
+            }
         }
     }
 }

@@ -36,11 +36,13 @@ pub(crate) struct Refused {
     /// The exit status that it ends with [QG-14.2].
     pub(crate) status: u8,
     pub(crate) cause: Cause,
+    /// Whether the file could not be read or parsed, so that its settings for the log are unknown.
+    pub(crate) is_unreadable: bool,
 }
 
 impl Refused {
     pub(crate) fn new(text: String, status: u8) -> Refused {
-        Refused { text, status, cause: Cause::Configuration }
+        Refused { text, status, cause: Cause::Configuration, is_unreadable: false }
     }
 }
 
@@ -122,7 +124,7 @@ fn refused(path: &Path, error: Error) -> Refused {
         text = format!("{text} [{}, {place}]", path.display());
     }
     let cause = if depends_on_network(&error) { Cause::Transient } else { Cause::Configuration };
-    Refused { text, status, cause }
+    Refused { text, status, cause, is_unreadable: matches!(error, Error::Parse(_)) }
 }
 
 /// Whether the same file may be usable once this machine has its addresses and its name service.
@@ -150,7 +152,8 @@ fn unreachable(config: &Config) -> Option<String> {
 }
 
 fn unreadable(path: &Path, error: &io::Error) -> Refused {
-    Refused::new(format!("Can't read file {}: {}", path.display(), error_text(error)), 8)
+    let text = format!("Can't read file {}: {}", path.display(), error_text(error));
+    Refused { is_unreadable: true, ..Refused::new(text, 8) }
 }
 
 fn bytes_of(path: &Path) -> Result<Vec<u8>, Refused> {

@@ -105,7 +105,7 @@ fn say(level: &str, text: &str) {
 fn end(refused: &Refused) -> ExitCode {
     let Refused { text, status, .. } = refused;
     // Errors from reading the file come before there is a log.
-    if text.starts_with("parser error: ") || text.starts_with("Can't read file ") {
+    if refused.is_unreadable {
         eprintln!("{text}");
     } else {
         say("error", text);

@@ -20,6 +20,7 @@ use super::command_line::USAGE;
 use super::output::Output;
 use super::state::Reading;
 use crate::cib_tools::tool::{Arguments, Finished, Surroundings};
+use crate::command_line::{EarlyExit, UsageError};
 use crate::failure::{Failure, NO_SUCH};
 use crate::source::Source;
 use cib_core::cib::exit_text;
@@ -57,7 +58,7 @@ pub fn crm_resource(args: &[String]) -> ExitCode {
 
 /// Runs the tool in this environment.
 pub(crate) fn run(words: &[String], around: &Surroundings) -> Finished {
-    let finished = TOOL.run(words, around, |args, output| {
+    let finished = TOOL.try_run(words, around, |args, output| {
         if let Some(text) = options::refused(args) {
             // The form of the output is not known yet when options are read.
             return Finished { stderr: format!("crm_resource: {text}\n"), code: USAGE, ..Finished::default() };
@@ -76,10 +77,14 @@ pub(crate) fn run(words: &[String], around: &Surroundings) -> Finished {
         let done = call.carry_out().map_err(|failure| failure.reported(&mut call.output));
         end(call.output, done)
     });
-    if finished.code == 1 && finished.stderr.contains("Error creating output format") {
-        return Finished { stderr: finished.stderr + &closing(1) + "\n", ..finished };
-    }
-    finished
+    finished.unwrap_or_else(|exit| {
+        let has_closing = matches!(exit, EarlyExit::Usage { error: UsageError::UnknownFormat { .. }, .. });
+        let mut finished = exit.finish(TOOL.name);
+        if has_closing {
+            finished.stderr += &format!("{}\n", closing(finished.code));
+        }
+        finished
+    })
 }
 
 /// Runs a query or an agent for `crm`, with a copy of its CIB. With `--validate`, `action` is any action of the agent.
