@@ -21,11 +21,8 @@ const NO_FENCING: [&str; 3] = [
     "(unpack_resources) \terror: NOTE: Clusters with shared data need STONITH to ensure data integrity",
 ];
 
-/// The end of messages about outdated settings.
-const DEPRECATED: &str = "is deprecated and will be removed in a future release";
-
-/// Parts of those messages that crmsh has, too. The shell's own names, such as `stonith-enabled` and `master-max`, are
-/// outdated for the scheduler, which is no reason to refuse a commit.
+/// Parts of the messages about outdated settings that crmsh has, too. The shell's own names, such as `stonith-enabled`
+/// and `master-max`, are outdated for the scheduler, which is no reason to refuse a commit.
 const DEPRECATED_BEFORE: [&str; 3] =
     ["Support for 'score' in rsc_order", "group meta-attribute", "Support for require-all in ordering constraints"];
 
@@ -142,7 +139,7 @@ impl Session {
     fn verify_structure(&mut self) -> bool {
         let mut findings = checker::check(&mut self.copy_with_status(), "-", local_now());
         findings.messages.retain(|message| {
-            !message.text.contains(DEPRECATED) || DEPRECATED_BEFORE.iter().any(|part| message.text.contains(part))
+            !checker::is_deprecation(message) || DEPRECATED_BEFORE.iter().any(|part| message.text.contains(part))
         });
         let verdict = findings.verdict();
         let mut lines = findings.schema;

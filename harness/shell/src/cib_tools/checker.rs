@@ -51,7 +51,8 @@ impl Findings {
 
 /// Whether a message is about something outdated that still works, such as an old name.
 pub fn is_deprecation(message: &Message) -> bool {
-    message.text.contains("deprecated and will be removed in a future release")
+    // `Message` is released and exhaustive, so it has no field for this.
+    message.text.contains("is deprecated and will be removed in a future release")
 }
 
 /// The message for the schema `none` [CB-5.7], [SM-2.5].
@@ -112,5 +113,61 @@ pub fn verbosity(level: Level) -> usize {
         "warning" => 2,
         "notice" => 3,
         _ => 4,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Fails if the scheduler rewords one of these messages.
+    #[test]
+    fn every_outdated_setting_is_recognised() {
+        let dummy = |id: &str, inside: &str| {
+            format!(r#"<primitive id="{id}" class="ocf" provider="pacemaker" type="Dummy">{inside}</primitive>"#)
+        };
+        let meta = |name: &str, value: &str| {
+            let pair = format!(r#"<nvpair id="{name}-0" name="{name}" value="{value}"/>"#);
+            format!(r#"<meta_attributes id="{name}">{pair}</meta_attributes>"#)
+        };
+        let resources = [
+            dummy("a", &meta("is-managed", "default")),
+            dummy("b", &meta("priority", "#default")),
+            format!(r#"<group id="g">{}{}</group>"#, meta("ordered", "false"), dummy("c", "")),
+            format!(
+                r#"<clone id="k">{}{}{}</clone>"#,
+                meta("promotable", "true"),
+                meta("master-max", "1"),
+                dummy("d", "")
+            ),
+        ];
+        let text = format!(
+            r#"<cib validate-with="pacemaker-4.0" admin_epoch="0" epoch="1" num_updates="0" have-quorum="1">
+              <configuration>
+                <crm_config><cluster_property_set id="o">
+                  <nvpair id="o-0" name="stonith-enabled" value="false"/>
+                  <nvpair id="o-1" name="concurrent-fencing" value="false"/>
+                </cluster_property_set></crm_config>
+                <nodes><node id="1" uname="n1"/></nodes><resources>{}</resources>
+                <constraints><rsc_order id="x" first="k" then="a" score="INFINITY" require-all="false"/></constraints>
+              </configuration></cib>"#,
+            resources.concat()
+        );
+        let mut cib = Document::parse(&text).unwrap();
+        add_states(&mut cib);
+        let messages = check(&mut cib, "-", DateTime::from_epoch(1_700_000_000, 0)).messages;
+        let names = [
+            "'default'",
+            "'#default'",
+            "'ordered'",
+            "master-max",
+            "stonith-enabled",
+            "concurrent-fencing",
+            "'score'",
+            "require-all",
+        ];
+        for name in names {
+            assert!(messages.iter().any(|it| it.text.contains(name) && is_deprecation(it)), "{name}: {messages:#?}");
+        }
     }
 }
