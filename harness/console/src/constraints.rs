@@ -110,8 +110,8 @@ impl Relation {
         (self.verb.kind == Kind::Location && !self.is_rule).then_some(&self.other)
     }
 
-    /// `text`: the constraint in the shell's language.
-    fn read(cib: &Document, node: XmlNode, kind: Kind, text: &str) -> Option<Relation> {
+    /// `condition`: that of its rule, in the shell's language.
+    fn read(cib: &Document, node: XmlNode, kind: Kind, condition: Option<&str>) -> Option<Relation> {
         let attr = |name: &str| cib.attr(node, name);
         let (ends, roles) = match kind {
             Kind::Colocation => (["rsc", "with-rsc"], ["rsc-role", "with-rsc-role"]),
@@ -125,7 +125,7 @@ impl Relation {
         };
         let (verb, weight) = Verb::read(cib, rule.unwrap_or(node), kind).filter(|_| !has_other_meaning(cib, node))?;
         let (other, rule_role) = match rule {
-            Some(rule) => (condition(text)?, cib.attr(rule, "role")),
+            Some(rule) => (condition?, cib.attr(rule, "role")),
             None => (attr(ends[1])?, None),
         };
         let is_told = |(name, value): (&str, &str)| {
@@ -142,16 +142,6 @@ impl Relation {
             is_whole: cib.attrs(node).all(is_told) && rule_role.is_none(),
         })
     }
-}
-
-/// The condition in the shell's line of a constraint with one rule: what follows its `$id`, `$role` and score, each of
-/// which may be missing.
-fn condition(text: &str) -> Option<&str> {
-    let mut rest = text.split_once(" rule ")?.1;
-    while let Some((_, more)) = rest.split_once(' ').filter(|(word, _)| word.starts_with('$') || word.ends_with(':')) {
-        rest = more;
-    }
-    Some(rest)
 }
 
 /// Whether a role or an action is the default.
@@ -213,8 +203,8 @@ impl Constraint {
 pub(super) fn read(cib: &Document) -> Vec<Constraint> {
     let Some(section) = cib.path(cib.root(), &["configuration", "constraints"]) else { return Vec::new() };
     let copy = Configuration::new(cib);
-    let texts: BTreeMap<&str, String> =
-        copy.show_each().into_iter().map(|(object, text)| (copy.object_id(object), text)).collect();
+    let shown: BTreeMap<_, _> =
+        copy.show_each().into_iter().map(|(object, text)| (copy.object_id(object), (object, text))).collect();
     let one = |node: XmlNode| {
         let id = cib.id(node)?;
         let ends = ["rsc", "with-rsc", "first", "then"].into_iter().filter_map(|end| cib.attr(node, end));
@@ -225,12 +215,13 @@ pub(super) fn read(cib: &Document) -> Vec<Constraint> {
             "rsc_location" => Some(Kind::Location),
             _ => None,
         };
-        let text = texts.get(id).map_or("", String::as_str).trim().replace(" \\\n\t", " ");
+        let text = shown.get(id).map_or("", |(_, text)| text).trim().replace(" \\\n\t", " ");
+        let condition = shown.get(id).and_then(|(object, _)| copy.show_condition(*object));
         let tying = kind.filter(|kind| *kind != Kind::Location).and_then(|kind| Verb::read(cib, node, kind));
         Some(Constraint {
             id: id.to_owned(),
             about: ends.chain(members.filter_map(|part| cib.id(part))).map(str::to_owned).collect(),
-            relation: kind.and_then(|kind| Relation::read(cib, node, kind, &text)),
+            relation: kind.and_then(|kind| Relation::read(cib, node, kind, condition.as_deref())),
             ties: tying.map(|(verb, _)| ties(cib, node, verb)).unwrap_or_default(),
             ties_tell: !has_other_meaning(cib, node),
             text,
@@ -287,6 +278,14 @@ mod tests {
             let found = made(relation.line("x").strip_prefix("configure ").unwrap()).relation.unwrap();
             assert_eq!(found.line("x"), relation.line("x"));
             assert!(found.is_whole && found.verb == verb, "{found:?}");
+        }
+    }
+
+    #[test]
+    fn a_condition_is_only_the_expressions_of_the_rule() {
+        for before in ["", "# This rule keeps it there.\n"] {
+            let found = made(&format!("{before}location x a rule $role=Started 50: #uname eq n1"));
+            assert_eq!(found.relation.unwrap().other, "#uname eq n1");
         }
     }
 

@@ -18,6 +18,7 @@ use jiff::Zoned;
 use policy_core::display::report::printable;
 use regex::Regex;
 use serde::{Deserialize, Serialize};
+use std::cell::LazyCell;
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
@@ -172,7 +173,10 @@ fn recovered(history: &History, period: Period) -> String {
         let seconds = (last.end - last.begin) as f64 / 1e3;
         let _ = write!(text, "\nLast recovery: {seconds:.1} s from {}", cause(last.begin, &last.fault));
     }
-    let exists = |resource: &str| history.cib.as_ref().is_none_or(|cib| cib.contains(&format!(" id=\"{resource}\"")));
+    let cib = LazyCell::new(|| Document::parse_with(history.cib.as_ref()?, &Limits::file()).ok());
+    let exists = |resource: &str| {
+        cib.as_ref().is_none_or(|cib| cib.descendants(cib.root()).any(|element| cib.id(element) == Some(resource)))
+    };
     for (resource, time, said) in recoveries.unrecovered().filter(|(resource, ..)| exists(resource)) {
         let _ = write!(text, "\nStill failed: {} has not started since {}", printable(resource), cause(time, said));
     }

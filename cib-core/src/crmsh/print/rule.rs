@@ -20,6 +20,12 @@ impl Printer<'_> {
             Some(score) if score != "inf" => words.push(format!("{score}:")),
             _ => {}
         }
+        words.push(self.condition(rule));
+        words.join(" ")
+    }
+
+    /// The expressions of a rule.
+    pub(in crate::crmsh) fn condition(&self, rule: XmlNode) -> String {
         let joint = format!(" {} ", self.doc.attr(rule, "boolean-op").unwrap_or("and"));
         let expressions: Vec<String> = self
             .doc
@@ -30,8 +36,7 @@ impl Printer<'_> {
                 _ => None,
             })
             .collect();
-        words.push(expressions.join(&joint));
-        words.join(" ")
+        expressions.join(&joint)
     }
 
     /// The score with its infinities as `inf`, or the score attribute.

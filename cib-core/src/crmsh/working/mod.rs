@@ -249,6 +249,18 @@ impl<'a> Configuration<'a> {
         self.objects().into_iter().map(|object| (object, text(object))).collect()
     }
 
+    /// The expressions of the first rule of a location constraint, as they follow its score. `None` if it has no rule
+    /// of its own, or is shown as XML.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn show_condition(&self, object: Object) -> Option<String> {
+        if object.keyword != Keyword::Location || self.only_xml.contains(&object.node) {
+            return None;
+        }
+        let rule = self.doc.child(object.node, "rule").filter(|&rule| self.doc.attr(rule, "id-ref").is_none())?;
+        Some(self.printer(&BTreeSet::new(), &[], 0).condition(rule))
+    }
+
     /// The whole configuration in the language, with the values of secret names hidden.
     #[must_use]
     pub fn show(&self) -> String {
