@@ -2,7 +2,8 @@
 
 use super::{Moment, Run, TravelError, forecast, parsed};
 use crate::texts::status_text;
-use cib_core::crmsh::{Circumstances, command, configure};
+use cib_core::crmsh::{Circumstances, Line, command, configure};
+use cib_core::quoting;
 use cib_core::rules::parse_interval;
 use cib_core::xml::Document;
 use harness_client::NodeClient;
@@ -143,8 +144,8 @@ fn apply(cib: &mut Document, change: &Event) -> Result<Injections, TravelError> 
                 monitor_of(cib, resource).ok_or_else(|| TravelError::NotMonitored { resource: resource.to_owned() })?;
             injections.operations.push(format!("{resource}_monitor_{interval}@{node}=7"));
         }
-        Event::Standby(node) => shell(cib, &format!("node standby {node}"))?,
-        Event::Online(node) => shell(cib, &format!("node online {node}"))?,
+        Event::Standby(node) => shell(cib, &format!("node standby {}", quoting::crm(node)))?,
+        Event::Online(node) => shell(cib, &format!("node online {}", quoting::crm(node)))?,
         Event::Crm(line) => shell(cib, line)?,
         Event::Configure(text, _) => drop(configure(cib, text)?),
         _ => return Err(TravelError::NeedsSimulator),
@@ -161,7 +162,8 @@ fn monitor_of(cib: &Document, resource: &str) -> Option<u32> {
 }
 
 fn shell(cib: &mut Document, line: &str) -> Result<(), TravelError> {
-    let words: Vec<&str> = line.split_whitespace().collect();
+    let tokens = Line::typed(line).tokens().map_err(|error| TravelError::Crm { output: error.to_string() })?;
+    let words: Vec<&str> = tokens.iter().map(|token| token.text.as_str()).collect();
     let mut circumstances = Circumstances::default();
     circumstances.now = Some(local_now());
     circumstances.force = true;

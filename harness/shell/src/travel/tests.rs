@@ -40,7 +40,9 @@ fn a_saved_state_tells_its_plan_and_what_a_change_would_have_done() {
     assert_eq!(cursor.perform("next").unwrap_err().to_string(), "this is the last transition");
     assert!(cursor.perform("state").unwrap().contains("web\t(ocf:heartbeat:Dummy):\t Stopped"));
     assert!(cursor.perform("result").unwrap().contains("Started n1"));
-    for change in ["crm node standby n1", "node standby n1", "standby n1", "crash n1", "stop n1"] {
+    for change in
+        ["crm node standby n1", "crm node standby 'n1'", "node standby n1", "standby n1", "crash n1", "stop n1"]
+    {
         let told = cursor.perform(&format!("try {change}")).unwrap();
         assert!(told.contains("Started n2"), "{change}: {told}");
     }
