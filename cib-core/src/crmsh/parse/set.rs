@@ -80,7 +80,8 @@ impl Parser<'_> {
             Some(IdSpec::Id(id)) => self.doc.set_attr(set, "id", &id),
             None => {}
         }
-        if let Some(score) = self.take(|token| score(token).map(str::to_owned)) {
+        // `drive=C:` is a pair. As a score, it would fail the schema.
+        if let Some(score) = self.take(|token| score(token).filter(|text| !text.contains('=')).map(str::to_owned)) {
             self.doc.set_attr(set, "score", &score);
         }
         rule::rules(self, set)?;
