@@ -89,6 +89,7 @@ impl<D> Inventory<D> {
             Some(old) => Entry { definition, state: State::Known, ..old },
             None => Entry { definition, role, state: State::Known, has_run: false },
         };
+        debug_assert!(entry.role >= role, "{name} is recorded with a lower role than it may get");
         self.insert(name, entry);
     }
 
@@ -114,6 +115,7 @@ impl<D> Inventory<D> {
     pub fn handle_result(&mut self, name: &str, outcome: Outcome, is_target: bool, definition: impl FnOnce() -> D) {
         let before = self.entries.get(name).map(|entry| entry.role);
         let after = match self.judge(name, outcome) {
+            // The migration may still arrive after this result.
             Outcome::Stopped if is_target => return self.set_state(name, State::Incoming),
             Outcome::Stopped => None,
             Outcome::Demoted => before.and(Some(Role::Started)),
@@ -121,6 +123,10 @@ impl<D> Inventory<D> {
             Outcome::Active(role) => before.max(Some(role)),
             Outcome::Migrated | Outcome::NotInstalled | Outcome::Unknown => before,
         };
+        debug_assert!(
+            after >= before || !matches!(outcome, Outcome::Active(_) | Outcome::Migrated | Outcome::Unknown),
+            "{outcome:?} is no evidence against the role of {name}"
+        );
         let Some(role) = after else { return self.remove(name) };
         let Some(entry) = self.entries.get_mut(name) else {
             return self.insert(name, Entry { definition: definition(), role, state: State::Known, has_run: false });

@@ -102,7 +102,8 @@ pub(crate) struct Entry {
     observed: Vec<Id>,
 }
 
-/// The unfinished operations of each resource and machine, oldest first.
+/// The unfinished operations of each resource and machine, oldest first. No queue is empty. Each has its running
+/// operations, then at most one that is claiming, then the queued ones.
 pub(crate) type Queues = BTreeMap<Place, Vec<Entry>>;
 
 /// A resource and a machine.
@@ -116,6 +117,13 @@ impl Operation {
     /// The role that it needs a claim on.
     pub fn role(&self) -> Role {
         if self.task == Task::Promote { Role::Promoted } else { Role::Started }
+    }
+}
+
+impl Entry {
+    /// Whether it may run only once its claim is delivered and granted.
+    fn needs_grant(&self) -> bool {
+        self.operation.task != Task::Other && self.limit.is_some()
     }
 }
 
@@ -141,6 +149,7 @@ impl Record {
     pub fn handle_result(&mut self, operation: &Operation, outcome: Outcome) {
         self.with_queue(&operation.place(), |record, queue| {
             let at = queue.iter().position(|it| it.operation.call == operation.call && it.stage == Stage::Running);
+            // Removed first, because the claims of the operations in the queue are not released.
             let ended = at.map(|at| queue.remove(at));
             let mut release = |role| record.release(operation, role, ended.as_ref(), queue);
             match outcome {
@@ -172,6 +181,7 @@ impl Record {
         if !ids.is_empty() {
             let claims =
                 vec![(self.new_id(), Claim { machine, role: Role::Started, source: None, has_arrived: false })];
+            // In this order, so that no replica is without a claim of the source in between.
             self.publish(Update::Claim { resource: resource.clone(), claims, guests });
             self.publish(Update::Release { resource, ids });
         }
@@ -263,6 +273,7 @@ impl Record {
             let Some(at) = queue.iter().position(|it| it.stage == Stage::Claiming && it.claims.contains(id)) else {
                 return;
             };
+            // Checked again: a rival's claim may have been ordered before this one ([OW-2.1]).
             match record.check(&queue[at]) {
                 Err(refusal) if record.rules.has(Rule::DecideAtDelivery) => record.refuse(queue.remove(at), refusal),
                 _ => record.run(&mut queue[at]),
@@ -303,21 +314,41 @@ impl Record {
                 self.publish(update);
                 self.run(entry);
             } else if entry.stage == Stage::Claiming || !self.is_settled() {
+                // Later operations wait too: a stop that overtook a start would leave the resource running.
                 break;
             } else if let Err(refusal) = self.check(entry) {
                 self.refuse(queue.remove(at), refusal);
             } else {
+                // Not published: two nodes must see their rival claims in the same order, that of their delivery.
                 let update = self.claims_for(entry);
                 self.broadcast(update);
                 entry.stage = Stage::Claiming;
             }
         }
+        self.assert_queue(&queue);
         if !queue.is_empty() {
             self.queues.insert(place.clone(), queue);
         }
     }
 
+    /// The invariants of a queue whose operations have gone on as far as they can.
+    fn assert_queue(&self, queue: &[Entry]) {
+        if !cfg!(debug_assertions) {
+            return;
+        }
+        for (at, entry) in queue.iter().skip_while(|entry| entry.stage == Stage::Running).enumerate() {
+            let (is_claiming, is_first) = (entry.stage == Stage::Claiming, at == 0);
+            debug_assert!(is_first || entry.stage == Stage::Queued, "{entry:?} has overtaken an operation");
+            debug_assert_eq!(is_claiming, !entry.claims.is_empty(), "{entry:?}");
+            debug_assert!(
+                !is_first || (entry.needs_grant() && (is_claiming || !self.is_settled())),
+                "{entry:?} waits for nothing"
+            );
+        }
+    }
+
     fn claims_for(&mut self, entry: &mut Entry) -> Update {
+        debug_assert!(entry.claims.is_empty(), "the earlier claims of {entry:?} would never be withdrawn");
         let (role, own) = (entry.operation.role(), self.new_id());
         let Operation { machine, resource, task, guests, .. } = entry.operation.clone();
         let mut claims = vec![(own, Claim { machine, role, source: None, has_arrived: false })];
@@ -399,6 +430,17 @@ impl Record {
 
     fn run(&mut self, entry: &mut Entry) {
         let Operation { call, machine, resource, .. } = &entry.operation;
+        debug_assert!(entry.stage != Stage::Running, "{entry:?} runs twice");
+        debug_assert!(
+            entry.operation.task == Task::Other
+                || self.table.claims_on(resource).any(|(id, _)| entry.claims.contains(&id)),
+            "{entry:?} runs without a claim"
+        );
+        debug_assert!(
+            !entry.needs_grant() || (entry.stage == Stage::Claiming && self.is_settled()),
+            "{entry:?} runs without a grant"
+        );
+        // Taken before the agent runs: its result says nothing about a claim that is made later ([OW-3.2]).
         let is_open = |claim| self.table.is_migrating(resource, claim) && self.rules.has(Rule::KeepDuringMigration);
         let seen = self.table.claims_on(resource).filter(|(_, claim)| claim.machine == *machine && !is_open(claim));
         (entry.stage, entry.observed) = (Stage::Running, seen.map(|(id, _)| id).collect());

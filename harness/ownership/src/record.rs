@@ -68,6 +68,12 @@ pub enum Output {
 }
 
 /// The ownership record of one process.
+///
+/// Its invariants hold for any input, and are asserted whenever the outputs are drained:
+///
+/// - A request to become an in-sync replica is this process's own. It is pending only after the merge of the current
+///   view, and only while the process is not in sync.
+/// - A merge has reports only from members, and ends with the last of them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Record {
     pub(crate) me: Name,
@@ -116,7 +122,21 @@ impl Record {
 
     /// The next output; drain until `None` after every input.
     pub fn poll_output(&mut self) -> Option<Output> {
+        if self.outputs.is_empty() {
+            self.assert_invariants();
+        }
         self.outputs.pop_front()
+    }
+
+    fn assert_invariants(&self) {
+        if let Some(id) = self.entering {
+            debug_assert!(id.incarnation == self.last_id.incarnation && id <= self.last_id, "{id:?} is not its own");
+            debug_assert!(!self.is_in_sync, "an in-sync replica asks to enter");
+            debug_assert!(self.merge.is_none(), "a request to enter has outlived its view");
+        }
+        if let Some(Merge { reports, .. }) = &self.merge {
+            debug_assert!(reports.is_empty() || reports.len() < self.view.members.len(), "a complete merge goes on");
+        }
     }
 
     /// Declares that [`Record::note_active`] has been called for all that earlier processes may have left running.
@@ -144,10 +164,12 @@ impl Record {
 
     /// The group has a new membership.
     pub fn handle_view(&mut self, view: View) {
+        // Before the report is made: it must not pass on that a node is down if another quorum may have admitted it.
         let witnesses = Some(&self.table.witnesses).filter(|all| !all.is_empty()).unwrap_or(&self.view.members);
         if !witnesses.is_subset(&view.stayed) {
             self.lose_witnesses();
         }
+        // These may have booted again, so an unfinished fencing may be about their earlier boot ([OW-3.3]).
         view.members.difference(&view.stayed).for_each(|node| self.table.note_return(node));
         let mut table = self.table.clone();
         if self.merge.is_none() {
@@ -164,16 +186,20 @@ impl Record {
     pub fn handle_message(&mut self, from: &Name, message: Message) {
         match message.0 {
             Content::Report { view, report } if view == self.view.id => self.take_report(from, *report),
+            // It lacks what its sender has learned since that view. The sender reports again in this one.
             Content::Report { .. } => {}
             Content::Update(update) => {
+                // All members record a claim, even one that will be refused: its sender decides, and withdraws it.
                 self.apply(&update);
                 match update {
                     Update::Enter { id, .. } if self.entering == Some(id) => {
+                        // Checked again, because the membership may have begun to change since the request.
                         (self.entering, self.is_in_sync) = (None, self.is_complete());
                         if self.is_in_sync {
                             self.knowledge = Knowledge::Complete;
                         }
                     }
+                    // Otherwise a member may lack this claim, or this one a rival's. It is repeated after the merge.
                     Update::Claim { resource, claims, .. } if self.is_settled() => self.decide(&resource, &claims),
                     _ => {}
                 }
@@ -183,6 +209,7 @@ impl Record {
 
     /// The request for a fencing operation is delivered. It must not have reached a device before.
     pub fn handle_fencing_began(&mut self, id: Name, target: Name) {
+        // A quorum elsewhere could admit the target again without this node, unless it is in sync ([OW-5.2]).
         if self.is_in_sync || self.has_quorum || !self.rules.has(Rule::FenceWithQuorum) {
             self.apply(&Update::FencingBegan { id, target });
         }
@@ -230,7 +257,9 @@ impl Record {
 
     /// Stops being an in-sync replica, so that the others can go on without fencing this node.
     pub fn leave(&mut self) {
+        // At once, not at delivery: the others may get the message and go on even if this node never does.
         self.is_in_sync = false;
+        // A pending request is ordered before this message, and will list the node.
         if self.entering.take().is_some() || self.is_listed() {
             self.broadcast(Update::Leave(self.me.clone()));
         }
@@ -323,6 +352,7 @@ impl Record {
 
     fn apply(&mut self, update: &Update) {
         self.table.apply(update, self.rules);
+        // The reports were made before this update, and their result will replace the table.
         if let Some(merge) = &mut self.merge {
             merge.updates.push(update.clone());
         }
@@ -346,6 +376,7 @@ impl Record {
         let Some(merge) = self.merge.as_mut().filter(|_| self.view.members.contains(from)) else { return };
         merge.reports.insert(from.clone(), report);
         let Some(merge) = self.merge.take_if(|merge| merge.reports.len() == self.view.members.len()) else { return };
+        debug_assert!(merge.reports.keys().eq(&self.view.members), "a merge has the report of a stranger");
         self.table = merged(&merge.reports, self.rules);
         merge.updates.iter().for_each(|update| self.table.apply(update, self.rules));
         self.check_own_state();
@@ -359,17 +390,20 @@ impl Record {
                 self.table.witnesses.clone_from(&self.view.members);
             }
         }
+        // Last, so that the waiting operations are checked against the merged table.
         self.request_again();
     }
 }
 
 /// [OW-5.3]
 fn merged(reports: &BTreeMap<Name, Report>, rules: Rules) -> Table {
+    // An intersection drops claims, so a replica that may have missed some must not take part in it.
     let rank = |report: &Report| rules.has(Rule::PreferInSync).then_some((report.is_in_sync, report.last_quorum));
     let highest = reports.values().map(rank).max();
     let mut best = reports.values().filter(|report| Some(rank(report)) == highest).map(|report| &report.table);
     let mut table = best.next().cloned().unwrap_or_default();
     best.for_each(|other| table.intersect(other));
+    // Before any claim is dropped: a source is recognised only by the claim of its target.
     let sources: BTreeSet<Id> = table.claims.values().flat_map(BTreeMap::values).filter_map(|it| it.source).collect();
     let inherits = |id: &Id, claim: &Claim, report: &Report| match report.knowledge {
         Knowledge::Partial => true,
@@ -387,5 +421,6 @@ fn merged(reports: &BTreeMap<Name, Report>, rules: Rules) -> Table {
     }
     // The host of a guest may have rebooted.
     launched.iter().for_each(|launcher| table.remove_guest_of(launcher));
+    debug_assert!(table.claims.values().all(|claims| !claims.is_empty()), "a resource is listed without a claim");
     table
 }

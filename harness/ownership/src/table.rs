@@ -117,6 +117,7 @@ impl Table {
         match update {
             Update::Claim { resource, claims, guests } => {
                 for (id, claim) in claims {
+                    // A published claim is applied again at its delivery, which must not undo its arrival.
                     self.claims.entry(resource.clone()).or_default().entry(*id).or_insert_with(|| claim.clone());
                     self.note_use(&claim.machine, rules);
                 }
@@ -139,6 +140,7 @@ impl Table {
                 self.add_fencing(&Fencing { id: id.clone(), target: target.clone(), is_back: false });
             }
             Update::FencingEnded { id, succeeded } => {
+                // Without its request, the result may be about an earlier boot of the target ([OW-3.3]).
                 let Some(at) = self.fencings.iter().position(|fencing| fencing.id == *id) else { return };
                 let fencing = self.fencings.remove(at);
                 if *succeeded {
@@ -155,6 +157,7 @@ impl Table {
         }
         let mut of_target = self.fencings.iter().enumerate().filter(|(_, known)| known.target == new.target);
         if let Some((oldest, _)) = of_target.next().filter(|_| of_target.count() + 1 >= MAX_FENCINGS) {
+            // Forgetting a request is safe: its result then ends no claim.
             self.fencings.remove(oldest);
         }
         self.fencings.push(new.clone());
@@ -177,6 +180,10 @@ impl Table {
     fn note_down(&mut self, machine: &Name) {
         self.in_sync.insert(machine.clone(), false);
         self.remove_machine(machine);
+        debug_assert!(
+            self.claims.values().flat_map(BTreeMap::values).all(|claim| claim.machine != *machine),
+            "{machine} is down, and has a claim"
+        );
     }
 
     fn remove_machine(&mut self, machine: &Name) {
@@ -189,6 +196,7 @@ impl Table {
         let Some(claims) = self.claims.get_mut(resource) else { return };
         claims.retain(|id, claim| !which(id, claim));
         if claims.is_empty() {
+            // First, because a launcher counts as running as long as it has an entry.
             self.claims.remove(resource);
             self.remove_guest_of(resource);
         }

@@ -80,6 +80,11 @@ impl Votes {
 }
 
 /// One node's knowledge of all watchdogs.
+///
+/// Its invariants hold for any input, and are asserted whenever the outputs are drained:
+///
+/// - What it knows of its own node is at least as new as its last declaration.
+/// - It counts holders only for a withdrawal, and is then one of them.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Watchdogs {
     me: u32,
@@ -107,7 +112,23 @@ impl Watchdogs {
 
     /// The next output; drain until `None` after every input.
     pub fn poll_output(&mut self) -> Option<Output> {
+        if self.outputs.is_empty() {
+            self.assert_invariants();
+        }
         self.outputs.pop_front()
+    }
+
+    fn assert_invariants(&self) {
+        debug_assert!(self.known.0.get(&self.me) >= self.declared.as_ref(), "its own declaration is lost");
+        debug_assert!(
+            match self.declared {
+                Some((_, Promise::Withdrawn(_))) => self.holders.contains(&self.me),
+                _ => self.holders.is_empty(),
+            },
+            "{:?} has the holders {:?}",
+            self.declared,
+            self.holders
+        );
     }
 
     /// The configured votes.
@@ -172,8 +193,10 @@ impl Watchdogs {
         if self.declared == known && known.is_some_and(|(_, known)| known == promise) {
             return;
         }
+        // Bound before the promise is sent: any node that gets it may rely on it.
         self.is_bound |= matches!(promise, Promise::Given(_));
         self.declared = Some(self.publish(self.me, promise));
+        // Those have stored an earlier declaration, which proves nothing about this one.
         self.holders.clear();
         self.note_holder(self.me);
     }
@@ -231,6 +254,7 @@ impl Watchdogs {
     }
 
     fn acknowledge(&mut self, except: &Promises) {
+        // Only what is durable: a holder that forgot a withdrawal in a crash would count on the watchdog again.
         for (&node, declaration @ &(version, promise)) in &self.stored.0 {
             if promise.is_withdrawn() && node != self.me && except.0.get(&node) != Some(declaration) {
                 self.outputs.push_back(Output::Broadcast(Message::Stored(node, version)));
