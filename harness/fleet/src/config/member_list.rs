@@ -381,6 +381,7 @@ impl Fleet {
         if !roster.all().any(|other| other == name) && is_voter().await != Some(true) {
             return Err(ChangeError::NoMember { name: name.to_owned(), members: roster.names() });
         }
+        // The vote goes first: the entry makes the member leave, and the others may need it for this change's majority.
         self.remove_voter(node).await?;
         self.write_member(name, String::new()).await?;
         if name == self.name() {

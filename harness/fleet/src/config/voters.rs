@@ -34,6 +34,7 @@ fn spare(present: usize, voters: usize) -> Option<usize> {
 impl Core {
     /// Adds this member as a voter, or removes a voter that has left or that no member lists any more.
     pub(crate) fn update_voters(&mut self) {
+        // One change at a time: only then does every majority of the old voters overlap every one of the new.
         if self.reconfiguration.votes.pending.is_some() {
             return;
         }
@@ -56,7 +57,11 @@ impl Core {
                 return self.reconfiguration.votes.postponed = true;
             }
             _ if !voters.contains(&me) => Request::add_voter(me),
-            Some(gone) => Request::remove_voter(gone),
+            Some(gone) => {
+                debug_assert!(voters.contains(&gone), "{gone} has no vote to remove");
+                debug_assert!(voters.len() > 2, "one of two voters would take the majority for itself");
+                Request::remove_voter(gone)
+            }
             None => return,
         };
         self.reconfiguration.votes.pending = Some(self.services.request(now, request));
@@ -76,7 +81,9 @@ impl Core {
     }
 
     pub(crate) fn resume_voter_update(&mut self) {
-        if self.reconfiguration.votes.postponed {
+        let Votes { postponed, pending, .. } = self.reconfiguration.votes;
+        debug_assert!(!postponed || pending.is_none(), "a change is both postponed and pending");
+        if postponed {
             self.update_voters();
         }
     }

@@ -250,6 +250,9 @@ pub(crate) struct Pending {
 }
 
 /// The services state machine, and the callers that wait on it.
+///
+/// Invariants: `answers` is sorted; a request is in at most one of `answers`, `claims` and `receivers`; and a claim
+/// leaves `claims` when it is lost or refused, so that it can never be granted again.
 pub(crate) struct Core {
     pub(crate) services: Services,
     pub(crate) clock: Clock,
@@ -369,7 +372,20 @@ impl Core {
             return drop(caller.send(Outcome::Refused(Refusal::Missing { what })));
         }
         let pending = Pending { caller, since: now, task: task.map(|(name, _)| name.clone()) };
-        self.answers.push_back((self.services.request(now, request), pending));
+        let id = self.submit(now, request);
+        self.answers.push_back((id, pending));
+    }
+
+    /// Passes a request to the services.
+    fn submit(&mut self, now: Duration, request: Request) -> RequestId {
+        let id = self.services.request(now, request);
+        debug_assert!(
+            self.answers.back().is_none_or(|(last, _)| *last < id)
+                && self.claims.last_key_value().is_none_or(|(last, _)| *last < id)
+                && self.receivers.last_key_value().is_none_or(|(last, _)| *last < id),
+            "{id:?} is not newer than the requests that wait"
+        );
+        id
     }
 
     /// Requests a lock, and reports its progress to `status`. Returns `None` if the member is leaving.
@@ -379,11 +395,12 @@ impl Core {
         is_election: bool,
         status: watch::Sender<Claim>,
     ) -> Option<RequestId> {
+        // Leaving revokes the claims only once, so a later one would outlive the member's release of its locks.
         if self.leave_deadline.is_some() {
             return None;
         }
         let names = request.lock_names().to_vec();
-        let id = self.services.request(self.clock.now(), request);
+        let id = self.submit(self.clock.now(), request);
         self.claims.insert(id, status);
         self.note_claim(id, names, is_election);
         Some(id)
@@ -402,7 +419,7 @@ impl Core {
 
     /// Requests the next message of a queue.
     pub(crate) fn take(&mut self, queue: String, receiver: oneshot::Sender<Taken>) {
-        let id = self.services.request(self.clock.now(), Request::receive(queue));
+        let id = self.submit(self.clock.now(), Request::receive(queue));
         self.receivers.insert(id, receiver);
     }
 
@@ -418,6 +435,7 @@ impl Core {
         self.remove_closed_readers();
         let change =
             |(key, entry): (_, crate::Entry)| Change { key, at: entry.version, entry: Some(entry), lagged: false };
+        // The entries are taken and the watch begins in one step of the loop, so no change falls between them.
         changes.begin_with(self.services.snapshot_entries(&prefix).map(change));
         self.watches.push((prefix.clone(), changes));
         self.services.watch(prefix, None);
@@ -581,6 +599,11 @@ impl Core {
                 self.view.send_replace(Some(view));
                 self.startup.send_if_modified(|before| std::mem::replace(before, startup.max(*before)) < startup);
                 self.shared.writable.fetch_or(startup == Startup::Writable, Ordering::Release);
+                debug_assert_eq!(
+                    self.shared.writable.load(Ordering::Relaxed),
+                    *self.startup.borrow() == Startup::Writable,
+                    "the copy of the startup progress differs"
+                );
                 self.monitor(self.clock.now());
             }
             Event::Malformed { from, error } => self.warn_rate_limited("malformed", |core| {
@@ -643,8 +666,10 @@ impl Core {
     fn update_claim(&mut self, request: RequestId) {
         let standing = self.services.standing(self.clock.now(), request);
         let Some(status) = self.claims.get(&request) else { return };
+        debug_assert!(matches!(*status.borrow(), Claim::Waiting | Claim::Granted { .. }), "{request:?} has ended");
         match standing {
             Standing::Waiting => {}
+            // A doubtful grant is safe to pass on, because holders also check the lease each time.
             Standing::Held { token, .. } | Standing::Doubtful { token } => {
                 status.send_replace(Claim::Granted { token, poisoned: self.services.poisoned(request) });
                 self.note_grant(request, token);

@@ -185,6 +185,10 @@ impl Loop {
 
     /// Handles ring events within a time budget: a lagging member must still report its lag and answer its handles.
     fn handle_events(&mut self, started: Duration, events: Vec<RingEvent>) {
+        debug_assert!(
+            self.events.back().is_none_or(|(since, _)| *since <= started),
+            "the first event is not the oldest"
+        );
         self.events.extend(events.into_iter().map(|event| (started, event)));
         while let Some((_, event)) = self.events.pop_front() {
             let now = self.core.clock.now();

@@ -102,6 +102,7 @@ impl Buffer for Events {
     }
 
     fn pop(&mut self) -> Option<News> {
+        debug_assert_eq!(self.queue.is_empty(), self.bytes == 0, "the size of the queue is miscounted");
         self.queue.pop_front().inspect(|news| self.bytes -= size_of_news(news))
     }
 }
@@ -168,6 +169,7 @@ impl Changes {
     }
 
     fn add(&mut self, change: Change) {
+        // Also below the limit, a change must not overtake an older one in the overflow.
         if self.bytes < LIMIT && self.overflow.is_empty() {
             return self.enqueue(change);
         }
@@ -194,11 +196,14 @@ impl Buffer for Changes {
         while self.queue.is_empty() && self.overflow.is_empty() && self.initial.is_some() {
             self.advance_initial(1);
         }
+        debug_assert_eq!(self.queue.is_empty(), self.bytes == 0, "the size of the queue is miscounted");
         if self.queue.is_empty() {
             let mut latest: Vec<Change> = std::mem::take(&mut self.overflow).into_values().collect();
             latest.sort_by_key(|change| change.at);
             latest.into_iter().for_each(|change| self.enqueue(change));
         }
+        // The reader sleeps after `None`, until the next change is sent.
+        debug_assert!(!self.queue.is_empty() || (self.overflow.is_empty() && self.initial.is_none()), "changes wait");
         self.queue.pop_front().inspect(|change| self.bytes -= size_of_change(change))
     }
 }

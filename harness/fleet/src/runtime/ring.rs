@@ -439,6 +439,7 @@ impl Driver for Loop {
             }
             Output::Log(line) if line.level <= Level::Notice => (self.log_ring_line)(&line),
             Output::Message { .. } | Output::Configuration(_) | Output::Synchronized(_) | Output::Group(_) => {
+                // The services must get visits and deliveries in the order in which they happened.
                 self.flush_visit();
                 self.shared.behind.add(&output);
                 self.events.push(RingEvent::Output(output));
@@ -480,6 +481,7 @@ impl Loop {
     /// Passes messages to the ring until it accepts no more.
     fn send(&mut self, services: &mut Services) {
         loop {
+            // A refused message goes first, so that the ring gets them in the order of the services.
             self.refused = self.refused.take().or_else(|| services.poll_send());
             if !self.offer() {
                 return;

@@ -67,7 +67,10 @@ impl WorkQueue {
 
     /// How long the oldest unfinished item has waited. Forgets the finished ones.
     fn update_lag(&mut self, now: Duration) -> Duration {
-        let unfinished = self.sent.saturating_sub(self.finished.load(Ordering::Relaxed)) as usize;
+        let finished = self.finished.load(Ordering::Relaxed);
+        let unfinished = self.sent.saturating_sub(finished) as usize;
+        debug_assert!(finished <= self.sent, "the task has finished more work than it got");
+        debug_assert!(unfinished <= self.waiting.len(), "unfinished work has no time");
         self.waiting.drain(..self.waiting.len().saturating_sub(unfinished));
         self.waiting.front().map_or(Duration::ZERO, |since| now.saturating_sub(*since))
     }

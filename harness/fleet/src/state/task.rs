@@ -235,6 +235,7 @@ impl<S: TaskState> StateTask<S> {
                     if self.state.expire_keys() || schedule.applied > 0 {
                         self.snapshot(steps, &mut schedule);
                     }
+                    // Through the same mailbox, so that the services have the snapshot when this runs.
                     self.mailbox.send(Input::Command(then));
                 }
                 Work::Retention(retention) => self.state.set_retention(retention),

@@ -124,6 +124,9 @@ pub(super) enum Stored {
 }
 
 /// The directory, locked for this process.
+///
+/// Invariants: while `state` is open, so is `commit`. A write is reported only when its commit record, and the last
+/// requested ring sequence number, are durable.
 pub(super) struct Store {
     path: PathBuf,
     volume: Volume,
@@ -227,6 +230,7 @@ impl Store {
         if !path.join(LOCK).exists() {
             create_directory(path).map_err(StoreError::at(path))?;
         }
+        // Lock before reading: another process could still be writing.
         let lock = OpenOptions::new().read(true).append(true).create(true).mode(0o600).open(path.join(LOCK));
         let lock = Locked::new(lock.map_err(StoreError::at(&path.join(LOCK)))?).map_err(|error| match error {
             TryLockError::WouldBlock => StoreError::InUse(path.to_owned()),
@@ -246,6 +250,7 @@ impl Store {
                 the file";
             StoreError::at(&path.join(RING))(io::Error::new(io::ErrorKind::InvalidData, text))
         })?;
+        // After the check of the name, because the directory of another fleet must stay as it is.
         finish_replacement(path)?;
         // Free the space of an unfinished snapshot. Its name stays, as the sign that it was not renamed.
         let staged = staged_path(&path.join(STATE));
@@ -288,6 +293,7 @@ impl Store {
     /// because they follow a failure.
     pub(super) fn write_state(&mut self, writes: &[(Write, Commit)]) -> Result<bool, StoreError> {
         let Some((_, commit)) = writes.last() else { return Ok(false) };
+        debug_assert!(self.state.is_none() || self.commit.is_some(), "the state is open without its commit record");
         // The file is put back only on success, so nothing is ever appended after a partial write.
         let (path, mut file, mut appended) = (self.path.join(STATE), self.state.take(), Vec::new());
         // A snapshot includes all writes before it.
@@ -318,6 +324,7 @@ impl Store {
         }
         // After the sync of the data: a record that is ahead of the file would look like data loss after a crash.
         self.write_commit(*commit).map_err(|error| StoreError::Io { path: self.path.join(COMMIT), error })?;
+        debug_assert!(self.commit.as_ref().is_some_and(|(_, _, last)| last == commit), "the commit record is behind");
         self.state = Some(file);
         Ok(true)
     }
@@ -364,6 +371,7 @@ impl Store {
     /// durable before the first rename, and [`finish_replacement`] can make up for the second.
     fn replace_state(&mut self, bytes: &[u8], commit: Commit, deletes: bool) -> Result<File, StoreError> {
         self.commit = None;
+        // First, because staging again would overwrite the only record that fits an already renamed state.
         finish_replacement(&self.path)?;
         self.volume.limit_previous(bytes.len());
         self.supersedes &= !deletes;
@@ -382,7 +390,9 @@ impl Store {
             sync(record.file())?;
             sync_parent(&path)?;
             let state = state.rename()?;
+            // From here on, only the staged record fits the state, so it has to survive an error.
             record.keep_on_drop();
+            // Without this sync, a crash could keep the second rename and lose the first.
             sync_parent(&path)?;
             let record = record.rename()?;
             sync_parent(&path).map(|()| (state, record, here))
@@ -418,6 +428,7 @@ impl Store {
 
     /// Overwrites the commit record, unless it is unchanged.
     fn write_commit(&mut self, commit: Commit) -> io::Result<()> {
+        // It is put back only on success: after a failure, the content of the file is unknown.
         if let Some((file, here, _)) = self.commit.take_if(|(_, _, last)| *last != commit) {
             file.write_all_at(&commit.encode(here), 0)?;
             sync_data(&file)?;
@@ -454,7 +465,10 @@ impl Store {
             self.write_state(&writes)
         });
         match written {
-            Ok(true) => done(Stored::State(last)),
+            Ok(true) => {
+                debug_assert!(ring.is_none(), "the state is ahead of the ring sequence number");
+                done(Stored::State(last));
+            }
             Ok(false) => {}
             Err(error) => {
                 self.state = None;

@@ -156,6 +156,7 @@ async fn send_requests(
     let mut all = Vec::new();
     while callers.recv_many(&mut all, usize::MAX).await > 0 {
         let (answer, answered) = oneshot::channel();
+        // Before the frame, whose answer would otherwise find no callers.
         let _ = sent.send((std::mem::take(&mut all), answer));
         writer.write(Frame::Current).await?;
         let _ = answered.await;
@@ -186,6 +187,7 @@ async fn listen(
                 }
             }
             Frame::Current => {
+                debug_assert!(waiting.len() <= 1, "several barriers are in flight");
                 let at = mailbox.call(|core| core.services.position()).await.unwrap_or_default();
                 for caller in waiting.try_recv().map_err(|_| protocol_error())?.0 {
                     let _ = caller.send(Outcome::Done { at, reply: Bytes::new() });
